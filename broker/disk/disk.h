@@ -28,7 +28,7 @@ struct disk {
     ssize_t (*write)(void *context, int fd, const struct iovec *from, int count, uint64_t at);
     int (*sync)(void *context, int fd); /* fdatasync */
     /* Starts writing a range out, without waiting and without promising anything: the sync that
-     * comes later has less to do. */
+     * comes later has less to do. A size of 0 reaches to the end of the file. */
     void (*begin_sync)(void *context, int fd, uint64_t at, uint64_t size);
     int (*sync_all)(void *context, int fd);              /* syncfs of the file's filesystem */
     int (*sync_dir)(void *context, const char *path);    /* names in a directory */

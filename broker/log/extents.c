@@ -222,7 +222,11 @@ static int x_sync(void *context, int fd)
 static void x_begin_sync(void *context, int fd, uint64_t at, uint64_t size)
 {
     struct extents *x = self(context);
+    const struct view *view = view_of(x, fd);
     x->under->begin_sync(x->under->context, fd, at, size);
+    if (size == 0 && view != NULL && view->changed) {
+        x->under->begin_sync(x->under->context, view->fd, 0, 0);
+    }
 }
 
 static int x_sync_all(void *context, int fd)
@@ -385,8 +389,9 @@ bool extents_in_use(const struct extents *x)
 }
 
 enum status extents_refer(struct extents *x, int fd, const char *path, const struct extent *extent,
-                          bool *out_made)
+                          uint64_t end, bool *out_made)
 {
+    CHECK(end >= extent->at + extent->bytes);
     *out_made = false;
     struct view *view = view_of(x, fd);
     enum status status = view != NULL ? STATUS_OK : attach(x, fd, path, &view);
@@ -401,7 +406,7 @@ enum status extents_refer(struct extents *x, int fd, const char *path, const str
     status = forget_from(x, view, same ? extent->at + extent->bytes : extent->at);
     int64_t size = x->under->size(x->under->context, fd);
     if (status == STATUS_OK && size >= 0 && (uint64_t)size < extent->at + extent->bytes) {
-        size = x->under->resize(x->under->context, fd, extent->at + extent->bytes);
+        size = x->under->resize(x->under->context, fd, end);
     }
     status = status == STATUS_OK ? disk_status(size) : status;
     if (status != STATUS_OK || same) {

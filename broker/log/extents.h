@@ -48,10 +48,11 @@ bool extents_in_use(const struct extents *x);
 NODISCARD enum status extents_begin(struct extents *x);
 
 /* The segment `path`, open as `fd`, has these bytes there. In the order of `at`; the same again
- * changes nothing, and what was there or behind it is forgotten. The file has to be made as long by
- * the caller. *out_made: the directory has a new name. */
+ * changes nothing, and what was there or behind it is forgotten. The file grows to `end`, where the
+ * extents end that follow at once: growing costs more than referring. *out_made: the directory has
+ * a new name. */
 NODISCARD enum status extents_refer(struct extents *x, int fd, const char *path,
-                                    const struct extent *extent, bool *out_made);
+                                    const struct extent *extent, uint64_t end, bool *out_made);
 
 /* Whether a segment refers to a file of the journal; serial 0: its first block is unreadable. */
 bool extents_need(struct extents *x, uint32_t number, uint64_t serial);

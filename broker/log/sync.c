@@ -32,6 +32,10 @@ static enum status sync_each(struct store *store, const struct unsynced *unsynce
 {
     char path[STORE_PATH_BYTES];
     enum status status = STATUS_OK;
+    /* All files get their blocks now, so that one commit of the filesystem serves them all. */
+    for (uint32_t i = 0; i < unsynced->fd_count; i++) {
+        store->disk->begin_sync(store->disk->context, unsynced->fd[i], 0, 0);
+    }
     for (uint32_t i = 0; status == STATUS_OK && i < unsynced->fd_count; i++) {
         status = store_sync_file(store, unsynced->fd[i]);
     }

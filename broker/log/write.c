@@ -158,19 +158,29 @@ static enum status begin_bulk(struct store *store)
 
 /* A large batch stays where the journal has it. It may be copied instead after any error but IO: a
  * write or sync that has failed is never tried again, by another way neither. */
-static enum status refer(struct store *store, const struct op *op)
+static enum status refer(struct store *store, const struct op *op, uint64_t end)
 {
     enum status status = extents_in_use(store->extents) ? STATUS_OK : begin_bulk(store);
     bool made = false;
     if (status == STATUS_OK) {
         char path[STORE_PATH_BYTES];
         log_path_segment(path, store->dir, op->shard, op->segment->base, "log");
-        status = extents_refer(store->extents, op->segment->fd, path, &op->extent, &made);
+        status = extents_refer(store->extents, op->segment->fd, path, &op->extent, end, &made);
     }
     if (made) {
         dirty_dir(store, op->shard);
     }
     return status;
+}
+
+/* Where in their segment the large batches end that follow one another from operation `i` on. */
+static uint64_t bulk_end(const struct apply_job *job, uint32_t i)
+{
+    uint64_t end = job->op[i].at;
+    for (; i != UINT32_MAX && job->op[i].bulk && job->op[i].at == end; i = job->next[i]) {
+        end += job->op[i].bytes;
+    }
+    return end;
 }
 
 /* The chain of writes to one segment that begins at operation `first`: they follow one another in
@@ -181,10 +191,13 @@ static enum status write_chain(struct store *store, struct apply_job *job, uint3
     enum status status = segment_open(store, segment, true);
     struct iovec part[WRITE_PARTS];
     uint32_t i = first;
+    uint64_t reach = 0;
     while (status == STATUS_OK && i != UINT32_MAX) {
         uint64_t at = job->op[i].at, end = at;
         int parts = 0;
-        enum status referred = job->op[i].bulk ? refer(store, &job->op[i]) : STATUS_UNSUPPORTED;
+        reach = at + job->op[i].bytes <= reach ? reach : bulk_end(job, i);
+        enum status referred =
+            job->op[i].bulk ? refer(store, &job->op[i], reach) : STATUS_UNSUPPORTED;
         if (referred == STATUS_OK) {
             i = job->next[i];
             continue;

@@ -28,7 +28,8 @@ class Weir(System):
         self.fresh_dir()
         self.cluster = os.path.join(self.dir, "cluster")
         sets = [word for line in [*self.settings, *os.environ.get("WEIR_BENCH_SET", "").split()] for word in ("--set", line)]
-        self.local("up", "--bin", self.programs, "--base-port", str(self.port), "--controllers", "3", "--brokers", "3", *sets)
+        self.local("up", "--bin", self.programs, "--base-port", str(self.port), "--controllers", "3", "--brokers", "3",
+                   "--deliveries", "0", "--analysts", "0", *sets)
         self.env = dict(os.environ)
         for line in self.local("env").splitlines():
             key, value = line.removeprefix("export ").split("=", 1)
@@ -36,7 +37,6 @@ class Weir(System):
                 self.env[key] = value.strip("'\"")
         self.env["PATH"] = self.programs + ":" + self.env["PATH"]
         self.extra_file = os.path.join(self.dir, "extra")
-        os.environ["WEIR_BENCH_CERT"], os.environ["WEIR_BENCH_KEY"] = self.env["WEIR_CERT"], self.env["WEIR_KEY"]
 
     def local(self, *arguments):
         return subprocess.run([LOCAL, *arguments, "--dir", self.cluster], check=True, capture_output=True, text=True).stdout
@@ -76,6 +76,7 @@ class Weir(System):
             for index in range(shards):
                 file.write(f"shard {index} {stream['id'] << 32 | index}\n")
         self.extra = ["--tls", "1", "--extra", self.extra_file]
+        os.environ["WEIR_BENCH_CERT"], os.environ["WEIR_BENCH_KEY"] = self.env["WEIR_CERT"], self.env["WEIR_KEY"]
 
     def shards(self, prefix, shards):
         return json.loads(self.ctl("shard", "list", self.stream(prefix, shards), "--json"))["shards"]
@@ -112,6 +113,7 @@ class WeirBefore(Weir):
     """Another build, in $WEIR_BENCH_BEFORE: what a change does to it."""
     name = "weir-before"
     programs = os.environ.get("WEIR_BENCH_BEFORE", PROGRAMS)
+    port = Weir.port + 100
 
 
 class WeirEncrypted(Weir):
