@@ -20,6 +20,14 @@ static const uint64_t key_bytes_max = (uint64_t)32 << 30;
 
 /* ---- OpenSSL's side of the buffers ---- */
 
+/* SSL_get_error() needs an empty queue. Looking at it costs less than emptying it. */
+static void forget_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}
+
 int conn_bio_read(BIO *bio, char *data, int size)
 {
     struct conn *conn = BIO_get_data(bio);
@@ -107,7 +115,7 @@ static void encrypt(struct conn *conn, const uint8_t *data, size_t size)
         }
         return;
     }
-    ERR_clear_error();
+    forget_errors();
     conn->key_bytes += size;
     if (conn->key_bytes > key_bytes_max && SSL_version(conn->ssl) >= TLS1_3_VERSION) {
         conn->key_bytes = 0;
@@ -338,13 +346,14 @@ static void rx_give_back(struct conn *conn)
 
 static void read_plaintext(struct conn *conn)
 {
-    while (!conn->is_closing && !conn->is_lingering) {
+    while (!conn->is_closing && !conn->is_lingering &&
+           (conn->in.size > 0 || SSL_has_pending(conn->ssl) == 1)) {
         if (!rx_make_room(conn)) {
             conn_fail(conn, STATUS_NO_MEMORY, "%s: out of memory for a frame of %zu bytes",
                       conn->address, conn->rx_wanted);
             return;
         }
-        ERR_clear_error();
+        forget_errors();
         size_t size = 0, queued = conn->out_bytes;
         struct chunk *rx = conn->rx;
         int rc = SSL_read_ex(conn->ssl, rx->data + rx->end, rx->capacity - rx->end, &size);
@@ -389,7 +398,7 @@ static void read_cleartext(struct conn *conn)
 /* False: more has to come, or it has failed. */
 static bool shake_hands(struct conn *conn)
 {
-    ERR_clear_error();
+    forget_errors();
     uint64_t began_us = net_clock_us();
     int rc = SSL_do_handshake(conn->ssl);
     handshakes_spend(conn->loop, net_clock_us() - began_us);
@@ -553,7 +562,7 @@ void conn_linger(struct conn *conn)
     }
     encrypt_tx(conn);
     if (conn->ssl != NULL) {
-        ERR_clear_error();
+        forget_errors();
         (void)SSL_shutdown(conn->ssl);
     }
     conn->is_lingering = true;

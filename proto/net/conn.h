@@ -88,6 +88,8 @@ void conn_accept(struct conn *conn, struct net_loop *loop, struct net_tls *tls,
 /* Takes a PROXY header, as it comes: then the address is the client's, and is_relayed is false.
  * False: more has to come, or it has failed. `endpoint` may stay empty. */
 bool conn_take_header(struct conn *conn, char endpoint[DOOR_NAME_BYTES]);
+/* The address on this machine that it has reached, written like `source`. False: it is gone. */
+bool conn_name_here(const struct conn *conn, char out[CONN_SOURCE_BYTES]);
 /* For handshakes.c: takes what is in conn->in; and reads again. */
 void conn_step(struct conn *conn);
 void conn_read_on(struct conn *conn);

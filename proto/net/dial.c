@@ -164,6 +164,17 @@ static void name_both(struct conn *conn, const struct sockaddr *address)
     name_source(address, conn->source);
 }
 
+bool conn_name_here(const struct conn *conn, char out[CONN_SOURCE_BYTES])
+{
+    struct sockaddr_storage address = {0};
+    int size = sizeof(address);
+    if (uv_tcp_getsockname(&conn->tcp, (struct sockaddr *)&address, &size) != 0) {
+        return false;
+    }
+    name_source((const struct sockaddr *)&address, out);
+    return true;
+}
+
 bool conn_take_header(struct conn *conn, char endpoint[DOOR_NAME_BYTES])
 {
     struct relayed header;

@@ -241,7 +241,7 @@ NODISCARD enum status session_call(struct session *session, enum rpc_method meth
                                    void (*done)(struct session_request *request,
                                                 const struct session_reply *reply));
 
-/* The other side's address, IPv4 as such; "" when it is gone. */
+/* The address that an accepted session came from, IPv4 as such; "" for NULL. */
 enum { NET_SOURCE_BYTES = 65 };
 void session_source(const struct session *session, char out[NET_SOURCE_BYTES]);
 /* The door by which it came: the one whose address on this machine it has reached. NULL: none. */
