@@ -1,12 +1,16 @@
 #include "delivery/record/bundle.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/array.h"
 #include "base/check.h"
+#include "base/minmax.h"
 
-enum { FIRST_CAPACITY = 4, SPARE_MAX = 1024 * 1024 };
+enum { FIRST_CAPACITY = 4, SPARE_MAX = 1024 * 1024, LARGE_BYTES = 8 * 1024 * 1024 };
 
 /* FNV-1a over the lengths and bytes. */
 static uint64_t hash_of(const char *error_type, const struct bytes *values, size_t count)
@@ -118,8 +122,16 @@ struct group *bundle_group(struct bundle *b, const char *error_type, const struc
 static uint64_t memory_of(const struct group *group)
 {
     size_t spare = group->data.capacity - group->data.size;
-    return group->data.size + (spare < SPARE_MAX ? spare : SPARE_MAX) +
+    return max_u64(group->data.size + min_u64(spare, SPARE_MAX), group->touched) +
            group->capacity * sizeof(*group->items);
+}
+
+/* A large page costs much less for its size. The whole allocation is advised: a mapping that is
+ * split in two cannot grow without a copy. */
+static void prefer_large_pages(struct buf *data)
+{
+    size_t before = (uintptr_t)data->data % (size_t)sysconf(_SC_PAGESIZE);
+    (void)madvise(data->data - before, before + malloc_usable_size(data->data), MADV_HUGEPAGE);
 }
 
 enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
@@ -129,8 +141,19 @@ enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
         return STATUS_TOO_LARGE;
     }
     CHECK(behind.size < 1U << 7);
+    if (b->inherited.capacity > 0) {
+        CHECK(group->data.capacity == 0);
+        group->data = b->inherited;
+        group->touched = group->data.size;
+        group->data.size = 0;
+        b->inherited = (struct buf){0};
+    }
     uint64_t before = memory_of(group);
+    size_t capacity = group->data.capacity;
     enum status status = buf_reserve(&group->data, data.size + behind.size);
+    if (group->data.capacity > capacity && group->data.capacity >= LARGE_BYTES) {
+        prefer_large_pages(&group->data);
+    }
     if (status == STATUS_OK && !ARRAY_ROOM(group->items, group->records, group->capacity)) {
         status = STATUS_NO_MEMORY;
     }
@@ -148,8 +171,20 @@ enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
     return status;
 }
 
+struct bundle bundle_heir(struct bundle *b)
+{
+    struct bundle heir = {0};
+    if (b->count == 1 && b->groups[0].data.size >= LARGE_BYTES) {
+        heir.inherited = b->groups[0].data;
+        heir.bytes = heir.inherited.size = max_u64(heir.inherited.size, b->groups[0].touched);
+        b->groups[0].data = (struct buf){0};
+    }
+    return heir;
+}
+
 void bundle_release(struct bundle *b)
 {
+    buf_release(&b->inherited);
     for (size_t i = 0; i < b->count; i++) {
         free((void *)(uintptr_t)b->groups[i].id.data);
         free(b->groups[i].items);

@@ -31,6 +31,7 @@ struct group {
     const char *error_type;             /* "processing-failed", GROUP_...; NULL: none */
     struct bytes values[SPEC_KEYS_MAX]; /* in `id` */
     struct buf data;
+    size_t touched; /* of `data`, by a bundle before */
     struct item *items;
     size_t records, capacity;
     uint64_t first_ms;
@@ -42,7 +43,8 @@ struct bundle {
     size_t count, capacity;
     uint32_t *table; /* index + 1, by hash */
     size_t table_size;
-    uint64_t bytes; /* of memory that it takes; never falls */
+    uint64_t bytes;       /* of memory that it takes; never falls */
+    struct buf inherited; /* for the first group that gets a record */
 };
 
 /* The group of these values, made when it is not there. NULL: out of memory. */
@@ -52,6 +54,9 @@ struct group *bundle_group(struct bundle *bundle, const char *error_type,
 NODISCARD enum status bundle_add(struct bundle *bundle, struct group *group, struct bytes data,
                                  struct bytes behind, const struct item *item);
 void bundle_release(struct bundle *bundle);
+/* An empty bundle, which has taken over the memory of this one's records if they are one large group:
+ * fresh pages cost more than what is copied into them. This one is only fit to be released. */
+struct bundle bundle_heir(struct bundle *bundle);
 
 /* The records of a group, one after another. */
 struct group_reader {

@@ -95,13 +95,21 @@ static void free_sent(struct lane *lane)
     lane->sent_plan = NULL;
 }
 
+/* The shard has enough to fill the memory of what was sent once more. */
+static bool has_heir(struct lane *lane)
+{
+    return lane->behind_bytes >= lane->sent.bytes && !memory_is_short(lane->delivery);
+}
+
 /* Once window_step() has made the open window the one that is sent. */
 static void move_open(struct lane *lane)
 {
+    struct bundle next = has_heir(lane) ? bundle_heir(&lane->sent) : (struct bundle){0};
     free_sent(lane);
+    memory_take(lane->delivery, next.bytes);
     lane->sent = lane->open;
     lane->sent_plan = lane->open_plan;
-    lane->open = (struct bundle){0};
+    lane->open = next;
     lane->open_plan = NULL;
     (void)pthread_cond_broadcast(&lane->news); /* there is room */
 }
@@ -113,15 +121,14 @@ static bool carry_out(struct lane *lane, struct sink *sink, enum window_order or
                  (order == WINDOW_DELIVER && lane->window.sent.again);
     if (moved) {
         move_open(lane);
+    } else if (order == WINDOW_COMMIT) {
+        free_sent(lane);
     }
     const struct window window = lane->window;
     (void)pthread_mutex_unlock(&lane->lock);
     bool done = order == WINDOW_DELIVER ? send_window(lane, sink, &window.sent)
                                         : store_until_done(lane, order, &window);
     (void)pthread_mutex_lock(&lane->lock);
-    if (done && order == WINDOW_DELIVER) {
-        free_sent(lane);
-    }
     return done;
 }
 
@@ -241,7 +248,7 @@ uint64_t lane_gathered(struct lane *lane)
 }
 
 /* Called with the lock, which is free meanwhile. A window that was prepared has to be gathered
- * whole, so it does not wait. */
+ * whole, so it does not wait; nor does an heir, which cannot be cut before it has a record. */
 static void wait_for_memory(struct lane *lane)
 {
     if (!memory_is_short(lane->delivery)) {
@@ -249,7 +256,7 @@ static void wait_for_memory(struct lane *lane)
     }
     (void)pthread_cond_broadcast(&lane->news); /* what it has gathered may be due */
     while (!atomic_load(&lane->stop) && !lane->window.open.again &&
-           memory_is_short(lane->delivery)) {
+           lane->open.inherited.capacity == 0 && memory_is_short(lane->delivery)) {
         (void)pthread_mutex_unlock(&lane->lock);
         memory_make_room(lane->delivery);
         (void)pthread_mutex_lock(&lane->lock);
@@ -261,7 +268,6 @@ static void wait_for_memory(struct lane *lane)
  */
 static void add_record(struct lane *lane, const struct weir_read_record *record)
 {
-    struct worker *worker = lane->delivery->worker;
     uint64_t before = lane->open.bytes;
     if (lane->open_plan == NULL) {
         lane->open_plan = plan_keep(lane->newest);
@@ -274,14 +280,13 @@ static void add_record(struct lane *lane, const struct weir_read_record *record)
                                     bytes_of(record->data, record->data_size), &item, &lane->open);
     /* Another worker, or the next life of this one, begins at the checkpoint again. */
     CHECK(status == STATUS_OK);
-    memory_take(lane->delivery, lane->open.bytes - before);
-    atomic_fetch_add(&worker->records, 1);
-    atomic_fetch_add(&worker->bytes, record->data_size);
-    atomic_fetch_add(&lane->delivery->records, 1);
-    atomic_fetch_add(&lane->delivery->bytes, record->data_size);
+    if (lane->open.bytes > before) {
+        memory_take(lane->delivery, lane->open.bytes - before);
+    }
 }
 
-static void take_record(struct lane *lane, const struct weir_read_record *record)
+/* False: the shard is somebody else's. */
+static bool take_record(struct lane *lane, const struct weir_read_record *record)
 {
     struct window_input input = {.type = WINDOW_RECORD,
                                  .at = {record->position.offset + (record->aggregated ? 0 : 1),
@@ -293,17 +298,25 @@ static void take_record(struct lane *lane, const struct weir_read_record *record
         (void)pthread_cond_broadcast(&lane->news);
         wait_ms(lane, LOOK_MS);
     }
-    if (!atomic_load(&lane->stop)) {
+    bool is_ours = !atomic_load(&lane->stop);
+    if (is_ours) {
         add_record(lane, record);
     }
+    return is_ours;
 }
 
 void lane_take(struct lane *lane, const struct weir_delivery *records)
 {
+    struct delivery *delivery = lane->delivery;
+    uint64_t count = 0, bytes = 0;
     (void)pthread_mutex_lock(&lane->lock);
-    for (size_t i = 0; i < records->count; i++) {
-        take_record(lane, &records->records[i]);
+    for (; count < records->count && take_record(lane, &records->records[count]); count++) {
+        bytes += records->records[count].data_size;
     }
+    atomic_fetch_add(&delivery->worker->records, count);
+    atomic_fetch_add(&delivery->worker->bytes, bytes);
+    atomic_fetch_add(&delivery->records, count);
+    atomic_fetch_add(&delivery->bytes, bytes);
     lane->behind_records = records->behind_records;
     lane->behind_bytes = records->behind_bytes;
     lane->behind_ms = records->behind_ms;

@@ -18,6 +18,8 @@ enum {
     HOST_BYTES = 512,
     ANSWER_MAX = 1024 * 1024,
     SHOWN_MAX = 160,
+    CLOCK_OFF_MS = 4 * 60 * 1000,
+    LARGE_WRITE_BYTES = 256 * 1024, /* of a large body at a time: a quarter of the system calls */
 };
 
 enum status exchange_header(struct exchange *x, const char *name, const char *value)
@@ -32,11 +34,27 @@ enum status exchange_header(struct exchange *x, const char *name, const char *va
     return longer != NULL ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
-static uint64_t wall_ms(void)
+/* By so much the clock of the server that this thread talks to is ahead of this machine's. */
+static _Thread_local int64_t ahead_ms;
+
+static int64_t server_ms(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000 + ahead_ms;
+}
+
+/* Signatures count for 5 or 15 minutes by the server's clock. */
+static bool learn_time(CURL *curl)
+{
+    struct curl_header *date = NULL;
+    time_t said_s = curl_easy_header(curl, "Date", 0, CURLH_HEADER, -1, &date) == CURLHE_OK
+                        ? curl_getdate(date->value, NULL)
+                        : -1;
+    int64_t off_ms = said_s <= 0 ? 0 : (int64_t)said_s * 1000 - server_ms();
+    bool is_off = off_ms > CLOCK_OFF_MS || off_ms < -CLOCK_OFF_MS;
+    ahead_ms += is_off ? off_ms : 0;
+    return is_off;
 }
 
 enum status exchange_sign(struct exchange *x, const struct target *target,
@@ -61,7 +79,7 @@ enum status exchange_sign(struct exchange *x, const struct target *target,
                                     .service = place->service,
                                     .access_key = target->access_key,
                                     .secret = target->secret,
-                                    .now_ms = wall_ms(),
+                                    .now_ms = (uint64_t)server_ms(),
                                     .is_body_unsigned = place->md5 != NULL,
                                     .headers = headers,
                                     .header_count = count};
@@ -131,6 +149,9 @@ static void set_options(CURL *curl, const struct target *target, struct exchange
         (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)x->body.size);
         (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS,
                                x->body.size == 0 ? "" : (const char *)x->body.data);
+        if (x->body.size > LARGE_WRITE_BYTES) {
+            (void)curl_easy_setopt(curl, CURLOPT_UPLOAD_BUFFERSIZE, (long)LARGE_WRITE_BYTES);
+        }
     } else { /* else the body of the handle's request before would go again, which may be freed */
         (void)curl_easy_setopt(curl, CURLOPT_HTTPGET, 1L);
     }
@@ -175,6 +196,7 @@ enum status exchange_run(CURL *curl, const struct target *target, struct exchang
                          "%s: %s", target->url, text[0] != '\0' ? text : curl_easy_strerror(code));
     }
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &x->code);
+    x->was_clock_off = (x->code == 400 || x->code == 403) && learn_time(curl);
     return STATUS_OK;
 }
 

@@ -16,6 +16,8 @@ struct exchange {
     struct buf answer;
     unsigned runs; /* how often it was sent */
     long code;
+    /* It was refused by a server whose clock differs. This thread signs by that clock from now on. */
+    bool was_clock_off;
 };
 
 /* INVALID: it is too long; NO_MEMORY. */

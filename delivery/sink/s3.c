@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "delivery/sink/exchange.h"
+#include "delivery/sink/md5.h"
 
 enum {
     HOST_BYTES = 512,
@@ -21,8 +22,8 @@ enum {
     TAG_BYTES = 128,
     REPEATS_MAX = 4,
     REPEAT_MS = 50, /* before the first; it doubles */
-    PART_BYTES = 16 * 1024 * 1024,
-    WHOLE_MAX = 2 * PART_BYTES, /* beyond, an object goes in parts */
+    PART_BYTES = 8 * 1024 * 1024,
+    WHOLE_MAX = 4 * PART_BYTES, /* beyond, an object goes in parts */
 };
 
 /* ---- the request ---- */
@@ -31,6 +32,7 @@ struct request {
     const char *method;
     const struct target *target;
     struct object object;    /* key: "" for the bucket's own */
+    const uint8_t *md5;      /* of its body, where that is known already */
     char query[QUERY_BYTES]; /* encoded and sorted */
     char host[HOST_BYTES];   /* with the port */
     struct buf path, url;
@@ -81,13 +83,14 @@ static enum status write_url(struct request *r)
 /* A body has one digest, since each costs as much as all else: MD5, which the store checks. */
 static enum status write_headers(struct request *r)
 {
-    uint8_t digest[16];
+    uint8_t digest[MD5_BYTES] = {0};
     char md5[25] = "";
     struct bytes body = r->object.body;
-    if (EVP_Digest(body.data, body.size, digest, NULL, EVP_md5(), NULL) != 1) {
+    if (r->md5 == NULL && body.size > 0 &&
+        EVP_Digest(body.data, body.size, digest, NULL, EVP_md5(), NULL) != 1) {
         return STATUS_NO_MEMORY;
     }
-    base64_encode(bytes_of(digest, sizeof(digest)), (uint8_t *)md5);
+    base64_encode(bytes_of(r->md5 != NULL ? r->md5 : digest, MD5_BYTES), (uint8_t *)md5);
     r->x.method = r->method;
     r->x.body = body;
     const struct exchange_place place = {.service = "s3",
@@ -186,15 +189,15 @@ static bool is_worth_repeating(CURL *curl, const struct request *r, enum status 
     return status == STATUS_UNAVAILABLE && is_there && wait_s == 0;
 }
 
-static enum status ask(CURL *curl, struct request *r, struct error *error)
+static enum status ask_signed(CURL *curl, struct request *r, struct error *error)
 {
-    enum status status = write_url(r);
-    status = status == STATUS_OK ? write_headers(r) : status;
+    exchange_release(&r->x);
+    r->x = (struct exchange){.url = (const char *)r->url.data,
+                             .answer_max = r->x.answer_max != 0 ? r->x.answer_max : ANSWER_MAX};
+    enum status status = write_headers(r);
     if (status != STATUS_OK) {
-        return error_set(error, status, "the request cannot be made: %s", status_text(status));
+        return error_set(error, status, "the request cannot be signed: %s", status_text(status));
     }
-    r->x.url = (const char *)r->url.data;
-    r->x.answer_max = r->x.answer_max != 0 ? r->x.answer_max : ANSWER_MAX;
     for (int repeats = 0;; repeats++) {
         status = exchange_run(curl, r->target, &r->x, error);
         status = status == STATUS_OK ? judge(r, error) : status;
@@ -205,6 +208,16 @@ static enum status ask(CURL *curl, struct request *r, struct error *error)
     }
 }
 
+static enum status ask(CURL *curl, struct request *r, struct error *error)
+{
+    enum status status = write_url(r);
+    if (status != STATUS_OK) {
+        return error_set(error, status, "the request cannot be made: %s", status_text(status));
+    }
+    status = ask_signed(curl, r, error);
+    return r->x.was_clock_off ? ask_signed(curl, r, error) : status;
+}
+
 /* ---- objects in parts ---- */
 
 struct upload {
@@ -213,6 +226,7 @@ struct upload {
     char id[ID_BYTES]; /* encoded, for queries */
     char (*tags)[TAG_BYTES];
     size_t parts;
+    uint8_t md5[MD5_LANES][MD5_BYTES]; /* of the part that is sent, and of its neighbours */
 };
 
 static enum status write_encoded(const char *text, char *out, size_t size)
@@ -265,14 +279,34 @@ static size_t keep_tag(char *data, size_t size, size_t count, void *context)
     return line.size;
 }
 
+static struct bytes part_of(const struct upload *upload, size_t part)
+{
+    struct bytes all = upload->object->body;
+    size_t from = part * PART_BYTES, left = all.size - from;
+    return bytes_of(all.data + from, left < PART_BYTES ? left : PART_BYTES);
+}
+
+/* Parts are asked for in their order. */
+static const uint8_t *md5_of(struct upload *upload, size_t part)
+{
+    if (part % MD5_LANES == 0) {
+        struct bytes next[MD5_LANES];
+        size_t count = 0;
+        for (; count < MD5_LANES && part + count < upload->parts; count++) {
+            next[count] = part_of(upload, part + count);
+        }
+        md5_each(next, count, upload->md5);
+    }
+    return upload->md5[part % MD5_LANES];
+}
+
 static enum status put_part(CURL *curl, struct upload *upload, size_t part, struct error *error)
 {
     AUTO(request_release)
     struct request r = {.method = "PUT", .target = upload->target, .object = *upload->object};
-    struct bytes all = upload->object->body;
-    size_t from = part * PART_BYTES, left = all.size - from;
     r.object.encoding = r.object.range = NULL; /* the upload has them */
-    r.object.body = bytes_of(all.data + from, left < PART_BYTES ? left : PART_BYTES);
+    r.object.body = part_of(upload, part);
+    r.md5 = md5_of(upload, part);
     (void)snprintf(r.query, sizeof(r.query), "partNumber=%zu&uploadId=%s", part + 1, upload->id);
     (void)curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, keep_tag);
     (void)curl_easy_setopt(curl, CURLOPT_HEADERDATA, (void *)upload->tags[part]);
