@@ -2,19 +2,20 @@
 """Deliveries of real processes: every record is in exactly one object, whatever happens to the workers.
 
 Numbered lines are put while workers are killed at random moments and frozen beyond their term, shards are split and merged, the
-definitions change and requests arrive late; then every object is read.
+definitions change and requests arrive late. One worker's clock is an hour ahead, the other's an hour behind. Then every object is read.
 
 Once into a folder, and once into a real S3 store, which runs in a network of its
 own that has only loopback: garage, which ignores conditions, or with --store minio or seaweedfs another one. Where it cannot be
 had, that is said and skipped.
 
 --kills N goes on until workers were killed so often, and --servers yes kills controllers and brokers as well: for long runs. With
---store, --large yes puts objects that are uploaded in parts instead, and kills workers between those.
+--store, --large yes puts objects that are uploaded in parts instead, and kills workers between those. --formats yes adds a
+delivery for each other format, and needs pyarrow.
 
-usage: delivery.py --bin DIR [--seconds N | --kills N] [--store NAME [--large yes]] [--servers yes]"""
+usage: delivery.py --bin DIR [--seconds N | --kills N] [--store NAME [--large yes]] [--servers yes] [--formats yes]"""
 import collections
+import contextlib
 import glob
-import gzip
 import json
 import os
 import random
@@ -26,15 +27,19 @@ import sys
 import tempfile
 import threading
 import time
+import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import TREE, Cluster, Failed, arguments_of, expect, run_all, wait_until
+from objects import FORMATS, find_pyarrow, rows_of
 from way import Way
 
 WORKERS = 2
 KEY, SECRET = "GK" + "01234567" * 3, "0123456789abcdef" * 4
 NAMESPACE = "WEIR_DELIVERY_NAMESPACE"
 SERVERS = []  # not empty: they are killed, too
+DELIVERIES = {"plain": ("--interval", "0ms"), "parts": ("--interval", "300ms", "--compression", "gzip", "--partition", "k=.k")}
+FAKETIME = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
 STORES = {"garage": "garage", "minio": "minio-server", "seaweedfs": "seaweedfs"}  # and their packages of conda-forge
 
 
@@ -152,11 +157,9 @@ def lines_of(store, prefix):
     """How often each number is there; within an object they rise, key by key."""
     seen, objects = collections.Counter(), 0
     for name, body in store.objects(prefix):
-        text = gzip.decompress(body) if name.endswith(".gz") else body
         last = {}
         objects += 1
-        for line in text.decode().splitlines():
-            row = json.loads(line)
+        for row in rows_of(name, body):
             expect(last.get(row["k"], -1) < row["n"], f"{name}: {row} stands behind {last.get(row['k'])}")
             last[row["k"]] = row["n"]
             seen[row["n"]] += 1
@@ -181,9 +184,11 @@ class Workers(threading.Thread):
 
     def begin(self, number):
         home = os.path.join(self.cluster.dir, f"delivery-{number}")
+        clock = {"LD_PRELOAD": FAKETIME[0], "FAKETIME": "+1h" if number == 1 else "-1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+                 "DONT_FAKE_MONOTONIC": "1"} if FAKETIME else {}
         with open(os.path.join(home, "log"), "ab") as log:
             self.processes[number] = subprocess.Popen([os.path.join(self.cluster.bin, "weir-delivery"), "--config", os.path.join(home, "config")],
-                                                      stdout=log, stderr=log)
+                                                      stdout=log, stderr=log, env=os.environ | clock)
 
     def kill(self, number):
         self.processes[number].kill()
@@ -199,7 +204,7 @@ class Workers(threading.Thread):
         frozen.send_signal(signal.SIGSTOP)
         try:
             while self.goes_on():
-                time.sleep(random.choice((0.02, 0.1, 0.3, 0.8)) * random.random() + 0.05)
+                time.sleep(random.choice((0.1, 0.8, 1.6)) * random.random() + 0.05)  # a worker writes 0.6 s after its start
                 if self.servers and random.random() < 0.05:
                     name = random.choice(self.servers)
                     self.cluster.local("kill", name)
@@ -230,12 +235,24 @@ def put_lines(cluster, first, goes_on):
     return count
 
 
+@contextlib.contextmanager
+def old_cluster(bin_dir):
+    """Its certificates are valid since two hours ago."""
+    with tempfile.TemporaryDirectory() as shim:
+        if FAKETIME:
+            with open(os.path.join(shim, "openssl"), "w", encoding="utf-8") as file:
+                file.write(f'#!/bin/sh\nLD_PRELOAD={FAKETIME[0]} FAKETIME=-2h exec {shutil.which("openssl")} "$@"\n')
+            os.chmod(file.name, 0o755)
+        with unittest.mock.patch.dict(os.environ, PATH=f"{shim}:{os.environ['PATH']}"), \
+                Cluster(bin_dir, controllers=3 if SERVERS else 1, deliveries=WORKERS) as cluster:
+            yield cluster
+
+
 def once(cluster, store, seconds, kills, way=None):
     cluster.create("numbers", shards=2)
-    base = ("--stream", "numbers", "--target", "lake", *store.bucket)
-    cluster.run("weirctl", "delivery", "create", "plain", *base, "--interval", "0ms", "--prefix", "plain/")
-    cluster.run("weirctl", "delivery", "create", "parts", *base, "--interval", "300ms", "--compression", "gzip", "--partition",
-                "k=.k", "--prefix", "parts/k=!{partitionKeyFromQuery:k}/!{timestamp:yyyy}/")
+    for name, words in DELIVERIES.items():
+        cluster.run("weirctl", "delivery", "create", name, "--stream", "numbers", "--target", "lake", *store.bucket, *words, "--prefix",
+                    "parts/k=!{partitionKeyFromQuery:k}/!{timestamp:yyyy}/" if name == "parts" else f"{name}/")
     trouble = Workers(cluster, seconds, kills)
     try:
         return disturbed(cluster, store, trouble, seconds, way)
@@ -256,25 +273,25 @@ def disturbed(cluster, store, trouble, seconds, way):
     more = put_lines(cluster, count, trouble.is_alive)
     expect(trouble.problem is None, f"the workers could not be disturbed: {trouble.problem}")
     said, late = [], way.let_late_ones_arrive() if way else 0
-    for prefix in ("plain", "parts"):
+    for prefix in DELIVERIES:
         last = {}
 
         def complete(prefix=prefix, last=last):
             last["seen"], last["objects"] = lines_of(store, prefix)
             return len(last["seen"]) == more
-        wait_until(complete, 60, lambda last=last, prefix=prefix:
+        wait_until(complete, 60 + trouble.killed / 4, lambda last=last, prefix=prefix:
                    f"{prefix}: {more - len(last['seen'])} of {more} lines are missing: {cluster.run('weirctl', 'delivery', 'list').stdout}")
         doubled = [n for n, times in last["seen"].items() if times != 1]
         expect(not doubled, f"{prefix}: {len(doubled)} lines are there more than once: {doubled[:5]}")
         said.append(f"{last['objects']} objects")
-    return f"{more} lines once each in {' and '.join(said)}, {trouble.killed} workers killed, {late} requests late"
+    return f"{more} lines once each in {', '.join(said)}, {trouble.killed} workers killed, {late} requests late"
 
 
 # ---- the tests ----
 
 
 def into_a_folder(bin_dir, seconds, kills):
-    with Cluster(bin_dir, controllers=3 if SERVERS else 1, deliveries=WORKERS) as cluster:
+    with old_cluster(bin_dir) as cluster:
         return once(cluster, Folder(cluster), seconds, kills)
 
 
@@ -399,7 +416,7 @@ def refused_upload(cluster, store, way):
 def into_a_store(bin_dir, seconds, kills, name, program, large):
     store = {"garage": Garage, "minio": Minio, "seaweedfs": Seaweedfs}[name](program)
     try:
-        with Cluster(bin_dir, controllers=3 if SERVERS else 1, deliveries=WORKERS) as cluster, Way(store.port) as way:
+        with old_cluster(bin_dir) as cluster, Way(store.port) as way:
             store.define(cluster, port=None if large else way.port)
             if large:
                 return in_parts(cluster, store, kills or 20)
@@ -425,9 +442,12 @@ def store_program(name="garage"):
 
 
 def main():
-    arguments = arguments_of(__doc__, "--seconds", "--kills", "--store", "--servers", "--large")
+    arguments = arguments_of(__doc__, "--seconds", "--kills", "--store", "--servers", "--large", "--formats")
     seconds, kills, name = float(arguments.seconds or 14), int(arguments.kills or 0), arguments.store or "garage"
     SERVERS.extend([arguments.servers] if arguments.servers else [])
+    if arguments.formats:
+        find_pyarrow()
+        DELIVERIES.update({name: ("--interval", "500ms", *words) for name, words in FORMATS.items()})
     if os.environ.get(NAMESPACE):  # the second half, inside a network that has only loopback
         return run_all([(f"each record once in a real store, {name}",
                          lambda: into_a_store(arguments.bin, seconds, kills, name, os.environ[NAMESPACE], arguments.large))])

@@ -1,4 +1,5 @@
 """The way to a store on loopback, on which requests fail, dawdle, are garbled, or arrive when their sender has long given them up."""
+import calendar
 import http.client
 import http.server
 import random
@@ -25,7 +26,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
             return
         time.sleep(way.delay)
-        status, tag, answer = (503, "", b"") if way.refuses(self.command, self.path) else way.ask(request)
+        if abs(calendar.timegm(time.strptime(self.headers["x-amz-date"], "%Y%m%dT%H%M%SZ")) - time.time()) > 900:  # as S3 does
+            status, tag, answer = 403, "", b"<Error><Code>RequestTimeTooSkewed</Code></Error>"
+        else:
+            status, tag, answer = (503, "", b"") if way.refuses(self.command, self.path) else way.ask(request)
         self.send_response(status)
         self.send_header("ETag", tag)
         self.send_header("Content-Length", str(len(answer)))
