@@ -274,7 +274,7 @@ void log_apply_advance(struct store *store, bool all)
     uint32_t left;
     uint64_t serial;
     bool move = !store->file_refused && journal_left_file(store->journal, &left, &serial);
-    if (write || sync || move || make_file != UINT32_MAX) {
+    if (write || sync || move || make_file != UINT32_MAX || extents_owe_space(store->extents)) {
         job_start(store, write ? ready : 0, sync, make_file);
     }
 }

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "broker/log/extents_private.h"
 
-enum { RETRIES = 16 };
+enum { RETRIES = 16, PUNCHES_AT_A_TIME = 8 };
 
 static void lock(struct extents *x)
 {
@@ -58,6 +58,7 @@ static struct bulk_file *file_make(struct extents *x, uint64_t serial)
 
 static void file_forget(struct extents *x, struct bulk_file *file)
 {
+    atomic_fetch_sub(&x->owed, file->moved ? file->range_count : 0);
     free(file->range);
     x->file_count--;
     memmove(file, file + 1, (x->file_count - (size_t)(file - x->file)) * sizeof(*file));
@@ -145,61 +146,70 @@ static void remove_file(struct extents *x, uint64_t serial)
     (void)x->under->unlink(x->under->context, path); /* else the next start does it */
 }
 
-enum fate { FATE_STAYS, FATE_PUNCHED, FATE_GONE };
-
-/* `pass` 0 counts all of them, so that 1 punches nothing of a file that goes. */
-static enum fate drop_locked(struct extents *x, const struct extent *extent, int pass)
+/* True: its file has nothing else, and is forgotten. */
+static bool drop_locked(struct extents *x, const struct extent *extent)
 {
     struct bulk_file *file = file_find(x, extent->serial);
     if (file == NULL) {
-        return FATE_STAYS;
+        return false;
     }
-    if (pass == 0) {
-        file->count -= file->count > 0 ? 1 : 0;
+    file->count -= file->count > 0 ? 1 : 0;
+    if (!file->moved) { /* the journal may need it; extents_move() sees to it */
         for (uint32_t i = 0; i < file->range_count; i++) {
             if (file->range[i].offset == extent->offset) {
                 file->range[i] = file->range[--file->range_count];
                 break;
             }
         }
-        return FATE_STAYS;
+        return false;
     }
-    if (!file->moved) {
-        return FATE_STAYS; /* the journal may need it; extents_move() sees to it */
+    if (file->count == 0) {
+        file_forget(x, file);
+        return true;
     }
-    if (file->count > 0) {
-        return FATE_PUNCHED;
+    if (ARRAY_ROOM(file->range, file->range_count, file->range_capacity)) { /* or it stays */
+        file->range[file->range_count++] =
+            (struct bulk_range){.offset = extent->offset, .bytes = extent->bytes};
+        atomic_fetch_add(&x->owed, 1);
     }
-    file_forget(x, file);
-    return FATE_GONE;
+    return false;
 }
 
 void bulk_drop(struct extents *x, const struct view_item *item, uint32_t count)
 {
-    lock(x);
     for (uint32_t i = 0; i < count; i++) {
-        (void)drop_locked(x, &item[i].extent, 0);
-    }
-    unlock(x);
-    int fd = -1;
-    uint64_t open = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        const struct extent *extent = &item[i].extent;
         lock(x);
-        enum fate fate = drop_locked(x, extent, 1);
+        bool gone = drop_locked(x, &item[i].extent);
         unlock(x);
-        if (fate == FATE_GONE) {
-            remove_file(x, extent->serial);
-        } else if (fate == FATE_PUNCHED) {
-            if (fd < 0 || open != extent->serial) {
-                if (fd >= 0) {
-                    (void)x->under->close(x->under->context, fd);
-                }
-                fd = bulk_open(x, extent->serial, O_RDWR);
-                open = extent->serial;
-            }
-            punch(x, fd, extent->offset, extent->offset + (uint64_t)extent->bytes);
+        if (gone) {
+            remove_file(x, item[i].extent.serial);
         }
+    }
+}
+
+bool extents_owe_space(const struct extents *x)
+{
+    return atomic_load(&x->owed) > 0;
+}
+
+void extents_give_space(struct extents *x)
+{
+    struct bulk_range range[PUNCHES_AT_A_TIME];
+    uint32_t count = 0;
+    uint64_t serial = 0;
+    lock(x);
+    for (uint32_t i = 0; i < x->file_count && count == 0; i++) {
+        struct bulk_file *file = &x->file[i];
+        serial = file->serial;
+        while (file->moved && file->range_count > 0 && count < PUNCHES_AT_A_TIME) {
+            range[count++] = file->range[--file->range_count];
+        }
+    }
+    atomic_fetch_sub(&x->owed, count);
+    unlock(x);
+    int fd = count == 0 ? -1 : bulk_open(x, serial, O_RDWR);
+    for (uint32_t i = 0; i < count; i++) {
+        punch(x, fd, range[i].offset, range[i].offset + (uint64_t)range[i].bytes);
     }
     if (fd >= 0) {
         (void)x->under->close(x->under->context, fd);

@@ -58,3 +58,9 @@ NODISCARD enum status extents_refer(struct extents *x, int fd, const char *path,
 bool extents_need(struct extents *x, uint32_t number, uint64_t serial);
 /* Moves it out of the journal, which needs it no more. Durable when this returns. */
 NODISCARD enum status extents_move(struct extents *x, uint32_t number, uint64_t serial);
+
+/* Giving a batch's space back may take the filesystem a millisecond, and a deleted stream leaves
+ * thousands. So it is owed at first, and given a few batches at a time, between other work. What is
+ * owed at a crash goes with its file. */
+bool extents_owe_space(const struct extents *x);
+void extents_give_space(struct extents *x);

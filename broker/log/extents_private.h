@@ -9,7 +9,6 @@
 
 enum { EXTENT_SLOT_BYTES = 32, EXTENTS_UNIT = 4096, EXTENTS_AHEAD = 32 };
 
-/* A range of a bulk file that a segment needs. */
 struct bulk_range {
     uint32_t offset, bytes;
 };
@@ -19,7 +18,7 @@ struct bulk_file {
     uint32_t number; /* while it is the journal's */
     bool moved;
     uint32_t count;           /* extents that refer to it */
-    struct bulk_range *range; /* the same, until it is moved */
+    struct bulk_range *range; /* the same, until it is moved; then those to be given back */
     uint32_t range_count, range_capacity;
 };
 
@@ -48,7 +47,8 @@ struct extents {
     const char *dir;
     pthread_mutex_t mutex; /* for what follows; held for no call of the disk */
     atomic_bool in_use;
-    struct bulk_file *file; /* by serial */
+    atomic_uint_fast64_t owed; /* ranges of moved files */
+    struct bulk_file *file;    /* by serial */
     uint32_t file_count, file_capacity;
     struct view **view; /* by descriptor */
     int view_capacity;
@@ -76,7 +76,7 @@ NODISCARD enum status view_shorten(const struct disk *disk, struct view *view, u
 
 /* bulk.c */
 NODISCARD enum status bulk_add(struct extents *x, const struct extent *extent);
-/* The segment does without them: gives their space back. */
+/* The segment does without them. A file goes with its last one; the others' space is owed. */
 void bulk_drop(struct extents *x, const struct view_item *item, uint32_t count);
 /* A file of DIR/bulk. */
 NODISCARD enum status bulk_found(struct extents *x, uint64_t serial);

@@ -429,6 +429,9 @@ static void make_room(struct store *store, const struct apply_job *job)
         }
         status_ignore(status, "told in its turn");
     }
+    while (extents_owe_space(store->extents)) {
+        extents_give_space(store->extents);
+    }
 }
 
 void log_apply_run(struct task *task)
@@ -459,6 +462,9 @@ void log_apply_run(struct task *task)
     }
     if (job->move_file != UINT32_MAX) {
         job->moved = extents_move(store->extents, job->move_file, job->move_serial);
+    }
+    if (extents_owe_space(store->extents)) {
+        extents_give_space(store->extents);
     }
     if (job->status == STATUS_OK && job->sync) {
         dirty_take(store, &store->sync.unsynced);

@@ -2,6 +2,8 @@
 #include "broker/log/extents.h"
 
 #include <dirent.h>
+#include <poll.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,13 +17,18 @@
 
 enum { PAYLOAD = 10000, BATCHES = 250 };
 
-static void begin(struct store_fixture *f)
+static void open_with_bulk(struct store_fixture *f)
 {
-    fixture_init(f);
     f->options.journal_file_bytes = 256 * 1024;
     f->options.journal_files = 16;
     f->options.bulk_bytes = 4000;
     fixture_open(f);
+}
+
+static void begin(struct store_fixture *f)
+{
+    fixture_init(f);
+    open_with_bulk(f);
 }
 
 static void reopen(struct store_fixture *f)
@@ -144,6 +151,47 @@ TEST(trimming_one_stream_gives_its_space_back)
     fixture_wait(&f, lsn);
     settle(&f);
     assert_int_equal(fixture_files_in(&f, "bulk"), 0);
+    fixture_release(&f);
+}
+
+static atomic_uint punches;
+
+static int count_punch(void *context, int fd, uint64_t at, uint64_t size)
+{
+    punches++;
+    return disk_os()->punch(context, fd, at, size);
+}
+
+/* Until the writer has done what it was given, and has been given the next. */
+static void next_job(struct store_fixture *f)
+{
+    (void)poll(&(struct pollfd){.fd = store_event_fd(f->store), .events = POLLIN}, 1, 100);
+    assert_int_equal(store_poll(f->store, &f->synced), STATUS_OK);
+}
+
+TEST(the_space_of_a_deleted_shard_goes_back_between_other_work)
+{
+    struct store_fixture f;
+    struct disk disk = *disk_os();
+    disk.punch = count_punch;
+    fixture_init(&f);
+    f.options.disk = &disk;
+    open_with_bulk(&f);
+    struct shard_log *log[] = {fixture_create(&f, 1), fixture_create(&f, 2)};
+    fill(&f, log, 2, BATCHES);
+    uint64_t before = space_of(&f, "bulk"), lsn;
+    punches = 0;
+    assert_int_equal(store_delete_shard(f.store, log[0], false, &lsn), STATUS_OK);
+    fixture_wait(&f, lsn);
+    for (int i = 0; i < 600 && punches == 0; i++) {
+        next_job(&f);
+    }
+    (void)usleep(200 * 1000); /* a job that does it all would be done by now */
+    assert_in_range(punches, 1, BATCHES / 4);
+    settle(&f);
+    assert_true(punches > BATCHES / 2);
+    assert_true(space_of(&f, "bulk") < before * 85 / 100);
+    assert_int_equal(fixture_check_log(&f, log[1]), 2 * BATCHES);
     fixture_release(&f);
 }
 
