@@ -70,6 +70,7 @@ void sqlite_takes_turns(void)
         (void)pthread_mutex_init(&fixed[i].mutex, NULL);
     }
     CHECK(sqlite3_config(SQLITE_CONFIG_MUTEX, &methods) == SQLITE_OK);
+    CHECK(sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0) == SQLITE_OK); /* as in a controller */
 }
 
 void sqlite_seed(uint64_t seed)

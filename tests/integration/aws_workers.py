@@ -102,23 +102,33 @@ def with_fleet(bin_dir, version):
                 worker.kill()
 
 
+def seconds_to_begin(cluster, application, env):
+    """Without the library's wait for other workers, which is random: up to ten rounds of 3 s, each of which it logs."""
+    def rounds():
+        with open(worker.errors, encoding="utf-8") as log:
+            return log.read().count("Lease table is still empty")
+
+    begin = time.monotonic()
+    worker = Program(cluster, VERSIONS[0], "Libraries", "words", 0, "polling", env=env, settings=[
+        f"-Dclient={VERSIONS[0]}", f"-Dapplication={application}", "-Dorg.slf4j.simpleLogger.log.software.amazon.kinesis.coordinator.Scheduler=info"])
+    before = rounds()
+    try:
+        worker.wait("the first record", lambda: worker.of("polling", "record"))
+        expect(rounds() > before, "the library does not log its waiting")
+        return round(time.monotonic() - begin - 3 * (rounds() - before), 1)
+    finally:
+        worker.kill()
+
+
 def new_applications_begin(bin_dir):
-    """The times are shown, not compared: the library waits for a random time of up to 30 s."""
     took = {"Weir": [], "DynamoDB Local": []}
     with Cluster(bin_dir) as cluster, Local() as local:
         local.client(cluster)
         cluster.create("words", 2)
         cluster.run("weir", "put", "words", stdin="0\n")
         for number, tables in enumerate([*took] * 3):
-            begin = time.monotonic()
-            worker = Program(cluster, VERSIONS[0], "Libraries", "words", 0, "polling",
-                             settings=[f"-Dclient={VERSIONS[0]}", f"-Dapplication=new-{number}"],
-                             env={} if tables == "Weir" else {"AWS_ENDPOINT_URL_DYNAMODB": f"http://127.0.0.1:{local.port}"})
-            try:
-                worker.wait("the first record", lambda worker=worker: worker.of("polling", "record"))
-            finally:
-                worker.kill()
-            took[tables].append(round(time.monotonic() - begin, 1))
+            env = {} if tables == "Weir" else {"AWS_ENDPOINT_URL_DYNAMODB": f"http://127.0.0.1:{local.port}"}
+            took[tables].append(seconds_to_begin(cluster, f"new-{number}", env))
     return f"seconds to the first record: {took}"
 
 

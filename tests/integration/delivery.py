@@ -185,7 +185,7 @@ class Workers(threading.Thread):
     def begin(self, number):
         home = os.path.join(self.cluster.dir, f"delivery-{number}")
         clock = {"LD_PRELOAD": FAKETIME[0], "FAKETIME": "+1h" if number == 1 else "-1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-                 "DONT_FAKE_MONOTONIC": "1"} if FAKETIME else {}
+                 "DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"} if FAKETIME else {}
         with open(os.path.join(home, "log"), "ab") as log:
             self.processes[number] = subprocess.Popen([os.path.join(self.cluster.bin, "weir-delivery"), "--config", os.path.join(home, "config")],
                                                       stdout=log, stderr=log, env=os.environ | clock)

@@ -6,11 +6,12 @@ boto3 comes from where Python finds it, else from an index into build/venv; with
 usage: neighbours.py --bin DIR [--only NAME]"""
 import concurrent.futures
 import os
+import subprocess
 import sys
 import time
 import urllib.request
 
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, arguments_of, expect, run_all, wait_until
 from kinesis_api import with_boto3
 
 
@@ -154,6 +155,30 @@ def test_gathered_writes(cluster):
             cluster.local(verb, name)
     expect(at.get_item(TableName="gathered", Key=key(0))["Item"]["note"] == {"S": "before the kill"}, "a kill lost an item")
     at.delete_table(TableName="gathered")
+
+
+def test_backup_on_a_failing_disk(cluster):
+    """Gathered items cannot be committed: the controller ends, and no backup comes out that lacks them."""
+    at, active = client(cluster, "dynamodb"), cluster.active_controller()
+    at.create_table(**dict(LEASES, TableName="failing"))
+    wal, backup = os.path.join(cluster.dir, active, "data", "state.db-wal"), os.path.join(cluster.dir, "failing.backup")
+    with subprocess.Popen(["strace", "-o", "/dev/null", "-P", wal, "-e", "inject=pwrite64:error=EIO", "-p", str(cluster.pid(active))],
+                          stderr=subprocess.PIPE, text=True) as tracer:
+        try:
+            if "attached" not in tracer.stderr.readline():
+                return "skipped: strace may not attach"
+            at.put_item(TableName="failing", Item=lease(0, 0, note="on a failing disk"))
+            cluster.run("weirctl", "controller", "backup", "--out", backup, check=False)
+            wait_until(lambda: tracer.poll() is not None, 60, "the controller goes on")
+        finally:
+            tracer.terminate()
+    cluster.local("start", active)
+    if os.path.exists(backup):  # another controller has made it
+        with open(backup, "rb") as file:
+            expect(b"on a failing disk" in file.read(), "a backup lacks an item that was acknowledged")
+    expect(at.get_item(TableName="failing", Key=key(0), ConsistentRead=True)["Item"]["note"] == {"S": "on a failing disk"}, "the item is lost")
+    at.delete_table(TableName="failing")
+    return None
 
 
 def lose_first_answer(cluster, at, operation, pause=0.0):
