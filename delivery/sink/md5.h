@@ -7,5 +7,5 @@
 
 enum { MD5_BYTES = 16, MD5_LANES = 8 };
 
-/* `count` is 1 to MD5_LANES. It takes as long as the longest text alone would. */
+/* `count` is 1 to MD5_LANES. The time depends on the longest text; one alone is for OpenSSL. */
 void md5_each(const struct bytes *texts, size_t count, uint8_t (*out)[MD5_BYTES]);
