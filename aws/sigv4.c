@@ -2,28 +2,14 @@
 
 #include <ctype.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
-#include <stdio.h>
 
 #include "aws/sigv4_private.h"
+#include "base/hex.h"
+#include "base/sha256.h"
 
 #define MISMATCH                                                                                 \
     "The request signature we calculated does not match the signature you provided. Check your " \
     "AWS Secret Access Key and signing method. Consult the service documentation for details."
-
-/* ---- keys ---- */
-
-static enum status hmac(const void *key, size_t key_size, struct bytes text, uint8_t out[32])
-{
-    static const uint8_t nothing[1];
-    unsigned size = 32;
-    const uint8_t *data = text.data ? text.data : nothing;
-    return key_size <= INT32_MAX &&
-                   HMAC(EVP_sha256(), key, (int)key_size, data, text.size, out, &size)
-               ? STATUS_OK
-               : STATUS_NO_MEMORY;
-}
 
 /* ---- limits and what must be there ---- */
 
@@ -185,16 +171,6 @@ static enum status check_signed(const struct sigv4_request *request,
     return STATUS_OK;
 }
 
-static void hex(const uint8_t bytes[32], char out[65])
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < 32; i++) {
-        out[2 * i] = digits[bytes[i] >> 4];
-        out[2 * i + 1] = digits[bytes[i] & 15];
-    }
-    out[64] = 0;
-}
-
 /* The hash that the client names, where it does, is that of what came. */
 static enum status check_body(const struct sigv4_request *request, struct arena *arena,
                               struct api_error *error)
@@ -207,7 +183,7 @@ static enum status check_body(const struct sigv4_request *request, struct arena 
         return refuse(error, arena, "Unsigned and streamed payloads are not accepted.");
     }
     char ours[65];
-    hex(request->body_hash, ours);
+    hex_write(request->body_hash, SHA256_BYTES, ours);
     return bytes_equal(named->value, bytes_of_string(ours))
                ? STATUS_OK
                : refuse(error, arena,
@@ -282,13 +258,8 @@ static enum status check_time(const struct sigv4_time *when, const struct sigv4_
 
 /* ---- the signature ---- */
 
-static void feed(EVP_MD_CTX *digest, const void *data, size_t size, bool *ok)
-{
-    *ok = *ok && (size == 0 || EVP_DigestUpdate(digest, data, size) == 1);
-}
-
 /* Blanks around a value go, those within become one. */
-static void feed_value(EVP_MD_CTX *digest, struct bytes value, bool *ok)
+static void feed_value(struct sha256 *digest, struct bytes value)
 {
     size_t at = 0;
     bool first = true;
@@ -303,77 +274,70 @@ static void feed_value(EVP_MD_CTX *digest, struct bytes value, bool *ok)
             end++;
         }
         if (end > at && blanks && !first) {
-            feed(digest, " ", 1, ok);
+            sha256_add(digest, bytes_of_string(" "));
         }
-        feed(digest, value.data + at, end - at, ok);
+        sha256_add(digest, bytes_of(value.data + at, end - at));
         first = false;
         at = end;
     }
 }
 
 /* name:value,value\n */
-static void feed_header(EVP_MD_CTX *digest, const struct sigv4_request *request, struct bytes name,
-                        bool *ok)
+static void feed_header(struct sha256 *digest, const struct sigv4_request *request,
+                        struct bytes name)
 {
     bool is_host;
     const struct sigv4_header *header = signed_header(request, name, &is_host);
-    feed(digest, name.data, name.size, ok);
-    feed(digest, ":", 1, ok);
-    feed_value(digest, header->value, ok);
+    sha256_add(digest, name);
+    sha256_add(digest, bytes_of_string(":"));
+    feed_value(digest, header->value);
     const struct sigv4_header *end = request->headers + request->header_count;
     for (const struct sigv4_header *other = header + 1; other < end; other++) {
         if (!is_host && bytes_equal(other->name, name)) {
-            feed(digest, ",", 1, ok);
-            feed_value(digest, other->value, ok);
+            sha256_add(digest, bytes_of_string(","));
+            feed_value(digest, other->value);
         }
     }
-    feed(digest, "\n", 1, ok);
+    sha256_add(digest, bytes_of_string("\n"));
 }
 
 /* SHA-256 of the canonical request: the bytes as they came. */
-static bool hash_request(const struct sigv4_request *request, const struct sigv4_parts *parts,
-                         uint8_t out[32])
+static void hash_request(const struct sigv4_request *request, const struct sigv4_parts *parts,
+                         uint8_t out[SHA256_BYTES])
 {
-    EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    bool ok = digest && EVP_DigestInit_ex(digest, EVP_sha256(), NULL) == 1;
-    feed(digest, request->method.data, request->method.size, &ok);
-    feed(digest, "\n", 1, &ok);
-    feed(digest, request->path.data, request->path.size, &ok);
-    feed(digest, "\n", 1, &ok);
-    feed(digest, request->query.data, request->query.size, &ok);
-    feed(digest, "\n", 1, &ok);
-    for (uint32_t i = 0; ok && i < parts->name_count; i++) {
-        feed_header(digest, request, parts->names[i], &ok);
+    struct sha256 digest = sha256_begin();
+    sha256_add(&digest, request->method);
+    sha256_add(&digest, bytes_of_string("\n/\n\n")); /* the path is / and the query empty */
+    for (uint32_t i = 0; i < parts->name_count; i++) {
+        feed_header(&digest, request, parts->names[i]);
     }
-    feed(digest, "\n", 1, &ok);
-    feed(digest, parts->signed_headers.data, parts->signed_headers.size, &ok);
-    feed(digest, "\n", 1, &ok);
-    char body[65];
-    hex(request->body_hash, body);
-    feed(digest, body, 64, &ok);
-    unsigned size = 32;
-    ok = ok && EVP_DigestFinal_ex(digest, out, &size) == 1;
-    EVP_MD_CTX_free(digest);
-    return ok;
+    sha256_add(&digest, bytes_of_string("\n"));
+    sha256_add(&digest, parts->signed_headers);
+    char body[2 * SHA256_BYTES + 2] = "\n";
+    hex_write(request->body_hash, SHA256_BYTES, body + 1);
+    sha256_add(&digest, bytes_of_string(body));
+    sha256_end(&digest, out);
 }
 
-static enum status sign(const struct sigv4_request *request, const struct sigv4_parts *parts,
-                        const struct sigv4_time *when, const struct sigv4_rules *rules,
-                        const uint8_t key[SIGV4_KEY_BYTES], uint8_t out[32])
+static void sign(const struct sigv4_request *request, const struct sigv4_parts *parts,
+                 const struct sigv4_time *when, const struct sigv4_rules *rules,
+                 const uint8_t key[SIGV4_KEY_BYTES], uint8_t out[32])
 {
-    uint8_t hash[32];
-    if (!hash_request(request, parts, hash)) {
-        return STATUS_NO_MEMORY;
-    }
-    char hash_text[65];
-    hex(hash, hash_text);
-    char text[512];
-    int size = snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%.8s/%s/%s/aws4_request\n%s",
-                        when->text, when->text, rules->region, rules->service, hash_text);
-    if (size < 0 || (size_t)size >= sizeof text) {
-        return STATUS_NO_MEMORY; /* no region of ours is so long */
-    }
-    return hmac(key, SIGV4_KEY_BYTES, bytes_of(text, (size_t)size), out);
+    uint8_t hash[SHA256_BYTES];
+    char hash_text[2 * SHA256_BYTES + 1];
+    hash_request(request, parts, hash);
+    hex_write(hash, sizeof(hash), hash_text);
+    const struct bytes text[] = {bytes_of_string("AWS4-HMAC-SHA256\n"),
+                                 bytes_of_string(when->text),
+                                 bytes_of_string("\n"),
+                                 bytes_of(when->text, SIGV4_DATE_BYTES - 1),
+                                 bytes_of_string("/"),
+                                 bytes_of_string(rules->region),
+                                 bytes_of_string("/"),
+                                 bytes_of_string(rules->service),
+                                 bytes_of_string("/aws4_request\n"),
+                                 bytes_of_string(hash_text)};
+    sha256_mac(bytes_of(key, SIGV4_KEY_BYTES), text, sizeof(text) / sizeof(*text), out);
 }
 
 static enum status no_key(enum sigv4_key found, struct arena *arena, struct api_error *error)
@@ -406,11 +370,8 @@ static enum status check_signature(const struct sigv4_request *request,
         rules->lookup(result.access_key, date, result.token, key, result.principal, rules->data);
     /* An unknown key takes the same time: its HMAC is made too, with whatever `key` holds. */
     uint8_t ours[32];
-    enum status status = sign(request, parts, when, rules, key, ours);
+    sign(request, parts, when, rules, key, ours);
     OPENSSL_cleanse(key, sizeof key);
-    if (status != STATUS_OK) {
-        return api_error_of_status(error, status);
-    }
     bool same = CRYPTO_memcmp(ours, parts->signature_bytes, sizeof ours) == 0;
     if (found != SIGV4_KEY_FOUND) {
         return no_key(found, arena, error);

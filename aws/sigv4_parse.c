@@ -103,8 +103,12 @@ static enum status parse_time(const struct sigv4_header *header, struct arena *a
 {
     uint64_t unix_ms;
     bool amz = bytes_equal(header->name, bytes_of_string("x-amz-date"));
-    if (!parse_basic(header->value, &unix_ms) &&
-        (amz || !parse_http_date(header->value, &unix_ms))) {
+    if (parse_basic(header->value, &unix_ms)) {
+        *out = (struct sigv4_time){.unix_ms = unix_ms};
+        memcpy(out->text, header->value.data, SIGV4_TIME_BYTES - 1);
+        return STATUS_OK;
+    }
+    if (amz || !parse_http_date(header->value, &unix_ms)) {
         struct bytes shown =
             bytes_of(header->value.data, header->value.size < 64 ? header->value.size : 64);
         return api_error_set(error, arena, EXCEPTION_INCOMPLETE_SIGNATURE,

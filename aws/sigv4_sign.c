@@ -6,18 +6,10 @@
 #include <string.h>
 #include <time.h>
 
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
-
 #include "base/cleanup.h"
 #include "base/credentials.h"
-
-static void write_hex(const uint8_t *from, size_t size, char *out)
-{
-    for (size_t i = 0; i < size; i++) {
-        (void)snprintf(out + 2 * i, 3, "%02x", from[i]);
-    }
-}
+#include "base/hex.h"
+#include "base/sha256.h"
 
 enum status sigv4_encode(struct bytes text, bool slashes, struct buf *out)
 {
@@ -76,27 +68,24 @@ static enum status write_signature(const struct sigv4_signing *s, const char *da
 {
     uint8_t key[SIGNING_KEY_BYTES], hash[32];
     char day[SIGNING_DATE_BYTES], hex[SIGV4_HASH_TEXT_BYTES], text[512];
-    unsigned size = 0;
     memcpy(day, date, 8);
     day[8] = '\0';
     enum status status =
         signing_key_derive(bytes_of_string(s->secret), day, s->region, s->service, key);
-    if (status != STATUS_OK ||
-        EVP_Digest(canonical.data, canonical.size, hash, NULL, EVP_sha256(), NULL) != 1) {
-        return STATUS_NO_MEMORY;
+    if (status != STATUS_OK) {
+        return status;
     }
-    write_hex(hash, sizeof(hash), hex);
+    sha256_of(canonical, hash);
+    hex_write(hash, sizeof(hash), hex);
     int length = snprintf(text, sizeof(text), "AWS4-HMAC-SHA256\n%s\n%s/%s/%s/aws4_request\n%s",
                           date, day, s->region, s->service, hex);
     if (length < 0 || (size_t)length >= sizeof(text)) {
         return STATUS_INVALID;
     }
-    if (HMAC(EVP_sha256(), key, sizeof(key), (const uint8_t *)text, (size_t)length, hash, &size) ==
-        NULL) {
-        return STATUS_NO_MEMORY;
-    }
+    const struct bytes whole = bytes_of(text, (size_t)length);
+    sha256_mac(bytes_of(key, sizeof(key)), &whole, 1, hash);
     explicit_bzero(key, sizeof(key));
-    write_hex(hash, sizeof(hash), out);
+    hex_write(hash, sizeof(hash), out);
     return STATUS_OK;
 }
 
@@ -113,7 +102,7 @@ enum status sigv4_sign(const struct sigv4_signing *s, struct sigv4_signed *out)
     if (s->is_body_unsigned) {
         (void)snprintf(out->body_hash, sizeof(out->body_hash), "UNSIGNED-PAYLOAD");
     } else {
-        write_hex(s->body_hash, sizeof(s->body_hash), out->body_hash);
+        hex_write(s->body_hash, sizeof(s->body_hash), out->body_hash);
     }
     memcpy(headers, s->headers, s->header_count * sizeof(*headers));
     headers[s->header_count] = (struct sigv4_sign_header){"x-amz-date", out->date};

@@ -4,7 +4,8 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
+
+#include "base/sha256.h"
 
 const char *const signing_services[SIGNING_SERVICES] = {
     [SIGNING_KINESIS] = "kinesis",
@@ -25,37 +26,25 @@ enum signing_service signing_service_of(const char *name)
 /* What no string to sign begins with: those begin with the algorithm's name. */
 #define SESSION_PURPOSE "temporary credentials\n"
 
-static enum status hmac(const void *key, size_t key_size, struct bytes text,
-                        uint8_t out[SIGNING_KEY_BYTES])
-{
-    unsigned size = SIGNING_KEY_BYTES;
-    return HMAC(EVP_sha256(), key, (int)key_size, text.data, text.size, out, &size) != NULL
-               ? STATUS_OK
-               : STATUS_NO_MEMORY;
-}
-
 enum status signing_key_derive(struct bytes secret, const char *date, const char *region,
                                const char *service, uint8_t out[SIGNING_KEY_BYTES])
 {
     uint8_t first[4 + SIGNING_SECRET_MAX] = "AWS4";
-    uint8_t key[SIGNING_KEY_BYTES];
     if (secret.size > SIGNING_SECRET_MAX) {
         return STATUS_NO_MEMORY; /* no secret of ours is so long */
     }
     if (secret.size > 0) {
         memcpy(first + 4, secret.data, secret.size);
     }
-    enum status status = hmac(first, 4 + secret.size, bytes_of_string(date), key);
-    const char *const steps[] = {region, service, "aws4_request"};
-    for (size_t i = 0; status == STATUS_OK && i < sizeof(steps) / sizeof(steps[0]); i++) {
-        status = hmac(key, sizeof(key), bytes_of_string(steps[i]), key);
-    }
-    if (status == STATUS_OK) {
-        memcpy(out, key, sizeof(key));
+    const char *const steps[] = {date, region, service, "aws4_request"};
+    struct bytes key = bytes_of(first, 4 + secret.size);
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        const struct bytes text = bytes_of_string(steps[i]);
+        sha256_mac(key, &text, 1, out);
+        key = bytes_of(out, SIGNING_KEY_BYTES);
     }
     OPENSSL_cleanse(first, sizeof(first));
-    OPENSSL_cleanse(key, sizeof(key));
-    return status;
+    return STATUS_OK;
 }
 
 /* ---- session tokens: "1.OWNER.20150830.1440938160.WEIT…" ---- */
@@ -118,20 +107,16 @@ enum status session_token_parse(struct bytes text, struct session_token *out)
 enum status session_secret(const uint8_t key[SIGNING_KEY_BYTES], struct bytes token,
                            char out[TEMPORARY_SECRET_BYTES])
 {
-    uint8_t text[sizeof(SESSION_PURPOSE) - 1 + SESSION_TOKEN_BYTES] = SESSION_PURPOSE;
+    const struct bytes text[] = {bytes_of_string(SESSION_PURPOSE), token};
     uint8_t digest[SIGNING_KEY_BYTES], encoded[48];
-    size_t size = sizeof(SESSION_PURPOSE) - 1;
     if (token.size > SESSION_TOKEN_BYTES) {
         return STATUS_NO_MEMORY; /* no token of ours is so long */
     }
-    memcpy(text + size, token.data, token.size);
-    enum status status = hmac(key, SIGNING_KEY_BYTES, bytes_of(text, size + token.size), digest);
-    if (status == STATUS_OK) {
-        (void)EVP_EncodeBlock(encoded, digest, sizeof(digest));
-        memcpy(out, encoded, TEMPORARY_SECRET_BYTES - 1);
-        out[TEMPORARY_SECRET_BYTES - 1] = '\0';
-    }
+    sha256_mac(bytes_of(key, SIGNING_KEY_BYTES), text, 2, digest);
+    (void)EVP_EncodeBlock(encoded, digest, sizeof(digest));
+    memcpy(out, encoded, TEMPORARY_SECRET_BYTES - 1);
+    out[TEMPORARY_SECRET_BYTES - 1] = '\0';
     OPENSSL_cleanse(digest, sizeof(digest));
     OPENSSL_cleanse(encoded, sizeof(encoded));
-    return status;
+    return STATUS_OK;
 }

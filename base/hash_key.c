@@ -1,9 +1,9 @@
+#define OPENSSL_SUPPRESS_DEPRECATED /* MD5(): by way of EVP each key costs an allocation */
 #include "base/hash_key.h"
 
 #include <string.h>
 
-#include <openssl/evp.h>
-#include <pthread.h>
+#include <openssl/md5.h>
 
 __extension__ typedef unsigned __int128 u128;
 
@@ -17,26 +17,11 @@ static struct hash_key from_u128(u128 n)
     return (struct hash_key){.high = (uint64_t)(n >> 64), .low = (uint64_t)n};
 }
 
-/* Fetched once: OpenSSL 3 otherwise looks the algorithm up in every call. */
-static EVP_MD *md5;
-static pthread_once_t md5_once = PTHREAD_ONCE_INIT;
-
-static void fetch_md5(void)
+struct hash_key hash_key_of_partition_key(struct bytes key)
 {
-    md5 = EVP_MD_fetch(NULL, "MD5", NULL);
-}
-
-enum status hash_key_of_partition_key(struct bytes key, struct hash_key *out)
-{
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-    (void)pthread_once(&md5_once, fetch_md5);
-    if (md5 == NULL || EVP_Digest(key.data, key.size, digest, &size, md5, NULL) != 1 ||
-        size != HASH_KEY_BYTES) {
-        return STATUS_NO_MEMORY;
-    }
-    *out = hash_key_from_bytes(digest);
-    return STATUS_OK;
+    uint8_t digest[HASH_KEY_BYTES];
+    (void)MD5(key.data, key.size, digest);
+    return hash_key_from_bytes(digest);
 }
 
 struct hash_range hash_range_of(uint32_t index, uint32_t count)

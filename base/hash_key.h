@@ -32,8 +32,8 @@ static inline bool hash_range_has(struct hash_range range, struct hash_key key)
 }
 
 /* MD5 of the partition key, read as a big-endian number: where Kinesis puts a record that names no
- * explicit hash key. Any thread. NO_MEMORY when OpenSSL cannot allocate. */
-NODISCARD enum status hash_key_of_partition_key(struct bytes key, struct hash_key *out);
+ * explicit hash key. Any thread. */
+struct hash_key hash_key_of_partition_key(struct bytes key);
 
 /* Range `index` of `count` equal ones over the whole space; the last takes what the division
  * leaves. */

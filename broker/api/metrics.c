@@ -49,10 +49,8 @@ uint32_t api_third_copy_ms(const struct api *api, uint64_t shard)
 
 static void note(struct api *api, const struct route_shard *row, const struct record *record)
 {
-    struct hash_key key = record->hash_key;
-    if (!record->has_hash_key && hash_key_of_partition_key(record->key, &key) != STATUS_OK) {
-        return;
-    }
+    struct hash_key key =
+        record->has_hash_key ? record->hash_key : hash_key_of_partition_key(record->key);
     loads_note(api->loads, row->shard, row->range, key, record->data.size + record->key.size);
 }
 

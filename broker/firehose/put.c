@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <openssl/evp.h>
 #include <openssl/rand.h>
 
 #include "base/hash_key.h"
+#include "base/hex.h"
+#include "base/sha256.h"
 #include "base/text.h"
 #include "broker/firehose/internal.h"
 #include "broker/kept/kept.h"
@@ -261,19 +262,15 @@ static void go(struct put *put)
 /* ---- the batch ---- */
 
 /* Who sends from where: the shard, and the partition key of all their records. */
-static bool choose_key(struct put *put)
+static void choose_key(struct put *put)
 {
     const struct service_request *r = put->call->r;
     uint8_t digest[DIGEST_BYTES];
     char text[256];
     int length = snprintf(text, sizeof(text), "%s %s", r->caller.access_key, r->http->source);
-    if (EVP_Digest(text, (size_t)length, digest, NULL, EVP_sha256(), NULL) != 1) {
-        return false;
-    }
-    for (size_t i = 0; i < (KEY_BYTES - 1) / 2; i++) {
-        (void)snprintf(put->key + 2 * i, 3, "%02x", digest[i]);
-    }
-    return hash_key_of_partition_key(bytes_of_string(put->key), &put->hash) == STATUS_OK;
+    sha256_of(bytes_of(text, (size_t)length), digest);
+    hex_write(digest, (KEY_BYTES - 1) / 2, put->key);
+    put->hash = hash_key_of_partition_key(bytes_of_string(put->key));
 }
 
 /* By what the call's repetitions are known: its id, as SDKs send it, who sends, and what. */
@@ -290,15 +287,12 @@ static bool mark(struct put *put)
         }
         id = bytes_of(noise, sizeof(noise));
     }
-    EVP_MD_CTX *hash = EVP_MD_CTX_new();
-    bool good =
-        hash != NULL && EVP_DigestInit_ex(hash, EVP_sha256(), NULL) == 1 &&
-        EVP_DigestUpdate(hash, r->caller.access_key, strlen(r->caller.access_key) + 1) == 1 &&
-        EVP_DigestUpdate(hash, id.data, id.size) == 1 &&
-        EVP_DigestUpdate(hash, r->body_hash, sizeof(r->body_hash)) == 1 &&
-        EVP_DigestFinal_ex(hash, digest, NULL) == 1;
-    EVP_MD_CTX_free(hash);
-    if (!good || batch_header_decode(put->bytes, &header) != STATUS_OK) {
+    struct sha256 hash = sha256_begin();
+    sha256_add(&hash, bytes_of(r->caller.access_key, strlen(r->caller.access_key) + 1));
+    sha256_add(&hash, id);
+    sha256_add(&hash, bytes_of(r->body_hash, sizeof(r->body_hash)));
+    sha256_end(&hash, digest);
+    if (batch_header_decode(put->bytes, &header) != STATUS_OK) {
         return false;
     }
     const struct call_attempt attempt = {.number = invocation.attempt,
@@ -382,7 +376,8 @@ static void begin(struct call *call, const struct value *list, uint32_t count, b
     put->unknown_until_ms = net_now_ms(call->f->options.loop) + UNKNOWN_MS;
     (void)snprintf(call->spec.source, sizeof(call->spec.source), FIREHOSE_STREAM "%s", call->name);
     service_hold(call->r); /* until finish() */
-    if (!choose_key(put) || build(put, records) != STATUS_OK || !mark(put)) {
+    choose_key(put);
+    if (build(put, records) != STATUS_OK || !mark(put)) {
         fail(put, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
     } else {
         go(put);

@@ -1,11 +1,10 @@
 #include "broker/keys/iterator.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <stdio.h>
 
 #include "aws/api_time.h"
+#include "base/sha256.h"
 #include "base/text.h"
 
 /* A token: version (8, big-endian, 1), key id (4), time of issue (8), payload, HMAC (32).
@@ -38,19 +37,12 @@ static uint64_t get_big(const uint8_t *at, size_t size)
 }
 
 /* Over the purpose, a zero, and the token without its end: no purpose is another's beginning. */
-static enum status mac_of(const struct token_key *key, const char *purpose, struct bytes token,
-                          uint8_t out[MAC_BYTES])
+static void mac_of(const struct token_key *key, const char *purpose, struct bytes token,
+                   uint8_t out[MAC_BYTES])
 {
-    uint8_t text[PURPOSE_MAX + 1 + HEAD_BYTES + TOKEN_PAYLOAD_MAX];
-    size_t size = strnlen(purpose, PURPOSE_MAX) + 1;
-    memcpy(text, purpose, size - 1);
-    text[size - 1] = 0;
-    memcpy(text + size, token.data, token.size);
-    size += token.size;
-    unsigned mac_size = MAC_BYTES;
-    return HMAC(EVP_sha256(), key->bytes, TOKEN_KEY_BYTES, text, size, out, &mac_size)
-               ? STATUS_OK
-               : STATUS_NO_MEMORY;
+    const struct bytes text[] = {bytes_of(purpose, strnlen(purpose, PURPOSE_MAX)), bytes_of("", 1),
+                                 token};
+    sha256_mac(bytes_of(key->bytes, TOKEN_KEY_BYTES), text, 3, out);
 }
 
 enum status token_seal(const struct token_keys *keys, const char *purpose, uint64_t issued_ms,
@@ -67,10 +59,7 @@ enum status token_seal(const struct token_keys *keys, const char *purpose, uint6
         memcpy(token + HEAD_BYTES, payload.data, payload.size);
     }
     size_t size = HEAD_BYTES + payload.size;
-    enum status status = mac_of(&keys->keys[0], purpose, bytes_of(token, size), token + size);
-    if (status != STATUS_OK) {
-        return status;
-    }
+    mac_of(&keys->keys[0], purpose, bytes_of(token, size), token + size);
     size += MAC_BYTES;
     base64_encode(bytes_of(token, size), (uint8_t *)out);
     out[base64_encoded_size(size)] = 0;
@@ -93,10 +82,7 @@ static enum status open_token(const struct token_keys *keys, const char *purpose
         if (keys->keys[i].id != get_big(token + 8, 4)) {
             continue;
         }
-        enum status status = mac_of(&keys->keys[i], purpose, bytes_of(token, size), mac);
-        if (status != STATUS_OK) {
-            return status;
-        }
+        mac_of(&keys->keys[i], purpose, bytes_of(token, size), mac);
         if (CRYPTO_memcmp(mac, token + size, MAC_BYTES) == 0) {
             *out_size = size;
             return STATUS_OK;

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 
 #include "aws/role_token.h"
+#include "base/sha256.h"
 #include "proto/schema/rights.pb-c.h"
 
 enum { KEYS = 8, SEEN = 256, DIGEST_BYTES = 32 };
@@ -132,9 +132,7 @@ enum sigv4_key sessions_key(struct sessions *sessions, const struct session_scop
                             char out_principal[SIGV4_PRINCIPAL_BYTES])
 {
     uint8_t digest[DIGEST_BYTES];
-    if (EVP_Digest(scope->token.data, scope->token.size, digest, NULL, EVP_sha256(), NULL) != 1) {
-        return SIGV4_KEY_UNAVAILABLE;
-    }
+    sha256_of(scope->token, digest);
     struct seen *seen = &sessions->seen[digest[0] % SEEN];
     if (seen->expires_ms == 0 || memcmp(seen->digest, digest, DIGEST_BYTES) != 0) {
         struct seen fresh = {0};

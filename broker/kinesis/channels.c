@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include <openssl/evp.h>
-
 #include "aws/tree.h"
+#include "base/hex.h"
+#include "base/sha256.h"
 #include "broker/kinesis/internal.h"
 #include "delivery/spec/spec.h"
 #include "delivery/spec/target.h"
@@ -60,18 +60,13 @@ static void set_id(struct channel *c, struct bytes id)
 }
 
 /* From the channel's name, so that there are no two of one name. */
-static bool make_id(struct channel *c, struct bytes name)
+static void make_id(struct channel *c, struct bytes name)
 {
     uint8_t hash[32];
     char id[ID_BYTES];
-    if (EVP_Digest(name.data, name.size, hash, NULL, EVP_sha256(), NULL) != 1) {
-        return false;
-    }
-    for (size_t i = 0; i < (ID_BYTES - 1) / 2; i++) {
-        (void)snprintf(id + 2 * i, 3, "%02x", hash[i]);
-    }
+    sha256_of(name, hash);
+    hex_write(hash, (ID_BYTES - 1) / 2, id);
     set_id(c, bytes_of_string(id));
-    return true;
 }
 
 static const char *arn_of(struct request *r, const char *id)
@@ -334,10 +329,7 @@ void handle_create_channel(struct request *r)
         !request_may(r, "kinesis:GetRecords", stream_arn(r, stream), stream, NULL)) {
         return;
     }
-    if (!make_id(c, value_bytes(r->input, "ChannelName"))) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
-        return;
-    }
+    make_id(c, value_bytes(r->input, "ChannelName"));
     const struct value *s3 = s3_of(r);
     spec_init(&c->spec);
     (void)snprintf(c->spec.source, sizeof(c->spec.source), "%s", stream->name);

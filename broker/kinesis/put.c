@@ -3,9 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
-
+#include "base/sha256.h"
 #include "broker/kept/kept.h"
 #include "broker/kinesis/put_private.h"
 #include "broker/services/invocation.h"
@@ -57,16 +55,11 @@ static bool make_request_key(struct put *put)
     }
     put->attempt = invocation.attempt;
     put->is_retry = invocation.is_retry;
-    struct buf text = {0};
-    unsigned size = 0;
-    bool ok =
-        buf_append(&text, r->body_hash, sizeof(r->body_hash)) == STATUS_OK &&
-        buf_append(&text, r->caller.access_key, strlen(r->caller.access_key) + 1) == STATUS_OK &&
-        buf_append(&text, id.data, id.size) == STATUS_OK &&
-        HMAC(EVP_sha256(), keys->keys[0].bytes, TOKEN_KEY_BYTES, text.data, text.size, put->request,
-             &size) != NULL;
-    buf_release(&text);
-    return ok && size == sizeof(put->request);
+    const struct bytes text[] = {bytes_of(r->body_hash, sizeof(r->body_hash)),
+                                 bytes_of(r->caller.access_key, strlen(r->caller.access_key) + 1),
+                                 id};
+    sha256_mac(bytes_of(keys->keys[0].bytes, TOKEN_KEY_BYTES), text, 3, put->request);
+    return true;
 }
 
 /* Puts the token of this shard's part of the request into the batch. A shard may get another part
@@ -85,9 +78,7 @@ NODISCARD static enum status mark(const struct put *put, uint64_t shard, struct 
     if (batch_header_decode(batch, &h) != STATUS_OK) {
         return STATUS_INTERNAL;
     }
-    if (EVP_Digest(text, sizeof(text), digest, NULL, EVP_sha256(), NULL) != 1) {
-        return STATUS_NO_MEMORY;
-    }
+    sha256_of(bytes_of(text, sizeof(text)), digest);
     const struct sigv4_result *caller = &put->r->caller;
     const struct call_attempt attempt = {.number = put->attempt,
                                          .signed_s = caller->signed_ms / 1000,
@@ -350,7 +341,7 @@ static bool take_entry(struct put *put, const struct value *from, struct put_ent
         }
         out->hash = out->record.hash_key;
     } else {
-        status = hash_key_of_partition_key(out->record.key, &out->hash);
+        out->hash = hash_key_of_partition_key(out->record.key);
     }
     if (status != STATUS_OK) {
         answer_status(r, status, NULL);

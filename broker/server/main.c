@@ -2,23 +2,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#if defined(__GLIBC__)
-#    include <malloc.h>
-#endif
-
 #include "base/descriptors.h"
 #include "broker/server/server.h"
+#include "process/memory.h"
 
-/* Requests, batches and frames of a megabyte come and go all the time: glibc would give their
- * memory back to the system at once, which fills every page of it with zeros again. */
-static void keep_memory(void)
-{
-#if defined(__GLIBC__)
-    enum { MAPPED_FROM = 16 * 1024 * 1024, KEPT_FREE = 64 * 1024 * 1024 };
-    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_FROM);
-    (void)mallopt(M_TRIM_THRESHOLD, KEPT_FREE);
-#endif
-}
+/* Requests, batches and frames of a megabyte come and go all the time. */
+enum { MAPPED_FROM = 16 * 1024 * 1024, KEPT_FREE = 64 * 1024 * 1024 };
 
 static int fail(const struct error *error)
 {
@@ -32,7 +21,7 @@ int main(int argc, char **argv)
     struct error error = {0};
     bool exit_now = false;
     descriptors_keep_standard();
-    keep_memory();
+    process_keep_memory(MAPPED_FROM, KEPT_FREE);
     if (server_config_load(argc, argv, &config, &exit_now, &error) != STATUS_OK) {
         return fail(&error);
     }

@@ -1,9 +1,9 @@
 #include "broker/services/verify.h"
 
-#include <stdio.h>
 #include <sys/random.h>
 
-#include <openssl/evp.h>
+#include "base/hex.h"
+#include "base/sha256.h"
 
 enum { KEY_TRIES = 10, TRIES_AT_START = 60 };
 
@@ -31,10 +31,10 @@ enum status verify_request(const struct verify_source *source, const struct veri
                                     .query = http->query,
                                     .headers = headers,
                                     .header_count = http->header_count};
-    if (headers == NULL || EVP_Digest(http->body.data, http->body.size, request.body_hash, NULL,
-                                      EVP_sha256(), NULL) != 1) {
+    if (headers == NULL) {
         return api_error_of_status(error, STATUS_NO_MEMORY);
     }
+    sha256_of(http->body, request.body_hash);
     if (body_hash != NULL) {
         memcpy(body_hash, request.body_hash, sizeof(request.body_hash));
     }
@@ -72,13 +72,13 @@ bool verify_key_may_come(struct verify_patience *patience, const struct verify_s
 
 void request_id_make(char out[37])
 {
-    uint8_t b[16] = {0};
-    if (getrandom(b, sizeof(b), 0) != (ssize_t)sizeof(b)) {
-        memset(b, 0, sizeof(b)); /* an id of zeros is better than no answer */
+    static _Thread_local uint8_t noise[16][UUID_BYTES]; /* one system call for 16 ids */
+    static _Thread_local size_t left;
+    if (left == 0) {
+        left = sizeof(noise) / sizeof(*noise);
+        if (getrandom(noise, sizeof(noise), 0) != (ssize_t)sizeof(noise)) {
+            memset(noise, 0, sizeof(noise)); /* an id of zeros is better than no answer */
+        }
     }
-    b[6] = (uint8_t)((b[6] & 0x0f) | 0x40);
-    b[8] = (uint8_t)((b[8] & 0x3f) | 0x80);
-    (void)snprintf(out, 37, "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
-                   b[0], b[1], b[2], b[3], b[4], b[5], b[6], b[7], b[8], b[9], b[10], b[11], b[12],
-                   b[13], b[14], b[15]);
+    uuid_write_random(noise[--left], out);
 }

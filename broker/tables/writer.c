@@ -4,8 +4,8 @@
  *
  * A write whose outcome is uncertain, because the active controller changed, is sent again as it
  * was: by its digest the controllers know it. */
-#include <openssl/evp.h>
 
+#include "base/sha256.h"
 #include "broker/tables/private.h"
 
 enum {
@@ -30,11 +30,11 @@ static void flush(struct tables *t);
 
 /* ---- who wrote what ---- */
 
-static void feed(EVP_MD_CTX *digest, struct bytes bytes, bool *ok)
+static void feed(struct sha256 *digest, struct bytes bytes)
 {
     uint64_t size = bytes.size; /* so that no two lists of parts look alike */
-    *ok = *ok && EVP_DigestUpdate(digest, &size, sizeof(size)) == 1 &&
-          (size == 0 || EVP_DigestUpdate(digest, bytes.data, size) == 1);
+    sha256_add(digest, bytes_of(&size, sizeof(size)));
+    sha256_add(digest, bytes);
 }
 
 /* SDKs name all attempts of a call by one id. Others are known by what they sent, and from where:
@@ -43,17 +43,14 @@ static void sign(struct pending_write *p, struct bytes token)
 {
     const struct service_request *r = p->c->r;
     struct bytes id = token.size > 0 ? token : service_invocation(r).id;
-    EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    bool ok = digest != NULL && EVP_DigestInit_ex(digest, EVP_sha256(), NULL) == 1;
-    unsigned size = sizeof(p->digest);
-    feed(digest, bytes_of_string(r->caller.access_key), &ok);
-    feed(digest, bytes_of_string(p->c->operation->name), &ok);
-    feed(digest, id.size > 0 ? id : bytes_of_string(r->http->source), &ok);
-    feed(digest, r->http->body, &ok);
-    ok = ok && EVP_DigestFinal_ex(digest, p->digest, &size) == 1;
-    EVP_MD_CTX_free(digest);
+    struct sha256 digest = sha256_begin();
+    feed(&digest, bytes_of_string(r->caller.access_key));
+    feed(&digest, bytes_of_string(p->c->operation->name));
+    feed(&digest, id.size > 0 ? id : bytes_of_string(r->http->source));
+    feed(&digest, r->http->body);
+    sha256_end(&digest, p->digest);
     p->message.is_weak = id.size == 0;
-    p->message.digest = (ProtobufCBinaryData){.data = p->digest, .len = ok ? 16 : 0};
+    p->message.digest = (ProtobufCBinaryData){.data = p->digest, .len = 16};
 }
 
 /* ---- answers ---- */

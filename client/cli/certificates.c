@@ -12,6 +12,7 @@
 #include <arpa/inet.h>
 
 #include "base/address.h"
+#include "base/hex.h"
 #include "client/cli/make_certificate.h"
 #include "client/cli/program.h"
 
@@ -22,7 +23,6 @@ enum {
     PATH_BYTES = 1024,
     TEXT_BYTES = 4096,
     CONTROLLER_PORT = 7301,
-    UUID_BYTES = 37,
 };
 
 struct job {
@@ -30,7 +30,7 @@ struct job {
     char out[PATH_BYTES]; /* absolute */
     char host[HOSTS_MAX][HOST_BYTES];
     size_t host_count, controller_count;
-    char cluster[UUID_BYTES], cluster_key[2 * 32 + 1];
+    char cluster[UUID_TEXT_BYTES], cluster_key[2 * 32 + 1];
     char controllers[TEXT_BYTES]; /* "1=a:7301,2=b:7301" */
     uint64_t days;
     struct authority *authority;
@@ -91,22 +91,13 @@ static enum status take_cluster(struct job *job, const char *dir)
         return error_set(&job->error, STATUS_IO, "the kernel gives no random bytes");
     }
     if (!read_word(dir, "cluster", job->cluster, sizeof(job->cluster))) {
-        random[6] = (uint8_t)((random[6] & 0x0f) | 0x40);
-        random[8] = (uint8_t)((random[8] & 0x3f) | 0x80);
-        size_t size = 0;
-        for (size_t i = 0; i < 16; i++) {
-            bool dash = i == 4 || i == 6 || i == 8 || i == 10;
-            size += (size_t)snprintf(job->cluster + size, sizeof(job->cluster) - size, "%s%02x",
-                                     dash ? "-" : "", random[i]);
-        }
+        uuid_write_random(random, job->cluster);
         if (write_file(job, dir, "cluster", job->cluster) != STATUS_OK) {
             return STATUS_IO;
         }
     }
     if (!read_word(dir, "cluster-key", job->cluster_key, sizeof(job->cluster_key))) {
-        for (size_t i = 0; i < 32; i++) {
-            (void)snprintf(job->cluster_key + 2 * i, 3, "%02x", random[16 + i]);
-        }
+        hex_write(random + 16, 32, job->cluster_key);
         return write_file(job, dir, "cluster-key", job->cluster_key);
     }
     return STATUS_OK;

@@ -47,13 +47,11 @@ NODISCARD static enum status end_run(struct run *run)
     }
     if (kpl->count > 1) {
         if (!record.has_hash_key) {
-            status = hash_key_of_partition_key(record.key, &record.hash_key);
+            record.hash_key = hash_key_of_partition_key(record.key);
             record.has_hash_key = true;
         }
         record.key = bytes_of("a", 1);
-        if (status == STATUS_OK) {
-            status = kpl_builder_finish(kpl, &record.data);
-        }
+        status = kpl_builder_finish(kpl, &record.data);
     }
     if (status == STATUS_OK) {
         status = batch_builder_add(&run->encoder->records, &record);

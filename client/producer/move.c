@@ -101,13 +101,10 @@ NODISCARD static enum status heirs(struct lane *lane, struct hash_range range,
 NODISCARD static enum status move_record(struct lane *lane, struct producer_batch *batch,
                                          const struct record *record)
 {
-    struct hash_key key = record->hash_key;
-    enum status status =
-        record->has_hash_key ? STATUS_OK : hash_key_of_partition_key(record->key, &key);
+    struct hash_key key =
+        record->has_hash_key ? record->hash_key : hash_key_of_partition_key(record->key);
     struct lane *to = NULL;
-    if (status == STATUS_OK) {
-        status = heir(lane, key, &to);
-    }
+    enum status status = heir(lane, key, &to);
     bool news;
     if (status == STATUS_OK) {
         status = producer_gather(to, record, batch->gathered.tokens[batch->moved],

@@ -239,11 +239,11 @@ enum weir_status weir_producer_open_async(struct weir_client *client, const char
     }
     struct hash_key named = {0};
     if (chosen.identity != NULL) {
-        status = hash_key_of_partition_key(bytes_of_string(chosen.identity), &named);
+        named = hash_key_of_partition_key(bytes_of_string(chosen.identity));
         named.high |= (uint64_t)1 << PRODUCER_NAMED_BIT;
         chosen.identity = NULL;
     }
-    struct opening *opening = status == STATUS_OK ? calloc(1, sizeof(*opening)) : NULL;
+    struct opening *opening = calloc(1, sizeof(*opening));
     if (opening == NULL) {
         return WEIR_NO_MEMORY;
     }

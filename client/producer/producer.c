@@ -239,13 +239,13 @@ NODISCARD static enum status make_record(const struct weir_record *record, struc
         record->data_size > RECORD_BYTES_MAX - record->key_size) {
         return STATUS_TOO_LARGE;
     }
-    enum status status;
+    enum status status = STATUS_OK;
     if (record->explicit_hash_key != NULL) {
         made.has_hash_key = true;
         status = hash_key_from_decimal(record->explicit_hash_key, &made.hash_key);
         *out_hash = made.hash_key;
     } else {
-        status = hash_key_of_partition_key(made.key, out_hash);
+        *out_hash = hash_key_of_partition_key(made.key);
     }
     if (status == STATUS_OK) {
         *out = made;

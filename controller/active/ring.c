@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/trace.h"
 #include "controller/active/duty.h"
 #include "controller/ring/ring.h"
@@ -155,12 +156,7 @@ NODISCARD static enum status make_id(char out[DB_RING_ID_BYTES])
     uint8_t r[16];
     enum status status = secret_random(r, sizeof(r));
     if (status == STATUS_OK) {
-        r[6] = (uint8_t)((r[6] & 0x0f) | 0x40);
-        r[8] = (uint8_t)((r[8] & 0x3f) | 0x80);
-        (void)snprintf(out, DB_RING_ID_BYTES,
-                       "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x", r[0],
-                       r[1], r[2], r[3], r[4], r[5], r[6], r[7], r[8], r[9], r[10], r[11], r[12],
-                       r[13], r[14], r[15]);
+        uuid_write_random(r, out);
     }
     return status;
 }

@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/formats.h"
+#include "base/hex.h"
 #include "proto/rpc/rpc.h"
 
 enum { FORMAT = FORMAT_BACKUP, PIECE = 256 * 1024, HEX_BYTES = 2 * BACKUP_HASH_BYTES + 1 };
@@ -19,9 +20,7 @@ void backup_head_write(const struct backup_head *head, char out[BACKUP_HEAD_BYTE
 {
     char cluster[CLUSTER_ID_TEXT_BYTES], hex[HEX_BYTES];
     rpc_cluster_id_format(head->cluster, cluster);
-    for (int i = 0; i < BACKUP_HASH_BYTES; i++) {
-        (void)snprintf(hex + 2 * (size_t)i, 3, "%02x", head->hash[i]);
-    }
+    hex_write(head->hash, BACKUP_HASH_BYTES, hex);
     memset(out, '\n', BACKUP_HEAD_BYTES);
     int size = snprintf(out, BACKUP_HEAD_BYTES,
                         "weir controllers backup %d\ncluster %s\nindex %" PRIu64 "\nterm %" PRIu64

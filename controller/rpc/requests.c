@@ -1,12 +1,12 @@
 /* Requests of AWS's clients about identities and keys, as a broker got them. Brokers are not
  * believed: the signature is checked here, with the secrets. */
-#include <openssl/evp.h>
 
+#include "controller/rpc/requests.h"
 #include "aws/protocol.h"
 #include "aws/role_token.h"
 #include "aws/sigv4.h"
+#include "base/sha256.h"
 #include "controller/rpc/keys.h"
-#include "controller/rpc/requests.h"
 #include "controller/rpc/roles.h"
 #include "controller/secret/secret.h"
 #include "proto/schema/service.pb-c.h"
@@ -87,10 +87,10 @@ static enum status verify(struct aws_request *r, const Weir__ServiceRequest *in,
                                     .query = bytes_of_binary(in->query),
                                     .headers = headers,
                                     .header_count = (uint32_t)in->n_headers};
-    if (headers == NULL ||
-        EVP_Digest(r->body.data, r->body.size, request.body_hash, NULL, EVP_sha256(), NULL) != 1) {
+    if (headers == NULL) {
         return api_error_of_status(error, STATUS_NO_MEMORY);
     }
+    sha256_of(r->body, request.body_hash);
     for (size_t i = 0; i < in->n_headers; i++) {
         headers[i].name = bytes_of_binary(in->headers[i]->name);
         headers[i].value = bytes_of_binary(in->headers[i]->value);
@@ -123,16 +123,16 @@ struct rights_request aws_rights_request(const struct aws_request *r)
  * comes later. */
 bool aws_request_token(struct aws_request *r, uint8_t out[DB_REQUEST_BYTES])
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
+    uint8_t digest[SHA256_BYTES];
     struct bytes call = r->invocation.size > 0 ? r->invocation : bytes_of_string(r->id);
     struct bytes text =
         arena_format(&r->arena, "%s\n%.*s\n%.*s\n%.*s", r->caller.access_key, PRINT_BYTES(call),
                      PRINT_BYTES(r->operation), (int)r->body.size,
                      r->body.size > 0 ? (const char *)r->body.data : "");
-    if (text.data == NULL ||
-        EVP_Digest(text.data, text.size, digest, NULL, EVP_sha256(), NULL) != 1) {
+    if (text.data == NULL) {
         return false;
     }
+    sha256_of(text, digest);
     memcpy(out, digest, DB_REQUEST_BYTES);
     return true;
 }

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/formats.h"
+#include "base/hex.h"
 #include "base/text.h"
 #include "base/trace.h"
 
@@ -209,9 +210,7 @@ enum status secret_derive(const struct secret_ring *ring, size_t at, const char 
     if (at >= ring->count) {
         return STATUS_NOT_FOUND;
     }
-    for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) {
-        (void)snprintf(whole + (size_t)size + 2 * i, 3, "%02x", ring->cluster[i]);
-    }
+    hex_write(ring->cluster, CLUSTER_ID_BYTES, whole + size);
     const uint8_t *id = ring->key[at].id;
     *out_id = (uint32_t)id[0] << 24 | (uint32_t)id[1] << 16 | (uint32_t)id[2] << 8 | id[3];
     return derive(ring->key[at].other, whole, out, SECRET_KEY_BYTES) ? STATUS_OK : STATUS_NO_MEMORY;

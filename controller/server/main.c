@@ -16,6 +16,7 @@
 #include "controller/rpc/rpc.h"
 #include "controller/secret/secret.h"
 #include "controller/server/server.h"
+#include "process/memory.h"
 #include "proto/net/net.h"
 
 enum { RETIRE_MS = 500, RETIRE_POLL_MS = 5, SIGNALS = 3 };
@@ -241,12 +242,16 @@ static void end(struct server *server)
     server_config_release(&server->config);
 }
 
+/* An entry with many writes of items takes a megabyte while it is applied. */
+enum { MAPPED_FROM = 2 * 1024 * 1024, KEPT_FREE = 8 * 1024 * 1024 };
+
 int main(int argc, char **argv)
 {
     struct server server = {0};
     struct error error = {0};
     bool exit_now = false;
     descriptors_keep_standard();
+    process_keep_memory(MAPPED_FROM, KEPT_FREE);
     db_prepare_library();
     enum status status = server_config_load(argc, argv, &server.config, &exit_now, &error);
     if (status == STATUS_OK && exit_now) {

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/trace.h"
 #include "controller/backup/backup.h"
 #include "controller/db/db.h"
@@ -25,9 +26,7 @@ static enum status failed(struct error *error, const char *path)
 
 static void marker_of(const struct backup_head *head, char out[MARKER_BYTES])
 {
-    for (int i = 0; i < BACKUP_HASH_BYTES; i++) {
-        (void)snprintf(out + 2 * (size_t)i, 3, "%02x", head->hash[i]);
-    }
+    hex_write(head->hash, BACKUP_HASH_BYTES, out);
     out[MARKER_BYTES - 2] = '\n';
     out[MARKER_BYTES - 1] = '\0';
 }

@@ -3,14 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include <openssl/evp.h>
-
 #include "base/cleanup.h"
+#include "base/hex.h"
+#include "base/sha256.h"
 #include "delivery/name/pattern.h"
 
-enum { UUID_BYTES = 37 };
-
-static enum status origin_noise(const struct name_origin *origin, uint8_t out[PREFIX_NOISE_BYTES])
+static void origin_noise(const struct name_origin *origin, uint8_t out[PREFIX_NOISE_BYTES])
 {
     uint8_t fixed[40];
     put_u64(fixed, origin->delivery);
@@ -19,27 +17,10 @@ static enum status origin_noise(const struct name_origin *origin, uint8_t out[PR
     put_u64(fixed + 20, origin->offset);
     put_u32(fixed + 28, origin->sub_sequence);
     put_u64(fixed + 32, origin->part);
-    AUTO(buf_release) struct buf all = {0};
-    if (buf_append(&all, fixed, 32) != STATUS_OK || buf_append(&all, fixed + 32, 8) != STATUS_OK ||
-        buf_append(&all, origin->group.data, origin->group.size) != STATUS_OK ||
-        EVP_Digest(all.data, all.size, out, NULL, EVP_sha256(), NULL) != 1) {
-        return STATUS_NO_MEMORY;
-    }
-    return STATUS_OK;
-}
-
-/* The form of a random UUID. */
-static void write_uuid(const uint8_t noise[PREFIX_NOISE_BYTES], char out[UUID_BYTES])
-{
-    uint8_t id[16];
-    memcpy(id, noise, sizeof(id));
-    id[6] = (uint8_t)((id[6] & 0x0f) | 0x40);
-    id[8] = (uint8_t)((id[8] & 0x3f) | 0x80);
-    int at = 0;
-    for (int i = 0; i < 16; i++) {
-        at += snprintf(out + at, (size_t)(UUID_BYTES - at),
-                       i == 4 || i == 6 || i == 8 || i == 10 ? "-%02x" : "%02x", id[i]);
-    }
+    struct sha256 hash = sha256_begin();
+    sha256_add(&hash, bytes_of(fixed, sizeof(fixed)));
+    sha256_add(&hash, origin->group);
+    sha256_end(&hash, out);
 }
 
 static bool has_long_part(struct bytes name)
@@ -55,15 +36,13 @@ enum status name_write(const struct name_options *options, const struct name_ori
                        const struct prefix_facts *facts, struct buf *out)
 {
     uint8_t noise[PREFIX_NOISE_BYTES];
-    char text[240], uuid[UUID_BYTES];
+    char text[240], uuid[UUID_TEXT_BYTES];
     size_t before = out->size;
     struct prefix_facts all = *facts;
     all.noise = noise;
     all.exact = options->is_key;
-    enum status status = origin_noise(origin, noise);
-    if (status == STATUS_OK) {
-        status = prefix_write(options->prefix, &all, out);
-    }
+    origin_noise(origin, noise);
+    enum status status = prefix_write(options->prefix, &all, out);
     if (status == STATUS_OK) {
         (void)snprintf(text, sizeof(text), options->is_key ? "-" : "%s-%u-", options->delivery,
                        options->version);
@@ -74,7 +53,7 @@ enum status name_write(const struct name_options *options, const struct name_ori
                                facts->first_ms, out);
     }
     if (status == STATUS_OK) {
-        write_uuid(noise, uuid);
+        uuid_write_random(noise, uuid);
         (void)snprintf(text, sizeof(text), "%s%s", uuid, options->extension);
         status = buf_append(out, text, strlen(text));
     }

@@ -9,6 +9,7 @@
 #include <curl/curl.h>
 
 #include "base/descriptors.h"
+#include "base/hex.h"
 #include "base/trace.h"
 #include "delivery/server/config.h"
 #include "delivery/server/worker.h"
@@ -101,9 +102,7 @@ static enum status run(struct program *p, struct error *error)
     if (getrandom(noise, sizeof(noise), 0) != sizeof(noise)) {
         return error_set(error, STATUS_IO, "the system has no random numbers");
     }
-    for (size_t i = 0; i < sizeof(noise); i++) {
-        (void)snprintf(worker->self + 2 * i, 3, "%02x", noise[i]);
-    }
+    hex_write(noise, sizeof(noise), worker->self);
     (void)pthread_mutex_init(&worker->lock, NULL);
     (void)pthread_cond_init(&worker->wake, NULL);
     enum status status = open_all(p, error);

@@ -3,6 +3,7 @@
 #include <malloc.h>
 
 #include "delivery/server/worker.h"
+#include "process/memory.h"
 
 enum {
     TIMES_FREE = 2,
@@ -18,8 +19,7 @@ void memory_begin(void)
      * keep the most that it has ever held. */
     (void)mallopt(M_ARENA_MAX, 1);
     /* Large windows grow without being copied, and what is read reuses its pages. */
-    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_FROM);
-    (void)mallopt(M_TRIM_THRESHOLD, KEPT_FREE);
+    process_keep_memory(MAPPED_FROM, KEPT_FREE);
 }
 
 void memory_take(struct delivery *delivery, uint64_t bytes)

@@ -90,8 +90,8 @@ enum status endpoint_send(CURL *curl, const struct target *target, const struct 
     char id[PARCEL_ID_BYTES];
     size_t count = parcel_count(parcel, RECORDS_MAX, BYTES_MAX);
     receipt->tried = count;
-    enum status status = parcel_id(parcel, count, id);
-    status = status == STATUS_OK ? write_body(parcel, id, count, &body) : status;
+    parcel_id(parcel, count, id);
+    enum status status = write_body(parcel, id, count, &body);
     status = status == STATUS_OK && parcel->spec->format == FORMAT_GZIP ? pack(&body) : status;
     status = status == STATUS_OK ? add_headers(target, parcel, id, &x) : status;
     if (status != STATUS_OK) {

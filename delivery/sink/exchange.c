@@ -7,6 +7,7 @@
 #include <openssl/evp.h>
 
 #include "aws/sigv4_sign.h"
+#include "base/sha256.h"
 #include "base/text.h"
 
 enum {
@@ -84,9 +85,8 @@ enum status exchange_sign(struct exchange *x, const struct target *target,
                                     .headers = headers,
                                     .header_count = count};
     struct sigv4_signed out;
-    if (!signing.is_body_unsigned &&
-        EVP_Digest(x->body.data, x->body.size, signing.body_hash, NULL, EVP_sha256(), NULL) != 1) {
-        return STATUS_NO_MEMORY;
+    if (!signing.is_body_unsigned) {
+        sha256_of(bytes_of(x->body.data, x->body.size), signing.body_hash);
     }
     enum status status = sigv4_sign(&signing, &out);
     const char *const own[][2] = {{"x-amz-date", out.date},

@@ -212,7 +212,8 @@ enum status function_ask(CURL *curl, const struct target *target, const struct p
     size_t count = parcel_count(parcel, RECORDS_MAX, bytes == 0 ? BYTES_DEFAULT : (size_t)bytes);
     out->list = calloc(count, sizeof(*out->list));
     out->count = count;
-    enum status status = out->list == NULL ? STATUS_NO_MEMORY : parcel_id(parcel, count, id);
+    enum status status = out->list == NULL ? STATUS_NO_MEMORY : STATUS_OK;
+    parcel_id(parcel, count, id);
     status = status == STATUS_OK ? write_body(parcel, id, count, &body) : status;
     status = status == STATUS_OK ? exchange_header(&x, "Content-Type", "application/json") : status;
     status = status == STATUS_OK ? exchange_login(&x, target) : status;

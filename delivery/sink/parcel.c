@@ -2,9 +2,10 @@
 
 #include <stdio.h>
 
-#include <openssl/evp.h>
-
 #include <weir/client.h>
+
+#include "base/hex.h"
+#include "base/sha256.h"
 
 enum { GENERATION_SHIFT = 48 };
 
@@ -26,20 +27,14 @@ size_t parcel_count(const struct parcel *parcel, size_t records_max, size_t byte
     return count;
 }
 
-static enum status write_id(const char *text, char out[PARCEL_ID_BYTES])
+static void write_id(const char *text, char out[PARCEL_ID_BYTES])
 {
-    uint8_t hash[32];
-    if (EVP_Digest(text, strlen(text), hash, NULL, EVP_sha256(), NULL) != 1) {
-        return STATUS_NO_MEMORY;
-    }
-    for (size_t i = 0, at = 0; i < 16; i++) {
-        at += (size_t)snprintf(out + at, PARCEL_ID_BYTES - at,
-                               i == 4 || i == 6 || i == 8 || i == 10 ? "-%02x" : "%02x", hash[i]);
-    }
-    return STATUS_OK;
+    uint8_t hash[SHA256_BYTES];
+    sha256_of(bytes_of_string(text), hash);
+    uuid_write(hash, out);
 }
 
-enum status parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYTES])
+void parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYTES])
 {
     char text[256];
     const struct name_origin *origin = &parcel->origin;
@@ -47,15 +42,15 @@ enum status parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL
                    (unsigned long long)origin->delivery, origin->run,
                    (unsigned long long)origin->shard, (unsigned long long)origin->offset,
                    origin->sub_sequence, parcel->number, parcel->first, count);
-    return write_id(text, out);
+    write_id(text, out);
 }
 
-enum status parcel_channel(const struct parcel *parcel, char out[PARCEL_ID_BYTES])
+void parcel_channel(const struct parcel *parcel, char out[PARCEL_ID_BYTES])
 {
     char text[64];
     (void)snprintf(text, sizeof(text), "%llu %llu", (unsigned long long)parcel->origin.delivery,
                    (unsigned long long)parcel->origin.shard);
-    return write_id(text, out);
+    write_id(text, out);
 }
 
 static bool is_part_of(const struct item *a, const struct item *b)

@@ -37,11 +37,10 @@ void receipt_release(struct receipt *receipt);
 
 /* How many records from `first` on a request has, by their sizes alone: one at least. */
 size_t parcel_count(const struct parcel *parcel, size_t records_max, size_t bytes_max);
-/* Of a request with so many: the same whenever it is repeated. NO_MEMORY. */
-NODISCARD enum status parcel_id(const struct parcel *parcel, size_t count,
-                                char out[PARCEL_ID_BYTES]);
-/* What all requests of the shard share. NO_MEMORY. */
-NODISCARD enum status parcel_channel(const struct parcel *parcel, char out[PARCEL_ID_BYTES]);
+/* Of a request with so many: the same whenever it is repeated. */
+void parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYTES]);
+/* What all requests of the shard share. */
+void parcel_channel(const struct parcel *parcel, char out[PARCEL_ID_BYTES]);
 
 /* The own name of the group's record `at`: its sequence number, a dot, its number in an aggregated
  * record; and, when it was taken apart, another dot and the part's number. Ask for one record after

@@ -137,15 +137,13 @@ enum status splunk_send(CURL *curl, const atomic_bool *stop, const struct target
     size_t count = parcel_count(parcel, RECORDS_MAX, BYTES_MAX);
     struct bytes body = body_of(parcel, count);
     receipt->tried = count;
-    enum status status = parcel_channel(parcel, channel);
-    if (status != STATUS_OK) {
-        return error_set(error, status, "out of memory");
-    }
+    parcel_channel(parcel, channel);
     if (body.size == 0) { /* empty records: the collector takes none */
         receipt->taken = count;
         return STATUS_OK;
     }
-    status = ask(curl, target, channel, parcel->spec->envelopes ? "event" : "raw", body, &x, error);
+    enum status status =
+        ask(curl, target, channel, parcel->spec->envelopes ? "event" : "raw", body, &x, error);
     if (status != STATUS_OK) {
         return status;
     }

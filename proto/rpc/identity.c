@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/hex.h"
 #include "proto/rpc/rpc.h"
 
 static const struct {
@@ -47,16 +48,7 @@ static bool has_hyphen_before(size_t byte)
 
 void rpc_cluster_id_format(const uint8_t id[CLUSTER_ID_BYTES], char out[CLUSTER_ID_TEXT_BYTES])
 {
-    static const char digits[] = "0123456789abcdef";
-    char *at = out;
-    for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) {
-        if (has_hyphen_before(i)) {
-            *at++ = '-';
-        }
-        *at++ = digits[id[i] >> 4];
-        *at++ = digits[id[i] & 15];
-    }
-    *at = '\0';
+    uuid_write(id, out);
 }
 
 static int hex_digit(char c)

@@ -181,13 +181,8 @@ static bool records_are_good(const struct kpl_view *view)
 /* MD5 read as a number and written again. */
 NODISCARD static enum status check_md5(struct bytes message, const uint8_t *expected)
 {
-    struct hash_key number;
     uint8_t digest[MD5_BYTES];
-    enum status status = hash_key_of_partition_key(message, &number);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    hash_key_to_bytes(number, digest);
+    hash_key_to_bytes(hash_key_of_partition_key(message), digest);
     return memcmp(digest, expected, sizeof(digest)) == 0 ? STATUS_OK : STATUS_INVALID;
 }
 
@@ -229,9 +224,7 @@ void kpl_release(struct kpl_view *view)
 
 bool kpl_in_range(const struct kpl_record *record, struct hash_range range)
 {
-    struct hash_key key = record->hash_key;
-    if (!record->has_hash_key && hash_key_of_partition_key(record->key, &key) != STATUS_OK) {
-        return true; /* out of memory: twice is better than never */
-    }
+    struct hash_key key =
+        record->has_hash_key ? record->hash_key : hash_key_of_partition_key(record->key);
     return hash_range_has(range, key);
 }

@@ -205,14 +205,10 @@ enum status kpl_builder_finish(struct kpl_builder *b, struct bytes *out)
     for (size_t i = 0; status == STATUS_OK && i < sizeof(pieces) / sizeof(pieces[0]); i++) {
         status = buf_append(&b->out, pieces[i]->data, pieces[i]->size);
     }
-    struct hash_key md5; /* which is MD5 read as a number */
     uint8_t digest[MD5_BYTES];
     if (status == STATUS_OK) {
-        status = hash_key_of_partition_key(
-            bytes_of(b->out.data + MAGIC_BYTES, b->out.size - MAGIC_BYTES), &md5);
-    }
-    if (status == STATUS_OK) {
-        hash_key_to_bytes(md5, digest);
+        struct bytes message = bytes_of(b->out.data + MAGIC_BYTES, b->out.size - MAGIC_BYTES);
+        hash_key_to_bytes(hash_key_of_partition_key(message), digest); /* which is its MD5 */
         status = buf_append(&b->out, digest, sizeof(digest));
     }
     if (status == STATUS_OK) {

@@ -11,11 +11,10 @@ static void assert_decimal(struct hash_key key, const char *expected)
 
 TEST(a_partition_key_hashes_to_its_md5)
 {
-    struct hash_key key;
-    assert_int_equal(hash_key_of_partition_key(bytes_of_string("a"), &key), STATUS_OK);
-    assert_decimal(key, "16955237001963240173058271559858726497");
-    assert_int_equal(hash_key_of_partition_key(bytes_of(NULL, 0), &key), STATUS_OK);
-    assert_decimal(key, "281949768489412648962353822266799178366");
+    assert_decimal(hash_key_of_partition_key(bytes_of_string("a")),
+                   "16955237001963240173058271559858726497");
+    assert_decimal(hash_key_of_partition_key(bytes_of(NULL, 0)),
+                   "281949768489412648962353822266799178366");
 }
 
 TEST(three_ranges_are_where_kinesis_has_them)

@@ -37,9 +37,9 @@ TEST(a_request_of_other_records_has_another_id)
     char whole[PARCEL_ID_BYTES], half[PARCEL_ID_BYTES], again[PARCEL_ID_BYTES];
     add(&bundle, 1, 0, "a");
     const struct parcel parcel = {.group = &bundle.groups[0], .origin = {.delivery = 7}};
-    assert_int_equal(parcel_id(&parcel, 2, whole), STATUS_OK);
-    assert_int_equal(parcel_id(&parcel, 1, half), STATUS_OK);
-    assert_int_equal(parcel_id(&parcel, 2, again), STATUS_OK);
+    parcel_id(&parcel, 2, whole);
+    parcel_id(&parcel, 1, half);
+    parcel_id(&parcel, 2, again);
     assert_string_not_equal(whole, half);
     assert_string_equal(whole, again);
 }

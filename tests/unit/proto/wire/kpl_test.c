@@ -138,11 +138,9 @@ TEST(any_changed_byte_makes_it_a_plain_record)
 /* The message with the right magic and MD5. */
 static struct bytes sealed(const uint8_t *message, size_t size, uint8_t *out)
 {
-    struct hash_key md5;
     memcpy(out, "\xf3\x89\x9a\xc2", 4);
     memcpy(out + 4, message, size);
-    assert_int_equal(hash_key_of_partition_key(bytes_of(message, size), &md5), STATUS_OK);
-    hash_key_to_bytes(md5, out + 4 + size);
+    hash_key_to_bytes(hash_key_of_partition_key(bytes_of(message, size)), out + 4 + size);
     return bytes_of(out, 4 + size + 16);
 }
 
