@@ -274,7 +274,9 @@ void log_apply_advance(struct store *store, bool all)
     uint32_t left;
     uint64_t serial;
     bool move = !store->file_refused && journal_left_file(store->journal, &left, &serial);
-    if (write || sync || move || make_file != UINT32_MAX || extents_owe_space(store->extents)) {
+    bool owes =
+        extents_owe_space(store->extents) || (trash_may_hold(&store->trash) && !store->stopping);
+    if (write || sync || move || make_file != UINT32_MAX || owes) {
         job_start(store, write ? ready : 0, sync, make_file);
     }
 }

@@ -143,7 +143,7 @@ static void remove_file(struct extents *x, uint64_t serial)
 {
     char path[STORE_PATH_BYTES];
     bulk_path(x, serial, path);
-    (void)x->under->unlink(x->under->context, path); /* else the next start does it */
+    (void)trash_put(x->trash, path); /* else the next start does it */
 }
 
 /* True: its file has nothing else, and is forgotten. */

@@ -293,7 +293,12 @@ static int x_unlink(void *context, const char *path)
 {
     struct extents *x = self(context);
     struct view view = {.fd = -1, .bulk_fd = -1};
-    if (extents_in_use(x) && strstr(path, ".extents") != NULL) {
+    const char *name = strrchr(path, '/');
+    CHECK(name != NULL);
+    if (strstr(name, ".log") != NULL || strstr(name, "bulk") != NULL) {
+        return trash_put(x->trash, path);
+    }
+    if (extents_in_use(x) && strstr(name, ".extents") != NULL) {
         status_ignore(view_read_file(x->under, path, UINT64_MAX, &view),
                       "the next start finds what nobody needs");
     }
@@ -330,7 +335,7 @@ static int x_list(void *context, const char *path, int (*each)(void *arg, const 
     return x->under->list(x->under->context, path, each, arg);
 }
 
-struct extents *extents_new(const struct disk *disk, const char *dir)
+struct extents *extents_new(const struct disk *disk, const char *dir, struct trash *trash)
 {
     struct extents *x = calloc(1, sizeof(*x));
     if (x == NULL) {
@@ -338,6 +343,7 @@ struct extents *extents_new(const struct disk *disk, const char *dir)
     }
     x->under = disk;
     x->dir = dir;
+    x->trash = trash;
     x->disk = (struct disk){
         .context = x,
         .open = x_open,

@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #include "broker/disk/disk.h"
+#include "broker/log/trash.h"
 
 struct extents;
 
@@ -29,8 +30,9 @@ struct extent {
     uint32_t bytes, offset, number;
 };
 
-/* `dir` is the broker's data directory, borrowed like the disk. NULL: no memory. */
-struct extents *extents_new(const struct disk *disk, const char *dir);
+/* `dir` is the broker's data directory, borrowed like the disk and the trash, where segments and
+ * bulk files go when they are removed. NULL: no memory. */
+struct extents *extents_new(const struct disk *disk, const char *dir, struct trash *trash);
 void extents_free(struct extents *x);
 const struct disk *extents_disk(const struct extents *x);
 

@@ -45,6 +45,7 @@ struct extents {
     struct disk disk; /* as others see it */
     const struct disk *under;
     const char *dir;
+    struct trash *trash;
     pthread_mutex_t mutex; /* for what follows; held for no call of the disk */
     atomic_bool in_use;
     atomic_uint_fast64_t owed; /* ranges of moved files */

@@ -168,6 +168,7 @@ struct store {
     struct store_options options;
     char dir[STORE_PATH_BYTES], journal_dir[STORE_PATH_BYTES];
     struct extents *extents;
+    struct trash trash;
     const struct disk *disk; /* on which segments are whole */
     struct store_info info;
     struct journal_options journal_options;
@@ -206,7 +207,7 @@ struct store {
     struct store_repairer repairer;
     bool holes_changed, holes_saving; /* DIR/damage is not what is known; ... is being written */
     enum status out;
-    bool full, closing;
+    bool full, stopping, closing; /* stopping: the trash may wait for the next start */
     struct disk_space space;
     uint64_t reserve_bytes, space_checked_at; /* next_position then */
 };

@@ -284,7 +284,9 @@ enum status store_new(const struct store_options *options, struct store **out, s
     memcpy(store->dir, options->dir, length + 1);
     log_path_join(store->journal_dir, store->dir, "journal");
     const struct disk *disk = options->disk != NULL ? options->disk : disk_os();
-    store->extents = extents_new(disk, store->dir);
+    store->trash.disk = disk;
+    store->trash.dir = store->dir;
+    store->extents = extents_new(disk, store->dir, &store->trash);
     if (store->extents == NULL) {
         free(store);
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
@@ -365,6 +367,10 @@ static enum status open_all(struct store *store, struct error *error)
         }
     }
     if (status == STATUS_OK) {
+        /* Recovery may copy the whole journal into segments. */
+        const struct store_options *options = &store->options;
+        trash_make_room(&store->trash,
+                        2 * (uint64_t)options->journal_files * options->journal_file_bytes);
         status = recover(store, error);
     }
     if (status == STATUS_OK) {
@@ -372,6 +378,7 @@ static enum status open_all(struct store *store, struct error *error)
         status = journal_start(store->journal, error);
     }
     if (status == STATUS_OK) {
+        trash_open(&store->trash);
         status = open_threads(store, error);
     }
     return status;
@@ -429,6 +436,7 @@ void store_close(struct store *store)
     if (store == NULL) {
         return;
     }
+    store->stopping = true;
     status_ignore(store_sync(store, true), "what could not be written is in the journal, or lost");
     store->closing = true;
     log_reads_cancel(store, NULL);

@@ -413,6 +413,19 @@ static void dirty_forget_shard(struct store *store, uint64_t shard)
     }
 }
 
+/* Some of what was removed or dropped. False: there was none. */
+static bool give_space(struct store *store)
+{
+    bool files = trash_may_hold(&store->trash), batches = extents_owe_space(store->extents);
+    if (files) {
+        trash_remove_one(&store->trash);
+    }
+    if (batches) {
+        extents_give_space(store->extents);
+    }
+    return files || batches;
+}
+
 /* The disk is full: what gives space back goes ahead of the writes that wait for it. Its record is
  * synced. It comes again in its turn, for those writes may have made anew what went. Not past what
  * goes to quarantine: the shard may have been made again since, with files of the same names. */
@@ -429,8 +442,7 @@ static void make_room(struct store *store, const struct apply_job *job)
         }
         status_ignore(status, "told in its turn");
     }
-    while (extents_owe_space(store->extents)) {
-        extents_give_space(store->extents);
+    while (give_space(store)) {
     }
 }
 
@@ -463,9 +475,7 @@ void log_apply_run(struct task *task)
     if (job->move_file != UINT32_MAX) {
         job->moved = extents_move(store->extents, job->move_file, job->move_serial);
     }
-    if (extents_owe_space(store->extents)) {
-        extents_give_space(store->extents);
-    }
+    (void)give_space(store);
     if (job->status == STATUS_OK && job->sync) {
         dirty_take(store, &store->sync.unsynced);
     }

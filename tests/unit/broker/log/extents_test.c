@@ -195,6 +195,44 @@ TEST(the_space_of_a_deleted_shard_goes_back_between_other_work)
     fixture_release(&f);
 }
 
+static atomic_uint removals;
+
+static int count_removal(void *context, const char *path)
+{
+    removals += strstr(path, ".log") != NULL || strstr(path, "bulk") != NULL;
+    return disk_os()->unlink(context, path);
+}
+
+TEST(large_files_go_one_at_a_time_and_what_a_stop_leaves_goes_after_the_next_start)
+{
+    struct store_fixture f;
+    struct disk disk = *disk_os();
+    disk.unlink = count_removal;
+    fixture_init(&f);
+    f.options.disk = &disk;
+    open_with_bulk(&f);
+    struct shard_log *log = fixture_create(&f, 1);
+    fill(&f, &log, 1, 2 * BATCHES);
+    uint64_t before = space_of(&f, "bulk"), lsn;
+    assert_true(before > (uint64_t)BATCHES * PAYLOAD);
+    removals = 0;
+    assert_int_equal(store_delete_shard(f.store, log, false, &lsn), STATUS_OK);
+    fixture_wait(&f, lsn);
+    for (int i = 0; i < 600 && removals == 0; i++) {
+        next_job(&f);
+    }
+    (void)usleep(200 * 1000); /* a job that does it all would be done by now */
+    assert_in_range(removals, 1, 3);
+    fixture_close(&f);
+    assert_int_equal(space_of(&f, "bulk"), 0);
+    assert_true(space_of(&f, "trash") > before / 2);
+    fixture_open(&f);
+    settle(&f);
+    assert_int_equal(space_of(&f, "trash"), 0);
+    assert_int_equal(space_of(&f, "quarantine"), 0);
+    fixture_release(&f);
+}
+
 static void ignore(void *context, uint64_t shard)
 {
     (void)context;

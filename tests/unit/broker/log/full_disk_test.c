@@ -140,6 +140,21 @@ static int unlink_and_give_space(void *context, const char *path)
     return disk_os()->unlink(NULL, path);
 }
 
+TEST(a_start_on_a_full_disk_empties_the_trash_first)
+{
+    struct world w;
+    char path[512];
+    world_open(&w);
+    fixture_close(&w.f);
+    (void)snprintf(path, sizeof(path), "%s/trash/shards-0-2-0.log", w.f.dir);
+    assert_int_equal(close(open(path, O_CREAT | O_WRONLY, 0600)), 0);
+    FAKE_SET(&w.fake, free_bytes, 0);
+    w.f.options.reserve_bytes = 0;
+    fixture_open(&w.f);
+    assert_int_equal(access(path, F_OK), -1);
+    world_close(&w);
+}
+
 /* Stopped on a full disk, before it came to what was dropped. */
 TEST(a_broker_starts_when_what_was_dropped_makes_room)
 {
