@@ -75,6 +75,6 @@ const char *name_time(const char *delivery, const char *name)
     }
     const char *version = base + length + 1, *dash = version + strspn(version, "0123456789");
     bool is_ours = dash > version && *dash == '-' &&
-                   strlen(dash + 1) == strlen("yyyy-MM-dd-HH-mm-ss-") + UUID_BYTES - 1;
+                   strlen(dash + 1) == strlen("yyyy-MM-dd-HH-mm-ss-") + UUID_TEXT_BYTES - 1;
     return is_ours ? dash + 1 : NULL;
 }
