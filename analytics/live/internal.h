@@ -14,6 +14,7 @@ enum {
     IDLE_MARGIN_MS = 150,
     PROMISE_MARGIN_MS = 50, /* by which clocks of brokers may differ: the next leader's counts */
     POSITION_MS = 1000,     /* between two positions that are stored */
+    HALT_MS = 1000,         /* for all shards to come to one time, at the end */
     ROUND_RECORDS = 20000
 };
 
@@ -72,11 +73,14 @@ void shards_close(struct live *live);
 /* ---- outputs ---- */
 
 struct outputs *outputs_open(const struct live_options *options, struct weir_error *error);
-void outputs_put(struct outputs *outputs, size_t stream, const struct batch *rows,
-                 const struct weir_mark *marks);
+/* `from`: the shard whose own marks they have; NULL: they have those of all. */
+void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
+                 const struct batch *rows, const struct weir_mark *marks);
 /* False: a record could not be put. */
 bool outputs_are_good(struct outputs *outputs, struct weir_error *error);
 /* Waits for what was put. */
 bool outputs_flush(struct outputs *outputs, struct weir_error *error);
+/* Behind a flush: no more rows come from this shard. */
+void outputs_forget(struct outputs *outputs, const struct shard *shard);
 uint64_t outputs_count(const struct outputs *outputs);
 void outputs_close(struct outputs *outputs); /* NULL is fine */

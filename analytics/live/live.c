@@ -6,11 +6,12 @@
 #include "analytics/live/internal.h"
 #include "base/array.h"
 
-static void on_rows(void *context, size_t stream, const struct batch *rows,
+static void on_rows(void *context, size_t shard, size_t stream, const struct batch *rows,
                     const struct weir_mark *marks)
 {
     struct live *live = context;
-    outputs_put(live->outputs, stream, rows, marks);
+    outputs_put(live->outputs, shard == SIZE_MAX ? NULL : live->by_number[shard], stream, rows,
+                marks);
     live->options->rows(live->options->context, stream, rows);
 }
 
@@ -30,7 +31,7 @@ static void put_record(struct live *live, const struct shard *shard)
         weir_sequence_number(&record->position, number);
         out.sequence_number = arena_copy(&live->texts, bytes_of_string(number));
     }
-    course_put(&live->course, shard->input, &out);
+    course_put(&live->course, shard->number, shard->input, &out);
 }
 
 /* The records stay until the rows that borrow from them are handled. */
@@ -70,7 +71,7 @@ static bool position_is_due(const struct live *live)
 static bool take_round(struct live *live)
 {
     size_t next;
-    int least = position_is_due(live) ? 0 : ROUND_RECORDS;
+    int least = position_is_due(live) && !live->options->plan->by_shard ? 0 : ROUND_RECORDS;
     for (int i = 0; (next = course_next(&live->course, i >= least)) != SIZE_MAX; i++) {
         if (!next_record(live, live->by_number[next])) {
             return false;
@@ -110,8 +111,35 @@ static bool tell_position(struct live *live, bool is_end)
         return true;
     }
     live->told = live_clock_ms();
-    return outputs_flush(live->outputs, &live->error) &&
-           options->position(options->context, position);
+    if (!outputs_flush(live->outputs, &live->error)) {
+        return false;
+    }
+    for (const struct shard *shard = live->shards; shard; shard = shard->next) {
+        if (shard->has_ended && shard->queued == 0) {
+            outputs_forget(live->outputs, shard);
+        }
+    }
+    return options->position(options->context, position);
+}
+
+static bool step(struct live *live)
+{
+    bool has_more = course_next(&live->course, false) != SIZE_MAX;
+    return shards_take(live, has_more ? 0 : IDLE_PAUSE_MS) && take_round(live);
+}
+
+/* What goes on may be another text, whose windows have other rows. */
+static bool halt(struct live *live)
+{
+    int64_t began = live_clock_ms();
+    course_halt(&live->course);
+    while (live->options->position && !course_has_halted(&live->course) &&
+           llabs(live_clock_ms() - began) < HALT_MS) {
+        if (!step(live)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool run(struct live *live)
@@ -124,8 +152,7 @@ static bool run(struct live *live)
         return false;
     }
     for (;;) {
-        bool has_more = course_next(&live->course, false) != SIZE_MAX;
-        if (!shards_take(live, has_more ? 0 : IDLE_PAUSE_MS) || !take_round(live)) {
+        if (!step(live)) {
             return false;
         }
         if (!tell_position(live, false)) {
@@ -137,7 +164,7 @@ static bool run(struct live *live)
             task_finish(live->course.task);
         }
         if (options->is_over(options->context) || is_read) {
-            return outputs_flush(live->outputs, &live->error) &&
+            return (is_read || halt(live)) && outputs_flush(live->outputs, &live->error) &&
                    (is_read || tell_position(live, true));
         }
     }

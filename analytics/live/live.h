@@ -4,7 +4,7 @@
  * Each run begins where it is told to: nothing is remembered between runs. What it puts is stored once,
  * as long as it runs. With an identity that holds for all its runs together: each computes the same
  * rows again, and those that are there are known by their marks (weir/producer.h), which are their
- * times and their places among the rows of that time. */
+ * times and the places of their records. */
 #pragma once
 
 #include <weir/weir.h>

@@ -2,37 +2,62 @@
 #include <stdlib.h>
 
 #include "analytics/live/internal.h"
+#include "base/array.h"
 #include "base/text.h"
 
-enum { KEY_BYTES_MAX = 256, IDENTITY_BYTES = 512, ROWS_AT_ONCE = 64 };
+enum {
+    KEY_BYTES_MAX = 256,
+    IDENTITY_BYTES = 1024,
+    ROWS_AT_ONCE = 64,
+    BYTES_AT_ONCE = 1024 * 1024,
+    UNFLUSHED_BYTES_MAX = 64 * 1024 * 1024, /* of all shards' own producers together */
+};
 
 struct output {
     const struct plan_output *plan;
     const struct plan_stream *stream;
     struct record_writer *writer;
     struct weir_producer *producer;
+    struct weir_producer *
+        *own; /* of shards that are read by themselves, by number; NULL: none yet */
+    size_t own_count, own_capacity;
     char name[WEIR_STREAM_NAME_BYTES];
 };
 
 struct outputs {
+    const struct live_options *options;
     struct arena arena;
     struct output *list;
     size_t count;
     bool has_marks;
-    uint64_t put;
+    uint64_t put, unflushed_bytes;
     struct json text;
     struct buf key;
     pthread_mutex_t lock;
     struct weir_error error; /* under the lock: of the first record that could not be put */
 };
 
-/* Each OUTPUT has its own: several may write one stream. */
-static bool name_identity(const struct live_options *options, const struct output *output,
-                          char out[IDENTITY_BYTES])
+/* Each OUTPUT has an identity of its own, since several may write one stream; and so has `from`. */
+static bool open_producer(const struct live_options *options, const struct output *output,
+                          const struct shard *from, struct weir_producer **out,
+                          struct weir_error *error)
 {
-    int size = snprintf(out, IDENTITY_BYTES, "%s/%.*s/%s", options->identity,
-                        NAME_ARGUMENTS(output->stream->name), output->name);
-    return size < IDENTITY_BYTES;
+    const struct plan *plan = options->plan;
+    char identity[IDENTITY_BYTES], shard[IDENTITY_BYTES / 2] = "";
+    struct weir_producer_options how = {.linger_ms = 1}; /* rows come in batches already */
+    if (from) {
+        const struct plan_input *input = &plan->inputs[from->input];
+        (void)snprintf(shard, sizeof(shard), "/%.*s/%.*s/%s",
+                       NAME_ARGUMENTS(plan->streams[input->stream].name),
+                       NAME_ARGUMENTS(input->source), from->id);
+    }
+    if (options->identity) {
+        (void)snprintf(identity, sizeof(identity), "%s/%.*s/%s%s", options->identity,
+                       NAME_ARGUMENTS(output->stream->name), output->name, shard);
+        how.identity = identity;
+    }
+    return weir_producer_open(options->client, output->name, &how, options->timeout_ms, out,
+                              error) == WEIR_OK;
 }
 
 struct outputs *outputs_open(const struct live_options *options, struct weir_error *error)
@@ -44,6 +69,8 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
         return NULL;
     }
     (void)pthread_mutex_init(&outputs->lock, NULL);
+    outputs->options = options;
+    outputs->has_marks = options->identity != NULL;
     outputs->text.compact = true;
     outputs->list = arena_take(&outputs->arena, (plan->output_count + 1) * sizeof(struct output));
     for (size_t i = 0; outputs->list && i < plan->output_count; i++) {
@@ -54,14 +81,7 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
                                            output->stream->columns, output->stream->count);
         (void)snprintf(output->name, sizeof(output->name), "%.*s", (int)output->plan->target.size,
                        (const char *)output->plan->target.data);
-        char identity[IDENTITY_BYTES];
-        struct weir_producer_options how = {.linger_ms = 1}; /* rows come in batches already */
-        if (options->identity && name_identity(options, output, identity)) {
-            how.identity = identity;
-        }
-        outputs->has_marks = options->identity != NULL;
-        if (weir_producer_open(options->client, output->name, &how, options->timeout_ms,
-                               &output->producer, error) != WEIR_OK) {
+        if (!open_producer(options, output, NULL, &output->producer, error)) {
             outputs_close(outputs);
             return NULL;
         }
@@ -74,21 +94,49 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
     return outputs;
 }
 
-/* The client's thread. */
-static void on_ack(const struct weir_ack *ack, void *context)
+/* Any thread. */
+static void fail(struct outputs *outputs, enum weir_status status, const char *text)
 {
-    struct outputs *outputs = context;
-    if (ack->status == WEIR_OK) {
-        return;
-    }
     (void)pthread_mutex_lock(&outputs->lock);
     if (outputs->error.status == WEIR_OK) {
-        outputs->error.status = ack->status;
+        outputs->error.status = status;
         (void)snprintf(outputs->error.text, sizeof(outputs->error.text),
-                       "a row could not be put: %s",
-                       ack->text ? ack->text : weir_status_text(ack->status));
+                       "a row could not be put: %.200s", text ? text : weir_status_text(status));
     }
     (void)pthread_mutex_unlock(&outputs->lock);
+}
+
+static void on_ack(const struct weir_ack *ack, void *context)
+{
+    if (ack->status != WEIR_OK) {
+        fail(context, ack->status, ack->text);
+    }
+}
+
+/* A shard's first row waits until all others are stored: its parents' have the same keys. NULL: it has
+ * failed. */
+static struct weir_producer *producer_of(struct outputs *outputs, struct output *output,
+                                         const struct shard *from)
+{
+    struct weir_error error = {.status = WEIR_OK};
+    if (!from || !outputs->has_marks) {
+        return output->producer;
+    }
+    while (output->own_count <= from->number) {
+        if (!ARRAY_ROOM(output->own, output->own_count, output->own_capacity)) {
+            fail(outputs, WEIR_NO_MEMORY, NULL);
+            return NULL;
+        }
+        output->own[output->own_count++] = NULL;
+    }
+    struct weir_producer **own = &output->own[from->number];
+    bool waits = !*own || outputs->unflushed_bytes > UNFLUSHED_BYTES_MAX;
+    if ((waits && !outputs_flush(outputs, &error)) ||
+        (!*own && !open_producer(outputs->options, output, from, own, &error))) {
+        fail(outputs, error.status, error.text);
+        return NULL;
+    }
+    return *own;
 }
 
 /* The columns of KEY, else what the rows are grouped by or the record's; never empty. */
@@ -114,14 +162,16 @@ static struct bytes key_of(struct outputs *outputs, const struct output *output,
     return key.size > 0 && utf8_is_valid(key) ? key : bytes_of_string(output->name);
 }
 
-/* Their data and keys lie one behind the other in outputs->text. */
-static void write_rows(struct outputs *outputs, const struct output *output,
-                       const struct batch *rows, size_t first, size_t count,
-                       struct weir_record *out)
+/* Their data and keys lie one behind the other in outputs->text. Returns how many it has taken. */
+static size_t write_rows(struct outputs *outputs, const struct output *output,
+                         const struct batch *rows, size_t first,
+                         struct weir_record out[ROWS_AT_ONCE])
 {
     struct buf *text = &outputs->text.out;
     text->size = 0;
-    for (size_t i = 0; i < count; i++) {
+    size_t count = 0;
+    for (size_t i = 0; i < ROWS_AT_ONCE && first + i < rows->count && text->size < BYTES_AT_ONCE;
+         i++, count++) {
         size_t before = text->size;
         record_write(output->writer, rows, first + i, COLUMN_FIRST, &outputs->text);
         struct bytes key = key_of(outputs, output, rows, first + i);
@@ -134,15 +184,17 @@ static void write_rows(struct outputs *outputs, const struct output *output,
         out[i].key = text->data + at + out[i].data_size;
         at += out[i].data_size + out[i].key_size;
     }
+    outputs->unflushed_bytes += text->size;
+    return count;
 }
 
-static void put_rows(struct outputs *outputs, const struct output *output, const struct batch *rows,
-                     const struct weir_mark *marks)
+static void put_rows(struct outputs *outputs, struct output *output, const struct shard *from,
+                     const struct batch *rows, const struct weir_mark *marks)
 {
     struct weir_record records[ROWS_AT_ONCE];
-    for (size_t first = 0; first < rows->count; first += ROWS_AT_ONCE) {
-        size_t count = rows->count - first < ROWS_AT_ONCE ? rows->count - first : ROWS_AT_ONCE;
-        write_rows(outputs, output, rows, first, count, records);
+    struct weir_producer *producer = producer_of(outputs, output, from);
+    for (size_t first = 0, count = 0; producer && first < rows->count; first += count) {
+        count = write_rows(outputs, output, rows, first, records);
         for (size_t i = 0; i < count && outputs->has_marks; i++) {
             records[i].mark = marks[first + i];
         }
@@ -151,10 +203,10 @@ static void put_rows(struct outputs *outputs, const struct output *output, const
             enum weir_status status =
                 outputs->text.failed
                     ? WEIR_NO_MEMORY
-                    : weir_put_many(output->producer, records + at, count - at, on_ack, &taken);
+                    : weir_put_many(producer, records + at, count - at, on_ack, &taken);
             outputs->put += taken;
             if (status != WEIR_OK && status != WEIR_EXISTS) {
-                on_ack(&(struct weir_ack){.status = status}, outputs);
+                fail(outputs, status, NULL);
                 return;
             }
             at += taken + 1; /* and the one that is there already */
@@ -162,12 +214,14 @@ static void put_rows(struct outputs *outputs, const struct output *output, const
     }
 }
 
-void outputs_put(struct outputs *outputs, size_t stream, const struct batch *rows,
-                 const struct weir_mark *marks)
+void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
+                 const struct batch *rows, const struct weir_mark *marks)
 {
+    struct weir_error
+        error; /* behind a row that lacks, none may be stored: its mark would hide it */
     for (size_t i = 0; i < outputs->count; i++) {
-        if (outputs->list[i].plan->stream == stream) {
-            put_rows(outputs, &outputs->list[i], rows, marks);
+        if (outputs->list[i].plan->stream == stream && outputs_are_good(outputs, &error)) {
+            put_rows(outputs, &outputs->list[i], from, rows, marks);
         }
     }
 }
@@ -186,11 +240,28 @@ bool outputs_are_good(struct outputs *outputs, struct weir_error *error)
 bool outputs_flush(struct outputs *outputs, struct weir_error *error)
 {
     for (size_t i = 0; i < outputs->count; i++) {
-        if (weir_producer_flush(outputs->list[i].producer, error) != WEIR_OK) {
-            return false;
+        const struct output *output = &outputs->list[i];
+        for (size_t k = 0; k <= output->own_count; k++) {
+            struct weir_producer *producer =
+                k < output->own_count ? output->own[k] : output->producer;
+            if (producer && weir_producer_flush(producer, error) != WEIR_OK) {
+                return false;
+            }
         }
     }
+    outputs->unflushed_bytes = 0;
     return outputs_are_good(outputs, error);
+}
+
+void outputs_forget(struct outputs *outputs, const struct shard *shard)
+{
+    for (size_t i = 0; i < outputs->count; i++) {
+        struct output *output = &outputs->list[i];
+        if (shard->number < output->own_count) {
+            weir_producer_close(output->own[shard->number]);
+            output->own[shard->number] = NULL;
+        }
+    }
 }
 
 uint64_t outputs_count(const struct outputs *outputs)
@@ -202,7 +273,12 @@ void outputs_close(struct outputs *outputs)
 {
     if (outputs) {
         for (size_t i = 0; outputs->list && i < outputs->count; i++) {
-            weir_producer_close(outputs->list[i].producer);
+            const struct output *output = &outputs->list[i];
+            for (size_t k = 0; k < output->own_count; k++) {
+                weir_producer_close(output->own[k]);
+            }
+            free(output->own);
+            weir_producer_close(output->producer);
         }
         json_release(&outputs->text);
         buf_release(&outputs->key);

@@ -354,7 +354,7 @@ struct op *lookup_new(struct arena *arena, struct reference *table, const struct
                       struct expression **table_keys, size_t key_count, struct expression *on)
 {
     static const struct operator_kind kind = {
-        .name = "lookup", .rows = lookup_rows, .release = lookup_release};
+        .name = "lookup", .takes_any_order = true, .rows = lookup_rows, .release = lookup_release};
     struct lookup *lookup = arena_take(arena, sizeof(*lookup));
     struct type keys[GROUP_TERMS_MAX];
     for (size_t i = 0; i < key_count; i++) {

@@ -195,6 +195,9 @@ static void project_rows(struct op *op, unsigned side, const struct rows *rows)
             to->nulls[k] = from->nulls[left.selection[k]];
         }
     }
+    for (size_t k = 0; k < left.count && !project->retimed; k++) {
+        out->origins[k] = rows->batch->origins[left.selection[k]];
+    }
     out->count = left.count;
     operator_emit(op, out);
 }
@@ -202,12 +205,15 @@ static void project_rows(struct op *op, unsigned side, const struct rows *rows)
 struct op *project_new(struct arena *arena, struct expression *const *columns, size_t count,
                        bool retimed)
 {
-    static const struct operator_kind kind = {.name = "projection", .rows = project_rows};
+    static const struct operator_kind kind = {
+        .name = "projection", .takes_any_order = true, .rows = project_rows};
+    static const struct operator_kind in_order = {.name = "projection with AS ROWTIME",
+                                                  .rows = project_rows};
     struct project *project = arena_take(arena, sizeof(*project));
     if (!project) {
         return NULL;
     }
-    project->op.kind = &kind;
+    project->op.kind = retimed ? &in_order : &kind;
     project->columns = columns;
     project->count = count;
     project->retimed = retimed;
@@ -244,7 +250,8 @@ static void stream_rows(struct op *op, unsigned side, const struct rows *rows)
 
 struct op *stream_op_new(struct arena *arena, size_t index)
 {
-    static const struct operator_kind kind = {.name = "stream", .rows = stream_rows};
+    static const struct operator_kind kind = {
+        .name = "stream", .takes_any_order = true, .rows = stream_rows};
     struct stream *stream = arena_take(arena, sizeof(*stream));
     if (!stream) {
         return NULL;

@@ -43,6 +43,7 @@ void flow_fail(struct flow *flow, const char *format, ...) __attribute__((format
 
 struct operator_kind {
     const char *name;
+    bool takes_any_order; /* what a row gives depends on no other row */
     void (*rows)(struct op *op, unsigned side, const struct rows *rows);
     void (*time)(struct op *op, int64_t now); /* NULL: it holds nothing back */
     int64_t (*next_time)(struct op *op);      /* when `time` would give rows by itself */

@@ -477,6 +477,7 @@ static void slide_rows(struct op *op, unsigned side, const struct rows *given)
             struct flow_fault report = {op, where, fault, rows.batch, r, 0};
             op->flow->fault(op->flow->context, &report);
         } else {
+            slide->out->origins[slide->out->count] = rows.batch->origins[r];
             given_rows[slide->out->count++] = (uint16_t)r;
         }
     }

@@ -140,6 +140,11 @@ static void add_input(struct planner *planner, const struct statement *given)
     if (!stream) {
         return;
     }
+    if (plan->input_count > 0 && s->by_shard != plan->by_shard) {
+        plan_error(planner, s->name_place, "write it behind each input, or behind none",
+                   "only some inputs are read BY SHARD");
+    }
+    plan->by_shard |= s->by_shard;
     stream->any_case = is_found;
     struct record_reader *reader = record_reader_new(&plan->arena, &s->format, stream->columns,
                                                      stream->count, s->name_place, planner->errors);
@@ -428,6 +433,20 @@ static void export_streams(struct plan *plan)
     }
 }
 
+static void check_by_shard(struct planner *planner)
+{
+    const struct plan *plan = planner->plan;
+    for (size_t i = 0; plan->by_shard && !planner->failed && i < plan->operator_count; i++) {
+        const struct op *op = plan->operators[i];
+        if (!op->kind->takes_any_order) {
+            plan_error(planner, plan->streams[plan->inputs[0].stream].place, "leave BY SHARD out",
+                       "this is read BY SHARD, but the %s of line %u needs all rows in one order",
+                       op->kind->name, op->line);
+            return;
+        }
+    }
+}
+
 static void build(struct planner *planner)
 {
     struct plan *plan = planner->plan;
@@ -460,6 +479,7 @@ static void build(struct planner *planner)
         }
     }
     export_streams(plan);
+    check_by_shard(planner);
 }
 
 struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)

@@ -67,6 +67,7 @@ struct plan {
     size_t operator_count;
     size_t select;     /* the stream of a bare SELECT; SIZE_MAX: there is none */
     bool needs_order;  /* ways meet: rows must come one by one */
+    bool by_shard;     /* no row depends on another one, and no shard waits for another one */
     int64_t window_ms; /* the longest window; what came before has no part in later results */
     bool needs_sequence_numbers;
     bool has_unbounded; /* or something that no window bounds */

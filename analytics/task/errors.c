@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { MESSAGE_BYTES = 512, DATA_BYTES = 24576, KINDS = 8 };
+enum { MESSAGE_BYTES = 512, DATA_BYTES = 24576 };
 
 /* Columns of the stream, behind time and key. */
 enum {
@@ -26,19 +26,13 @@ struct entry {
     struct bytes message, data; /* data in hexadecimal */
 };
 
-struct kind { /* what came of one name within a second */
-    const char *name;
-    int64_t second;
-    uint64_t count;
-};
-
 struct errors {
     struct op *stream;
     struct batch *batch;
     struct arena texts;
     struct entry *first;
     size_t count;
-    struct kind kinds[KINDS];
+    struct error_tally own, *tally;
 };
 
 struct errors *errors_new(struct arena *arena, struct plan *plan)
@@ -52,6 +46,7 @@ struct errors *errors_new(struct arena *arena, struct plan *plan)
     }
     if (errors) {
         errors->batch = batch;
+        errors->tally = &errors->own;
     }
     return batch ? errors : NULL;
 }
@@ -59,6 +54,11 @@ struct errors *errors_new(struct arena *arena, struct plan *plan)
 void errors_release(struct errors *errors)
 {
     arena_release(&errors->texts);
+}
+
+void errors_use_tally(struct errors *errors, struct error_tally *tally)
+{
+    errors->tally = tally;
 }
 
 static struct bytes hex(struct arena *arena, struct bytes data)
@@ -84,7 +84,7 @@ static void push(struct errors *errors, int64_t time, const char *name, struct b
 }
 
 /* The second before is over: its row with the number of those that were left out. */
-static void close_second(struct errors *errors, struct kind *kind)
+static void close_second(struct errors *errors, struct error_kind *kind)
 {
     if (kind->count > ERRORS_A_SECOND) {
         uint64_t more = kind->count - ERRORS_A_SECOND;
@@ -99,9 +99,10 @@ static void close_second(struct errors *errors, struct kind *kind)
 /* Whether one more of the name is shown. */
 static bool is_shown(struct errors *errors, const char *name, int64_t time)
 {
-    struct kind *kind = errors->kinds;
+    struct error_kind *kind = errors->tally->kinds;
     int64_t second = floor_to(time, MS_SECOND) / MS_SECOND;
-    while (kind < errors->kinds + KINDS - 1 && kind->name && strcmp(kind->name, name) != 0) {
+    while (kind < errors->tally->kinds + ERROR_KINDS - 1 && kind->name &&
+           strcmp(kind->name, name) != 0) {
         kind++;
     }
     if (kind->second != second) {
@@ -202,11 +203,11 @@ static void put(struct errors *errors, const struct entry *entry)
     }
 }
 
-void errors_flush(struct errors *errors)
+bool errors_flush(struct errors *errors)
 {
     size_t count = errors->count;
     if (count == 0) {
-        return;
+        return false;
     }
     /* What reads the stream may fail in turn: that comes with the next flush. */
     struct arena texts = errors->texts;
@@ -227,4 +228,5 @@ void errors_flush(struct errors *errors)
         errors->batch->count = 0;
     }
     arena_release(&texts);
+    return true;
 }

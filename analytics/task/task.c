@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "analytics/scratch/scratch.h"
-#include "analytics/task/errors.h"
+#include "base/check.h"
 
 struct feed { /* of an input */
     struct task *task;
@@ -89,6 +89,13 @@ void task_free(struct task *task)
     }
 }
 
+/* By shard, also those of what reads the error stream: they are not the next shard's. */
+static void flush_errors(struct task *task)
+{
+    while (errors_flush(task->errors) && task->plan->by_shard) {
+    }
+}
+
 /* ---- time ---- */
 
 static void tell_time(struct task *task, int64_t now)
@@ -116,6 +123,7 @@ static void advance(struct task *task, int64_t now)
              next <= now && next != TIME_NEVER && !task->plan->flow.failed;
              next = next_time(task)) {
             tell_time(task, next);
+            flush_errors(task);
         }
     }
     tell_time(task, now);
@@ -141,6 +149,7 @@ static void on_row(void *context)
     const struct bytes texts[] = {record->key, record->sequence_number, record->shard};
     const size_t places[] = {COLUMN_KEY, hidden, hidden + 1};
     batch->columns[COLUMN_TIME].cells[row].integer = record->time_ms;
+    batch->origins[row] = record->origin;
     for (int i = 0; i < 3; i++) {
         batch->columns[places[i]].cells[row].text = texts[i];
         batch->columns[places[i]].nulls[row] = texts[i].data == NULL;
@@ -172,6 +181,9 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
     feed->record = *record;
     struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row, on_error, feed};
     record_read(task->plan->inputs[input].reader, record->data, &sink);
+    if (task->plan->needs_order) { /* their place among other rows must not depend on rounds */
+        flush_errors(task);
+    }
 }
 
 void task_settle(struct task *task, int64_t now_ms)
@@ -185,7 +197,14 @@ void task_settle(struct task *task, int64_t now_ms)
     if (now_ms != INT64_MIN) {
         advance(task, now_ms);
     }
-    errors_flush(task->errors);
+    flush_errors(task);
+}
+
+void task_turn(struct task *task, struct error_tally *tally)
+{
+    CHECK(task->plan->by_shard);
+    task_settle(task, INT64_MIN);
+    errors_use_tally(task->errors, tally);
 }
 
 void task_finish(struct task *task)
@@ -197,7 +216,7 @@ void task_finish(struct task *task)
     for (size_t i = 0; i < task->plan->operator_count; i++) {
         operator_finish(task->plan->operators[i]);
     }
-    errors_flush(task->errors);
+    flush_errors(task);
 }
 
 /* ---- reference tables ---- */

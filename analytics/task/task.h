@@ -4,13 +4,15 @@
 #pragma once
 
 #include "analytics/plan/plan.h"
+#include "analytics/task/errors.h"
 
 enum { TASK_MEMORY_DEFAULT = 256 * 1024 * 1024 };
 #define TASK_SCRATCH_DEFAULT (UINT64_C(16) << 30)
 
 /* A record of a stream. All is borrowed until task_settle(). */
 struct task_record {
-    int64_t time_ms; /* when it arrived; must not go back, across all inputs */
+    int64_t time_ms; /* when it arrived; must not go back, but behind task_turn() */
+    uint32_t origin; /* its place among the records of that time, from 1; 0: nobody asks */
     struct bytes key, data;
     struct bytes sequence_number, shard;
 };
@@ -42,6 +44,10 @@ void task_put_table(struct task *task, size_t number, struct bytes record);
 
 /* All records before `now_ms` are there: handles them, and ends the windows that end until then. */
 void task_settle(struct task *task, int64_t now_ms);
+
+/* Of a plan that reads by shard: gives the rows of all records so far, since those of another shard
+ * follow. `tally`, borrowed, is that shard's own. */
+void task_turn(struct task *task, struct error_tally *tally);
 
 /* There will be no more: ends every window. */
 void task_finish(struct task *task);

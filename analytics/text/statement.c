@@ -104,6 +104,14 @@ static void cluster_stream(struct parser *parser, struct statement *s)
     s->target = parser_text(parser, "the stream's name in quotes, as 'orders'");
 }
 
+static void by_shard(struct parser *parser, struct statement *s)
+{
+    if (s->kind == STATEMENT_INPUT && !s->by_shard && parser_take(parser, "BY")) {
+        parser_want(parser, "SHARD");
+        s->by_shard = true;
+    }
+}
+
 static void input(struct parser *parser, struct statement *s)
 {
     s->columns = definitions(parser);
@@ -118,6 +126,7 @@ static void input(struct parser *parser, struct statement *s)
     if (s->columns || parser_is(parser, "FORMAT")) {
         format(parser, &s->format);
     }
+    by_shard(parser, s);
     if (parser_take(parser, "START")) {
         parser_want(parser, "AT");
         if (parser_take(parser, "NOW")) {
@@ -128,6 +137,7 @@ static void input(struct parser *parser, struct statement *s)
             parser_fail(parser, NULL, "NOW, TRIM_HORIZON or LAST_STOPPED_POINT");
         }
     }
+    by_shard(parser, s);
 }
 
 static void pump(struct parser *parser, struct statement *s)

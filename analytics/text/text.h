@@ -175,6 +175,7 @@ struct statement {
     struct select *select;
     struct record_format format;
     enum start start;
+    bool by_shard;
     struct type type; /* that a function returns */
     struct node *body;
 };

@@ -90,10 +90,11 @@ struct batch *batch_new(struct arena *arena, size_t width)
 {
     struct batch *batch = arena_take(arena, sizeof(*batch));
     struct column *columns = arena_take(arena, width * sizeof(*columns));
-    if (!batch || !columns) {
+    uint32_t *origins = arena_take(arena, BATCH_ROWS * sizeof(*origins));
+    if (!batch || !columns || !origins) {
         return NULL;
     }
-    *batch = (struct batch){.width = width, .columns = columns};
+    *batch = (struct batch){.width = width, .columns = columns, .origins = origins};
     for (size_t i = 0; i < width; i++) {
         columns[i].cells = arena_take(arena, BATCH_ROWS * sizeof(union cell));
         columns[i].nulls = arena_take(arena, BATCH_ROWS);

@@ -156,6 +156,8 @@ struct column {
 struct batch {
     size_t count, width;
     struct column *columns;
+    /* Of each row: its record's place among those of that time, from 1; 0: it is not one record's. */
+    uint32_t *origins;
 };
 
 /* Room for BATCH_ROWS rows in the arena. Its failure shows at the arena. */
@@ -165,6 +167,7 @@ struct batch *batch_new(struct arena *arena, size_t width);
 static inline void batch_copy_row(const struct batch *from, size_t row, struct batch *to,
                                   size_t to_row, size_t at)
 {
+    to->origins[to_row] = from->origins[row];
     for (size_t i = 0; i < from->width; i++) {
         to->columns[at + i].cells[to_row] = from->columns[i].cells[row];
         to->columns[at + i].nulls[to_row] = from->columns[i].nulls[row];

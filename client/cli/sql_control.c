@@ -76,6 +76,25 @@ static int read_time(struct program *program, int64_t *out)
     return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
 }
 
+/* Rows that are read by shard have other marks: the two ways do not know each other's rows. */
+static bool may_go_on(struct program *program, const struct definition_body *old,
+                      const struct plan *plan)
+{
+    struct sql_errors errors = {0};
+    struct plan *before =
+        old->sql.size > 0 && !program->from ? plan_new(old->sql, NULL, &errors) : NULL;
+    bool differs = before && before->by_shard != plan->by_shard;
+    plan_free(before);
+    if (differs) {
+        (void)program_fail(
+            program, WEIR_INVALID,
+            "BY SHARD cannot be %s while an application goes on, for rows could come twice: "
+            "begin anew with --from latest or --from trim-horizon",
+            plan->by_shard ? "added" : "taken away");
+    }
+    return !differs;
+}
+
 /* The file with its tables, as a body that begins or goes on as `old` does. */
 static int make_body(struct program *program, const char *path, const struct definition_body *old,
                      struct json *out)
@@ -99,7 +118,7 @@ static int make_body(struct program *program, const char *path, const struct def
     body.from = !program->from ? DEFINITION_FROM_TEXT
                 : is_latest    ? DEFINITION_FROM_NOW
                                : DEFINITION_FROM_TRIM_HORIZON;
-    bool is_good = check_streams(program, path, plan);
+    bool is_good = check_streams(program, path, plan) && may_go_on(program, old, plan);
     for (size_t i = 0; is_good && i < plan->table_count; i++) {
         is_good = sql_read_table(path, plan->tables[i].file, &arena, &body.tables[i]);
         if (!is_good) {

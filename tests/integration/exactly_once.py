@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A SQL application writes each row once: workers, brokers and controllers are killed at random moments, streams are
-split and merged and the application is updated, and then its rows are those that a replay of the same records gives.
+"""SQL applications write each row once: workers, brokers and controllers are killed at random moments, streams are
+split and merged and the applications are updated, and then their rows are those that a replay of the same records gives.
 
 usage: exactly_once.py --bin DIR [--only NAME] [--kills N] [--seed N]
 
@@ -18,8 +18,8 @@ from cluster import Cluster, Failed, arguments_of, expect, run_all
 from feeder import Feeder
 
 KILLS = 36
-OUTPUTS = ("windows", "running", "large")
-APPLICATION = """
+OUTPUTS = ("windows", "running", "large", "small")
+IN_ONE_ORDER = """
 CREATE INPUT events ("k" VARCHAR(8), "n" BIGINT) FROM STREAM 'events' FORMAT JSON;
 CREATE STREAM windows (k VARCHAR(8), rows_of_it BIGINT, total BIGINT, ended TIMESTAMP);
 CREATE PUMP p1 AS INSERT INTO windows SELECT STREAM "k", COUNT(*), SUM("n"), ROWTIME
@@ -33,6 +33,13 @@ CREATE OUTPUT FROM windows TO STREAM 'windows' FORMAT JSON;
 CREATE OUTPUT FROM running TO STREAM 'running' FORMAT JSON;
 CREATE OUTPUT FROM large TO STREAM 'large' FORMAT JSON;
 """
+BY_SHARD = """
+CREATE INPUT events ("n" BIGINT) FROM STREAM 'events' FORMAT JSON BY SHARD;
+CREATE STREAM small (n BIGINT);
+CREATE PUMP p AS INSERT INTO small SELECT STREAM "n" FROM events WHERE MOD("n", 3) <> 0;
+CREATE OUTPUT FROM small TO STREAM 'small' FORMAT JSON;
+"""
+APPLICATIONS = {"app": IN_ONE_ORDER, "by-shard": BY_SHARD}
 
 
 def size_of(streams):
@@ -54,12 +61,13 @@ class Tests:
         return path
 
     def change_something(self):
-        """A stream gets other shards, or the application another text that gives the same. Controllers may be away."""
-        stream = self.random.choice(["events", "windows", "running", None])
+        """A stream gets other shards, or an application another text that gives the same. Controllers may be away."""
+        stream = self.random.choice(["events", "windows", "running", "small", None])
         if stream is None:
             self.version += 1
-            path = self.write("app.sql", f"-- version {self.version}\n{APPLICATION}")
-            done = self.c.run("weirctl", "sql", "update", "app", path, check=False)
+            name = self.random.choice(list(APPLICATIONS))
+            path = self.write("app.sql", f"-- version {self.version}\n{APPLICATIONS[name]}")
+            done = self.c.run("weirctl", "sql", "update", name, path, check=False)
         else:
             self.wanted[stream] = self.random.choice([n for n in (1, 2, 3, 4) if n != self.wanted[stream]])
             done = self.c.run("weirctl", "stream", "reshard", stream, str(self.wanted[stream]), check=False)
@@ -100,9 +108,10 @@ class Tests:
         for r in records:
             at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(r["arrival_ms"] // 1000)) + f".{r['arrival_ms'] % 1000:03d}"
             lines.append(json.dumps({"at": at, "key": r["partition_key"], "data": r["data"]}) + "\n")
-        replayed = self.c.run("weir", "sql", "replay", self.write("app.sql", APPLICATION), self.write("events.jsonl", "".join(lines)))
+        path = self.write("events.jsonl", "".join(lines))
+        replayed = "".join(self.c.run("weir", "sql", "replay", self.write("app.sql", text), path).stdout for text in APPLICATIONS.values())
         rows = {stream: collections.Counter() for stream in OUTPUTS}
-        for line in replayed.stdout.splitlines():
+        for line in replayed.splitlines():
             row = json.loads(line)
             if row["stream"].lower() in rows:
                 rows[row["stream"].lower()][json.dumps(row["row"], separators=(",", ":"))] += 1
@@ -111,7 +120,8 @@ class Tests:
     def each_row_is_stored_once(self):
         for stream in ("events", *OUTPUTS):
             self.c.create(stream, 2)
-        self.c.run("weirctl", "sql", "create", "app", self.write("app.sql", APPLICATION))
+        for name, text in APPLICATIONS.items():
+            self.c.run("weirctl", "sql", "create", name, self.write("app.sql", text))
         with Feeder(self.c, "events", 400, lambda n: f'{{"k":"k{n % 17}","n":{n}}}', pause=0.05) as feeder:
             self.kill(self.kills)
         count, wanted = self.undisturbed()

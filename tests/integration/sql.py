@@ -2,6 +2,7 @@
 """SQL on the streams of a cluster: a live query and one over a file of the same records give the same rows.
 
 usage: sql.py --bin DIR [--only NAME]"""
+import collections
 import json
 import os
 import re
@@ -173,6 +174,40 @@ class Tests:
                 got = sorted(json.loads(line)["N"] for line in self.c.run("weir", "get", "dear").stdout.splitlines())
         self.c.run("weirctl", "sql", "delete", "dear")
 
+    def by_shard(self):
+        """Workers die, both streams are split and merged, the text changes: each row comes once, those of a key in order."""
+        self.c.create("clicks", 3)
+        self.c.create("kept", 2)
+        text = """CREATE INPUT s ("k" VARCHAR(8), "n" INTEGER) FROM STREAM 'clicks' FORMAT JSON START AT TRIM_HORIZON %s;
+            CREATE STREAM o (k VARCHAR(8), n INTEGER); CREATE PUMP p AS INSERT INTO o SELECT STREAM "k", "n" FROM s WHERE MOD("n", 3) <> %d;
+            CREATE OUTPUT FROM o TO STREAM 'kept' FORMAT JSON KEY (k);"""
+        self.c.run("weirctl", "sql", "create", "kept", self.write("kept.sql", text % ("BY SHARD", 2)))
+        with Feeder(self.c, "clicks", 3000, lambda n: f'{{"k": "k{n % 50}", "n": {n} }}', "--key-field", "2") as feeder:
+            for number, change in enumerate(("split clicks 0", "split kept 1", "merge clicks 1 2", "merge kept 2 3")):
+                time.sleep(0.6)
+                self.c.run("weirctl", "shard", *change.split())
+                if number % 2 == 0:
+                    self.c.local("kill", "analyst-1")
+                    self.c.local("start", "analyst-1")
+                self.c.run("weir", "get", "kept", "--follow", "--count", str(feeder.count * 2 // 3), timeout=60)
+                self.c.run("weirctl", "sql", "update", "kept", self.write("kept.sql", text % ("BY SHARD", 3 if number % 2 == 0 else 2)))
+
+        def stored():
+            return [json.loads(line) for line in self.c.run("weir", "get", "kept").stdout.splitlines()]
+
+        def wrong():
+            found = collections.Counter(row["N"] for row in stored())
+            return {n: found[n] for n in range(feeder.count) if found[n] > 1 or (found[n] == 0 and n % 3 != 2)}
+        wait_until(lambda: not wrong(), 20, lambda: f"of {feeder.count} rows these came so often: {str(wrong())[:600]}")
+        newest = {}
+        for row in (row for row in stored() if row["N"] % 3 != 2):  # which both texts give
+            expect(row["N"] > newest.get(row["K"], -1), f"{row} came behind {newest.get(row['K'])}")
+            newest[row["K"]] = row["N"]
+        refused = self.c.run("weirctl", "sql", "update", "kept", self.write("kept.sql", text % ("", 2)), check=False)
+        expect(refused.returncode != 0 and "BY SHARD cannot be taken away" in refused.stderr, f"{refused}")
+        self.c.run("weirctl", "sql", "update", "kept", os.path.join(self.folder, "kept.sql"), "--from", "latest")
+        self.c.run("weirctl", "sql", "delete", "kept")
+
     def a_busy_stream_has_positions(self):
         """It is never idle, and the next worker does not read all of it again."""
         for stream in ("busy", "passed"):
@@ -271,6 +306,7 @@ def main():
                  ("windows close without records", t.windows_close_without_records),
                  ("applications keep running", t.applications_keep_running),
                  ("updates hold at once", t.updates_hold_at_once),
+                 ("each shard by itself", t.by_shard),
                  ("a busy stream has positions", t.a_busy_stream_has_positions),
                  ("no application takes the position of another", t.no_application_takes_the_position_of_another),
                  ("the worker reads its configuration again", lambda: the_worker_reads_its_configuration_again(cluster)),

@@ -103,3 +103,16 @@ TEST(an_error_shows_its_line)
                                                  "      ^^^^\n");
     buf_release(&text);
 }
+
+TEST(what_needs_one_order_cannot_read_by_shard)
+{
+#define BY_SHARD \
+    "CREATE OR REPLACE INPUT s (\"t\" TIMESTAMP) FROM STREAM 'x' FORMAT JSON BY SHARD;\n"
+    expect(BY_SHARD "SELECT STREAM COUNT(*) OVER (ROWS 2 PRECEDING) FROM s", 2, 25,
+           "the sliding window of line 3 needs all rows in one order", "leave BY SHARD out");
+    expect(BY_SHARD "SELECT STREAM \"t\" AS ROWTIME FROM s", 2, 25, "AS ROWTIME of line 3",
+           "leave");
+    expect("CREATE INPUT t (\"n\" INTEGER) FROM STREAM 'y' FORMAT JSON BY SHARD", 2, 14,
+           "only some inputs", "behind each input");
+#undef BY_SHARD
+}

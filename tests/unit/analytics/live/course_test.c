@@ -37,6 +37,20 @@ static const char code[] =
     "CREATE OUTPUT FROM few TO STREAM 'y' FORMAT JSON;"
     "CREATE OUTPUT FROM last TO STREAM 'z' FORMAT JSON;";
 
+/* The third stream has two writers, one of which is the error stream. */
+static const char code_by_shard[] =
+    "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON BY SHARD;"
+    "CREATE STREAM every (k INTEGER, n INTEGER);"
+    "CREATE PUMP a AS INSERT INTO every SELECT STREAM \"k\", \"n\" FROM s;"
+    "CREATE STREAM few (k INTEGER, n INTEGER);"
+    "CREATE PUMP b AS INSERT INTO few SELECT STREAM \"k\", \"n\" FROM s WHERE MOD(\"n\", 2) = 0;"
+    "CREATE STREAM mixed (k INTEGER, n INTEGER);"
+    "CREATE PUMP c AS INSERT INTO mixed SELECT STREAM \"k\", \"n\" / MOD(\"n\", 3) FROM s;"
+    "CREATE PUMP d AS INSERT INTO mixed SELECT STREAM 0, -1 FROM error_stream;"
+    "CREATE OUTPUT FROM every TO STREAM 'x' FORMAT JSON;"
+    "CREATE OUTPUT FROM few TO STREAM 'y' FORMAT JSON;"
+    "CREATE OUTPUT FROM mixed TO STREAM 'z' FORMAT JSON;";
+
 struct event {
     int64_t time;
     char text[40];
@@ -56,6 +70,7 @@ struct row { /* compared as bytes: without a gap */
 };
 
 struct world {
+    const char *code;
     struct rng rng;
     struct event records[INPUTS][RECORDS];
     struct target targets[STREAMS * SHARDS_MAX];
@@ -76,22 +91,24 @@ struct worker {
     struct course course;
     struct plan *plan;
     size_t at[INPUTS], shard[INPUTS];
-    struct lane lanes[STREAMS * SHARDS_MAX];
-    size_t lane_count; /* of the targets that it asked */
+    struct lane lanes[INPUTS][STREAMS * SHARDS_MAX]; /* of each identity */
+    size_t lane_count;                               /* of the targets that it asked */
     bool is_fenced, is_alive;
 };
 
 /* ---- what is written ---- */
 
-static void put(struct worker *worker, const struct row *row, const uint8_t mark[BATCH_TOKEN_BYTES])
+static void put(struct worker *worker, size_t identity, const struct row *row,
+                const uint8_t mark[BATCH_TOKEN_BYTES])
 {
     struct world *w = worker->world;
     unsigned key = (unsigned)row->values[0];
+    struct lane *lanes = worker->lanes[identity];
     size_t to = SIZE_MAX;
     for (size_t i = 0; i < worker->lane_count; i++) {
         const struct target *t = &w->targets[i];
         if (t->stream == row->stream && key >= t->first && key < t->end) {
-            if (memcmp(mark, worker->lanes[i].mark, BATCH_TOKEN_BYTES) <= 0) {
+            if (memcmp(mark, lanes[i].mark, BATCH_TOKEN_BYTES) <= 0) {
                 w->repeated++;
                 return; /* a shard has it, or had it when the key was its own */
             }
@@ -104,8 +121,8 @@ static void put(struct worker *worker, const struct row *row, const uint8_t mark
         return;
     }
     struct target *target = &w->targets[to];
-    struct batch_header h = {.producer_id = PRODUCER_NAMED | 1,
-                             .producer_seq = worker->lanes[to].next_seq,
+    struct batch_header h = {.producer_id = PRODUCER_NAMED | (identity + 1),
+                             .producer_seq = lanes[to].next_seq,
                              .count = 1,
                              .base_offset = target->offset,
                              .append_ms = 1};
@@ -113,7 +130,7 @@ static void put(struct worker *worker, const struct row *row, const uint8_t mark
     memcpy(h.dedup_token, mark, BATCH_TOKEN_BYTES);
     enum status status = producer_table_check(target->table, &h, UINT64_MAX, &original);
     worker->is_fenced = status != STATUS_OK && status != STATUS_EXISTS;
-    worker->lanes[to].next_seq += !worker->is_fenced;
+    lanes[to].next_seq += !worker->is_fenced;
     w->fenced += worker->is_fenced;
     if (status == STATUS_OK) {
         assert_int_equal(producer_table_add(target->table, &h), STATUS_OK);
@@ -123,23 +140,23 @@ static void put(struct worker *worker, const struct row *row, const uint8_t mark
     }
 }
 
-static void on_rows(void *context, size_t stream, const struct batch *rows,
+static void on_rows(void *context, size_t shard, size_t stream, const struct batch *rows,
                     const struct weir_mark *marks)
 {
     struct worker *worker = context;
     const struct plan *plan = worker->plan;
     unsigned number = 0;
-    while (number < STREAMS && plan->outputs[number].stream != stream) {
+    while (number < plan->output_count && plan->outputs[number].stream != stream) {
         number++;
     }
-    for (size_t i = 0; number < STREAMS && i < rows->count; i++) {
+    for (size_t i = 0; number < plan->output_count && i < rows->count; i++) {
         struct row row = {.stream = number, .time = rows->columns[COLUMN_TIME].cells[i].integer};
         uint8_t mark[BATCH_TOKEN_BYTES];
         for (size_t c = COLUMN_FIRST; c < rows->width && c < COLUMN_FIRST + 3; c++) {
             row.values[c - COLUMN_FIRST] = rows->columns[c].cells[i].integer;
         }
         hash_key_to_bytes((struct hash_key){marks[i].high, marks[i].low}, mark);
-        put(worker, &row, mark);
+        put(worker, shard == SIZE_MAX ? 0 : shard, &row, mark);
     }
 }
 
@@ -160,13 +177,15 @@ static void begin(struct worker *worker, struct world *w)
 {
     struct sql_errors errors = {0};
     *worker = (struct worker){.world = w, .is_alive = true, .lane_count = w->target_count};
-    worker->plan = plan_new(bytes_of_string(code), NULL, &errors);
+    worker->plan = plan_new(bytes_of_string(w->code), NULL, &errors);
     assert_non_null(worker->plan);
-    for (size_t i = 0; i < w->target_count; i++) {
+    for (size_t i = 0; i < w->target_count * INPUTS; i++) {
+        struct lane *lane = &worker->lanes[i % INPUTS][i / INPUTS];
         struct producer_newest newest;
-        if (producer_table_newest(w->targets[i].table, PRODUCER_NAMED | 1, &newest)) {
-            worker->lanes[i].next_seq = newest.next_seq;
-            memcpy(worker->lanes[i].mark, newest.token, BATCH_TOKEN_BYTES);
+        if (producer_table_newest(w->targets[i / INPUTS].table, PRODUCER_NAMED | (i % INPUTS + 1),
+                                  &newest)) {
+            lane->next_seq = newest.next_seq;
+            memcpy(lane->mark, newest.token, BATCH_TOKEN_BYTES);
         }
     }
     const struct course_options options = {
@@ -198,10 +217,13 @@ static bool step(struct worker *worker, bool stores)
     struct world *w = worker->world;
     size_t next;
     uint64_t most = rng_below(&w->rng, 40);
-    for (uint64_t i = 0; (next = course_next(&worker->course, i >= most)) != SIZE_MAX; i++) {
+    uint64_t stalls =
+        most + rng_below(&w->rng, 3); /* a shard's next read is late, also within a millisecond */
+    for (uint64_t i = 0; i < stalls && (next = course_next(&worker->course, i >= most)) != SIZE_MAX;
+         i++) {
         const struct event *record = &w->records[next][worker->at[next]++];
         struct task_record out = {.time_ms = record->time, .data = bytes_of_string(record->text)};
-        course_put(&worker->course, 0, &out);
+        course_put(&worker->course, next, 0, &out);
         tell(worker, next);
     }
     course_settle(&worker->course);
@@ -235,9 +257,9 @@ static void split(struct world *w)
     }
 }
 
-static void world_init(struct world *w, uint64_t seed)
+static void world_init(struct world *w, const char *text, uint64_t seed)
 {
-    *w = (struct world){0};
+    *w = (struct world){.code = text};
     rng_init(&w->rng, seed);
     int n = 0;
     for (size_t i = 0; i < INPUTS; i++) {
@@ -295,13 +317,20 @@ static int compare_rows(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct row));
 }
 
-TEST(what_workers_that_die_store_is_what_one_alone_gives)
+/* The one alone reads all shards in one order. */
+static void compare_with_one_alone(const char *text)
 {
+    char in_one_order[1024];
+    (void)snprintf(in_one_order, sizeof(in_one_order), "%s", text);
+    char *words = strstr(in_one_order, "BY SHARD");
+    if (words) {
+        memset(words, ' ', strlen("BY SHARD"));
+    }
     static struct world alone, disturbed;
     unsigned fenced = 0, repeated = 0;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        world_init(&alone, seed);
-        world_init(&disturbed, seed);
+        world_init(&alone, in_one_order, seed);
+        world_init(&disturbed, text, seed);
         run(&alone, false);
         run(&disturbed, true);
         qsort(alone.stored, alone.stored_count, sizeof(struct row), compare_rows);
@@ -320,4 +349,97 @@ TEST(what_workers_that_die_store_is_what_one_alone_gives)
     print_message("%u fenced, %u repeated\n", fenced, repeated);
     assert_true(fenced > SEEDS / 4); /* it has tried what it is for */
     assert_true(repeated > SEEDS);
+}
+
+TEST(what_workers_that_die_store_is_what_one_alone_gives)
+{
+    compare_with_one_alone(code);
+}
+
+TEST(so_it_is_when_each_shard_is_read_by_itself)
+{
+    compare_with_one_alone(code_by_shard);
+}
+
+TEST(and_when_errors_go_into_a_stream_with_other_rows)
+{
+    char text[sizeof(code_by_shard)];
+    memcpy(text, code_by_shard, sizeof(text));
+    memset(strstr(text, "BY SHARD"), ' ', strlen("BY SHARD"));
+    compare_with_one_alone(text);
+}
+
+/* Each worker has the other of two filters, and all records of a shard have few times. */
+TEST(a_change_of_text_behind_a_death_neither_repeats_nor_skips_a_record)
+{
+#define FILTER(how, where)                                                                    \
+    "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON " how ";"      \
+    "CREATE STREAM o (k INTEGER, n INTEGER); CREATE OUTPUT FROM o TO STREAM 'x' FORMAT JSON;" \
+    "CREATE PUMP a AS INSERT INTO o SELECT STREAM \"k\", \"n\" FROM s " where
+    static const char *const texts[][2] = {
+        {FILTER("", ""), FILTER("", "WHERE MOD(\"n\", 2) = 0")},
+        {FILTER("BY SHARD", ""), FILTER("BY SHARD", "WHERE MOD(\"n\", 2) = 0")}};
+#undef FILTER
+    static struct world w;
+    static struct worker worker;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        unsigned found[INPUTS * RECORDS] = {0};
+        world_init(&w, NULL, seed);
+        for (size_t i = 0; i < (size_t)INPUTS * RECORDS; i++) {
+            w.records[i / RECORDS][i % RECORDS].time /= 1000;
+        }
+        for (bool goes_on = true; goes_on; end(&worker)) {
+            w.code = texts[seed % 2][rng_below(&w.rng, 2)];
+            begin(&worker, &w);
+            while ((goes_on = step(&worker, true)) && !rng_once_in(&w.rng, 4)) {
+            }
+        }
+        for (size_t i = 0; i < w.stored_count; i++) {
+            found[w.stored[i].values[1]]++;
+        }
+        for (size_t n = 0; n < (size_t)INPUTS * RECORDS; n++) {
+            assert_in_range(found[n], n % 2 == 0, 1);
+        }
+        world_release(&w);
+    }
+}
+
+static void put_next(struct worker *worker, size_t shard, int64_t time, int64_t then)
+{
+    struct task_record record = {.time_ms = time, .data = bytes_of_string("{\"k\":1,\"n\":1}")};
+    assert_int_equal(course_next(&worker->course, false), shard);
+    course_put(&worker->course, shard, 0, &record);
+    merge_set(&worker->course.merge, shard, then, true);
+}
+
+TEST(by_shard_only_a_first_record_waits_and_a_halt_brings_all_to_one_time)
+{
+    static struct world w;
+    static struct worker worker;
+    int64_t position;
+    world_init(&w, code_by_shard, 1);
+    w.records[0][0].time = 20;
+    w.records[1][0].time = w.records[2][0].time = 10;
+    begin(&worker, &w);
+    struct course *course = &worker.course;
+    merge_end(&course->merge, 2);
+    merge_set(&course->merge, 1, 10, false);
+    assert_int_equal(course_next(course, false), SIZE_MAX); /* the other one may be its parent */
+    merge_set(&course->merge, 1, 21, false);
+    put_next(&worker, 0, 20, 30);
+    put_next(&worker, 0, 30, 40); /* although the other one is at 21 */
+    course_settle(course);
+    assert_true(course_position(course, &position));
+    assert_int_equal(position, 21);
+    course_halt(course);
+    assert_int_equal(course_next(course, false), SIZE_MAX);
+    assert_false(course_has_halted(course));
+    merge_set(&course->merge, 1, 30, true);
+    put_next(&worker, 1, 30, 31);
+    assert_int_equal(course_next(course, false), SIZE_MAX);
+    course_settle(course);
+    assert_true(course_has_halted(course) && course_position(course, &position));
+    assert_int_equal(position, 31);
+    end(&worker);
+    world_release(&w);
 }
