@@ -35,7 +35,7 @@ enum { CHUNK_DIGITS_MAX = 8 };
 static bool is_tchar(uint8_t c)
 {
     bool is_alnum = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-    return is_alnum || (c != 0 && strchr("!#$%&'*+-.^_`|~", c) != NULL);
+    return is_alnum || c == '-' || (c != 0 && strchr("!#$%&'*+.^_`|~", c) != NULL);
 }
 
 bool http_is_token(struct bytes name)
@@ -151,6 +151,15 @@ static enum http1_event check_head_limits(struct http1 *http1, size_t head_bytes
     return HTTP1_MORE;
 }
 
+/* Most of a head are values, whose bytes change no state. */
+static size_t skip_value(struct bytes in, size_t at)
+{
+    while (at < in.size && is_text(in.data[at])) {
+        at++;
+    }
+    return at;
+}
+
 static enum http1_event next_of_head(struct http1 *http1, struct bytes *in)
 {
     struct http1_head *head = &http1->head;
@@ -166,6 +175,7 @@ static enum http1_event next_of_head(struct http1 *http1, struct bytes *in)
         http1->line_bytes += http1->head_lines == 0 && before <= LINE_LF;
         http1->head_lines += before == FIELD && c != '\r';
         is_complete = before == LAST_LF;
+        taken = http1->state == VALUE ? skip_value(*in, taken) : taken;
         event = check_head_limits(http1, begin + taken);
     }
     if (event != HTTP1_MORE) {

@@ -1,8 +1,8 @@
 /* Checking what lies in segments, a piece at a time, on the reader thread. */
-#include <openssl/evp.h>
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/sha256.h"
 #include "broker/log/private.h"
 
 struct check_job {
@@ -65,9 +65,8 @@ static enum status walk(const struct check_job *job, struct log_check *check)
             status = STATUS_CORRUPT;
             break;
         }
-        if (check->digest != NULL && EVP_DigestUpdate(check->digest, batch.data, batch.size) != 1) {
-            status = STATUS_NO_MEMORY;
-            break;
+        if (check->digest != NULL) {
+            sha256_add(check->digest, batch);
         }
         done += batch.size;
         check->at = scan.at;

@@ -1,7 +1,6 @@
 /* Reads a stopped broker's directory: the same recovery, but nothing is written. */
 #include <errno.h>
 #include <fcntl.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -10,6 +9,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/crc32c.h"
+#include "base/sha256.h"
 #include "broker/log/identity.h"
 #include "broker/log/open.h"
 #include "broker/log/private.h"
@@ -17,7 +17,7 @@
 
 struct digest {
     struct log_summary *summary;
-    EVP_MD_CTX *sha;
+    struct sha256 sha;
     struct log_point point;
     bool has_point;
 };
@@ -42,9 +42,7 @@ static void digest_add(struct digest *d, const struct batch_header *h, struct by
         s->encrypted++;
     }
     s->bytes_crc = crc32c(s->bytes_crc, batch.data, batch.size);
-    if (EVP_DigestUpdate(d->sha, batch.data, batch.size) != 1) {
-        s->corrupt = true;
-    }
+    sha256_add(&d->sha, batch);
 }
 
 static enum status digest_segment(const struct shard_log *log, const struct segment *segment,
@@ -123,16 +121,9 @@ static enum status summarize(const struct shard_log *log, struct log_summary *ou
         .disk_gen = log->disk_gen,
         .uncertain = log->uncertain,
     };
-    struct digest digest = {.summary = &summary, .sha = EVP_MD_CTX_new()};
-    if (digest.sha == NULL || EVP_DigestInit_ex(digest.sha, EVP_sha256(), NULL) != 1) {
-        EVP_MD_CTX_free(digest.sha);
-        return STATUS_NO_MEMORY;
-    }
+    struct digest digest = {.summary = &summary, .sha = sha256_begin()};
     enum status status = digest_log(log, &digest);
-    if (EVP_DigestFinal_ex(digest.sha, summary.bytes_sha256, NULL) != 1 && status == STATUS_OK) {
-        status = STATUS_INTERNAL;
-    }
-    EVP_MD_CTX_free(digest.sha);
+    sha256_end(&digest.sha, summary.bytes_sha256);
     bool whole = digest.has_point
                      ? digest.point.end == log->last.end && digest.point.crc == log->last.crc
                      : log->last.end == log->log_start;

@@ -344,7 +344,7 @@ struct log_check {
     bool near;      /* begin with the batch that holds `offset`, or a little before */
     uint64_t offset;
     size_t max_bytes;
-    struct evp_md_ctx_st *digest; /* of all bytes that were good; NULL: none */
+    struct sha256 *digest; /* of all bytes that were good; NULL: none */
     void (*done)(struct log_check *check);
     void *owner;
 

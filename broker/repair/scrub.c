@@ -1,10 +1,10 @@
 #include "broker/repair/scrub.h"
 
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/sha256.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/repair/scrub_state.h"
@@ -20,7 +20,7 @@ struct scrub {
     bool is_saving, is_unsaved; /* unsaved: with something newer than that */
     struct net_timer timer;
     struct log_check check;
-    EVP_MD_CTX *digest;
+    struct sha256 digest;
     bool closing, checking;
     bool in_segment; /* state.shard/segment is being checked; `check` says how far */
     bool hashing;    /* ... and hashed, from its beginning */
@@ -95,12 +95,11 @@ static void compare_with(struct scrub *s, uint32_t broker, const struct log_segm
 /* A whole segment whose records are all committed: the same bytes on all replicas. */
 static void compare(struct scrub *s, const struct shard *shard, const struct log_segment *segment)
 {
-    uint8_t hash[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-    if (!s->hashing || !segment->whole || segment->end > shard->commit ||
-        EVP_DigestFinal_ex(s->digest, hash, &size) != 1 || size != LOG_HASH_BYTES) {
+    uint8_t hash[LOG_HASH_BYTES];
+    if (!s->hashing || !segment->whole || segment->end > shard->commit) {
         return;
     }
+    sha256_end(&s->digest, hash);
     shard_log_set_hash(shard->log, segment->base, hash);
     const struct route_shard *row = route_shard(s->options.route, shard->id);
     for (uint32_t i = 0; row != NULL && i < row->config.count; i++) {
@@ -189,7 +188,8 @@ static bool begin_segment(struct scrub *s)
                 .segment = segment.base,
                 .point = follows ? s->check.point : (struct log_point){.end = segment.base},
                 .has_point = follows};
-            s->hashing = segment.whole && EVP_DigestInit_ex(s->digest, EVP_sha256(), NULL) == 1;
+            s->hashing = segment.whole;
+            s->digest = sha256_begin();
             s->in_segment = true;
             return true;
         }
@@ -219,7 +219,7 @@ static void go_on(struct scrub *s)
     }
     s->check.log = shard->log;
     s->check.max_bytes = SCRUB_PIECE_BYTES;
-    s->check.digest = s->hashing ? s->digest : NULL;
+    s->check.digest = s->hashing ? &s->digest : NULL;
     s->check.done = checked;
     s->check.owner = s;
     s->checking = store_check(shards_store(s->options.shards), &s->check) == STATUS_OK;
@@ -346,12 +346,10 @@ struct scrub *scrub_new(const struct scrub_options *options)
         return NULL;
     }
     s->options = *options;
-    s->digest = EVP_MD_CTX_new();
     (void)scrub_state_read(options->data_dir, &s->state);
     s->ticked_ms = s->saved_ms = now(s);
-    if (s->digest == NULL ||
-        (options->period_ms != 0 &&
-         net_timer_start(options->loop, &s->timer, now(s) + SCRUB_TICK_MS, tick) != STATUS_OK)) {
+    if (options->period_ms != 0 &&
+        net_timer_start(options->loop, &s->timer, now(s) + SCRUB_TICK_MS, tick) != STATUS_OK) {
         scrub_free(s);
         return NULL;
     }
@@ -369,10 +367,7 @@ void scrub_close(struct scrub *s)
 
 void scrub_free(struct scrub *s)
 {
-    if (s != NULL) {
-        EVP_MD_CTX_free(s->digest);
-        free(s);
-    }
+    free(s);
 }
 
 void scrub_status(const struct scrub *s, struct scrub_status *out)

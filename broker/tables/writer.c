@@ -47,7 +47,7 @@ static void sign(struct pending_write *p, struct bytes token)
     feed(&digest, bytes_of_string(r->caller.access_key));
     feed(&digest, bytes_of_string(p->c->operation->name));
     feed(&digest, id.size > 0 ? id : bytes_of_string(r->http->source));
-    feed(&digest, r->http->body);
+    feed(&digest, bytes_of(r->body_hash, sizeof(r->body_hash)));
     sha256_end(&digest, p->digest);
     p->message.is_weak = id.size == 0;
     p->message.digest = (ProtobufCBinaryData){.data = p->digest, .len = 16};

@@ -5,8 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <openssl/evp.h>
-
+#include "base/sha256.h"
 #include "client/admin/admin.h"
 #include "proto/schema/life.pb-c.h"
 
@@ -39,7 +38,7 @@ struct fetch {
     bool (*write)(const void *data, size_t size, void *context);
     void *context;
     uint32_t timeout_ms;
-    EVP_MD_CTX *digest;
+    struct sha256 digest;
     uint64_t copy, offset, bytes, head;
     uint8_t hash[HASH_BYTES];
     struct weir_backup result;
@@ -69,9 +68,7 @@ static enum weir_status take_piece(struct fetch *f, const Weir__Backup *piece,
         return malformed(error);
     }
     size_t skip = f->offset == 0 ? (size_t)f->head : 0;
-    if (EVP_DigestUpdate(f->digest, piece->data.data + skip, piece->data.len - skip) != 1) {
-        return handle_error(error, STATUS_INTERNAL, "SHA-256 failed");
-    }
+    sha256_add(&f->digest, bytes_of(piece->data.data + skip, piece->data.len - skip));
     if (!f->write(piece->data.data, piece->data.len, f->context)) {
         return handle_error(error, STATUS_CANCELLED, "the copy was not taken");
     }
@@ -101,12 +98,10 @@ static enum weir_status fetch_piece(struct fetch *f, struct weir_error *error)
     return status;
 }
 
-static enum weir_status check_hash(const struct fetch *f, struct weir_error *error)
+static enum weir_status check_hash(struct fetch *f, struct weir_error *error)
 {
     uint8_t hash[HASH_BYTES];
-    if (EVP_DigestFinal_ex(f->digest, hash, NULL) != 1) {
-        return handle_error(error, STATUS_INTERNAL, "SHA-256 failed");
-    }
+    sha256_end(&f->digest, hash);
     return memcmp(hash, f->hash, HASH_BYTES) == 0
                ? WEIR_OK
                : handle_error(error, STATUS_CORRUPT, "the copy is damaged: ask for another one");
@@ -118,11 +113,7 @@ enum weir_status weir_controllers_backup(
 {
     struct fetch f = {
         .client = client, .write = write, .context = context, .timeout_ms = timeout_ms};
-    f.digest = EVP_MD_CTX_new();
-    if (f.digest == NULL || EVP_DigestInit_ex(f.digest, EVP_sha256(), NULL) != 1) {
-        EVP_MD_CTX_free(f.digest);
-        return handle_error(error, STATUS_NO_MEMORY, "out of memory");
-    }
+    f.digest = sha256_begin();
     enum weir_status status = WEIR_OK;
     do {
         status = fetch_piece(&f, error);
@@ -130,7 +121,6 @@ enum weir_status weir_controllers_backup(
     if (status == WEIR_OK) {
         status = check_hash(&f, error);
     }
-    EVP_MD_CTX_free(f.digest);
     if (status == WEIR_OK) {
         *out = f.result;
     }

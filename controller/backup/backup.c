@@ -7,11 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <openssl/evp.h>
-
 #include "base/cleanup.h"
 #include "base/formats.h"
 #include "base/hex.h"
+#include "base/sha256.h"
 #include "proto/rpc/rpc.h"
 
 enum { FORMAT = FORMAT_BACKUP, PIECE = 256 * 1024, HEX_BYTES = 2 * BACKUP_HASH_BYTES + 1 };
@@ -71,11 +70,6 @@ enum status backup_head_read(const char text[BACKUP_HEAD_BYTES], struct backup_h
     return STATUS_OK;
 }
 
-static void free_digest(EVP_MD_CTX **digest)
-{
-    EVP_MD_CTX_free(*digest);
-}
-
 static bool write_all(int fd, const uint8_t *data, size_t size)
 {
     while (size > 0) {
@@ -92,9 +86,9 @@ static bool write_all(int fd, const uint8_t *data, size_t size)
 enum status backup_measure(int fd, int copy_fd, uint64_t *out_bytes,
                            uint8_t out_hash[BACKUP_HASH_BYTES], struct error *error)
 {
-    AUTO(free_digest) EVP_MD_CTX *digest = EVP_MD_CTX_new();
+    struct sha256 digest = sha256_begin();
     AUTO(free_pointer) uint8_t *piece = malloc(PIECE);
-    if (digest == NULL || piece == NULL || EVP_DigestInit_ex(digest, EVP_sha256(), NULL) != 1) {
+    if (piece == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     uint64_t bytes = 0;
@@ -108,13 +102,9 @@ enum status backup_measure(int fd, int copy_fd, uint64_t *out_bytes,
                              strerror(errno));
         }
         bytes += (uint64_t)got;
-        if (EVP_DigestUpdate(digest, piece, (size_t)got) != 1) {
-            return error_set(error, STATUS_INTERNAL, "SHA-256 failed");
-        }
+        sha256_add(&digest, bytes_of(piece, (size_t)got));
     }
-    if (EVP_DigestFinal_ex(digest, out_hash, NULL) != 1) {
-        return error_set(error, STATUS_INTERNAL, "SHA-256 failed");
-    }
+    sha256_end(&digest, out_hash);
     *out_bytes = bytes;
     return STATUS_OK;
 }

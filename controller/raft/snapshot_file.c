@@ -8,10 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <openssl/evp.h>
-
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/sha256.h"
 
 enum { PIECE = 256 * 1024 };
 
@@ -37,31 +36,16 @@ static enum status io_error(const char *path, struct error *error)
                      "%s: %s", path, strerror(errno));
 }
 
-static void free_digest(EVP_MD_CTX **digest)
-{
-    EVP_MD_CTX_free(*digest);
-}
-
-static EVP_MD_CTX *digest_new(void)
-{
-    EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    if (digest != NULL && EVP_DigestInit_ex(digest, EVP_sha256(), NULL) != 1) {
-        EVP_MD_CTX_free(digest);
-        digest = NULL;
-    }
-    return digest;
-}
-
 enum status raft_snapshot_measure(const char *path, bool sync, uint64_t *out_bytes,
                                   uint8_t out_hash[RAFT_HASH_BYTES], struct error *error)
 {
     AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    AUTO(free_digest) EVP_MD_CTX *digest = digest_new();
+    struct sha256 digest = sha256_begin();
     AUTO(free_pointer) uint8_t *piece = malloc(PIECE);
     if (fd < 0 || (sync && fsync(fd) != 0)) {
         return io_error(path, error);
     }
-    if (digest == NULL || piece == NULL) {
+    if (piece == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     uint64_t bytes = 0;
@@ -74,13 +58,9 @@ enum status raft_snapshot_measure(const char *path, bool sync, uint64_t *out_byt
             break;
         }
         bytes += (uint64_t)got;
-        if (EVP_DigestUpdate(digest, piece, (size_t)got) != 1) {
-            return error_set(error, STATUS_INTERNAL, "SHA-256 failed");
-        }
+        sha256_add(&digest, bytes_of(piece, (size_t)got));
     }
-    if (EVP_DigestFinal_ex(digest, out_hash, NULL) != 1) {
-        return error_set(error, STATUS_INTERNAL, "SHA-256 failed");
-    }
+    sha256_end(&digest, out_hash);
     *out_bytes = bytes;
     return STATUS_OK;
 }
@@ -166,7 +146,6 @@ void raft_snapshot_io_release(struct raft_snapshot_io *io)
     if (io->incoming_fd >= 0) {
         (void)close(io->incoming_fd);
     }
-    EVP_MD_CTX_free(io->hash);
     raft_snapshot_io_init(io, io->dir);
 }
 
@@ -203,12 +182,8 @@ enum status raft_snapshot_receive_begin(struct raft_snapshot_io *io)
     if (io->incoming_fd >= 0) {
         (void)close(io->incoming_fd);
     }
-    EVP_MD_CTX_free(io->hash);
-    io->hash = digest_new();
+    io->hash = sha256_begin();
     io->incoming_fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (io->hash == NULL) {
-        return STATUS_NO_MEMORY;
-    }
     return io->incoming_fd >= 0 ? STATUS_OK : io_error(path, NULL);
 }
 
@@ -222,7 +197,8 @@ enum status raft_snapshot_receive_append(struct raft_snapshot_io *io, struct byt
         }
         done += (size_t)put;
     }
-    return EVP_DigestUpdate(io->hash, chunk.data, chunk.size) == 1 ? STATUS_OK : STATUS_INTERNAL;
+    sha256_add(&io->hash, chunk);
+    return STATUS_OK;
 }
 
 enum status raft_snapshot_receive_end(struct raft_snapshot_io *io,
@@ -232,8 +208,6 @@ enum status raft_snapshot_receive_end(struct raft_snapshot_io *io,
     CHECK(io->incoming_fd >= 0);
     (void)close(io->incoming_fd);
     io->incoming_fd = -1;
-    if (EVP_DigestFinal_ex(io->hash, own, NULL) != 1) {
-        return STATUS_INTERNAL;
-    }
+    sha256_end(&io->hash, own);
     return memcmp(own, hash, RAFT_HASH_BYTES) == 0 ? STATUS_OK : STATUS_CORRUPT;
 }

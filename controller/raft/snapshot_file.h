@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "base/sha256.h"
 #include "base/status.h"
 #include "controller/raft/core.h"
 
@@ -38,7 +39,7 @@ struct raft_snapshot_io {
     int read_fd;
     uint64_t read_index;
     int incoming_fd;
-    void *hash; /* EVP_MD_CTX */
+    struct sha256 hash; /* of what has come */
 };
 void raft_snapshot_io_init(struct raft_snapshot_io *io, const char *dir);
 void raft_snapshot_io_release(struct raft_snapshot_io *io);

@@ -1,7 +1,8 @@
 """What a fault is, and what has to be there before the load: other disks, other clocks."""
 import os
 
-FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1"
+from world import FAKETIME
+
 FAULTS, PREPARE = {}, {}
 
 

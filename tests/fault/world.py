@@ -14,7 +14,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration"))
-from cluster import TREE, Cluster, Failed, expect  # noqa: E402
+from cluster import FAKETIME, TREE, Cluster, Failed, expect  # noqa: E402, F401
 from partition import die_with_parent, ip  # noqa: E402
 
 HUB = "10.77.0.1"

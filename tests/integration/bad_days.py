@@ -15,9 +15,8 @@ import tempfile
 import threading
 import time
 
-from cluster import TREE, Cluster, arguments_of, expect, run_all
+from cluster import FAKETIME, TREE, Cluster, arguments_of, expect, run_all
 
-FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1"
 SHARDS = 12
 SLOW_MS = 3000  # a sync; far more than ten times what a busy machine's take
 

@@ -14,7 +14,7 @@ import sys
 import threading
 import time
 
-from cluster import Cluster, Failed, TREE, alone, arguments_of, expect, run_all
+from cluster import FAKETIME, Cluster, Failed, TREE, alone, arguments_of, expect, run_all
 
 S0 = "shardId-000000000000"
 UTC = datetime.timezone.utc
@@ -440,9 +440,6 @@ def calls_of_one_id_are_all_stored(api):
     data = [r["Data"] for records in api.read_family("clones").values() for r in records]
     expect(data.count(b"x") == 3, f"{data.count(b'x')} records of three calls")
     expect(len(data) - 2 == len(set(data)), "records of a call that was refused in part are there twice")
-
-
-FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1"
 
 
 def brokers_do_as_they_are_configured(bin_dir):
