@@ -48,6 +48,7 @@ NODISCARD enum status raft_store_append(struct raft_store *store, uint64_t from,
 NODISCARD enum status raft_store_save_snapshot(struct raft_store *store,
                                                const struct raft_snapshot_info *snapshot,
                                                uint64_t *out_write);
+/* The entries go bit by bit, with the writes that follow: a start may find some of them. */
 NODISCARD enum status raft_store_compact(struct raft_store *store, uint64_t upto);
 NODISCARD enum status raft_store_install(struct raft_store *store,
                                          const struct raft_snapshot_info *snapshot,

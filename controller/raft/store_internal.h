@@ -60,6 +60,7 @@ struct raft_store {
     sqlite3 *db;
     sqlite3_stmt *statements[STORE_STATEMENTS];
     struct store_meta meta;
+    uint64_t compact_upto; /* entries up to it may go; 0: they have gone */
 
     pthread_t thread;
     bool running;

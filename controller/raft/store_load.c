@@ -49,6 +49,11 @@ static enum status open_database(struct raft_store *store, sqlite3 **out, struct
     /* The write-ahead log keeps its place in the directory, which is synced once. */
     int persist = 1;
     (void)sqlite3_file_control(*out, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
+    /* A checkpoint holds up the writer. Controllers write the same, and would all make theirs at the
+     * same moment: as it is, the others are a majority meanwhile. */
+    enum { CHECKPOINT_PAGES = 700, STAGGER_PAGES = 107 };
+    (void)sqlite3_wal_autocheckpoint(*out, CHECKPOINT_PAGES +
+                                               (int)(store->options.id % 7) * STAGGER_PAGES);
     return execute(*out,
                    "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
                    "PRAGMA cache_size = -4096",

@@ -9,7 +9,7 @@
 #include "controller/raft/snapshot_file.h"
 #include "controller/raft/store_internal.h"
 
-enum { MARK_BYTES = 12 };
+enum { MARK_BYTES = 12, COMPACT_ENTRIES = 8 };
 
 static const char *const texts[STORE_STATEMENTS] = {
     [STORE_BEGIN] = "BEGIN IMMEDIATE",
@@ -17,7 +17,7 @@ static const char *const texts[STORE_STATEMENTS] = {
     [STORE_ROLLBACK] = "ROLLBACK",
     [STORE_PUT_ENTRY] = "INSERT INTO log(idx, term, type, data, crc) VALUES (?, ?, ?, ?, ?)",
     [STORE_CUT_END] = "DELETE FROM log WHERE idx >= ?",
-    [STORE_CUT_BEGINNING] = "DELETE FROM log WHERE idx <= ?",
+    [STORE_CUT_BEGINNING] = "DELETE FROM log WHERE idx <= min(?, (SELECT min(idx) FROM log) + ?)",
     [STORE_PUT_META] = "REPLACE INTO meta(one, generation, term, voted_for, crc) "
                        "VALUES (1, ?, ?, ?, ?)",
     [STORE_PUT_SNAPSHOT] = "REPLACE INTO snapshot(one, idx, term, configuration_index, "
@@ -134,7 +134,8 @@ static enum status do_job(struct raft_store *store, const struct store_job *job,
     case STORE_SNAPSHOT:
         return store_put_snapshot(store, &job->snapshot, error);
     case STORE_COMPACT:
-        return cut(store, STORE_CUT_BEGINNING, job->index, error);
+        store->compact_upto = job->index;
+        return STATUS_OK;
     case STORE_INSTALL:
         /* The file must be there, whole, before the log that it replaces goes. */
         status = raft_snapshot_publish_incoming(store->dir, job->snapshot.index, error);
@@ -146,18 +147,33 @@ static enum status do_job(struct raft_store *store, const struct store_job *job,
     return status;
 }
 
+/* SQLite writes zeros over what is deleted: 64 MiB at once would hold up every command for a second.
+ * So each transaction takes some entries more away than it adds. */
+static enum status compact(struct raft_store *store, uint64_t added, struct error *error)
+{
+    sqlite3_bind_int64(store->statements[STORE_CUT_BEGINNING], 2,
+                       (sqlite3_int64)(added + COMPACT_ENTRIES));
+    enum status status = cut(store, STORE_CUT_BEGINNING, store->compact_upto, error);
+    store->compact_upto = sqlite3_changes(store->db) > 0 ? store->compact_upto : 0;
+    return status;
+}
+
 static enum status do_jobs(struct raft_store *store, struct list *jobs, struct error *error)
 {
-    uint64_t snapshot = 0;
+    uint64_t snapshot = 0, added = 0;
     enum status status = store_run(store, STORE_BEGIN, error);
     LIST_FOR_EACH (node, jobs) {
         const struct store_job *job = CONTAINER_OF(node, struct store_job, node);
         if (status == STATUS_OK) {
             status = do_job(store, job, error);
         }
+        added += job->count;
         if (job->kind == STORE_SNAPSHOT || job->kind == STORE_INSTALL) {
             snapshot = job->snapshot.index;
         }
+    }
+    if (status == STATUS_OK && store->compact_upto != 0) {
+        status = compact(store, added, error);
     }
     if (status == STATUS_OK) {
         store->meta.generation++;

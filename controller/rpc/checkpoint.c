@@ -31,13 +31,12 @@ static void checkpoint_run(uv_work_t *work)
 static bool loop_must_finish(const struct checkpoint *checkpoint)
 {
     struct controller *c = checkpoint->controller;
-    if (c == NULL || c->engine->closing || checkpoint->status != STATUS_OK ||
-        !gather_end_or_fail(c)) {
+    if (c == NULL || c->engine->closing || checkpoint->status != STATUS_OK) {
         return false;
     }
-    uint32_t pages = db_wal_pages(c->db);
-    return pages > checkpoint->pages &&
-           (controller_now(c) - checkpoint->began_ms < QUICK_MS || pages > PAGES_MAX);
+    bool is_time =
+        controller_now(c) - checkpoint->began_ms < QUICK_MS || db_wal_pages(c->db) > PAGES_MAX;
+    return is_time && gather_end_or_fail(c) && db_wal_pages(c->db) > checkpoint->pages;
 }
 
 static void checkpoint_done(uv_work_t *work, int code)

@@ -4,14 +4,14 @@
  * several writes is followed by a short rest. A client that writes alone never waits.
  *
  * Into transactions of state.db: a commit writes each page that was touched, 4 KiB for the renewal of
- * a lease. So entries that only write items share one for some seconds. What a crash takes back is
+ * a lease. So entries that only write items share one for a while. What a crash takes back is
  * applied again from the log, as after a power failure. */
 #include "controller/rpc/internal.h"
 
 enum {
     ENTRY_EVERY_MS = 4,
     ONE_WRITE_WEIGHT = 2, /* of a call with one request: handle_table_writes() */
-    GATHER_MS = 10000,
+    GATHER_MS = 30000,
     STAGGER_MS = 300, /* for each number of a controller: they may share a disk */
 };
 

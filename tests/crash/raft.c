@@ -39,6 +39,7 @@ struct run {
     struct script script;
     struct rng rng;
     uint64_t terms[ENTRIES_MAX];
+    uint64_t found_terms[ENTRIES_MAX]; /* of the log that was looked at last */
     struct expected now, after[WRITES_MAX];
     uint64_t writes;             /* given */
     uint64_t digest[WRITES_MAX]; /* of state.db, by applied index */
@@ -332,6 +333,8 @@ static struct expected found_log(struct run *r)
             CHECK(memcmp(data.data, want, data.size) == 0);
         }
         found.hash = fold(fold(found.hash, index), term);
+        CHECK(index < sizeof(r->found_terms) / sizeof(*r->found_terms));
+        r->found_terms[index] = term;
     }
     buf_release(&data);
     return found;
@@ -341,6 +344,17 @@ static bool is_equal(const struct expected *a, const struct expected *b)
 {
     return a->term == b->term && a->voted_for == b->voted_for && a->snapshot == b->snapshot &&
            a->first == b->first && a->last == b->last && a->hash == b->hash;
+}
+
+/* Entries that were compacted may still be there. */
+static bool is_as_expected(const struct run *r, struct expected found, const struct expected *e)
+{
+    found.first = found.first > e->first ? found.first : e->first;
+    found.hash = 0;
+    for (uint64_t index = found.first; index <= found.last; index++) {
+        found.hash = fold(fold(found.hash, index), r->found_terms[index]);
+    }
+    return is_equal(&found, e);
 }
 
 static void check_state(struct run *r)
@@ -369,7 +383,7 @@ static void each(void *context, const struct image *image)
     image_store(image, r->dir);
     struct expected found = look(r);
     uint64_t upto = issued(r), write = r->durable;
-    while (write <= upto && !is_equal(&found, &r->after[write])) {
+    while (write <= upto && !is_as_expected(r, found, &r->after[write])) {
         write++;
     }
     if (write > upto) {

@@ -204,7 +204,9 @@ TEST_IN(set_up, tear_down, snapshots_let_the_log_be_compacted)
 {
     struct place *place = *state;
     struct raft_snapshot_info info;
-    uint64_t write;
+    uint64_t write, term;
+    uint32_t type;
+    struct buf data = {0};
     assert_int_equal(place_open(place, place->dir), STATUS_OK);
     (void)put(place, 2, 100, 1);
     make_snapshot(place, &info, 80);
@@ -214,6 +216,12 @@ TEST_IN(set_up, tear_down, snapshots_let_the_log_be_compacted)
     make_snapshot(place, &info, 90);
     assert_int_equal(raft_store_save_snapshot(place->store, &info, &write), STATUS_OK);
     wait_for(place, write);
+    assert_int_equal(raft_store_load(place->store, 40, &term, &type, &data),
+                     STATUS_OK); /* not all at once */
+    buf_release(&data);
+    for (uint64_t index = 101; index <= 110; index++) {
+        wait_for(place, put(place, index, index, 1));
+    }
     raft_store_close(place->store);
     char path[RAFT_SNAPSHOT_PATH_BYTES];
     raft_snapshot_path(place->dir, 80, path);
@@ -221,7 +229,7 @@ TEST_IN(set_up, tear_down, snapshots_let_the_log_be_compacted)
     assert_int_equal(place_open(place, place->dir), STATUS_OK);
     assert_int_equal(place->state.snapshot.index, 90);
     assert_int_equal(place->state.first, 71);
-    assert_int_equal(place->state.count, 30);
+    assert_int_equal(place->state.count, 40);
     raft_store_close(place->store);
     /* a damaged snapshot */
     raft_snapshot_path(place->dir, 90, path);
