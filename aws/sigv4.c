@@ -306,8 +306,11 @@ static void hash_request(const struct sigv4_request *request, const struct sigv4
                          uint8_t out[SHA256_BYTES])
 {
     struct sha256 digest = sha256_begin();
-    sha256_add(&digest, request->method);
-    sha256_add(&digest, bytes_of_string("\n/\n\n")); /* the path is / and the query empty */
+    const struct bytes place[] = {request->method, request->path, request->query};
+    for (size_t i = 0; i < sizeof(place) / sizeof(*place); i++) {
+        sha256_add(&digest, place[i]);
+        sha256_add(&digest, bytes_of_string("\n"));
+    }
     for (uint32_t i = 0; i < parts->name_count; i++) {
         feed_header(&digest, request, parts->names[i]);
     }

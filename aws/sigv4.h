@@ -62,8 +62,8 @@ struct sigv4_rules {
     void *data;
 };
 
-/* INVALID: *error says what AWS would. UNAVAILABLE: the lookup could not tell; NO_MEMORY: OpenSSL
- * could not allocate; *error is filled as well. */
+/* INVALID: *error says what AWS would. UNAVAILABLE: the lookup could not tell; NO_MEMORY: the
+ * arena is full; *error is filled as well. */
 NODISCARD enum status sigv4_verify(const struct sigv4_request *request,
                                    const struct sigv4_rules *rules, struct arena *arena,
                                    struct sigv4_result *out, struct api_error *error);
