@@ -152,7 +152,7 @@ static enum status do_job(struct raft_store *store, const struct store_job *job,
 static enum status compact(struct raft_store *store, uint64_t added, struct error *error)
 {
     sqlite3_bind_int64(store->statements[STORE_CUT_BEGINNING], 2,
-                       (sqlite3_int64)(added + COMPACT_ENTRIES));
+                       (sqlite3_int64)added + COMPACT_ENTRIES);
     enum status status = cut(store, STORE_CUT_BEGINNING, store->compact_upto, error);
     store->compact_upto = sqlite3_changes(store->db) > 0 ? store->compact_upto : 0;
     return status;
