@@ -18,8 +18,8 @@ struct output {
     const struct plan_stream *stream;
     struct record_writer *writer;
     struct weir_producer *producer;
-    struct weir_producer *
-        *own; /* of shards that are read by themselves, by number; NULL: none yet */
+    /* Of shards that are read by themselves, by number; NULL: none yet. */
+    struct weir_producer **own;
     size_t own_count, own_capacity;
     char name[WEIR_STREAM_NAME_BYTES];
 };
@@ -29,7 +29,6 @@ struct outputs {
     struct arena arena;
     struct output *list;
     size_t count;
-    bool has_marks;
     uint64_t put, unflushed_bytes;
     struct json text;
     struct buf key;
@@ -70,7 +69,6 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
     }
     (void)pthread_mutex_init(&outputs->lock, NULL);
     outputs->options = options;
-    outputs->has_marks = options->identity != NULL;
     outputs->text.compact = true;
     outputs->list = arena_take(&outputs->arena, (plan->output_count + 1) * sizeof(struct output));
     for (size_t i = 0; outputs->list && i < plan->output_count; i++) {
@@ -119,7 +117,7 @@ static struct weir_producer *producer_of(struct outputs *outputs, struct output 
                                          const struct shard *from)
 {
     struct weir_error error = {.status = WEIR_OK};
-    if (!from || !outputs->has_marks) {
+    if (!from || !outputs->options->identity) {
         return output->producer;
     }
     while (output->own_count <= from->number) {
@@ -170,12 +168,12 @@ static size_t write_rows(struct outputs *outputs, const struct output *output,
     struct buf *text = &outputs->text.out;
     text->size = 0;
     size_t count = 0;
-    for (size_t i = 0; i < ROWS_AT_ONCE && first + i < rows->count && text->size < BYTES_AT_ONCE;
-         i++, count++) {
+    for (; count < ROWS_AT_ONCE && first + count < rows->count && text->size < BYTES_AT_ONCE;
+         count++) {
         size_t before = text->size;
-        record_write(output->writer, rows, first + i, COLUMN_FIRST, &outputs->text);
-        struct bytes key = key_of(outputs, output, rows, first + i);
-        out[i] = (struct weir_record){
+        record_write(output->writer, rows, first + count, COLUMN_FIRST, &outputs->text);
+        struct bytes key = key_of(outputs, output, rows, first + count);
+        out[count] = (struct weir_record){
             .data_size = text->size - before, .key_size = key.size, .context = outputs};
         outputs->text.failed |= buf_append(text, key.data, key.size) != STATUS_OK;
     }
@@ -195,7 +193,7 @@ static void put_rows(struct outputs *outputs, struct output *output, const struc
     struct weir_producer *producer = producer_of(outputs, output, from);
     for (size_t first = 0, count = 0; producer && first < rows->count; first += count) {
         count = write_rows(outputs, output, rows, first, records);
-        for (size_t i = 0; i < count && outputs->has_marks; i++) {
+        for (size_t i = 0; i < count && outputs->options->identity; i++) {
             records[i].mark = marks[first + i];
         }
         for (size_t at = 0; at < count;) {
@@ -217,8 +215,8 @@ static void put_rows(struct outputs *outputs, struct output *output, const struc
 void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
                  const struct batch *rows, const struct weir_mark *marks)
 {
-    struct weir_error
-        error; /* behind a row that lacks, none may be stored: its mark would hide it */
+    /* Behind a row that lacks, none may be stored: its mark would hide that one. */
+    struct weir_error error;
     for (size_t i = 0; i < outputs->count; i++) {
         if (outputs->list[i].plan->stream == stream && outputs_are_good(outputs, &error)) {
             put_rows(outputs, &outputs->list[i], from, rows, marks);
