@@ -27,5 +27,8 @@ void trash_open(struct trash *trash);
  * directory has been synced. */
 int trash_put(struct trash *trash, const char *path);
 
+/* False: it is empty, or has only what cannot be removed. */
 bool trash_may_hold(const struct trash *trash);
+
+/* Blocks for one unlink(). A file that cannot be removed is tried again behind the next trash_put(). */
 void trash_remove_one(struct trash *trash);
