@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
-"""Tables beside Amazon's own DynamoDB Local: each call goes to both, and both give the same answer, or refuse it with the same error.
+"""Tables beside Amazon's own DynamoDB Local: each call goes to both, by boto3 and by the SDK for Java, and both give the same answer,
+or refuse it with the same error.
 
 DynamoDB Local comes from a Maven repository into build/aws-libraries/local, boto3 as in kinesis_api.py; without one of them the test is
 skipped.
 
 usage: tables.py --bin DIR"""
+import base64
+import json
 import os
 import socket
 import subprocess
@@ -13,7 +16,7 @@ import time
 
 from cluster import Cluster, arguments_of, expect, run_all
 from kinesis_api import with_boto3
-from maven import FOLDER, fetch
+from maven import FOLDER, Program, install
 from neighbours import client
 
 LOCAL = os.path.join(FOLDER, "local")
@@ -134,6 +137,8 @@ def cases():
     yield "update_item", {"TableName": "tbl", "Key": KEY, "Expected": {"gone": {"Exists": False}}, "ReturnValues": "ALL_NEW",
                           "AttributeUpdates": {"n": {"Action": "ADD", "Value": N(2)}, "s": {"Action": "DELETE"},
                                                "ss": {"Action": "DELETE", "Value": {"SS": ["x"]}}}}
+    yield "delete_table", {"TableName": "tbl"}
+    yield "delete_table", {"TableName": "tbl"}
 
 
 def plain(value):
@@ -154,27 +159,50 @@ def outcome(at, operation, arguments):
         return problem.response["Error"]["Code"]
 
 
-def the_same_answers(cluster, local):
-    ours, theirs = client(cluster, "dynamodb"), local.client(cluster)
-    count, differences = 0, []
-    for operation, arguments in cases():
-        count += 1
-        got, wanted = outcome(ours, operation, arguments), outcome(theirs, operation, arguments)
+def by_boto3(cluster, local):
+    return [[outcome(at, *case) for case in cases()] for at in (client(cluster, "dynamodb"), local.client(cluster))]
+
+
+def by_java(cluster, local):
+    calls = [(operation.title().replace("_", ""), arguments) for operation, arguments in cases()]
+    with open(os.path.join(cluster.dir, "calls"), "w", encoding="utf-8") as file:
+        json.dump(calls, file, default=lambda data: base64.b64encode(data).decode())
+    local.client(cluster)
+    programs = [Program(cluster, "local", "Tables", endpoint, file.name)
+                for endpoint in (cluster.env["AWS_ENDPOINT_URL"], f"http://127.0.0.1:{local.port}")]
+    try:
+        for program in programs:
+            program.wait("every call is answered", lambda program=program: len(program.said) == len(calls))
+    finally:
+        for program in programs:
+            program.kill()
+    return [[plain(json.loads(" ".join(words))) for words in program.said] for program in programs]
+
+
+def the_same_answers(cluster, local, ask):
+    ours, theirs = ask(cluster, local)
+    differences = []
+    for (operation, arguments), got, wanted in zip(cases(), ours, theirs, strict=True):
         if got != wanted:
             what = {name: value for name, value in arguments.items() if name not in ("TableName", "Item", "ExpressionAttributeValues")}
             differences.append(f"{operation} {what}: {got}, not {wanted}")
-    expect(not differences, f"{len(differences)} of {count} answers differ:\n  " + "\n  ".join(differences))
-    return f"{count} calls"
+    expect(not differences, f"{len(differences)} of {len(ours)} answers differ:\n  " + "\n  ".join(differences))
+    refused = sum(isinstance(got, str) for got in ours)
+    expect(0 < refused < len(ours) / 2, f"{refused} of {len(ours)} calls were refused")
+    return f"{len(ours)} calls, {refused} of them refused"
 
 
 def main():
     options = arguments_of(__doc__)
-    missing = fetch("local", "one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1") or with_boto3()
-    if missing:
+    missing = None
+    if not os.environ.get("WEIR_TEST_ALONE"):
+        missing = install("local", "Tables.java", "one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1")
+    if missing := missing or with_boto3():
         print(f"skipped: {missing}")
         return 0
     with Cluster(options.bin, controllers=1, brokers=1) as cluster, Local() as local:
-        return run_all([("the_same_answers", lambda: the_same_answers(cluster, local))])
+        return run_all([(f"the same answers {ask.__name__.replace('_', ' ')}", lambda ask=ask: the_same_answers(cluster, local, ask))
+                        for ask in (by_boto3, by_java)])
 
 
 if __name__ == "__main__":
