@@ -1,4 +1,4 @@
-/* READ: whole batches below the commit, from the tail ring or from segments; waits for a record
+/* READ: whole batches below the commit, from memory or from segments; waits for a record
  * when asked to. Any replica answers, up to the commit that it knows (docs/replication.md, "Tips").
  * */
 #include <stdlib.h>
@@ -31,7 +31,7 @@ struct read_result {
     const struct bytes *pieces;
     uint32_t piece_count;
     uint64_t next_offset, last_ms; /* append time of the last batch */
-    const struct log_read *read;   /* that brought it; NULL: from the tail */
+    const struct log_read *read;   /* that brought it; NULL: from memory */
 };
 
 /* What a reader takes of some batches: of the last one its share. */
@@ -163,12 +163,16 @@ static void refuse_expired(struct session_call *call, const struct shard *shard,
                         (unsigned long long)offset, (unsigned long long)shard->log_start);
 }
 
-/* False: the tail does not have the offset. */
-static bool reply_from_tail(struct api *api, struct session_call *call, struct shard *shard,
-                            const struct wish *wish)
+/* False: neither the tail nor the cache has the offset. */
+static bool reply_from_memory(struct api *api, struct session_call *call, struct shard *shard,
+                              const struct wish *wish)
 {
     uint32_t count = shard_log_tail(shard->log, wish->offset, shard->commit, wish->max_bytes,
                                     api->batches, API_TAIL_BATCHES);
+    if (count == 0) {
+        count = shard_log_cached(shard->log, wish->offset, shard->commit, wish->max_bytes,
+                                 api->batches, API_TAIL_BATCHES);
+    }
     if (count == 0) {
         return false;
     }
@@ -361,7 +365,7 @@ static void serve(struct pending_read *p)
         call->cancelled = NULL;
         reply_nothing(api, call, shard, p->wish.offset, p->wish.tip);
         recycle(p);
-    } else if (reply_from_tail(api, call, shard, &p->wish)) {
+    } else if (reply_from_memory(api, call, shard, &p->wish)) {
         recycle(p);
     } else {
         queue_read(p, shard);
@@ -446,7 +450,7 @@ static void read_request(struct api *api, struct session_call *call, struct shar
         reply_nothing(api, call, shard, request->offset, request->tip);
     } else if (request->offset >= shard->commit) {
         wait_for_record(api, call, shard, request);
-    } else if (!reply_from_tail(api, call, shard, &wish)) {
+    } else if (!reply_from_memory(api, call, shard, &wish)) {
         struct pending_read *p = pending_read(api, call, shard->id);
         if (p != NULL) {
             p->wish = wish;

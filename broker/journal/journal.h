@@ -150,9 +150,9 @@ struct journal_span {
     uint64_t lsn;        /* record number of this run, from 1 */
     uint64_t position;   /* in the byte stream of the journal */
     const uint8_t *body; /* in the ring; valid while position >= journal_low() */
+    bool in_bulk_file;   /* its file may be kept */
     bool
-        bulk; /* a batch that may stay where it is: `offset` of the file that begins with that block
-                */
+        bulk; /* a batch that may stay there: at `offset` of the file that begins with that block */
     uint32_t file, offset;
     uint64_t first_block;
 };

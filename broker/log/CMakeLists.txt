@@ -1,5 +1,5 @@
 weir_library(broker_log
-    SOURCES apply.c bulk.c bulk_load.c check.c damage.c direct.c extents.c holes.c identity.c inspect.c materialize.c patch.c producers.c quarantine.c read.c records.c recover.c resolve.c run.c segment.c
+    SOURCES apply.c bulk.c bulk_load.c cache.c check.c damage.c direct.c extents.c holes.c identity.c inspect.c materialize.c patch.c producers.c quarantine.c read.c records.c recover.c resolve.c run.c segment.c
             shard_log.c shards.c store.c sync.c tail.c trash.c view.c worker.c write.c
     LINK base proto_wire broker_disk broker_journal PkgConfig::OPENSSL Threads::Threads)
 

@@ -60,6 +60,7 @@ struct store_options {
     /* Batches of at least so many bytes are written once, when most of the load is of that kind; 0:
      * none is. */
     uint32_t bulk_bytes;
+    uint64_t cache_bytes; /* of memory for leaders' copies of them; 0: none */
 };
 
 /* The defaults: segments of 64 MiB, journal of at most 8 files of 64 MiB, ring of 64 MiB, blocks of
@@ -234,9 +235,7 @@ struct log_records shard_log_records(const struct shard_log *log, uint64_t end, 
 NODISCARD enum status shard_log_point_at(void *log, uint64_t end, struct log_point *out);
 struct replica_log shard_log_points(struct shard_log *log);
 
-/* A batch in the tail ring. `bytes` stay valid until the journal has been appended to by
- * (ring_bytes - the distance from its end): in practice for the rest of the turn and longer; check
- * with shard_log_tail_has() before use in a later turn. */
+/* A batch in the tail ring or the cache. `bytes` stay valid until the next append to any shard. */
 struct log_batch {
     uint64_t base, append_ms, position;
     uint32_t count, epoch, crc, prev_crc;
@@ -249,13 +248,15 @@ struct log_batch {
  * end. */
 uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,
                         struct log_batch *out, uint32_t capacity);
+/* The same from the cache, which has what a leader wrote once for longer than the ring. */
+uint32_t shard_log_cached(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,
+                          struct log_batch *out, uint32_t capacity);
 /* That broker has the payload of the newest batch, which begins at `base`. Not stored. */
 void shard_log_tail_kept(struct shard_log *log, uint64_t base, uint32_t broker);
-bool shard_log_tail_has(const struct shard_log *log, uint64_t position);
 uint64_t shard_log_tail_start(struct shard_log *log); /* the log's end when the tail is empty */
 
 /* The bytes of the batches from `from` up to `to`, where batches begin or the log ends, as they are
- * stored. Exact when `from` is in the tail, or a read from segments (`read`, else NULL) has just
+ * stored. Exact when `from` is in memory, or a read from segments (`read`, else NULL) has just
  * come to it; else up to 64 KiB and a batch too many. 0 when one of them is not in the log. */
 struct log_read;
 uint64_t shard_log_bytes_between(const struct shard_log *log, uint64_t from, uint64_t to,

@@ -246,8 +246,8 @@ static void aim(struct patch_job *job, const struct shard_log *log, const struct
     }
     const struct segment *next = log->segment[index + 1];
     log_path_segment(job->next_path, log->store->dir, job->shard, next->base, "log");
-    uint32_t entry = log_tail_find(log, next->base);
-    const struct tail_entry *first = entry == UINT32_MAX ? NULL : log_tail_entry(log, entry);
+    uint32_t entry = tail_find(&log->tail, next->base);
+    const struct tail_entry *first = entry == UINT32_MAX ? NULL : tail_at(&log->tail, entry);
     if (first != NULL && first->base == next->base) {
         job->end_crc = first->prev_crc;
         job->end_known = true;

@@ -32,11 +32,23 @@ struct segment {
     uint32_t first_op, last_op; /* of the job's chain of writes, counted from 1 */
 };
 
-/* A batch that the ring may still hold. */
+/* A batch that the ring, or the cache, may still hold. */
 struct tail_entry {
     uint64_t base, append_ms, position, at;
     uint32_t count, epoch, crc, prev_crc, bytes;
     uint32_t keeper; /* see struct log_batch */
+};
+
+/* Those of one shard, oldest first. A circle; capacity is a power of two. */
+struct tail {
+    struct tail_entry *entry;
+    uint32_t head, count, capacity;
+};
+
+/* See cache.c. Position p lies at p % options.cache_bytes. */
+struct cache {
+    uint8_t *memory; /* NULL: not needed yet */
+    uint64_t next;   /* position */
 };
 
 /* Where a batch ends, and where it lies. */
@@ -71,8 +83,8 @@ struct shard_log {
     struct segment **segment; /* oldest first; the last takes appends */
     uint32_t segment_count, segment_capacity;
 
-    struct tail_entry *tail; /* a circle; capacity is a power of two */
-    uint32_t tail_head, tail_count, tail_capacity;
+    struct tail tail;   /* in the ring: the log's newest batches */
+    struct tail cached; /* in the cache: some may be missing between them */
 
     /* How far segments hold the log: written; being synced; and synced, once that is done. */
     struct located applied, syncing, durable;
@@ -173,6 +185,7 @@ struct store {
     struct store_info info;
     struct journal_options journal_options;
     struct journal *journal;
+    struct cache cache;
     int lock_fd, event_fd;
 
     struct shard_map map;
@@ -306,10 +319,20 @@ NODISCARD enum status patch_write(struct store *store, const struct patch_job *j
 void patch_written(struct patch_job *job, enum status status);
 
 /* tail.c */
-NODISCARD enum status log_tail_reserve(struct shard_log *log);
-void log_tail_push(struct shard_log *log, const struct tail_entry *entry);
-void log_tail_cut(struct shard_log *log, uint64_t end);
+struct tail_entry *tail_at(const struct tail *tail, uint32_t index);
+/* Forgets what lies before position `low`: it is overwritten. */
+void tail_prune(struct tail *tail, uint64_t low);
+NODISCARD enum status tail_reserve(struct tail *tail, uint64_t low);
+void tail_push(struct tail *tail, const struct tail_entry *entry);
+void tail_cut(struct tail *tail, uint64_t end);
+/* As shard_log_tail(), but their bytes.data are left to the caller. */
+uint32_t tail_take(const struct tail *tail, uint64_t offset, uint64_t end, size_t max_bytes,
+                   struct log_batch *out, uint32_t capacity);
+/* The index of the batch that holds `offset`, or UINT32_MAX. */
+uint32_t tail_find(const struct tail *tail, uint64_t offset);
 void log_tail_prune(struct shard_log *log);
-struct tail_entry *log_tail_entry(const struct shard_log *log, uint32_t index);
-/* Index of the entry that holds `offset`, or UINT32_MAX. */
-uint32_t log_tail_find(const struct shard_log *log, uint64_t offset);
+
+/* cache.c */
+/* A copy of the batch that was just appended. Only a help: without memory there is none. */
+void log_cache_put(struct shard_log *log, struct tail_entry entry, const uint8_t *bytes);
+void log_cache_release(struct store *store);

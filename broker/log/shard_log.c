@@ -114,7 +114,7 @@ static enum status plan_append(struct shard_log *log, const struct batch_header 
         plan.segment != NULL && log_segment_is_full(log->store, plan.segment, batch_bytes(h));
     enum status status = log_ops_reserve(log->store, 2);
     if (status == STATUS_OK) {
-        status = log_tail_reserve(log);
+        status = tail_reserve(&log->tail, journal_low(log->store->journal));
     }
     if (status == STATUS_OK) {
         status = log_history_reserve(log);
@@ -184,7 +184,10 @@ static void append_commit(struct shard_log *log, const struct batch_header *h,
                                .crc = h->header_crc,
                                .prev_crc = h->prev_crc,
                                .bytes = bytes};
-    log_tail_push(log, &entry);
+    tail_push(&log->tail, &entry);
+    if (log->is_read && span->in_bulk_file) {
+        log_cache_put(log, entry, span->body);
+    }
     segment_index_note(&segment->index, h->base_offset, h->append_ms, segment->bytes);
     log_history_note(log, h->epoch, h->base_offset);
     segment->bytes += bytes;
@@ -273,7 +276,7 @@ void shard_log_commit_hint(struct shard_log *log, uint64_t offset)
 /* The log begins with the oldest batch of the tail: that says what came before it. */
 static enum status start_of_tail(const struct shard_log *log, struct located *out)
 {
-    const struct tail_entry *entry = log_tail_entry(log, 0);
+    const struct tail_entry *entry = tail_at(&log->tail, 0);
     *out = (struct located){.point = {.end = entry->base,
                                       .epoch = log_history_before(log, entry->base),
                                       .crc = entry->prev_crc},
@@ -299,7 +302,7 @@ static const struct located *known_end(const struct shard_log *log, uint64_t end
 
 static enum status read_end(struct shard_log *log, uint64_t end, struct located *out)
 {
-    enum status status = log->tail_count > 0 && log_tail_entry(log, 0)->base == end && end > 0 &&
+    enum status status = log->tail.count > 0 && tail_at(&log->tail, 0)->base == end && end > 0 &&
                                  log->segment[0]->base == end
                              ? start_of_tail(log, out)
                              : log_locate_end(log, end, out);
@@ -313,11 +316,11 @@ static enum status read_end(struct shard_log *log, uint64_t end, struct located 
 static enum status find_end(struct shard_log *log, uint64_t end, struct located *out)
 {
     log_tail_prune(log);
-    uint32_t index = end > 0 ? log_tail_find(log, end - 1) : UINT32_MAX;
+    uint32_t index = end > 0 ? tail_find(&log->tail, end - 1) : UINT32_MAX;
     const struct located *known = known_end(log, end);
     struct located at;
     if (index != UINT32_MAX) {
-        const struct tail_entry *entry = log_tail_entry(log, index);
+        const struct tail_entry *entry = tail_at(&log->tail, index);
         if (entry->base + entry->count != end) {
             return STATUS_NOT_FOUND;
         }
@@ -399,7 +402,8 @@ enum status shard_log_truncate(struct shard_log *log, uint64_t end, uint32_t epo
         return STATUS_OK;
     }
     cut_segments(log, &cut, &span);
-    log_tail_cut(log, end);
+    tail_cut(&log->tail, end);
+    tail_cut(&log->cached, end);
     log_history_cut(log, end);
     log->seal_end = log->seal_end <= end ? log->seal_end : 0;
     log->last = cut.point;
@@ -434,7 +438,8 @@ enum status shard_log_install(struct shard_log *log, const struct log_point *sta
         return status;
     }
     cut_segments(log, &(struct located){0}, &span);
-    log_tail_cut(log, 0);
+    tail_cut(&log->tail, 0);
+    tail_cut(&log->cached, 0);
     log_history_cut(log, 0);
     log_history_note(log, start->epoch, start->end - 1); /* where it began nobody asks any more */
     log->seal_end = 0;

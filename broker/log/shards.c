@@ -117,7 +117,8 @@ void shard_log_free(struct shard_log *log)
     free(log->segment);
     free(log->history);
     free(log->hole);
-    free(log->tail);
+    free(log->tail.entry);
+    free(log->cached.entry);
     free(log);
 }
 

@@ -421,6 +421,7 @@ void store_free(struct store *store)
     }
     free(store->map.slot);
     free(store->staging);
+    log_cache_release(store);
     extents_free(store->extents);
     if (store->event_fd >= 0) {
         (void)close(store->event_fd);

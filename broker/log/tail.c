@@ -5,79 +5,74 @@
 #include "base/check.h"
 #include "broker/log/private.h"
 
-struct tail_entry *log_tail_entry(const struct shard_log *log, uint32_t index)
+struct tail_entry *tail_at(const struct tail *tail, uint32_t index)
 {
-    return &log->tail[(log->tail_head + index) & (log->tail_capacity - 1)];
+    return &tail->entry[(tail->head + index) & (tail->capacity - 1)];
 }
 
-/* Forgets what the ring has overwritten. */
-void log_tail_prune(struct shard_log *log)
+void tail_prune(struct tail *tail, uint64_t low)
 {
-    uint64_t low = journal_low(log->store->journal);
-    while (log->tail_count > 0 && log_tail_entry(log, 0)->position < low) {
-        log->tail_head = (log->tail_head + 1) & (log->tail_capacity - 1);
-        log->tail_count--;
+    while (tail->count > 0 && tail_at(tail, 0)->position < low) {
+        tail->head = (tail->head + 1) & (tail->capacity - 1);
+        tail->count--;
     }
 }
 
-enum status log_tail_reserve(struct shard_log *log)
+enum status tail_reserve(struct tail *tail, uint64_t low)
 {
-    if (log->tail_count < log->tail_capacity) {
+    if (tail->count < tail->capacity) {
         return STATUS_OK;
     }
-    log_tail_prune(log);
-    if (log->tail_count < log->tail_capacity / 2) {
+    tail_prune(tail, low);
+    if (tail->count < tail->capacity / 2) {
         return STATUS_OK;
     }
-    uint32_t capacity = log->tail_capacity == 0 ? 4 : 2 * log->tail_capacity;
+    uint32_t capacity = tail->capacity == 0 ? 4 : 2 * tail->capacity;
     struct tail_entry *grown = calloc(capacity, sizeof(*grown));
     if (grown == NULL) {
-        return log->tail_count < log->tail_capacity ? STATUS_OK : STATUS_NO_MEMORY;
+        return tail->count < tail->capacity ? STATUS_OK : STATUS_NO_MEMORY;
     }
-    for (uint32_t i = 0; i < log->tail_count; i++) {
-        grown[i] = *log_tail_entry(log, i);
+    for (uint32_t i = 0; i < tail->count; i++) {
+        grown[i] = *tail_at(tail, i);
     }
-    free(log->tail);
-    log->tail = grown;
-    log->tail_head = 0;
-    log->tail_capacity = capacity;
+    free(tail->entry);
+    *tail = (struct tail){.entry = grown, .count = tail->count, .capacity = capacity};
     return STATUS_OK;
 }
 
-void log_tail_push(struct shard_log *log, const struct tail_entry *entry)
+void tail_push(struct tail *tail, const struct tail_entry *entry)
 {
-    CHECK(log->tail_count < log->tail_capacity);
-    log->tail_count++;
-    *log_tail_entry(log, log->tail_count - 1) = *entry;
+    CHECK(tail->count < tail->capacity);
+    *tail_at(tail, tail->count++) = *entry;
 }
 
-void log_tail_cut(struct shard_log *log, uint64_t end)
+void tail_cut(struct tail *tail, uint64_t end)
 {
-    while (log->tail_count > 0 && log_tail_entry(log, log->tail_count - 1)->base >= end) {
-        log->tail_count--;
+    while (tail->count > 0 && tail_at(tail, tail->count - 1)->base >= end) {
+        tail->count--;
     }
 }
 
-uint32_t log_tail_find(const struct shard_log *log, uint64_t offset)
+uint32_t tail_find(const struct tail *tail, uint64_t offset)
 {
-    ARRAY_SEARCH(uint32_t, low, log->tail_count, log_tail_entry(log, low)->base <= offset);
+    ARRAY_SEARCH(uint32_t, low, tail->count, tail_at(tail, low)->base <= offset);
     if (low == 0) {
         return UINT32_MAX;
     }
-    const struct tail_entry *entry = log_tail_entry(log, low - 1);
+    const struct tail_entry *entry = tail_at(tail, low - 1);
     return offset < entry->base + entry->count ? low - 1 : UINT32_MAX;
 }
 
-uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,
-                        struct log_batch *out, uint32_t capacity)
+uint32_t tail_take(const struct tail *tail, uint64_t offset, uint64_t end, size_t max_bytes,
+                   struct log_batch *out, uint32_t capacity)
 {
-    log_tail_prune(log);
-    uint32_t index = log_tail_find(log, offset);
     size_t bytes = 0;
     uint32_t count = 0;
-    for (; index < log->tail_count && count < capacity; index++) {
-        const struct tail_entry *entry = log_tail_entry(log, index);
-        if (entry->base + entry->count > end || (count > 0 && bytes + entry->bytes > max_bytes)) {
+    for (uint32_t i = tail_find(tail, offset); i < tail->count && count < capacity; i++) {
+        const struct tail_entry *entry = tail_at(tail, i);
+        bool fits = count == 0 || (entry->base == offset && bytes + entry->bytes <= max_bytes);
+        offset = entry->base + entry->count;
+        if (!fits || offset > end) {
             break;
         }
         bytes += entry->bytes;
@@ -90,28 +85,39 @@ uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, si
             .crc = entry->crc,
             .prev_crc = entry->prev_crc,
             .keeper = entry->keeper,
-            .bytes = bytes_of(journal_at(log->store->journal, entry->position), entry->bytes),
+            .bytes.size = entry->bytes,
         };
+    }
+    return count;
+}
+
+void log_tail_prune(struct shard_log *log)
+{
+    tail_prune(&log->tail, journal_low(log->store->journal));
+}
+
+uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,
+                        struct log_batch *out, uint32_t capacity)
+{
+    log_tail_prune(log);
+    uint32_t count = tail_take(&log->tail, offset, end, max_bytes, out, capacity);
+    for (uint32_t i = 0; i < count; i++) {
+        out[i].bytes.data = journal_at(log->store->journal, out[i].position);
     }
     return count;
 }
 
 void shard_log_tail_kept(struct shard_log *log, uint64_t base, uint32_t broker)
 {
-    if (log->tail_count > 0 && log_tail_entry(log, log->tail_count - 1)->base == base) {
-        log_tail_entry(log, log->tail_count - 1)->keeper = broker;
+    if (log->tail.count > 0 && tail_at(&log->tail, log->tail.count - 1)->base == base) {
+        tail_at(&log->tail, log->tail.count - 1)->keeper = broker;
     }
-}
-
-bool shard_log_tail_has(const struct shard_log *log, uint64_t position)
-{
-    return position >= journal_low(log->store->journal);
 }
 
 uint64_t shard_log_tail_start(struct shard_log *log)
 {
     log_tail_prune(log);
-    return log->tail_count > 0 ? log_tail_entry(log, 0)->base : log->last.end;
+    return log->tail.count > 0 ? tail_at(&log->tail, 0)->base : log->last.end;
 }
 
 /* A place in the segments. */
@@ -134,12 +140,14 @@ static bool find_place(const struct shard_log *log, uint64_t offset, const struc
     if (segment == NULL) {
         return false;
     }
-    uint32_t index = log_tail_find(log, offset);
+    const struct tail *tail =
+        tail_find(&log->tail, offset) != UINT32_MAX ? &log->tail : &log->cached;
+    uint32_t index = tail_find(tail, offset);
     const struct index_entry *entry = segment_index_by_offset(&segment->index, offset);
     if (segment->base == offset) {
         out->at = 0;
-    } else if (index != UINT32_MAX && log_tail_entry(log, index)->base == offset) {
-        out->at = log_tail_entry(log, index)->at;
+    } else if (index != UINT32_MAX && tail_at(tail, index)->base == offset) {
+        out->at = tail_at(tail, index)->at;
     } else if (read != NULL && read->hint.offset == offset && read->hint.segment == segment->base) {
         out->at = read->hint.at;
     } else {

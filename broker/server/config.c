@@ -40,6 +40,9 @@ static const struct config_key keys[] = {
     KEY("journal-files", CONFIG_U32, journal_files, "8", "journal files at most, at least 3"),
     KEY("ring-bytes", CONFIG_BYTES, ring_bytes, "64MiB",
         "memory for the newest part of the journal, a power of two"),
+    KEY("cache-bytes", CONFIG_STRING, cache_bytes, "auto",
+        "memory for large batches that this broker leads, for readers that are behind; auto: a "
+        "sixteenth of its memory, at most 256MiB, and 0 below 1GiB"),
     KEY("block-bytes", CONFIG_BYTES, block_bytes, "1MiB", "largest journal write"),
     KEY("disk-reserve", CONFIG_STRING, disk_reserve, "auto",
         "puts are refused below this much free space; auto: 2 percent, at least 4 GiB"),

@@ -5,8 +5,10 @@
 #include <unistd.h>
 
 #include "base/config.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 #include "broker/server/server_internal.h"
+#include "process/memory.h"
 
 enum status server_open_identity(struct server *s, struct error *error)
 {
@@ -25,17 +27,24 @@ enum status server_open_identity(struct server *s, struct error *error)
     return STATUS_OK;
 }
 
-NODISCARD static enum status parse_reserve(const char *text, uint64_t *out, struct error *error)
+/* *out stays as it is for "auto". */
+NODISCARD static enum status parse_size(const char *key, const char *text, uint64_t *out,
+                                        struct error *error)
 {
-    if (strcmp(text, "auto") == 0) {
-        *out = UINT64_MAX;
-        return STATUS_OK;
-    }
     struct error why;
-    if (config_value_parse(CONFIG_BYTES, text, out, &why) != STATUS_OK) {
-        return error_set(error, STATUS_INVALID, "disk-reserve: %s", why.text);
+    if (strcmp(text, "auto") != 0 &&
+        config_value_parse(CONFIG_BYTES, text, out, &why) != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "%s: %s", key, why.text);
     }
     return STATUS_OK;
+}
+
+/* Small containers have been sized without it. */
+static uint64_t auto_cache_bytes(void)
+{
+    enum { MEMORY_MIN = 1 << 30, PART = 16, CACHE_MAX = 256 << 20 };
+    uint64_t memory = process_memory_bytes("");
+    return memory < MEMORY_MIN ? 0 : min_u64(memory / PART, CACHE_MAX);
 }
 
 enum status server_open_store(struct server *s, struct error *error)
@@ -55,7 +64,13 @@ enum status server_open_store(struct server *s, struct error *error)
         strcmp(config->io_backend, "threads") == 0 ? JOURNAL_BACKEND_THREAD : JOURNAL_BACKEND_AUTO;
     options.buffered = !config->direct_io;
     options.direct_bytes = config->direct_io ? options.direct_bytes : 0;
-    enum status status = parse_reserve(config->disk_reserve, &options.reserve_bytes, error);
+    options.reserve_bytes = UINT64_MAX;
+    options.cache_bytes = auto_cache_bytes();
+    enum status status =
+        parse_size("disk-reserve", config->disk_reserve, &options.reserve_bytes, error);
+    if (status == STATUS_OK) {
+        status = parse_size("cache-bytes", config->cache_bytes, &options.cache_bytes, error);
+    }
     if (status == STATUS_OK) {
         status = store_open(&options, &s->store, error);
     }

@@ -20,7 +20,7 @@ from partition import die_with_parent, ip  # noqa: E402
 HUB = "10.77.0.1"
 # Small files, so that a cell's few megabytes go through the journal's reuse, segments and snapshots.
 SETTINGS = ("disk-reserve=48MiB", "journal-file-bytes=2MiB", "journal-files=4", "segment-bytes=512KiB", "ring-bytes=2MiB",
-            "block-bytes=512KiB", "shutdown-handover=2s", "scrub-period=5s")
+            "cache-bytes=3MiB", "block-bytes=512KiB", "shutdown-handover=2s", "scrub-period=5s")
 CONTROLLER_SETTINGS = ("lease-term=3s", "snapshot-entries=400", "trailing-entries=100", "compare-entries=200")
 
 

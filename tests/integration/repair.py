@@ -14,7 +14,8 @@ import time
 from cluster import Cluster, expect, run_all
 
 STREAM, SHARDS, LINES = "mended", 3, 6000
-SETTINGS = ["segment-bytes=256KiB", "ring-bytes=1MiB", "block-bytes=64KiB", "journal-file-bytes=4MiB", "journal-files=4"]
+SETTINGS = ["segment-bytes=256KiB", "ring-bytes=1MiB", "block-bytes=64KiB", "journal-file-bytes=4MiB", "journal-files=4",
+            "cache-bytes=0"]
 
 
 class Repair:
