@@ -105,8 +105,9 @@ static bool may_remember(const struct rights *rights, const struct rights_reques
 static bool is_it(const struct remembered *r, const struct rights *rights,
                   const struct holder *holder, const struct rights_request *request)
 {
-    return r->holder == holder && r->changes == rights->changes &&
-           strcmp(r->action, request->action) == 0 && strcmp(r->resource, request->resource) == 0 &&
+    return r->holder == holder && r->kind == request->caller.kind &&
+           r->changes == rights->changes && strcmp(r->action, request->action) == 0 &&
+           strcmp(r->resource, request->resource) == 0 &&
            strcmp(r->name, request->caller.name) == 0;
 }
 
@@ -114,6 +115,7 @@ static void remember(struct remembered *r, const struct rights *rights, const st
                      const struct rights_request *request, const struct iam_decision *decision)
 {
     r->holder = holder;
+    r->kind = request->caller.kind;
     r->changes = rights->changes;
     memcpy(r->action, request->action, strlen(request->action) + 1);
     r->decision = *decision;
@@ -322,20 +324,17 @@ static struct iam_decision decide(struct rights *rights, const struct rights_req
     const struct iam_policy *full = rights->builtin[rights_builtin_count - 1];
     if (rights->version == 0) {
         a.policies.of[IAM_OF_IDENTITY] = (struct iam_list){&full, 1};
-        return judge(&a);
-    }
-    if (caller->kind == RIGHTS_ROOT) {
-        return judge(&a);
-    }
-    if (rights->version == RIGHTS_UNKNOWN) {
-        return denied(IAM_UNJUDGED);
-    }
-    a.holder = holder_of(rights, caller);
-    if (a.holder == NULL) {
-        return denied(IAM_MISSING);
-    }
-    if (caller->issued_ms != 0 && caller->issued_ms < a.holder->row->revoked_ms) {
-        return denied(IAM_EXPLICIT);
+    } else if (caller->kind != RIGHTS_ROOT) {
+        if (rights->version == RIGHTS_UNKNOWN) {
+            return denied(IAM_UNJUDGED);
+        }
+        a.holder = holder_of(rights, caller);
+        if (a.holder == NULL) {
+            return denied(IAM_MISSING);
+        }
+        if (caller->issued_ms != 0 && caller->issued_ms < a.holder->row->revoked_ms) {
+            return denied(IAM_EXPLICIT);
+        }
     }
     if (!may_remember(rights, request)) {
         return judge(&a);

@@ -32,7 +32,8 @@ struct holders {
 };
 
 struct remembered {
-    const struct holder *holder;
+    const struct holder *holder; /* NULL: root, or anybody before there are rights */
+    enum rights_caller_kind kind;
     uint64_t changes, day; /* of the request */
     uint32_t door;         /* by which it came: a hash; 0: none */
     bool is_change;

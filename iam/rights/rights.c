@@ -179,6 +179,7 @@ enum status rights_take(struct rights *rights, const Weir__RightsRow *row)
 
 void rights_set_version(struct rights *rights, uint64_t version)
 {
+    rights->changes += rights->version != version;
     rights->version = version;
 }
 

@@ -37,6 +37,35 @@ TEST(before_there_are_rights_everybody_may_what_they_could)
     rights_free(rights);
 }
 
+static void count(void *heard, const struct rights_request *request,
+                  const struct iam_decision *decision)
+{
+    (void)request;
+    (void)decision;
+    ++*(int *)heard;
+}
+
+TEST(what_is_remembered_without_a_holder_is_that_callers_alone)
+{
+    static const char denies[] = "{\"Statement\":{\"Effect\":\"Deny\",\"Principal\":\"*\","
+                                 "\"Action\":\"kinesis:Put*\"}}";
+    int heard = 0;
+    struct rights *rights = rights_new();
+    rights_watch(rights, count, &heard);
+    static const enum rights_caller_kind kinds[] = {RIGHTS_USER, RIGHTS_CERTIFICATE, RIGHTS_ROOT};
+    for (int i = 0; i < 6; i++) {
+        assert_true(put(rights, kinds[i / 2], "", NULL).is_allowed);
+        assert_int_equal(heard, i / 2 + 1);
+    }
+    rights_set_version(rights, 1);
+    for (int again = 0; again < 2; again++) {
+        assert_true(put(rights, RIGHTS_ROOT, "", NULL).is_allowed);
+        assert_false(put(rights, RIGHTS_ROOT, "", denies).is_allowed);
+        assert_false(put(rights, RIGHTS_USER, "", NULL).is_allowed);
+    }
+    rights_free(rights);
+}
+
 TEST(a_key_whose_user_is_gone_may_nothing)
 {
     char ann[] = "ann";
