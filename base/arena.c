@@ -128,3 +128,17 @@ void arena_release(struct arena *arena)
     }
     *arena = (struct arena){.limit = arena->limit};
 }
+
+void arena_reuse(struct arena *arena)
+{
+    struct arena_chunk *kept = arena->chunks;
+    if (kept == NULL || kept->size != CHUNK_BYTES) {
+        arena_release(arena);
+        return;
+    }
+    arena->chunks = kept->next;
+    arena_release(arena);
+    *kept = (struct arena_chunk){.size = CHUNK_BYTES};
+    arena->chunks = kept;
+    arena->taken = sizeof(*kept) + CHUNK_BYTES;
+}

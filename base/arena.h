@@ -35,5 +35,8 @@ struct bytes arena_format(struct arena *arena, const char *format, ...)
 struct bytes arena_format_list(struct arena *arena, const char *format, va_list arguments)
     __attribute__((format(printf, 2, 0)));
 
+/* Everything that was taken is free again, and the newest chunk stays for what comes. */
+void arena_reuse(struct arena *arena);
+
 /* Frees everything; the arena is as new. */
 void arena_release(struct arena *arena);

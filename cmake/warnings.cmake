@@ -16,6 +16,7 @@ if(NOT SANITIZE AND CMAKE_BUILD_TYPE MATCHES "Rel")
     add_compile_definitions(_FORTIFY_SOURCE=2)
 endif()
 add_link_options(-Wl,-z,relro,-z,now)
+add_compile_options(-fno-plt) # all is bound at the start, so calls need no stubs
 
 # CHECK stays on in every build; so does assert() in the libraries' headers.
 string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_RELWITHDEBINFO "${CMAKE_C_FLAGS_RELWITHDEBINFO}")

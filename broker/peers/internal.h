@@ -1,6 +1,7 @@
 /* What peers.c, appends.c and receive.c share. Private. */
 #pragma once
 
+#include "base/arena.h"
 #include "broker/health/slow.h"
 #include "broker/peers/heard.h"
 #include "broker/peers/peers.h"
@@ -87,6 +88,7 @@ struct peers {
     bool closing;
     struct append_frame frame, install;
     struct answer_frame answers;
+    struct arena message; /* the one that is being received */
     struct list backlogs;
     size_t backlog_bytes;
     struct list catch_ups; /* all that the store has; appends.c */

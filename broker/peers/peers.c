@@ -475,6 +475,7 @@ void peers_free(struct peers *peers)
         free(peers->peer[i]->answers);
         free(peers->peer[i]);
     }
+    arena_release(&peers->message);
     free(peers->peer);
     free(peers);
 }

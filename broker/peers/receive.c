@@ -6,6 +6,7 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/peers/internal.h"
+#include "proto/schema/in_arena.h"
 
 /* ---- appends ---- */
 
@@ -111,7 +112,8 @@ void peers_receive_append(struct peers *peers, uint32_t broker, uint64_t boot, s
         keep(peers, &frame); /* in order */
         return;
     }
-    Weir__Append *message = weir__append__unpack(NULL, body.size, body.data);
+    arena_reuse(&peers->message);
+    Weir__Append *message = weir__append__unpack(IN_ARENA(&peers->message), body.size, body.data);
     if (message == NULL) {
         trace(TRACE_WARNING, "peers", "broker-%u: an append cannot be decoded", broker);
         return;
@@ -119,19 +121,16 @@ void peers_receive_append(struct peers *peers, uint32_t broker, uint64_t boot, s
     if (!receive_frame(peers, &frame, message)) {
         keep(peers, &frame);
     }
-    weir__append__free_unpacked(message, NULL);
 }
 
 void peers_drain(struct peers *peers)
 {
     while (!list_empty(&peers->backlogs)) {
         struct backlog *frame = CONTAINER_OF(peers->backlogs.next, struct backlog, node);
-        Weir__Append *message = weir__append__unpack(NULL, frame->body.size, frame->body.data);
-        bool done = message == NULL || receive_frame(peers, frame, message);
-        if (message != NULL) {
-            weir__append__free_unpacked(message, NULL);
-        }
-        if (!done) {
+        arena_reuse(&peers->message);
+        Weir__Append *message =
+            weir__append__unpack(IN_ARENA(&peers->message), frame->body.size, frame->body.data);
+        if (message != NULL && !receive_frame(peers, frame, message)) {
             return;
         }
         list_remove(&frame->node);
@@ -165,7 +164,9 @@ NODISCARD static bool answer_of(const Weir__ShardAnswer *m, uint64_t boot,
 
 void peers_receive_answers(struct peers *peers, uint32_t broker, uint64_t boot, struct bytes body)
 {
-    Weir__AppendAnswers *message = weir__append_answers__unpack(NULL, body.size, body.data);
+    arena_reuse(&peers->message);
+    Weir__AppendAnswers *message =
+        weir__append_answers__unpack(IN_ARENA(&peers->message), body.size, body.data);
     if (message == NULL) {
         trace(TRACE_WARNING, "peers", "broker-%u: answers cannot be decoded", broker);
         return;
@@ -182,7 +183,6 @@ void peers_receive_answers(struct peers *peers, uint32_t broker, uint64_t boot, 
                                      &answer),
                       "STALE: a late copy changes nothing (R17)");
     }
-    weir__append_answers__free_unpacked(message, NULL);
 }
 
 void peers_answer(struct peers *peers, const struct shard *shard, struct replica_id to,

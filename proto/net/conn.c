@@ -115,7 +115,6 @@ static void encrypt(struct conn *conn, const uint8_t *data, size_t size)
         }
         return;
     }
-    forget_errors();
     conn->key_bytes += size;
     if (conn->key_bytes > key_bytes_max && SSL_version(conn->ssl) >= TLS1_3_VERSION) {
         conn->key_bytes = 0;
@@ -469,6 +468,13 @@ void conn_read_on(struct conn *conn)
     int rc = uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read);
     if (rc != 0) {
         conn_fail(conn, STATUS_IO, "%s: cannot read: %s", conn->address, uv_strerror(rc));
+    }
+}
+
+void conn_keep_buffers(struct conn *conn)
+{
+    if (conn->ssl != NULL) {
+        (void)SSL_clear_mode(conn->ssl, SSL_MODE_RELEASE_BUFFERS);
     }
 }
 

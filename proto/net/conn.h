@@ -119,6 +119,10 @@ size_t conn_queued(const struct conn *conn);
 /* Where in the stream of ciphertext the next plaintext will begin, at the earliest. */
 uint64_t conn_position(const struct conn *conn);
 
+/* For one of few that are always busy: OpenSSL keeps its 34 KiB, and does not allocate them for each
+ * record. */
+void conn_keep_buffers(struct conn *conn);
+
 void conn_pause(struct conn *conn); /* stops reading */
 void conn_resume(struct conn *conn);
 

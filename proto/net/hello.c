@@ -121,6 +121,10 @@ void session_opened(struct session *session)
 {
     session->state = SESSION_OPEN;
     net_timer_stop(session->options.loop, &session->deadline);
+    if (session_peer(session)->role == RPC_ROLE_BROKER &&
+        net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
+        conn_keep_buffers(&session->conn);
+    }
     if (session->link != NULL) {
         link_session_opened(session->link, session);
     }
