@@ -8,6 +8,7 @@
 
 #include "base/arena.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "delivery/record/convert.h"
 
 enum { CELL_BYTES = 64, DAY_S = 86400 };
@@ -81,12 +82,11 @@ static enum status add_escaped(struct bytes text, struct buf *out)
 
 static enum status add_binary(struct bytes data, struct buf *out)
 {
-    static const char digits[] = "0123456789abcdef";
     enum status status = add_text(out, "\\\\x");
-    status = status == STATUS_OK ? buf_reserve(out, 2 * data.size) : status;
-    for (size_t i = 0; i < data.size && status == STATUS_OK; i++) {
-        out->data[out->size++] = (uint8_t)digits[data.data[i] >> 4];
-        out->data[out->size++] = (uint8_t)digits[data.data[i] & 15];
+    status = status == STATUS_OK ? buf_reserve(out, 2 * data.size + 1) : status;
+    if (status == STATUS_OK) {
+        hex_write(data.data, data.size, (char *)out->data + out->size);
+        out->size += 2 * data.size;
     }
     return status;
 }
