@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "analytics/operator/internal.h"
+#include "base/array.h"
 #include "base/check.h"
 #include "base/heap.h"
 
@@ -314,14 +315,8 @@ static bool write_group(struct op *op, struct groups *groups, size_t group, stru
 static bool keep_result(struct op *op, struct groups *groups)
 {
     struct overflow *o = groups->overflow;
-    if (o->result_count == o->result_capacity) {
-        size_t capacity = o->result_capacity == 0 ? PARTS : o->result_capacity * 2;
-        struct result *results = realloc(o->results, capacity * sizeof(*results));
-        if (!results) {
-            return fail(op);
-        }
-        o->results = results;
-        o->result_capacity = capacity;
+    if (!ARRAY_ROOM(o->results, o->result_count, o->result_capacity)) {
+        return fail(op);
     }
     struct run *run = run_new(op->flow->scratch);
     bool is_good = run || fail(op);

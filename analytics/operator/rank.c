@@ -86,15 +86,9 @@ static void rank_rows(struct op *op, unsigned side, const struct rows *rows)
             give(rank);
             rank->time = batch_time(rows->batch, r);
         }
-        if (rank->count == rank->capacity) {
-            size_t capacity = rank->capacity == 0 ? 64 : rank->capacity * 2;
-            struct ranked *more = realloc(rank->rows, capacity * sizeof(*more));
-            if (!more) {
-                flow_fail(op->flow, "out of memory");
-                return;
-            }
-            rank->rows = more;
-            rank->capacity = capacity;
+        if (!ARRAY_ROOM(rank->rows, rank->count, rank->capacity)) {
+            flow_fail(op->flow, "out of memory");
+            return;
         }
         struct kept *row = kept_new(rows->batch, r, rank->options.types);
         if (!row) {

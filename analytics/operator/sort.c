@@ -44,14 +44,8 @@ static bool hold(struct sort *sort, const struct batch *batch, size_t r,
         bool has_text = type_has_bytes(sort->terms[i].value->type) && !terms[i]->nulls[r];
         bytes += has_text ? terms[i]->cells[r].text.size : 0;
     }
-    if (sort->held == sort->capacity) {
-        size_t capacity = sort->capacity == 0 ? 64 : sort->capacity * 2;
-        struct held **rows = realloc(sort->rows, capacity * sizeof(struct held *));
-        if (!rows) {
-            return false;
-        }
-        sort->rows = rows;
-        sort->capacity = capacity;
+    if (!ARRAY_ROOM(sort->rows, sort->held, sort->capacity)) {
+        return false;
     }
     struct held *held = malloc(bytes);
     struct kept *row = kept_new(batch, r, sort->types);

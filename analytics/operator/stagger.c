@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "analytics/operator/internal.h"
+#include "base/array.h"
 
 /* In the payload of a key's entry. */
 struct opening {
@@ -75,14 +76,8 @@ static bool open_window(struct stagger *s, size_t group, int64_t time)
             opening_of(s, s->queue[i].group)->place = (uint32_t)i;
         }
     }
-    if (s->last == s->capacity) {
-        size_t capacity = s->capacity == 0 ? 64 : s->capacity * 2;
-        struct waiting *queue = realloc(s->queue, capacity * sizeof(*queue));
-        if (!queue) {
-            return false;
-        }
-        s->queue = queue;
-        s->capacity = capacity;
+    if (!ARRAY_ROOM(s->queue, s->last, s->capacity)) {
+        return false;
     }
     *opening_of(s, group) = (struct opening){true, (uint32_t)s->last, s->opened++};
     s->queue[s->last++] = (struct waiting){time + s->length_ms, group};

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
+
 /* The file is a pool of blocks; a run is a list of their numbers. */
 struct scratch {
     const char *folder;
@@ -84,20 +86,6 @@ static bool open_file(struct scratch *scratch)
 
 /* ---- blocks ---- */
 
-static bool grow(uint32_t **list, size_t count, size_t *capacity)
-{
-    if (count == *capacity) {
-        size_t room = *capacity == 0 ? 16 : *capacity * 2;
-        uint32_t *larger = realloc(*list, room * sizeof(**list));
-        if (!larger) {
-            return false;
-        }
-        *list = larger;
-        *capacity = room;
-    }
-    return true;
-}
-
 static bool write_block(struct run *run)
 {
     struct scratch *scratch = run->scratch;
@@ -109,7 +97,7 @@ static bool write_block(struct run *run)
                        (unsigned long long)(scratch->most >> 20), scratch->folder);
         return false;
     }
-    if (!grow(&run->blocks, run->count, &run->capacity)) {
+    if (!ARRAY_ROOM(run->blocks, run->count, run->capacity)) {
         return fail(scratch, "out of memory for", ENOMEM);
     }
     uint32_t block =
@@ -130,7 +118,7 @@ static bool write_block(struct run *run)
 /* A block that nobody needs; without memory for the list its place is lost. */
 static void give_back(struct scratch *scratch, uint32_t block)
 {
-    if (grow(&scratch->free, scratch->free_count, &scratch->free_capacity)) {
+    if (ARRAY_ROOM(scratch->free, scratch->free_count, scratch->free_capacity)) {
         scratch->free[scratch->free_count++] = block;
     }
 }

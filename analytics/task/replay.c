@@ -57,15 +57,9 @@ static void on_output(void *context, size_t stream, const struct batch *rows)
 {
     struct replay *replay = context;
     for (size_t row = 0; row < rows->count; row++) {
-        if (replay->count == replay->capacity) {
-            size_t capacity = replay->capacity == 0 ? 1024 : replay->capacity * 2;
-            struct line *lines = realloc(replay->lines, capacity * sizeof(*lines));
-            if (!lines) {
-                replay->text.failed = true;
-                return;
-            }
-            replay->lines = lines;
-            replay->capacity = capacity;
+        if (!ARRAY_ROOM(replay->lines, replay->count, replay->capacity)) {
+            replay->text.failed = true;
+            return;
         }
         struct json *json = &replay->text;
         size_t at = json->out.size;

@@ -51,7 +51,7 @@ struct journal {
     const struct disk *disk;
     bool direct, started, start_done, recovered;
     enum status out; /* OK until a write fails */
-    struct ring ring;
+    struct journal_ring ring;
     struct journal_writer *writer;
 
     struct journal_file file[JOURNAL_FILES_LIMIT];

@@ -8,7 +8,7 @@
 
 enum { LARGE_PAGE_BYTES = 2 * 1024 * 1024 };
 
-enum status journal_ring_init(struct ring *ring, uint64_t size)
+enum status journal_ring_init(struct journal_ring *ring, uint64_t size)
 {
     CHECK((size & (size - 1)) == 0);
     AUTO(close_fd) int fd = memfd_create("weir-ring", MFD_CLOEXEC);
@@ -37,14 +37,14 @@ enum status journal_ring_init(struct ring *ring, uint64_t size)
         }
         (void)madvise(at, size, MADV_HUGEPAGE); /* or small ones */
     }
-    *ring = (struct ring){.memory = memory, .size = size};
+    *ring = (struct journal_ring){.memory = memory, .size = size};
     return STATUS_OK;
 }
 
-void journal_ring_release(struct ring *ring)
+void journal_ring_release(struct journal_ring *ring)
 {
     if (ring->memory != NULL) {
         (void)munmap(ring->memory, 2 * ring->size);
     }
-    *ring = (struct ring){0};
+    *ring = (struct journal_ring){0};
 }

@@ -6,16 +6,16 @@
 
 #include "base/status.h"
 
-struct ring {
+struct journal_ring {
     uint8_t *memory;
     uint64_t size;
 };
 
 /* `size`: a power of two, at least a page. NO_MEMORY. */
-NODISCARD enum status journal_ring_init(struct ring *ring, uint64_t size);
-void journal_ring_release(struct ring *ring);
+NODISCARD enum status journal_ring_init(struct journal_ring *ring, uint64_t size);
+void journal_ring_release(struct journal_ring *ring);
 
-static inline uint8_t *journal_ring_at(const struct ring *ring, uint64_t position)
+static inline uint8_t *journal_ring_at(const struct journal_ring *ring, uint64_t position)
 {
     return ring->memory + (position & (ring->size - 1));
 }

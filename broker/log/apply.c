@@ -12,30 +12,12 @@ enum { FRAME_BEFORE_BODY = 32 };
 
 static struct op *op_at(const struct store *store, uint32_t index)
 {
-    return &store->op[(store->op_head + index) & (store->op_capacity - 1)];
+    return &store->op[ring_at(&store->ops, index)];
 }
 
 enum status log_ops_reserve(struct store *store, uint32_t more)
 {
-    if (store->op_capacity - store->op_count >= more) {
-        return STATUS_OK;
-    }
-    uint32_t capacity = store->op_capacity == 0 ? 64 : store->op_capacity;
-    while (capacity - store->op_count < more) {
-        capacity *= 2;
-    }
-    struct op *grown = calloc(capacity, sizeof(*grown));
-    if (grown == NULL) {
-        return STATUS_NO_MEMORY;
-    }
-    for (uint32_t i = 0; i < store->op_count; i++) {
-        grown[i] = *op_at(store, i);
-    }
-    free(store->op);
-    store->op = grown;
-    store->op_head = 0;
-    store->op_capacity = capacity;
-    return STATUS_OK;
+    return RING_ROOM(&store->ops, store->op, more, 64) ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
 static bool op_is_urgent(const struct op *op)
@@ -46,9 +28,8 @@ static bool op_is_urgent(const struct op *op)
 
 void log_ops_push(struct store *store, const struct op *op)
 {
-    CHECK(store->op_count < store->op_capacity);
     CHECK(op->lsn >= store->last_lsn);
-    *op_at(store, store->op_count++) = *op;
+    store->op[ring_push(&store->ops)] = *op;
     store->last_lsn = op->lsn;
     store->last_position = op->position;
     store->op_bytes += op->type == OP_WRITE ? op->bytes : 0;
@@ -149,8 +130,7 @@ static void job_done(struct task *task)
     job->in_flight = false;
     for (uint32_t i = 0; i < job->done; i++) {
         op_done(store, op_at(store, 0));
-        store->op_head = (store->op_head + 1) & (store->op_capacity - 1);
-        store->op_count--;
+        ring_pop(&store->ops);
     }
     if (job->make_file != UINT32_MAX) {
         if (job->made == STATUS_OK) {
@@ -188,7 +168,7 @@ static void job_done(struct task *task)
 static uint32_t ops_ready(const struct store *store)
 {
     uint64_t synced = journal_synced_lsn(store->journal);
-    ARRAY_SEARCH(uint32_t, low, store->op_count, op_at(store, low)->lsn <= synced);
+    ARRAY_SEARCH(uint32_t, low, store->ops.count, op_at(store, low)->lsn <= synced);
     return low;
 }
 
@@ -221,7 +201,7 @@ static void job_start(struct store *store, uint32_t count, bool sync, uint32_t m
         job->op[i] = *op_at(store, i);
     }
     uint64_t position = journal_synced_position(store->journal);
-    if (count < store->op_count) {
+    if (count < store->ops.count) {
         uint64_t next = op_at(store, count)->position - FRAME_BEFORE_BODY;
         position = next < position ? next : position;
     }
@@ -246,7 +226,7 @@ static void job_start(struct store *store, uint32_t count, bool sync, uint32_t m
 
 void log_apply_release(struct store *store)
 {
-    if (store->op_count == 0 && !store->job.in_flight) {
+    if (store->ops.count == 0 && !store->job.in_flight) {
         store->written = journal_synced_position(store->journal);
     }
     journal_release(store->journal, store->written, store->durable);
@@ -268,7 +248,7 @@ void log_apply_advance(struct store *store, bool all)
     uint32_t make_file = store->file_refused ? UINT32_MAX : journal_wants_file(store->journal);
     bool urgent = store->op_urgent > 0 || store->room_wanted || journal_is_short(store->journal);
     bool write = ready > 0 && (sync || urgent || store->op_bytes >= enough);
-    if (store->op_count == 0 || (write && ready == store->op_count)) {
+    if (store->ops.count == 0 || (write && ready == store->ops.count)) {
         store->room_wanted = false; /* all that held the ring goes now */
     }
     uint32_t left;
@@ -283,7 +263,7 @@ void log_apply_advance(struct store *store, bool all)
 
 void log_ops_release(struct store *store)
 {
-    for (uint32_t i = 0; i < store->op_count; i++) {
+    for (uint32_t i = 0; i < store->ops.count; i++) {
         struct op *op = op_at(store, i);
         if (op->type == OP_SEAL) {
             struct segment_index *index = op->data;
@@ -302,5 +282,5 @@ void log_ops_release(struct store *store)
     free(store->job.op);
     free(store->job.next);
     store->op = NULL;
-    store->op_count = 0;
+    store->ops.count = 0;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "base/ring.h"
 #include "broker/log/extents.h"
 #include "broker/log/log.h"
 #include "broker/log/segment.h"
@@ -39,10 +40,10 @@ struct tail_entry {
     uint32_t keeper; /* see struct log_batch */
 };
 
-/* Those of one shard, oldest first. A circle; capacity is a power of two. */
+/* Those of one shard, oldest first. */
 struct tail {
     struct tail_entry *entry;
-    uint32_t head, count, capacity;
+    struct ring ring;
 };
 
 /* See cache.c. Position p lies at p % options.cache_bytes. */
@@ -192,8 +193,8 @@ struct store {
     struct list shards;
     uint64_t state_bytes; /* of the STATE records of all shards */
 
-    struct op *op; /* a circle: operations in the order of the journal */
-    uint32_t op_head, op_count, op_capacity;
+    struct op *op; /* operations in the order of the journal */
+    struct ring ops;
     uint64_t op_bytes;                /* of OP_WRITE in it */
     uint64_t last_lsn, last_position; /* of the newest record that has an operation */
     uint32_t op_urgent;               /* operations that give space back */

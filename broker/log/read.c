@@ -344,7 +344,7 @@ static const struct segment *segment_by_time(const struct shard_log *log, uint64
 static bool seek_tail(struct shard_log *log, uint64_t ms, uint64_t from, uint64_t *out)
 {
     log_tail_prune(log);
-    for (uint32_t i = 0; i < log->tail.count; i++) {
+    for (uint32_t i = 0; i < log->tail.ring.count; i++) {
         const struct tail_entry *entry = tail_at(&log->tail, i);
         if (entry->base >= from && entry->append_ms >= ms) {
             *out = entry->base;
@@ -368,8 +368,8 @@ static void seek_aim(struct read_job *job)
     job->cuts = log->cuts;
     job->task.run = seek_nothing;
     log_tail_prune(log);
-    bool in_tail = log->tail.count > 0 && (tail_at(&log->tail, 0)->append_ms < ms ||
-                                           tail_at(&log->tail, 0)->base <= log->log_start);
+    bool in_tail = log->tail.ring.count > 0 && (tail_at(&log->tail, 0)->append_ms < ms ||
+                                                tail_at(&log->tail, 0)->base <= log->log_start);
     const struct segment *segment = in_tail ? NULL : segment_by_time(log, ms, &index);
     if (segment == NULL) {
         /* In the tail, or everything is younger. */

@@ -302,8 +302,8 @@ static const struct located *known_end(const struct shard_log *log, uint64_t end
 
 static enum status read_end(struct shard_log *log, uint64_t end, struct located *out)
 {
-    enum status status = log->tail.count > 0 && tail_at(&log->tail, 0)->base == end && end > 0 &&
-                                 log->segment[0]->base == end
+    enum status status = log->tail.ring.count > 0 && tail_at(&log->tail, 0)->base == end &&
+                                 end > 0 && log->segment[0]->base == end
                              ? start_of_tail(log, out)
                              : log_locate_end(log, end, out);
     if (status == STATUS_OK) {

@@ -7,55 +7,39 @@
 
 struct tail_entry *tail_at(const struct tail *tail, uint32_t index)
 {
-    return &tail->entry[(tail->head + index) & (tail->capacity - 1)];
+    return &tail->entry[ring_at(&tail->ring, index)];
 }
 
 void tail_prune(struct tail *tail, uint64_t low)
 {
-    while (tail->count > 0 && tail_at(tail, 0)->position < low) {
-        tail->head = (tail->head + 1) & (tail->capacity - 1);
-        tail->count--;
+    while (tail->ring.count > 0 && tail_at(tail, 0)->position < low) {
+        ring_pop(&tail->ring);
     }
 }
 
 enum status tail_reserve(struct tail *tail, uint64_t low)
 {
-    if (tail->count < tail->capacity) {
-        return STATUS_OK;
+    if (tail->ring.count == tail->ring.capacity) {
+        tail_prune(tail, low);
     }
-    tail_prune(tail, low);
-    if (tail->count < tail->capacity / 2) {
-        return STATUS_OK;
-    }
-    uint32_t capacity = tail->capacity == 0 ? 4 : 2 * tail->capacity;
-    struct tail_entry *grown = calloc(capacity, sizeof(*grown));
-    if (grown == NULL) {
-        return tail->count < tail->capacity ? STATUS_OK : STATUS_NO_MEMORY;
-    }
-    for (uint32_t i = 0; i < tail->count; i++) {
-        grown[i] = *tail_at(tail, i);
-    }
-    free(tail->entry);
-    *tail = (struct tail){.entry = grown, .count = tail->count, .capacity = capacity};
-    return STATUS_OK;
+    return RING_ROOM(&tail->ring, tail->entry, 1, 4) ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
 void tail_push(struct tail *tail, const struct tail_entry *entry)
 {
-    CHECK(tail->count < tail->capacity);
-    *tail_at(tail, tail->count++) = *entry;
+    tail->entry[ring_push(&tail->ring)] = *entry;
 }
 
 void tail_cut(struct tail *tail, uint64_t end)
 {
-    while (tail->count > 0 && tail_at(tail, tail->count - 1)->base >= end) {
-        tail->count--;
+    while (tail->ring.count > 0 && tail_at(tail, tail->ring.count - 1)->base >= end) {
+        tail->ring.count--;
     }
 }
 
 uint32_t tail_find(const struct tail *tail, uint64_t offset)
 {
-    ARRAY_SEARCH(uint32_t, low, tail->count, tail_at(tail, low)->base <= offset);
+    ARRAY_SEARCH(uint32_t, low, tail->ring.count, tail_at(tail, low)->base <= offset);
     if (low == 0) {
         return UINT32_MAX;
     }
@@ -68,7 +52,7 @@ uint32_t tail_take(const struct tail *tail, uint64_t offset, uint64_t end, size_
 {
     size_t bytes = 0;
     uint32_t count = 0;
-    for (uint32_t i = tail_find(tail, offset); i < tail->count && count < capacity; i++) {
+    for (uint32_t i = tail_find(tail, offset); i < tail->ring.count && count < capacity; i++) {
         const struct tail_entry *entry = tail_at(tail, i);
         bool fits = count == 0 || (entry->base == offset && bytes + entry->bytes <= max_bytes);
         offset = entry->base + entry->count;
@@ -109,15 +93,15 @@ uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, si
 
 void shard_log_tail_kept(struct shard_log *log, uint64_t base, uint32_t broker)
 {
-    if (log->tail.count > 0 && tail_at(&log->tail, log->tail.count - 1)->base == base) {
-        tail_at(&log->tail, log->tail.count - 1)->keeper = broker;
+    if (log->tail.ring.count > 0 && tail_at(&log->tail, log->tail.ring.count - 1)->base == base) {
+        tail_at(&log->tail, log->tail.ring.count - 1)->keeper = broker;
     }
 }
 
 uint64_t shard_log_tail_start(struct shard_log *log)
 {
     log_tail_prune(log);
-    return log->tail.count > 0 ? tail_at(&log->tail, 0)->base : log->last.end;
+    return log->tail.ring.count > 0 ? tail_at(&log->tail, 0)->base : log->last.end;
 }
 
 /* A place in the segments. */

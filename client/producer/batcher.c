@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-enum { TOKENS_MIN = 8 };
+#include "base/array.h"
 
 void batcher_batch_init(struct batcher_batch *batch)
 {
@@ -24,28 +24,13 @@ void batcher_init(struct batcher *batcher, const struct batcher_limits *limits)
     list_init(&batcher->full);
 }
 
-NODISCARD static enum status token_room(struct batcher_batch *batch)
-{
-    if (batch->builder.count < batch->token_capacity) {
-        return STATUS_OK;
-    }
-    uint32_t capacity = batch->token_capacity == 0 ? TOKENS_MIN : batch->token_capacity * 2;
-    struct batcher_token *tokens = realloc(batch->tokens, capacity * sizeof(*tokens));
-    if (tokens == NULL) {
-        return STATUS_NO_MEMORY;
-    }
-    batch->tokens = tokens;
-    batch->token_capacity = capacity;
-    return STATUS_OK;
-}
-
 enum status batcher_batch_add(struct batcher_batch *batch, const struct record *record,
                               struct batcher_token token)
 {
-    enum status status = token_room(batch);
-    if (status == STATUS_OK) {
-        status = batch_builder_add(&batch->builder, record);
+    if (!ARRAY_ROOM(batch->tokens, batch->builder.count, batch->token_capacity)) {
+        return STATUS_NO_MEMORY;
     }
+    enum status status = batch_builder_add(&batch->builder, record);
     if (status == STATUS_OK) {
         batch->tokens[batch->builder.count - 1] = token;
     }

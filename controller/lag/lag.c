@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
+
 struct row {
     struct lag_shard shard;
     size_t count;
@@ -62,14 +64,8 @@ static struct row *find(const struct lag *lag, uint64_t shard)
 static struct row *add(struct lag *lag, uint64_t shard)
 {
     size_t at = place_of(lag, shard);
-    if (lag->count == lag->capacity) {
-        size_t capacity = lag->capacity == 0 ? 64 : 2 * lag->capacity;
-        struct row **grown = realloc((void *)lag->row, capacity * sizeof(struct row *));
-        if (grown == NULL) {
-            return NULL;
-        }
-        lag->row = grown;
-        lag->capacity = capacity;
+    if (!ARRAY_ROOM(lag->row, lag->count, lag->capacity)) {
+        return NULL;
     }
     struct row *row = calloc(1, sizeof(*row));
     if (row != NULL) {

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
+
 /* Takes a pair of quotes away. */
 static void unquote(char *zone)
 {
@@ -16,14 +18,8 @@ static void unquote(char *zone)
 
 static char *add(struct zone_names *names)
 {
-    if (names->count == names->capacity) {
-        size_t capacity = names->capacity == 0 ? 8 : 2 * names->capacity;
-        char(*grown)[ZONE_BYTES] = realloc(names->name, capacity * sizeof(*grown));
-        if (grown == NULL) {
-            return NULL;
-        }
-        names->name = grown;
-        names->capacity = capacity;
+    if (!ARRAY_ROOM(names->name, names->count, names->capacity)) {
+        return NULL;
     }
     return names->name[names->count++];
 }

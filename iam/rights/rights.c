@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "iam/rights/private.h"
 
@@ -80,20 +81,6 @@ static size_t place_of(const struct holders *holders, const char *name, bool *ou
     return from;
 }
 
-static bool make_room(struct holders *holders)
-{
-    if (holders->count < holders->capacity) {
-        return true;
-    }
-    size_t capacity = holders->capacity == 0 ? 16 : 2 * holders->capacity;
-    struct holder **grown = realloc(holders->holder, capacity * sizeof(struct holder *));
-    if (grown != NULL) {
-        holders->holder = grown;
-        holders->capacity = capacity;
-    }
-    return grown != NULL;
-}
-
 struct rights *rights_new(void)
 {
     struct rights *rights = calloc(1, sizeof(*rights));
@@ -155,7 +142,8 @@ enum status rights_take(struct rights *rights, const Weir__RightsRow *row)
     bool is_there;
     size_t at = place_of(holders, row->name, &is_there);
     struct holder *made = row->gone ? NULL : holder_new(row);
-    if (!row->gone && (made == NULL || (!is_there && !make_room(holders)))) {
+    if (!row->gone && (made == NULL || (!is_there && !ARRAY_ROOM(holders->holder, holders->count,
+                                                                 holders->capacity)))) {
         holder_free(made);
         return STATUS_NO_MEMORY;
     }
