@@ -151,8 +151,8 @@ struct journal_span {
     uint64_t position;   /* in the byte stream of the journal */
     const uint8_t *body; /* in the ring; valid while position >= journal_low() */
     bool in_bulk_file;   /* its file may be kept */
-    bool
-        bulk; /* a batch that may stay there: at `offset` of the file that begins with that block */
+    /* A batch that may stay there: at `offset` of the file that begins with `first_block`. */
+    bool bulk;
     uint32_t file, offset;
     uint64_t first_block;
 };

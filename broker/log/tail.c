@@ -124,9 +124,12 @@ static bool find_place(const struct shard_log *log, uint64_t offset, const struc
     if (segment == NULL) {
         return false;
     }
-    const struct tail *tail =
-        tail_find(&log->tail, offset) != UINT32_MAX ? &log->tail : &log->cached;
+    const struct tail *tail = &log->tail;
     uint32_t index = tail_find(tail, offset);
+    if (index == UINT32_MAX) {
+        tail = &log->cached;
+        index = tail_find(tail, offset);
+    }
     const struct index_entry *entry = segment_index_by_offset(&segment->index, offset);
     if (segment->base == offset) {
         out->at = 0;
