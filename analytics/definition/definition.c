@@ -13,6 +13,7 @@ void definition_write(const struct definition_body *body, struct json *out)
     json_string(out, "from", places[body->from]);
     json_number(out, "begin", body->begin);
     json_signed(out, "since_ms", body->since_ms);
+    json_number(out, "by_shard", body->by_shard);
     json_array_begin(out, "tables");
     for (size_t i = 0; i < body->table_count; i++) {
         json_text(out, NULL, body->tables[i]);
@@ -87,13 +88,15 @@ static enum status read_members(struct bytes text, struct arena *arena,
 enum status definition_read(struct bytes text, struct arena *arena, struct definition_body *out)
 {
     struct bytes from = {0};
-    int64_t begin = 0, since_ms = 0;
+    int64_t begin = 0, since_ms = 0, by_shard = 0;
     const struct member members[] = {{.name = "sql", .text = &out->sql},
                                      {.name = "from", .text = &from},
                                      {.name = "begin", .number = &begin},
-                                     {.name = "since_ms", .number = &since_ms}};
+                                     {.name = "since_ms", .number = &since_ms},
+                                     {.name = "by_shard", .number = &by_shard}};
     *out = (struct definition_body){0};
-    enum status status = read_members(text, arena, members, 4, out);
+    enum status status = read_members(text, arena, members, 5, out);
+    out->by_shard = by_shard != 0;
     out->since_ms = since_ms;
     out->begin = (uint32_t)begin;
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {

@@ -26,6 +26,7 @@ struct definition_body {
     uint32_t begin;            /* rises when it shall begin anew, instead of going on */
     int64_t since_ms;          /* cluster time when it was told to: where FROM_NOW and START AT NOW
                                 * begin */
+    bool by_shard;             /* chosen when it begins: the two ways have other marks */
     struct bytes
         tables[DEFINITION_TABLES_MAX]; /* contents of its reference tables, in their order */
     size_t table_count;

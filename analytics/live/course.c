@@ -31,12 +31,15 @@ static uint32_t next_origin(struct origins *origins, int64_t time_ms)
 static void on_rows(void *context, size_t stream, const struct batch *rows)
 {
     struct course *course = context;
-    size_t shard = course->current;
+    bool has_state = course->options.plan->streams[stream].op->has_state;
+    size_t shard = has_state ? SIZE_MAX : course->current;
     struct weir_mark *last =
         shard == SIZE_MAX ? course->last_marks : course->strands[shard]->last_marks;
+    const struct origins others = shard == SIZE_MAX ? (struct origins){0} : course->others;
     for (size_t row = 0; row < rows->count; row++) {
         int64_t time = rows->columns[COLUMN_TIME].cells[row].integer;
-        course->marks[row] = last[stream] = next_mark(last[stream], time, rows->origins[row]);
+        uint32_t origin = rows->origins[row] - (time == others.time_ms ? others.count : 0);
+        course->marks[row] = last[stream] = next_mark(last[stream], time, origin);
     }
     if (!course->is_silent) {
         course->options.rows(course->options.context, shard, stream, rows, course->marks);
@@ -45,11 +48,13 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
 
 bool course_init(struct course *course, const struct course_options *options)
 {
+    bool is_in_order = !options->by_shard || options->plan->has_state;
     *course = (struct course){.options = *options,
                               .last = INT64_MIN,
                               .newest = INT64_MIN,
                               .current = SIZE_MAX,
-                              .is_silent = options->resume_ms != 0 && !options->plan->by_shard};
+                              .is_in_order = is_in_order,
+                              .is_silent = options->resume_ms != 0 && is_in_order};
     course->task = task_new(options->plan, &options->limits, on_rows, course);
     course->last_marks = calloc(options->plan->stream_count + 1, sizeof(*course->last_marks));
     return course->task && course->last_marks;
@@ -80,7 +85,7 @@ size_t course_add(struct course *course, uint64_t order)
 {
     const struct plan *plan = course->options.plan;
     struct strand *strand = NULL;
-    if (plan->by_shard) {
+    if (course->options.by_shard) {
         strand = calloc(1, sizeof(*strand) + plan->stream_count * sizeof(struct weir_mark));
         if (!strand || !ARRAY_ROOM(course->strands, course->merge.count, course->strand_capacity)) {
             free(strand);
@@ -106,7 +111,7 @@ static bool has_record(const struct course *course, size_t shard, bool may_pause
 size_t course_next(const struct course *course, bool may_pause)
 {
     size_t first = merge_first(&course->merge), count = course->merge.count;
-    if (first == SIZE_MAX || !course->strands) {
+    if (first == SIZE_MAX || course->is_in_order) {
         return first != SIZE_MAX && has_record(course, first, may_pause) ? first : SIZE_MAX;
     }
     for (size_t i = 0; !may_pause && i < count; i++) {
@@ -128,28 +133,33 @@ static void end_silence(struct course *course)
     }
 }
 
-static void turn_to(struct course *course, size_t shard)
+/* Returns the record's origin. In order that counts the records of all shards, and `others` says how
+ * many of them the shard's own marks must not count. */
+static uint32_t turn_to(struct course *course, size_t shard, int64_t time_ms)
 {
+    struct strand *strand = course->strands[shard];
+    uint32_t own = next_origin(&strand->origins, time_ms);
+    uint32_t origin = course->is_in_order ? next_origin(&course->origins, time_ms) : own;
     if (shard != course->current) {
-        task_turn(course->task, &course->strands[shard]->errors);
-        course->strands[shard]->has_begun = true;
+        task_turn(course->task, &strand->errors);
+        strand->has_begun = true;
+        course->others = (struct origins){time_ms, origin - own};
     }
     course->current = course->cursor = shard;
+    return origin;
 }
 
 void course_put(struct course *course, size_t shard, size_t input, struct task_record *record)
 {
-    if (course->strands) {
-        turn_to(course, shard);
-    } else {
+    if (course->is_in_order) {
         /* A leader whose clock was behind: never back. */
         course->last = record->time_ms =
             record->time_ms > course->last ? record->time_ms : course->last;
         end_silence(course);
     }
     course->newest = record->time_ms > course->newest ? record->time_ms : course->newest;
-    record->origin = next_origin(
-        course->strands ? &course->strands[shard]->origins : &course->origins, record->time_ms);
+    record->origin = course->strands ? turn_to(course, shard, record->time_ms)
+                                     : next_origin(&course->origins, record->time_ms);
     task_put(course->task, input, record);
 }
 
@@ -166,7 +176,7 @@ void course_settle(struct course *course)
 bool course_position(const struct course *course, int64_t *out)
 {
     *out = course->last;
-    if (course->strands) {
+    if (!course->is_in_order) {
         return course->last != INT64_MIN && course->last >= course->options.resume_ms;
     }
     return !course->is_silent && course->last != INT64_MIN && course->last > course->newest;

@@ -4,8 +4,9 @@
  * Nothing decides the rows but the records and their times. So whoever goes on at a position gives
  * the rows, and the marks, that the one before would have given.
  *
- * Where the plan reads by shard, that holds for each shard alone: its rows have marks of their own,
- * and only its first record waits for the others, among which its parents are. */
+ * By shard, that holds for each shard alone: rows of streams without state have that shard's marks.
+ * When the whole plan has none, only a shard's first record waits for the others, among which its
+ * parents are. */
 #pragma once
 
 #include <weir/producer.h>
@@ -16,6 +17,7 @@
 struct course_options {
     struct plan *plan;
     struct task_limits limits;
+    bool by_shard;
     /* A position: everything before it was handled and put. What is read of that is only to fill
      * windows that were open then. 0: it begins. */
     int64_t resume_ms;
@@ -42,14 +44,16 @@ struct course {
     int64_t newest; /* time of the latest record that was put */
     bool is_silent; /* until resume_ms */
     bool is_halting;
+    bool is_in_order; /* each shard waits for the others */
     struct origins origins;
     struct weir_mark *last_marks; /* of each stream */
     struct weir_mark marks[BATCH_ROWS];
     /* By shard: */
     struct strand **strands; /* of each one */
     size_t strand_capacity;
-    size_t current; /* whose records are put; SIZE_MAX: nobody's */
-    size_t cursor;  /* who is asked first for a record */
+    struct origins others; /* records of other shards that had the time of this turn's first one */
+    size_t current;        /* whose records are put; SIZE_MAX: nobody's */
+    size_t cursor;         /* who is asked first for a record */
 };
 
 /* False: out of memory; then, too, it is to be released. */
@@ -71,7 +75,7 @@ void course_put(struct course *course, size_t shard, size_t input, struct task_r
 /* Gives what is due until now. Records that were put need not be kept any longer. */
 void course_settle(struct course *course);
 
-/* Whether everything before *out was given; and nothing of then or later was read, unless by shard. */
+/* Whether everything before *out was given; and nothing of then or later was read, if in order. */
 bool course_position(const struct course *course, int64_t *out);
 
 /* From now on no record is next that is later than the latest one so far. When it has halted there is

@@ -71,7 +71,7 @@ static bool position_is_due(const struct live *live)
 static bool take_round(struct live *live)
 {
     size_t next;
-    int least = position_is_due(live) && !live->options->plan->by_shard ? 0 : ROUND_RECORDS;
+    int least = position_is_due(live) && live->course.is_in_order ? 0 : ROUND_RECORDS;
     for (int i = 0; (next = course_next(&live->course, i >= least)) != SIZE_MAX; i++) {
         if (!next_record(live, live->by_number[next])) {
             return false;
@@ -176,6 +176,7 @@ enum weir_status live_run(const struct live_options *options, struct live_counts
     struct live live = {.options = options};
     const struct course_options course = {.plan = options->plan,
                                           .limits = options->limits,
+                                          .by_shard = options->by_shard,
                                           .resume_ms = options->resume_ms,
                                           .rows = on_rows,
                                           .context = &live};

@@ -15,6 +15,7 @@ struct live_options {
     struct weir_client *client; /* that runs its own thread */
     struct plan *plan;
     struct task_limits limits;
+    bool by_shard;                   /* as in course.h; the same in all runs of an identity */
     struct weir_reader_options from; /* of all inputs; sequence numbers mean nothing here */
     bool has_from;                   /* else each input's START AT, and what comes from now on */
     bool until_now;                  /* ends when all was read that is there */

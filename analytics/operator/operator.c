@@ -280,3 +280,16 @@ bool stream_op_subscribe(struct arena *arena, struct op *op, struct op *reader, 
     stream->end = &subscriber->next;
     return true;
 }
+
+void operator_find_state(struct op *op)
+{
+    op->has_state |= !op->kind->takes_any_order;
+    if (op->next) {
+        op->next->has_state |= op->has_state;
+    }
+    if (op->kind->rows == stream_rows) {
+        for (struct subscriber *s = CONTAINER_OF(op, struct stream, op)->first; s; s = s->next) {
+            s->reader->has_state |= op->has_state;
+        }
+    }
+}

@@ -62,6 +62,7 @@ struct op {
     unsigned side;            /* of `next` */
     struct expression *where; /* rows where it is not true are left out; NULL: none */
     bool own_time;            /* its rows have times of their own: only they make time go on */
+    bool has_state;           /* it, or one that gives it rows, does not take any order */
     const struct type *types; /* of the rows that come in, for the error stream; NULL: unknown */
     size_t width;
     const bool *shown; /* which of them the error stream shows; NULL: all */
@@ -81,6 +82,8 @@ int64_t operator_next_time(struct op *op);
 void operator_finish(struct op *op);
 int64_t operator_reach(struct op *op, int64_t time);
 void operator_release(struct op *op);
+/* Sets has_state, and passes it on: for each operator after those that give it rows. */
+void operator_find_state(struct op *op);
 
 /* ---- the kinds ---- */
 

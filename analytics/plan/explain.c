@@ -58,8 +58,8 @@ void plan_explain(const struct plan *plan, struct buf *out)
     }
     print(out, "order  %s\n",
           plan->needs_order ? "rows one by one, since several ways meet" : "rows in batches");
-    if (plan->by_shard) {
-        print(out, "       each shard by itself\n");
+    if (!plan->has_state && plan->order != ORDER_IN_ORDER) {
+        print(out, "       no shard need wait for another one\n");
     }
     if (plan->window_ms > 0) {
         print(out, "keeps  rows of %.3f s for sliding windows and joins\n",

@@ -140,11 +140,13 @@ static void add_input(struct planner *planner, const struct statement *given)
     if (!stream) {
         return;
     }
-    if (plan->input_count > 0 && s->by_shard != plan->by_shard) {
+    if (plan->input_count > 0 && s->order != plan->order) {
         plan_error(planner, s->name_place, "write it behind each input, or behind none",
-                   "only some inputs are read BY SHARD");
+                   "only some inputs are read %s",
+                   s->order == ORDER_BY_SHARD || plan->order == ORDER_BY_SHARD ? "BY SHARD"
+                                                                               : "IN ORDER");
     }
-    plan->by_shard |= s->by_shard;
+    plan->order = s->order;
     stream->any_case = is_found;
     struct record_reader *reader = record_reader_new(&plan->arena, &s->format, stream->columns,
                                                      stream->count, s->name_place, planner->errors);
@@ -433,17 +435,25 @@ static void export_streams(struct plan *plan)
     }
 }
 
-static void check_by_shard(struct planner *planner)
+/* Any operator may write to the error stream, which so has state when one of them has. */
+static void find_state(struct planner *planner)
 {
-    const struct plan *plan = planner->plan;
-    for (size_t i = 0; plan->by_shard && !planner->failed && i < plan->operator_count; i++) {
-        const struct op *op = plan->operators[i];
-        if (!op->kind->takes_any_order) {
-            plan_error(planner, plan->streams[plan->inputs[0].stream].place, "leave BY SHARD out",
-                       "this is read BY SHARD, but the %s of line %u needs all rows in one order",
-                       op->kind->name, op->line);
-            return;
-        }
+    struct plan *plan = planner->plan;
+    const struct op *first = NULL;
+    for (size_t i = 0; !first && i < plan->operator_count; i++) {
+        first = plan->operators[i]->kind->takes_any_order ? NULL : plan->operators[i];
+    }
+    plan->has_state = first != NULL;
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        plan->streams[i].op->has_state = plan->has_state && plan->streams[i].kind == STREAM_ERRORS;
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        operator_find_state(plan->operators[i]);
+    }
+    if (first && plan->order == ORDER_BY_SHARD) {
+        plan_error(planner, plan->streams[plan->inputs[0].stream].place, "leave BY SHARD out",
+                   "this is read BY SHARD, but the %s of line %u needs all rows in one order",
+                   first->kind->name, first->line);
     }
 }
 
@@ -479,7 +489,9 @@ static void build(struct planner *planner)
         }
     }
     export_streams(plan);
-    check_by_shard(planner);
+    if (!planner->failed && planner->errors->count == 0) {
+        find_state(planner);
+    }
 }
 
 struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)

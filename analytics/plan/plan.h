@@ -65,10 +65,11 @@ struct plan {
     size_t stream_count, input_count, output_count, table_count;
     struct op **operators; /* whoever gives rows comes before who gets them */
     size_t operator_count;
-    size_t select;     /* the stream of a bare SELECT; SIZE_MAX: there is none */
-    bool needs_order;  /* ways meet: rows must come one by one */
-    bool by_shard;     /* no row depends on another one, and no shard waits for another one */
-    int64_t window_ms; /* the longest window; what came before has no part in later results */
+    size_t select;          /* the stream of a bare SELECT; SIZE_MAX: there is none */
+    bool needs_order;       /* ways meet: rows must come one by one */
+    bool has_state;         /* some row depends on another one: all shards are read in one order */
+    enum input_order order; /* what the text asks for */
+    int64_t window_ms;      /* the longest window; what came before has no part in later results */
     bool needs_sequence_numbers;
     bool has_unbounded; /* or something that no window bounds */
 };

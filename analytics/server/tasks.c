@@ -98,19 +98,20 @@ static bool run_once(struct task_thread *task)
     struct live_counts counts;
     if (fetch(&attempt, text)) {
         const struct definition_body *body = &attempt.body;
-        struct live_options options = {.client = task->server->client,
-                                       .plan = attempt.plan,
-                                       .limits = task->server->limits,
-                                       .has_from = body->from != DEFINITION_FROM_TEXT,
-                                       .timeout_ms = CALL_MS,
-                                       .tables = body->tables,
-                                       .rows = on_rows,
-                                       .is_over = is_over,
-                                       .context = &attempt,
-                                       .resume_ms =
-                                           slot_position(task->slot, task->id, body->begin),
-                                       .position = on_position,
-                                       .counts = &task->counts};
+        struct live_options options = {
+            .client = task->server->client,
+            .plan = attempt.plan,
+            .limits = task->server->limits,
+            .by_shard = body->by_shard || attempt.plan->order == ORDER_BY_SHARD,
+            .has_from = body->from != DEFINITION_FROM_TEXT,
+            .timeout_ms = CALL_MS,
+            .tables = body->tables,
+            .rows = on_rows,
+            .is_over = is_over,
+            .context = &attempt,
+            .resume_ms = slot_position(task->slot, task->id, body->begin),
+            .position = on_position,
+            .counts = &task->counts};
         options.from.from = body->from == DEFINITION_FROM_NOW ? WEIR_LATEST : WEIR_TRIM_HORIZON;
         char identity[IDENTITY_BYTES];
         (void)snprintf(identity, sizeof(identity), "sql-%" PRIu64 "-%" PRIu32, task->id,

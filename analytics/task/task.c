@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "analytics/scratch/scratch.h"
-#include "base/check.h"
 
 struct feed { /* of an input */
     struct task *task;
@@ -19,6 +18,7 @@ struct task {
     struct feed *feeds;
     struct errors *errors;
     int64_t now;
+    bool is_by_shard;
     struct task_counts counts;
     void (*output)(void *context, size_t stream, const struct batch *rows);
     void *context;
@@ -92,7 +92,7 @@ void task_free(struct task *task)
 /* By shard, also those of what reads the error stream: they are not the next shard's. */
 static void flush_errors(struct task *task)
 {
-    while (errors_flush(task->errors) && task->plan->by_shard) {
+    while (errors_flush(task->errors) && task->is_by_shard) {
     }
 }
 
@@ -202,9 +202,11 @@ void task_settle(struct task *task, int64_t now_ms)
 
 void task_turn(struct task *task, struct error_tally *tally)
 {
-    CHECK(task->plan->by_shard);
+    task->is_by_shard = !task->plan->has_state;
     task_settle(task, INT64_MIN);
-    errors_use_tally(task->errors, tally);
+    if (task->is_by_shard) {
+        errors_use_tally(task->errors, tally);
+    }
 }
 
 void task_finish(struct task *task)

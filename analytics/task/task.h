@@ -45,8 +45,8 @@ void task_put_table(struct task *task, size_t number, struct bytes record);
 /* All records before `now_ms` are there: handles them, and ends the windows that end until then. */
 void task_settle(struct task *task, int64_t now_ms);
 
-/* Of a plan that reads by shard: gives the rows of all records so far, since those of another shard
- * follow. `tally`, borrowed, is that shard's own. */
+/* Gives the rows of all records so far, since those of another shard follow. Without state, time may
+ * then go back, and errors are counted in `tally`, which is that shard's own and borrowed. */
 void task_turn(struct task *task, struct error_tally *tally);
 
 /* There will be no more: ends every window. */

@@ -104,11 +104,17 @@ static void cluster_stream(struct parser *parser, struct statement *s)
     s->target = parser_text(parser, "the stream's name in quotes, as 'orders'");
 }
 
-static void by_shard(struct parser *parser, struct statement *s)
+static void order(struct parser *parser, struct statement *s)
 {
-    if (s->kind == STATEMENT_INPUT && !s->by_shard && parser_take(parser, "BY")) {
+    if (s->kind != STATEMENT_INPUT || s->order != ORDER_UNSAID) {
+        return;
+    }
+    if (parser_take(parser, "BY")) {
         parser_want(parser, "SHARD");
-        s->by_shard = true;
+        s->order = ORDER_BY_SHARD;
+    } else if (parser_take(parser, "IN")) {
+        parser_want(parser, "ORDER");
+        s->order = ORDER_IN_ORDER;
     }
 }
 
@@ -126,7 +132,7 @@ static void input(struct parser *parser, struct statement *s)
     if (s->columns || parser_is(parser, "FORMAT")) {
         format(parser, &s->format);
     }
-    by_shard(parser, s);
+    order(parser, s);
     if (parser_take(parser, "START")) {
         parser_want(parser, "AT");
         if (parser_take(parser, "NOW")) {
@@ -137,7 +143,7 @@ static void input(struct parser *parser, struct statement *s)
             parser_fail(parser, NULL, "NOW, TRIM_HORIZON or LAST_STOPPED_POINT");
         }
     }
-    by_shard(parser, s);
+    order(parser, s);
 }
 
 static void pump(struct parser *parser, struct statement *s)

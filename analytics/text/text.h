@@ -161,6 +161,7 @@ enum statement_kind {
     STATEMENT_SELECT,
 };
 enum start { START_LAST, START_NOW, START_TRIM_HORIZON };
+enum input_order { ORDER_UNSAID, ORDER_BY_SHARD, ORDER_IN_ORDER };
 
 struct statement {
     struct statement *next;
@@ -175,7 +176,7 @@ struct statement {
     struct select *select;
     struct record_format format;
     enum start start;
-    bool by_shard;
+    enum input_order order;
     struct type type; /* that a function returns */
     struct node *body;
 };

@@ -33,9 +33,11 @@ static int define(struct program *program, const struct weir_define_options *opt
     return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
 }
 
-/* False: an error was printed. */
-static bool check_streams(struct program *program, const char *path, const struct plan *plan)
+/* *out_pairs: of a shard that it reads and one that it writes. False: an error was printed. */
+static bool check_streams(struct program *program, const char *path, const struct plan *plan,
+                          uint64_t *out_pairs)
 {
+    uint64_t read = 0, written = 0;
     struct weir_error error;
     const char *wrong =
         plan->select != SIZE_MAX  ? "a SELECT by itself has nobody who sees its rows: write a pump"
@@ -58,8 +60,12 @@ static bool check_streams(struct program *program, const char *path, const struc
             (void)program_error(program, &error);
             return false;
         }
+        for (uint32_t k = 0; k < stream->shard_count; k++) {
+            *(i < plan->input_count ? &read : &written) += stream->shards[k].takes_records;
+        }
         weir_stream_free(stream);
     }
+    *out_pairs = read * written;
     return true;
 }
 
@@ -76,21 +82,29 @@ static int read_time(struct program *program, int64_t *out)
     return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
 }
 
-/* Rows that are read by shard have other marks: the two ways do not know each other's rows. */
-static bool may_go_on(struct program *program, const struct definition_body *old,
-                      const struct plan *plan)
+/* The two ways have other marks and do not know each other's rows: an application that goes on keeps
+ * its way. False: an error was printed. */
+static bool choose_way(struct program *program, const struct definition_body *old,
+                       const struct plan *plan, uint64_t pairs, bool *out_by_shard)
 {
+    enum { PAIRS_MAX = 4096 }; /* each is a question at the start, and has batches of its own */
     struct sql_errors errors = {0};
     struct plan *before =
         old->sql.size > 0 && !program->from ? plan_new(old->sql, NULL, &errors) : NULL;
-    bool differs = before && before->by_shard != plan->by_shard;
+    if (!before) {
+        *out_by_shard = plan->order == ORDER_BY_SHARD ||
+                        (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
+        return true;
+    }
+    *out_by_shard = old->by_shard || before->order == ORDER_BY_SHARD;
     plan_free(before);
+    bool differs = plan->order == (*out_by_shard ? ORDER_IN_ORDER : ORDER_BY_SHARD);
     if (differs) {
-        (void)program_fail(
-            program, WEIR_INVALID,
-            "BY SHARD cannot be %s while an application goes on, for rows could come twice: "
-            "begin anew with --from latest or --from trim-horizon",
-            plan->by_shard ? "added" : "taken away");
+        (void)program_fail(program, WEIR_INVALID,
+                           "the application reads %s and cannot go on %s, for rows could come "
+                           "twice: begin anew with --from latest or --from trim-horizon",
+                           *out_by_shard ? "by shard" : "in one order",
+                           *out_by_shard ? "IN ORDER" : "BY SHARD");
     }
     return !differs;
 }
@@ -118,7 +132,9 @@ static int make_body(struct program *program, const char *path, const struct def
     body.from = !program->from ? DEFINITION_FROM_TEXT
                 : is_latest    ? DEFINITION_FROM_NOW
                                : DEFINITION_FROM_TRIM_HORIZON;
-    bool is_good = check_streams(program, path, plan) && may_go_on(program, old, plan);
+    uint64_t pairs = 0;
+    bool is_good = check_streams(program, path, plan, &pairs) &&
+                   choose_way(program, old, plan, pairs, &body.by_shard);
     for (size_t i = 0; is_good && i < plan->table_count; i++) {
         is_good = sql_read_table(path, plan->tables[i].file, &arena, &body.tables[i]);
         if (!is_good) {

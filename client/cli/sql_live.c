@@ -178,6 +178,7 @@ static int run_plan(struct program *program, const char *path, struct plan *plan
     struct running running = {.most = UINT64_MAX};
     struct live_options options = {.client = program->client,
                                    .plan = plan,
+                                   .by_shard = plan->order == ORDER_BY_SHARD,
                                    .until_now = program->until_now,
                                    .timeout_ms = program->timeout_ms,
                                    .tables = tables,

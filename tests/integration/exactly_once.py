@@ -34,10 +34,13 @@ CREATE OUTPUT FROM running TO STREAM 'running' FORMAT JSON;
 CREATE OUTPUT FROM large TO STREAM 'large' FORMAT JSON;
 """
 BY_SHARD = """
-CREATE INPUT events ("n" BIGINT) FROM STREAM 'events' FORMAT JSON BY SHARD;
+CREATE INPUT events ("n" BIGINT) FROM STREAM 'events' FORMAT JSON;
 CREATE STREAM small (n BIGINT);
 CREATE PUMP p AS INSERT INTO small SELECT STREAM "n" FROM events WHERE MOD("n", 3) <> 0;
 CREATE OUTPUT FROM small TO STREAM 'small' FORMAT JSON;
+"""
+A_WINDOW = """CREATE STREAM counts (n BIGINT);
+CREATE PUMP q AS INSERT INTO counts SELECT STREAM COUNT(*) FROM small GROUP BY STEP(small.ROWTIME BY INTERVAL '1' SECOND);
 """
 APPLICATIONS = {"app": IN_ONE_ORDER, "by-shard": BY_SHARD}
 
@@ -66,7 +69,7 @@ class Tests:
         if stream is None:
             self.version += 1
             name = self.random.choice(list(APPLICATIONS))
-            path = self.write("app.sql", f"-- version {self.version}\n{APPLICATIONS[name]}")
+            path = self.write("app.sql", f"-- version {self.version}\n{APPLICATIONS[name]}{A_WINDOW * (name == 'by-shard' and self.version % 2)}")
             done = self.c.run("weirctl", "sql", "update", name, path, check=False)
         else:
             self.wanted[stream] = self.random.choice([n for n in (1, 2, 3, 4) if n != self.wanted[stream]])

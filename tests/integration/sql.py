@@ -175,13 +175,15 @@ class Tests:
         self.c.run("weirctl", "sql", "delete", "dear")
 
     def by_shard(self):
-        """Workers die, both streams are split and merged, the text changes: each row comes once, those of a key in order."""
+        """Workers die, both streams are split and merged, the text changes and gets a window: each row comes once, those of a key
+        in order."""
         self.c.create("clicks", 3)
         self.c.create("kept", 2)
         text = """CREATE INPUT s ("k" VARCHAR(8), "n" INTEGER) FROM STREAM 'clicks' FORMAT JSON START AT TRIM_HORIZON %s;
             CREATE STREAM o (k VARCHAR(8), n INTEGER); CREATE PUMP p AS INSERT INTO o SELECT STREAM "k", "n" FROM s WHERE MOD("n", 3) <> %d;
             CREATE OUTPUT FROM o TO STREAM 'kept' FORMAT JSON KEY (k);"""
-        self.c.run("weirctl", "sql", "create", "kept", self.write("kept.sql", text % ("BY SHARD", 2)))
+        self.c.run("weirctl", "sql", "create", "kept", self.write("kept.sql", text % ("", 2)))
+        window = "CREATE STREAM c (n BIGINT); CREATE PUMP q AS INSERT INTO c SELECT STREAM COUNT(*) OVER (RANGE INTERVAL '1' SECOND PRECEDING) FROM o"
         with Feeder(self.c, "clicks", 3000, lambda n: f'{{"k": "k{n % 50}", "n": {n} }}', "--key-field", "2") as feeder:
             for number, change in enumerate(("split clicks 0", "split kept 1", "merge clicks 1 2", "merge kept 2 3")):
                 time.sleep(0.6)
@@ -190,7 +192,7 @@ class Tests:
                     self.c.local("kill", "analyst-1")
                     self.c.local("start", "analyst-1")
                 self.c.run("weir", "get", "kept", "--follow", "--count", str(feeder.count * 2 // 3), timeout=60)
-                self.c.run("weirctl", "sql", "update", "kept", self.write("kept.sql", text % ("BY SHARD", 3 if number % 2 == 0 else 2)))
+                self.c.run("weirctl", "sql", "update", "kept", self.write("kept.sql", text % ("", 3 - number % 2) + window * (number in (1, 2))))
 
         def stored():
             return [json.loads(line) for line in self.c.run("weir", "get", "kept").stdout.splitlines()]
@@ -203,10 +205,27 @@ class Tests:
         for row in (row for row in stored() if row["N"] % 3 != 2):  # which both texts give
             expect(row["N"] > newest.get(row["K"], -1), f"{row} came behind {newest.get(row['K'])}")
             newest[row["K"]] = row["N"]
-        refused = self.c.run("weirctl", "sql", "update", "kept", self.write("kept.sql", text % ("", 2)), check=False)
-        expect(refused.returncode != 0 and "BY SHARD cannot be taken away" in refused.stderr, f"{refused}")
+        refused = self.c.run("weirctl", "sql", "update", "kept", self.write("kept.sql", text % ("IN ORDER", 2)), check=False)
+        expect(refused.returncode != 0 and "reads by shard and cannot go on IN ORDER" in refused.stderr, f"{refused}")
         self.c.run("weirctl", "sql", "update", "kept", os.path.join(self.folder, "kept.sql"), "--from", "latest")
         self.c.run("weirctl", "sql", "delete", "kept")
+
+    def many_shards_are_read_in_one_order(self):
+        """By shard up to 4,096 pairs of a shard that is read and one that is written; a refused update says which way it is."""
+        text = """CREATE INPUT s ("n" INTEGER) FROM STREAM 'wide' FORMAT JSON START AT TRIM_HORIZON %s; CREATE STREAM o (n INTEGER);
+            CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM s; CREATE OUTPUT FROM o TO STREAM '%s' FORMAT JSON;"""
+        self.c.create("wide", 64)
+        self.c.run("weir", "put", "wide", stdin="".join(f'{{"n": {n}}}\n' for n in range(1000)))
+        for name, shards, other, way in (("out64", 64, "IN ORDER", "by shard"), ("out65", 65, "BY SHARD", "in one order")):
+            self.c.create(name, shards)
+            self.c.run("weirctl", "sql", "create", name, self.write("wide.sql", text % ("", name)))
+            rows = self.c.run("weir", "get", name, "--follow", "--count", "1000", timeout=60).stdout.splitlines()
+            expect(sorted(json.loads(row)["N"] for row in rows) == list(range(1000)), f"{len(rows)} rows")
+            refused = self.c.run("weirctl", "sql", "update", name, self.write("wide.sql", text % (other, name)), check=False)
+            expect(refused.returncode != 0 and f"reads {way}" in refused.stderr, f"{refused}")
+            self.c.run("weirctl", "sql", "delete", name)
+            self.c.run("weirctl", "stream", "delete", name)
+        self.c.run("weirctl", "stream", "delete", "wide")
 
     def a_busy_stream_has_positions(self):
         """It is never idle, and the next worker does not read all of it again."""
@@ -307,6 +326,7 @@ def main():
                  ("applications keep running", t.applications_keep_running),
                  ("updates hold at once", t.updates_hold_at_once),
                  ("each shard by itself", t.by_shard),
+                 ("many shards are read in one order", t.many_shards_are_read_in_one_order),
                  ("a busy stream has positions", t.a_busy_stream_has_positions),
                  ("no application takes the position of another", t.no_application_takes_the_position_of_another),
                  ("the worker reads its configuration again", lambda: the_worker_reads_its_configuration_again(cluster)),

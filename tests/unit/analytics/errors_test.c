@@ -113,6 +113,8 @@ TEST(what_needs_one_order_cannot_read_by_shard)
     expect(BY_SHARD "SELECT STREAM \"t\" AS ROWTIME FROM s", 2, 25, "AS ROWTIME of line 3",
            "leave");
     expect("CREATE INPUT t (\"n\" INTEGER) FROM STREAM 'y' FORMAT JSON BY SHARD", 2, 14,
-           "only some inputs", "behind each input");
+           "only some inputs are read BY SHARD", "behind each input");
+    expect("CREATE INPUT t (\"n\" INTEGER) FROM STREAM 'y' FORMAT JSON IN ORDER", 2, 14,
+           "only some inputs are read IN ORDER", "behind each input");
 #undef BY_SHARD
 }

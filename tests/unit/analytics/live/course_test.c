@@ -38,8 +38,8 @@ static const char code[] =
     "CREATE OUTPUT FROM last TO STREAM 'z' FORMAT JSON;";
 
 /* The third stream has two writers, one of which is the error stream. */
-static const char code_by_shard[] =
-    "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON BY SHARD;"
+static const char code_without_state[] =
+    "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON;"
     "CREATE STREAM every (k INTEGER, n INTEGER);"
     "CREATE PUMP a AS INSERT INTO every SELECT STREAM \"k\", \"n\" FROM s;"
     "CREATE STREAM few (k INTEGER, n INTEGER);"
@@ -71,6 +71,7 @@ struct row { /* compared as bytes: without a gap */
 
 struct world {
     const char *code;
+    bool by_shard;
     struct rng rng;
     struct event records[INPUTS][RECORDS];
     struct target targets[STREAMS * SHARDS_MAX];
@@ -188,8 +189,11 @@ static void begin(struct worker *worker, struct world *w)
             memcpy(lane->mark, newest.token, BATCH_TOKEN_BYTES);
         }
     }
-    const struct course_options options = {
-        .plan = worker->plan, .resume_ms = w->position, .rows = on_rows, .context = worker};
+    const struct course_options options = {.plan = worker->plan,
+                                           .by_shard = w->by_shard,
+                                           .resume_ms = w->position,
+                                           .rows = on_rows,
+                                           .context = worker};
     assert_true(course_init(&worker->course, &options));
     int64_t from = w->position - course_reach(&worker->course);
     for (size_t i = 0; i < INPUTS; i++) {
@@ -318,19 +322,14 @@ static int compare_rows(const void *a, const void *b)
 }
 
 /* The one alone reads all shards in one order. */
-static void compare_with_one_alone(const char *text)
+static void compare_with_one_alone(const char *text, bool by_shard)
 {
-    char in_one_order[1024];
-    (void)snprintf(in_one_order, sizeof(in_one_order), "%s", text);
-    char *words = strstr(in_one_order, "BY SHARD");
-    if (words) {
-        memset(words, ' ', strlen("BY SHARD"));
-    }
     static struct world alone, disturbed;
     unsigned fenced = 0, repeated = 0;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        world_init(&alone, in_one_order, seed);
+        world_init(&alone, text, seed);
         world_init(&disturbed, text, seed);
+        disturbed.by_shard = by_shard;
         run(&alone, false);
         run(&disturbed, true);
         qsort(alone.stored, alone.stored_count, sizeof(struct row), compare_rows);
@@ -353,43 +352,49 @@ static void compare_with_one_alone(const char *text)
 
 TEST(what_workers_that_die_store_is_what_one_alone_gives)
 {
-    compare_with_one_alone(code);
+    compare_with_one_alone(code, false);
 }
 
 TEST(so_it_is_when_each_shard_is_read_by_itself)
 {
-    compare_with_one_alone(code_by_shard);
+    compare_with_one_alone(code_without_state, true);
 }
 
 TEST(and_when_errors_go_into_a_stream_with_other_rows)
 {
-    char text[sizeof(code_by_shard)];
-    memcpy(text, code_by_shard, sizeof(text));
-    memset(strstr(text, "BY SHARD"), ' ', strlen("BY SHARD"));
-    compare_with_one_alone(text);
+    compare_with_one_alone(code_without_state, false);
 }
 
-/* Each worker has the other of two filters, and all records of a shard have few times. */
+TEST(and_when_what_began_by_shard_has_got_windows)
+{
+    compare_with_one_alone(code, true);
+}
+
+/* Each worker has one of two filters, with or without a window beside it, and all records of a shard
+ * have few times. */
 TEST(a_change_of_text_behind_a_death_neither_repeats_nor_skips_a_record)
 {
-#define FILTER(how, where)                                                                    \
-    "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON " how ";"      \
+#define FILTER                                                                                \
+    "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON;"              \
     "CREATE STREAM o (k INTEGER, n INTEGER); CREATE OUTPUT FROM o TO STREAM 'x' FORMAT JSON;" \
-    "CREATE PUMP a AS INSERT INTO o SELECT STREAM \"k\", \"n\" FROM s " where
-    static const char *const texts[][2] = {
-        {FILTER("", ""), FILTER("", "WHERE MOD(\"n\", 2) = 0")},
-        {FILTER("BY SHARD", ""), FILTER("BY SHARD", "WHERE MOD(\"n\", 2) = 0")}};
+    "CREATE PUMP a AS INSERT INTO o SELECT STREAM \"k\", \"n\" FROM s "
+#define EVEN   "WHERE MOD(\"n\", 2) = 0"
+#define WINDOW "; SELECT STREAM COUNT(*) FROM o GROUP BY STEP(o.ROWTIME BY INTERVAL '1' SECOND)"
+    static const char *const texts[] = {FILTER, FILTER EVEN, FILTER WINDOW, FILTER EVEN WINDOW};
 #undef FILTER
+#undef EVEN
+#undef WINDOW
     static struct world w;
     static struct worker worker;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         unsigned found[INPUTS * RECORDS] = {0};
         world_init(&w, NULL, seed);
+        w.by_shard = seed % 2 == 0;
         for (size_t i = 0; i < (size_t)INPUTS * RECORDS; i++) {
             w.records[i / RECORDS][i % RECORDS].time /= 1000;
         }
         for (bool goes_on = true; goes_on; end(&worker)) {
-            w.code = texts[seed % 2][rng_below(&w.rng, 2)];
+            w.code = texts[rng_below(&w.rng, 4)];
             begin(&worker, &w);
             while ((goes_on = step(&worker, true)) && !rng_once_in(&w.rng, 4)) {
             }
@@ -417,7 +422,8 @@ TEST(by_shard_only_a_first_record_waits_and_a_halt_brings_all_to_one_time)
     static struct world w;
     static struct worker worker;
     int64_t position;
-    world_init(&w, code_by_shard, 1);
+    world_init(&w, code_without_state, 1);
+    w.by_shard = true;
     w.records[0][0].time = 20;
     w.records[1][0].time = w.records[2][0].time = 10;
     begin(&worker, &w);
@@ -442,4 +448,19 @@ TEST(by_shard_only_a_first_record_waits_and_a_halt_brings_all_to_one_time)
     assert_int_equal(position, 31);
     end(&worker);
     world_release(&w);
+}
+
+TEST(what_lies_behind_a_window_has_state_and_so_have_errors)
+{
+    struct sql_errors errors = {0};
+    struct plan *with = plan_new(bytes_of_string(code), NULL, &errors);
+    struct plan *without = plan_new(bytes_of_string(code_without_state), NULL, &errors);
+    assert_true(with->has_state && !without->has_state);
+    for (size_t i = 0; i < STREAMS; i++) {
+        assert_int_equal(with->streams[with->outputs[i].stream].op->has_state, i != 1);
+        assert_false(without->streams[without->outputs[i].stream].op->has_state);
+    }
+    assert_true(with->streams[0].kind == STREAM_ERRORS && with->streams[0].op->has_state);
+    plan_free(with);
+    plan_free(without);
 }
