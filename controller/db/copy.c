@@ -31,8 +31,8 @@ static enum status read_header(sqlite3 *sql, const char *path, uint64_t *out_ind
     if (code == SQLITE_OK) {
         code = sqlite3_step(get);
     }
-    uint64_t format = code == SQLITE_ROW ? db_u64(get, 0) : 0;
-    uint64_t index = code == SQLITE_ROW ? db_u64(get, 1) : 0;
+    uint64_t format = code == SQLITE_ROW ? (uint64_t)sqlite3_column_int64(get, 0) : 0;
+    uint64_t index = code == SQLITE_ROW ? (uint64_t)sqlite3_column_int64(get, 1) : 0;
     (void)sqlite3_finalize(get);
     if (code != SQLITE_ROW) {
         return error_set(error, STATUS_CORRUPT, "%s: not a copy of the state: %s", path,
@@ -56,7 +56,7 @@ enum status db_copy(const char *path, const char *target, uint64_t *out_index, s
     sqlite3_stmt *vacuum = NULL;
     int code = sqlite3_prepare_v2(sql, "VACUUM INTO ?", -1, &vacuum, NULL);
     if (code == SQLITE_OK) {
-        db_bind_text(vacuum, 1, target);
+        (void)sqlite3_bind_text(vacuum, 1, target, -1, SQLITE_STATIC);
         code = sqlite3_step(vacuum);
     }
     (void)sqlite3_finalize(vacuum);

@@ -8,7 +8,7 @@
 #include "base/formats.h"
 #include "controller/db/internal.h"
 
-/* ---- statements ---- */
+/* ---- failures ---- */
 
 void db_fail(struct db *db, const char *what)
 {
@@ -36,54 +36,6 @@ void db_abort(struct db *db, enum status status, const char *text)
         db->failed = true;
         (void)error_set(&db->error, status, "%s: %s", db->path, text);
     }
-}
-
-sqlite3_stmt *db_use(struct db *db, enum db_statement which)
-{
-    sqlite3_stmt *statement = db->statement[which];
-    (void)sqlite3_reset(statement);
-    (void)sqlite3_clear_bindings(statement);
-    return statement;
-}
-
-bool db_row(struct db *db, sqlite3_stmt *statement)
-{
-    if (db->failed) {
-        return false;
-    }
-    CHECK(db->in_transaction || sqlite3_stmt_readonly(statement)); /* an entry's, whole */
-    int code = sqlite3_step(statement);
-    if (code != SQLITE_ROW && code != SQLITE_DONE) {
-        db_fail(db, sqlite3_sql(statement));
-    }
-    if (code != SQLITE_ROW) {
-        (void)sqlite3_reset(statement);
-    }
-    return code == SQLITE_ROW;
-}
-
-void db_run(struct db *db, sqlite3_stmt *statement)
-{
-    if (db_row(db, statement)) {
-        (void)sqlite3_reset(statement);
-    }
-}
-
-void db_text(sqlite3_stmt *statement, int column, char *out, size_t size)
-{
-    const unsigned char *text = sqlite3_column_text(statement, column);
-    (void)snprintf(out, size, "%s", text == NULL ? "" : (const char *)text);
-}
-
-void db_blob(struct db *db, sqlite3_stmt *statement, int column, uint8_t *out, size_t size)
-{
-    const void *data = sqlite3_column_blob(statement, column);
-    if (data == NULL || (size_t)sqlite3_column_bytes(statement, column) != size) {
-        memset(out, 0, size);
-        db_abort(db, STATUS_CORRUPT, "a column has a wrong length");
-        return;
-    }
-    memcpy(out, data, size);
 }
 
 /* ---- changes ---- */
@@ -156,37 +108,16 @@ const struct db_meta *db_meta(const struct db *db)
 static void meta_write(struct db *db)
 {
     const struct db_meta *m = &db->meta;
-    sqlite3_stmt *put = db_use(db, DB_META_PUT);
-    db_bind_u64(put, 1, DB_FORMAT);
-    db_bind_u64(put, 2, m->applied_index);
-    db_bind_u64(put, 3, m->version);
-    db_bind_u64(put, 4, m->time_ms);
-    db_bind_u64(put, 5, m->state_hash);
-    db_bind_u64(put, 6, m->next_producer);
-    db_bind_u64(put, 7, m->next_stream);
-    if (m->has_cluster) {
-        db_bind_blob(put, 8, m->cluster, CLUSTER_ID_BYTES);
-    }
-    db_run(db, put);
+    DB_RUN(db, DB_META_PUT, DB_FORMAT, m->applied_index, m->version, m->time_ms, m->state_hash,
+           m->next_producer, m->next_stream,
+           bytes_of(m->cluster, m->has_cluster ? CLUSTER_ID_BYTES : 0));
 }
 
 static void meta_read(struct db *db)
 {
     struct db_meta m = {.next_producer = 1, .next_stream = 1};
-    sqlite3_stmt *get = db_use(db, DB_META_GET);
-    if (db_row(db, get)) {
-        m.applied_index = db_u64(get, 1);
-        m.version = db_u64(get, 2);
-        m.time_ms = db_u64(get, 3);
-        m.state_hash = db_u64(get, 4);
-        m.next_producer = db_u64(get, 5);
-        m.next_stream = db_u32(get, 6);
-        m.has_cluster = sqlite3_column_type(get, 7) != SQLITE_NULL;
-        if (m.has_cluster) {
-            db_blob(db, get, 7, m.cluster, CLUSTER_ID_BYTES);
-        }
-        (void)sqlite3_reset(get);
-    }
+    (void)DB_ONE(db, DB_USE(db, DB_META_GET), m.applied_index, m.version, m.time_ms, m.state_hash,
+                 m.next_producer, m.next_stream, m.has_cluster, m.cluster);
     db->meta = m;
     uint64_t version = 0;
     db->recalls = db_restored_waits(db, 0, &version);
@@ -199,7 +130,7 @@ void db_begin(struct db *db)
     db->in_transaction = true;
     db->changed = false;
     if (!db->is_gathered) {
-        db_run(db, db_use(db, DB_BEGIN));
+        DB_RUN(db, DB_BEGIN);
     }
 }
 
@@ -217,7 +148,7 @@ void db_gather_end(struct db *db)
     CHECK(!db->in_transaction);
     if (db->is_gathered) {
         db->is_gathered = false;
-        db_run(db, db_use(db, DB_COMMIT));
+        DB_RUN(db, DB_COMMIT);
     }
 }
 
@@ -225,7 +156,7 @@ void db_reads_begin(struct db *db)
 {
     CHECK(!db->in_transaction);
     if (!db->is_gathered) {
-        db_run(db, db_use(db, DB_BEGIN_READS));
+        DB_RUN(db, DB_BEGIN_READS);
     }
 }
 
@@ -233,7 +164,7 @@ void db_reads_end(struct db *db)
 {
     CHECK(!db->in_transaction);
     if (!db->is_gathered) {
-        db_run(db, db_use(db, DB_COMMIT));
+        DB_RUN(db, DB_COMMIT);
     }
 }
 
@@ -253,7 +184,7 @@ enum status db_commit(struct db *db, uint64_t index, uint32_t mix, struct error 
     db->meta.state_hash = db_mixed(db_mixed(db->meta.state_hash ^ index) + mix);
     meta_write(db);
     if (!db->is_gathered) {
-        db_run(db, db_use(db, DB_COMMIT));
+        DB_RUN(db, DB_COMMIT);
     }
     db->in_transaction = false;
     if (db->failed) {
@@ -376,7 +307,7 @@ static enum status prepare_tables(struct db *db, struct error *error)
         sqlite3_stmt *get = NULL;
         if (sqlite3_prepare_v2(db->sql, pragmas[i], -1, &get, NULL) == SQLITE_OK &&
             sqlite3_step(get) == SQLITE_ROW) {
-            *values[i] = db_u64(get, 0);
+            *values[i] = (uint64_t)sqlite3_column_int64(get, 0);
         }
         (void)sqlite3_finalize(get);
     }

@@ -78,17 +78,10 @@ void db_events_end(struct db *db)
     event.n_shards = told->shard_count;
     event.without_leader_ms = told->without_leader_ms;
     bool often = told->topic == DB_TOPIC_LEADER || told->topic == DB_TOPIC_MOVE;
-    sqlite3_stmt *put = db_use(db, DB_EVENT_PUT);
-    db_bind_u64(put, 1, often ? 1 : 0);
-    db_bind_u64(put, 2, event.time_ms);
-    db_bind_text(put, 3, told->stream);
-    db_write_message(db, put, 4, &event.base);
+    DB_RUN(db, DB_EVENT_PUT, often, event.time_ms, told->stream, &event.base);
     if (sqlite3_last_insert_rowid(db->sql) % TRIM_EVERY == 0) {
-        sqlite3_stmt *trim = db_use(db, DB_EVENTS_TRIM);
-        db_bind_u64(trim, 1, often ? 1 : 0);
-        db_bind_u64(trim, 2, event.time_ms > EVENTS_AGE_MS ? event.time_ms - EVENTS_AGE_MS : 0);
-        db_bind_u64(trim, 3, EVENTS_MAX);
-        db_run(db, trim);
+        uint64_t oldest_ms = event.time_ms > EVENTS_AGE_MS ? event.time_ms - EVENTS_AGE_MS : 0;
+        DB_RUN(db, DB_EVENTS_TRIM, often, oldest_ms, EVENTS_MAX);
     }
 }
 
@@ -142,18 +135,18 @@ void db_event_of_shard(struct db *db, enum db_topic topic, uint64_t shard,
 void db_events_each(struct db *db, const struct db_events_query *query,
                     bool (*visit)(const Weir__Event *event, void *context), void *context)
 {
-    sqlite3_stmt *rows = db_use(db, DB_EVENTS_EACH);
-    db_bind_u64(rows, 1, query->before == 0 ? INT64_MAX : query->before);
-    db_bind_u64(rows, 2, query->from_ms);
-    db_bind_u64(rows, 3, query->until_ms == 0 ? INT64_MAX : query->until_ms);
-    db_bind_text(rows, 4, query->stream);
+    uint64_t before = query->before == 0 ? INT64_MAX : query->before;
+    uint64_t until_ms = query->until_ms == 0 ? INT64_MAX : query->until_ms;
+    sqlite3_stmt *rows =
+        DB_USE(db, DB_EVENTS_EACH, before, query->from_ms, until_ms, query->stream);
+    uint64_t number = 0;
+    struct bytes packed = {0};
     bool go_on = true;
-    while (go_on && db_row(db, rows)) {
-        Weir__Event *event = weir__event__unpack(NULL, (size_t)sqlite3_column_bytes(rows, 1),
-                                                 sqlite3_column_blob(rows, 1));
+    while (go_on && DB_NEXT(db, rows, number, packed)) {
+        Weir__Event *event = weir__event__unpack(NULL, packed.size, packed.data);
         go_on = event != NULL;
         if (event != NULL) {
-            event->number = db_u64(rows, 0);
+            event->number = number;
             go_on = visit(event, context);
             weir__event__free_unpacked(event, NULL);
         }
@@ -166,29 +159,17 @@ void db_events_each(struct db *db, const struct db_events_query *query,
 void db_leaderless_put(struct db *db, uint64_t shard, uint32_t broker)
 {
     CHECK(db->in_transaction);
-    sqlite3_stmt *put = db_use(db, DB_LEADERLESS_PUT);
-    db_bind_u64(put, 1, shard);
-    db_bind_u64(put, 2, broker);
-    db_bind_u64(put, 3, db->meta.time_ms);
-    db_run(db, put);
+    DB_RUN(db, DB_LEADERLESS_PUT, shard, broker, db->meta.time_ms);
 }
 
 bool db_leaderless_take(struct db *db, uint64_t shard, uint32_t *out_broker, uint64_t *out_ms)
 {
     CHECK(db->in_transaction);
-    sqlite3_stmt *get = db_use(db, DB_LEADERLESS_GET);
-    db_bind_u64(get, 1, shard);
-    bool was = db_row(db, get);
+    uint64_t since_ms = 0;
+    bool was = DB_ONE(db, DB_USE(db, DB_LEADERLESS_GET, shard), *out_broker, since_ms);
     if (was) {
-        uint64_t since_ms = db_u64(get, 1);
-        *out_broker = db_u32(get, 0);
         *out_ms = db->meta.time_ms > since_ms ? db->meta.time_ms - since_ms : 0;
-    }
-    (void)sqlite3_reset(get);
-    if (was) {
-        sqlite3_stmt *row = db_use(db, DB_LEADERLESS_DELETE);
-        db_bind_u64(row, 1, shard);
-        db_run(db, row);
+        DB_RUN(db, DB_LEADERLESS_DELETE, shard);
     }
     return was;
 }
@@ -198,9 +179,9 @@ void db_leaderless_each(struct db *db,
                                       void *context),
                         void *context)
 {
-    sqlite3_stmt *rows = db_use(db, DB_LEADERLESS_EACH);
-    while (db_row(db, rows)) {
-        visit(db_u64(rows, 0), db_u32(rows, 1), db_u64(rows, 2), context);
+    sqlite3_stmt *rows = DB_USE(db, DB_LEADERLESS_EACH);
+    uint64_t shard = 0, since_ms = 0;
+    for (uint32_t broker = 0; DB_NEXT(db, rows, shard, broker, since_ms);) {
+        visit(shard, broker, since_ms, context);
     }
-    (void)sqlite3_reset(rows);
 }

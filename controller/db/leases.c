@@ -63,9 +63,8 @@ const char *const db_schema_leases =
 
 uint64_t db_lease_number_take(struct db *db)
 {
-    sqlite3_stmt *take = db_use(db, DB_LEASE_NUMBER_TAKE);
-    uint64_t number = db_row(db, take) ? db_u64(take, 0) : 1;
-    (void)sqlite3_reset(take);
+    uint64_t number = 1;
+    (void)DB_ONE(db, DB_USE(db, DB_LEASE_NUMBER_TAKE), number);
     return number;
 }
 
@@ -90,40 +89,30 @@ static void note_lease(struct db *db, uint64_t application, uint64_t shard)
 
 static bool read_application(struct db *db, sqlite3_stmt *get, struct db_application *out)
 {
-    if (!db_row(db, get)) {
+    struct db_application row = {0};
+    if (!DB_NEXT(db, get, row.id, row.name, row.created_ms)) {
         return false;
     }
-    *out = (struct db_application){.id = db_u64(get, 0), .created_ms = db_u64(get, 2)};
-    db_text(get, 1, out->name, sizeof(out->name));
+    *out = row;
     return true;
 }
 
 bool db_application_get(struct db *db, uint64_t id, struct db_application *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_APPLICATION_GET);
-    db_bind_u64(get, 1, id);
-    bool there = read_application(db, get, out);
-    (void)sqlite3_reset(get);
-    return there;
+    sqlite3_stmt *get = DB_USE(db, DB_APPLICATION_GET, id);
+    return db_done(get, read_application(db, get, out));
 }
 
 bool db_application_find(struct db *db, const char *name, struct db_application *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_APPLICATION_FIND);
-    db_bind_text(get, 1, name);
-    bool there = read_application(db, get, out);
-    (void)sqlite3_reset(get);
-    return there;
+    sqlite3_stmt *get = DB_USE(db, DB_APPLICATION_FIND, name);
+    return db_done(get, read_application(db, get, out));
 }
 
 void db_application_put(struct db *db, const struct db_application *application)
 {
     note_application(db, application->id);
-    sqlite3_stmt *put = db_use(db, DB_APPLICATION_PUT);
-    db_bind_u64(put, 1, application->id);
-    db_bind_text(put, 2, application->name);
-    db_bind_u64(put, 3, application->created_ms);
-    db_run(db, put);
+    DB_RUN(db, DB_APPLICATION_PUT, application->id, application->name, application->created_ms);
 }
 
 void db_application_delete(struct db *db, uint64_t id)
@@ -133,9 +122,7 @@ void db_application_delete(struct db *db, uint64_t id)
                                               DB_LEASE_WORKERS_DELETE, DB_LEASE_STREAMS_DELETE,
                                               DB_APPLICATION_DELETE};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-        sqlite3_stmt *step = db_use(db, steps[i]);
-        db_bind_u64(step, 1, id);
-        db_run(db, step);
+        DB_RUN(db, steps[i], id);
     }
 }
 
@@ -143,203 +130,139 @@ void db_application_each(struct db *db,
                          void (*visit)(const struct db_application *application, void *context),
                          void *context)
 {
-    sqlite3_stmt *each = db_use(db, DB_APPLICATION_EACH);
-    struct db_application application;
-    while (read_application(db, each, &application)) {
+    sqlite3_stmt *each = DB_USE(db, DB_APPLICATION_EACH);
+    for (struct db_application application; read_application(db, each, &application);) {
         visit(&application, context);
     }
 }
 
-static uint64_t count_rows(struct db *db, enum db_statement which, uint64_t application)
-{
-    sqlite3_stmt *get = db_use(db, which);
-    if (sqlite3_bind_parameter_count(get) > 0) {
-        db_bind_u64(get, 1, application);
-    }
-    uint64_t count = db_row(db, get) ? db_u64(get, 0) : 0;
-    (void)sqlite3_reset(get);
-    return count;
-}
-
 uint64_t db_application_count(struct db *db)
 {
-    return count_rows(db, DB_APPLICATION_COUNT, 0);
+    return DB_NUMBER(db, DB_APPLICATION_COUNT);
 }
 
 /* ---- streams of an application ---- */
 
 static bool read_stream(struct db *db, sqlite3_stmt *get, struct db_lease_stream *out)
 {
-    if (!db_row(db, get)) {
+    struct db_lease_stream row = {0};
+    if (!DB_NEXT(db, get, row.stream, row.initial.type, row.initial.timestamp_ms, row.next_shard)) {
         return false;
     }
-    *out = (struct db_lease_stream){
-        .stream = db_u32(get, 0),
-        .initial = {.type = (enum db_position_type)db_u32(get, 1), .timestamp_ms = db_u64(get, 2)},
-        .next_shard = db_u32(get, 3),
-    };
+    *out = row;
     return true;
 }
 
 bool db_lease_stream_get(struct db *db, uint64_t application, uint32_t stream,
                          struct db_lease_stream *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_LEASE_STREAM_GET);
-    db_bind_u64(get, 1, application);
-    db_bind_u64(get, 2, stream);
-    bool there = read_stream(db, get, out);
-    (void)sqlite3_reset(get);
-    return there;
+    sqlite3_stmt *get = DB_USE(db, DB_LEASE_STREAM_GET, application, stream);
+    return db_done(get, read_stream(db, get, out));
 }
 
 void db_lease_stream_put(struct db *db, uint64_t application, const struct db_lease_stream *stream)
 {
     note_application(db, application);
-    sqlite3_stmt *put = db_use(db, DB_LEASE_STREAM_PUT);
-    db_bind_u64(put, 1, application);
-    db_bind_u64(put, 2, stream->stream);
-    db_bind_u64(put, 3, (uint64_t)stream->initial.type);
-    db_bind_u64(put, 4, stream->initial.timestamp_ms);
-    db_bind_u64(put, 5, stream->next_shard);
-    db_run(db, put);
+    DB_RUN(db, DB_LEASE_STREAM_PUT, application, stream->stream, stream->initial.type,
+           stream->initial.timestamp_ms, stream->next_shard);
 }
 
 void db_lease_stream_delete(struct db *db, uint64_t application, uint32_t stream)
 {
     note_application(db, application);
-    sqlite3_stmt *row = db_use(db, DB_LEASE_STREAM_DELETE);
-    db_bind_u64(row, 1, application);
-    db_bind_u64(row, 2, stream);
-    db_run(db, row);
+    DB_RUN(db, DB_LEASE_STREAM_DELETE, application, stream);
 }
 
 void db_lease_stream_each(struct db *db, uint64_t application,
                           void (*visit)(const struct db_lease_stream *stream, void *context),
                           void *context)
 {
-    sqlite3_stmt *each = db_use(db, DB_LEASE_STREAM_EACH);
-    db_bind_u64(each, 1, application);
-    struct db_lease_stream stream;
-    while (read_stream(db, each, &stream)) {
+    sqlite3_stmt *each = DB_USE(db, DB_LEASE_STREAM_EACH, application);
+    for (struct db_lease_stream stream; read_stream(db, each, &stream);) {
         visit(&stream, context);
     }
 }
 
 uint64_t db_lease_stream_count(struct db *db, uint64_t application)
 {
-    return count_rows(db, DB_LEASE_STREAM_COUNT, application);
+    return DB_NUMBER(db, DB_LEASE_STREAM_COUNT, application);
 }
 
 /* ---- workers ---- */
 
 static bool read_worker(struct db *db, sqlite3_stmt *get, struct db_lease_worker *out)
 {
-    if (!db_row(db, get)) {
+    struct db_lease_worker row = {0};
+    if (!DB_NEXT(db, get, row.id, row.application, row.name, row.incarnation, row.joined_ms)) {
         return false;
     }
-    *out = (struct db_lease_worker){
-        .id = db_u64(get, 0), .application = db_u64(get, 1), .joined_ms = db_u64(get, 4)};
-    db_text(get, 2, out->name, sizeof(out->name));
-    db_blob(db, get, 3, out->incarnation, sizeof(out->incarnation));
+    *out = row;
     return true;
 }
 
 bool db_lease_worker_get(struct db *db, uint64_t id, struct db_lease_worker *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_LEASE_WORKER_GET);
-    db_bind_u64(get, 1, id);
-    bool there = read_worker(db, get, out);
-    (void)sqlite3_reset(get);
-    return there;
+    sqlite3_stmt *get = DB_USE(db, DB_LEASE_WORKER_GET, id);
+    return db_done(get, read_worker(db, get, out));
 }
 
 bool db_lease_worker_find(struct db *db, uint64_t application, const char *name,
                           struct db_lease_worker *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_LEASE_WORKER_FIND);
-    db_bind_u64(get, 1, application);
-    db_bind_text(get, 2, name);
-    bool there = read_worker(db, get, out);
-    (void)sqlite3_reset(get);
-    return there;
+    sqlite3_stmt *get = DB_USE(db, DB_LEASE_WORKER_FIND, application, name);
+    return db_done(get, read_worker(db, get, out));
 }
 
 void db_lease_worker_put(struct db *db, const struct db_lease_worker *worker)
 {
     note_application(db, worker->application);
-    sqlite3_stmt *put = db_use(db, DB_LEASE_WORKER_PUT);
-    db_bind_u64(put, 1, worker->id);
-    db_bind_u64(put, 2, worker->application);
-    db_bind_text(put, 3, worker->name);
-    db_bind_blob(put, 4, worker->incarnation, sizeof(worker->incarnation));
-    db_bind_u64(put, 5, worker->joined_ms);
-    db_run(db, put);
+    DB_RUN(db, DB_LEASE_WORKER_PUT, worker->id, worker->application, worker->name,
+           bytes_of(worker->incarnation, sizeof(worker->incarnation)), worker->joined_ms);
 }
 
 void db_lease_worker_delete(struct db *db, const struct db_lease_worker *worker)
 {
     note_application(db, worker->application);
-    sqlite3_stmt *row = db_use(db, DB_LEASE_WORKER_DELETE);
-    db_bind_u64(row, 1, worker->id);
-    db_run(db, row);
+    DB_RUN(db, DB_LEASE_WORKER_DELETE, worker->id);
 }
 
 void db_lease_worker_each(struct db *db, uint64_t application,
                           void (*visit)(const struct db_lease_worker *worker, void *context),
                           void *context)
 {
-    sqlite3_stmt *each = db_use(db, DB_LEASE_WORKER_EACH);
-    db_bind_u64(each, 1, application);
-    struct db_lease_worker worker;
-    while (read_worker(db, each, &worker)) {
+    sqlite3_stmt *each = DB_USE(db, DB_LEASE_WORKER_EACH, application);
+    for (struct db_lease_worker worker; read_worker(db, each, &worker);) {
         visit(&worker, context);
     }
 }
 
 uint64_t db_lease_worker_count(struct db *db, uint64_t application)
 {
-    return count_rows(db, DB_LEASE_WORKER_COUNT, application);
+    return DB_NUMBER(db, DB_LEASE_WORKER_COUNT, application);
 }
 
 /* ---- leases ---- */
-
-static void read_lease(sqlite3_stmt *row, struct db_lease *out)
-{
-    int64_t pending = sqlite3_column_int64(row, 9);
-    *out = (struct db_lease){
-        .application = db_u64(row, 0),
-        .shard = db_u64(row, 1),
-        .worker = db_u64(row, 2),
-        .counter = db_u64(row, 3),
-        .owned_ms = db_u64(row, 4),
-        .checkpoint = {.type = (enum db_position_type)db_u32(row, 5),
-                       .offset = db_u64(row, 6),
-                       .sub_sequence = db_u32(row, 7),
-                       .timestamp_ms = db_u64(row, 8)},
-        .has_pending = pending >= 0,
-        .checkpoint_ms = db_u64(row, 12),
-    };
-    if (out->has_pending) {
-        out->pending = (struct db_position){.type = (enum db_position_type)pending,
-                                            .offset = db_u64(row, 10),
-                                            .sub_sequence = db_u32(row, 11)};
-    }
-}
 
 /* The first with a shard in [first, end). The statement is reset before this returns, so that the
  * caller may change rows. */
 static bool lease_next(struct db *db, uint64_t application, uint64_t first, uint64_t end,
                        struct db_lease *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_LEASE_NEXT);
-    db_bind_u64(get, 1, application);
-    db_bind_u64(get, 2, first);
-    db_bind_u64(get, 3, end);
-    if (!db_row(db, get)) {
+    struct db_lease l = {0};
+    struct db_position *at = &l.checkpoint, pending = {0};
+    int64_t pending_type = -1;
+    if (!DB_ONE(db, DB_USE(db, DB_LEASE_NEXT, application, first, end), l.application, l.shard,
+                l.worker, l.counter, l.owned_ms, at->type, at->offset, at->sub_sequence,
+                at->timestamp_ms, pending_type, pending.offset, pending.sub_sequence,
+                l.checkpoint_ms)) {
         return false;
     }
-    read_lease(get, out);
-    (void)sqlite3_reset(get);
+    l.has_pending = pending_type >= 0;
+    if (l.has_pending) {
+        l.pending = pending;
+        l.pending.type = (enum db_position_type)pending_type;
+    }
+    *out = l;
     return true;
 }
 
@@ -351,81 +274,47 @@ bool db_lease_get(struct db *db, uint64_t application, uint64_t shard, struct db
 bool db_lease_of_worker(struct db *db, uint64_t application, uint64_t worker, uint64_t from,
                         struct db_lease *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_LEASE_OF_WORKER);
-    db_bind_u64(get, 1, application);
-    db_bind_u64(get, 2, worker);
-    db_bind_u64(get, 3, from);
-    if (!db_row(db, get)) {
-        return false;
-    }
-    uint64_t shard = db_u64(get, 0);
-    (void)sqlite3_reset(get);
-    return db_lease_get(db, application, shard, out);
+    uint64_t shard = 0;
+    return DB_ONE(db, DB_USE(db, DB_LEASE_OF_WORKER, application, worker, from), shard) &&
+           db_lease_get(db, application, shard, out);
 }
 
 void db_lease_put(struct db *db, const struct db_lease *lease)
 {
+    const struct db_position *at = &lease->checkpoint, none = {0};
+    const struct db_position *pending = lease->has_pending ? &lease->pending : &none;
+    int64_t pending_type = lease->has_pending ? (int64_t)pending->type : -1;
     note_lease(db, lease->application, lease->shard);
-    sqlite3_stmt *put = db_use(db, DB_LEASE_PUT);
-    db_bind_u64(put, 1, lease->application);
-    db_bind_u64(put, 2, lease->shard);
-    db_bind_u64(put, 3, lease->worker);
-    db_bind_u64(put, 4, lease->counter);
-    db_bind_u64(put, 5, lease->owned_ms);
-    db_bind_u64(put, 6, (uint64_t)lease->checkpoint.type);
-    db_bind_u64(put, 7, lease->checkpoint.offset);
-    db_bind_u64(put, 8, lease->checkpoint.sub_sequence);
-    db_bind_u64(put, 9, lease->checkpoint.timestamp_ms);
-    (void)sqlite3_bind_int64(put, 10, lease->has_pending ? (int64_t)lease->pending.type : -1);
-    db_bind_u64(put, 11, lease->has_pending ? lease->pending.offset : 0);
-    db_bind_u64(put, 12, lease->has_pending ? lease->pending.sub_sequence : 0);
-    db_bind_u64(put, 13, lease->checkpoint_ms);
-    db_run(db, put);
-}
-
-static void delete_lease(struct db *db, enum db_statement what, uint64_t application,
-                         uint64_t shard)
-{
-    sqlite3_stmt *row = db_use(db, what);
-    db_bind_u64(row, 1, application);
-    db_bind_u64(row, 2, shard);
-    db_run(db, row);
+    DB_RUN(db, DB_LEASE_PUT, lease->application, lease->shard, lease->worker, lease->counter,
+           lease->owned_ms, at->type, at->offset, at->sub_sequence, at->timestamp_ms, pending_type,
+           pending->offset, pending->sub_sequence, lease->checkpoint_ms);
 }
 
 void db_lease_delete(struct db *db, uint64_t application, uint64_t shard)
 {
     note_lease(db, application, shard);
-    delete_lease(db, DB_LEASE_DELETE, application, shard);
-    delete_lease(db, DB_LEASE_NOTE_DELETE, application, shard);
+    DB_RUN(db, DB_LEASE_DELETE, application, shard);
+    DB_RUN(db, DB_LEASE_NOTE_DELETE, application, shard);
 }
 
 void db_lease_note_put(struct db *db, uint64_t application, uint64_t shard, struct bytes note)
 {
     CHECK(note.size <= DB_LEASE_NOTE_BYTES);
     if (note.size == 0) {
-        delete_lease(db, DB_LEASE_NOTE_DELETE, application, shard);
+        DB_RUN(db, DB_LEASE_NOTE_DELETE, application, shard);
         return;
     }
-    sqlite3_stmt *put = db_use(db, DB_LEASE_NOTE_PUT);
-    db_bind_u64(put, 1, application);
-    db_bind_u64(put, 2, shard);
-    db_bind_blob(put, 3, note.data, note.size);
-    db_run(db, put);
+    DB_RUN(db, DB_LEASE_NOTE_PUT, application, shard, note);
 }
 
 size_t db_lease_note_get(struct db *db, uint64_t application, uint64_t shard,
                          uint8_t out[DB_LEASE_NOTE_BYTES])
 {
-    sqlite3_stmt *get = db_use(db, DB_LEASE_NOTE_GET);
-    db_bind_u64(get, 1, application);
-    db_bind_u64(get, 2, shard);
-    size_t size = 0;
-    if (db_row(db, get)) {
-        size = (size_t)sqlite3_column_bytes(get, 0);
-        size = size > DB_LEASE_NOTE_BYTES ? 0 : size;
-        if (size > 0) {
-            memcpy(out, sqlite3_column_blob(get, 0), size);
-        }
+    sqlite3_stmt *get = DB_USE(db, DB_LEASE_NOTE_GET, application, shard);
+    struct bytes note = {0};
+    size_t size = DB_NEXT(db, get, note) && note.size <= DB_LEASE_NOTE_BYTES ? note.size : 0;
+    if (size > 0) {
+        memcpy(out, note.data, size);
     }
     (void)sqlite3_reset(get);
     return size;

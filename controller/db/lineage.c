@@ -18,21 +18,10 @@ const char *const db_schema_lineage =
     "  target INTEGER NOT NULL -- shards with equal ranges; 0: what has been begun is all\n"
     ") STRICT;\n";
 
-void db_lineage_read(struct db *db, struct db_shard *shard)
+void db_lineage_read(struct db *db, uint64_t shard, struct db_lineage *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_LINEAGE_GET);
-    db_bind_u64(get, 1, shard->id);
-    shard->lineage = (struct db_lineage){0};
-    if (db_row(db, get)) {
-        shard->lineage = (struct db_lineage){
-            .state = (enum db_shard_state)db_u32(get, 0),
-            .parent_count = db_u32(get, 1),
-            .parent = {db_u32(get, 2), db_u32(get, 3)},
-            .final_offset = db_u64(get, 4),
-            .closed_ms = db_u64(get, 5),
-        };
-        (void)sqlite3_reset(get);
-    }
+    (void)DB_ONE(db, DB_USE(db, DB_LINEAGE_GET, shard), out->state, out->parent_count,
+                 out->parent[0], out->parent[1], out->final_offset, out->closed_ms);
 }
 
 void db_shard_lineage_put(struct db *db, const struct db_shard *shard)
@@ -40,55 +29,29 @@ void db_shard_lineage_put(struct db *db, const struct db_shard *shard)
     const struct db_lineage *lineage = &shard->lineage;
     CHECK(lineage->parent_count <= DB_PARENTS_MAX);
     db_note(db, DB_KIND_SHARD, shard->id);
-    sqlite3_stmt *put = db_use(db, DB_LINEAGE_PUT);
-    db_bind_u64(put, 1, shard->id);
-    db_bind_u64(put, 2, (uint64_t)lineage->state);
-    db_bind_u64(put, 3, lineage->parent_count);
-    db_bind_u64(put, 4, lineage->parent[0]);
-    db_bind_u64(put, 5, lineage->parent[1]);
-    db_bind_u64(put, 6, lineage->final_offset);
-    db_bind_u64(put, 7, lineage->closed_ms);
-    db_run(db, put);
+    DB_RUN(db, DB_LINEAGE_PUT, shard->id, lineage->state, lineage->parent_count, lineage->parent[0],
+           lineage->parent[1], lineage->final_offset, lineage->closed_ms);
 }
 
 bool db_shard_in_state(struct db *db, uint32_t stream, uint32_t from, enum db_shard_state state,
                        uint32_t *out_number)
 {
-    sqlite3_stmt *get = db_use(db, DB_LINEAGE_NEXT);
-    db_bind_u64(get, 1, db_shard_id(stream, from));
-    db_bind_u64(get, 2, db_shard_id(stream + 1, 0));
-    db_bind_u64(get, 3, (uint64_t)state);
-    if (!db_row(db, get)) {
-        return false;
-    }
-    *out_number = (uint32_t)db_u64(get, 0);
-    (void)sqlite3_reset(get);
-    return true;
+    sqlite3_stmt *get =
+        DB_USE(db, DB_LINEAGE_NEXT, db_shard_id(stream, from), db_shard_id(stream + 1, 0), state);
+    return DB_ONE(db, get, *out_number); /* the lower half of its id */
 }
 
 bool db_reshard_get(struct db *db, uint32_t stream, uint32_t *out_target)
 {
-    sqlite3_stmt *get = db_use(db, DB_RESHARD_GET);
-    db_bind_u64(get, 1, stream);
-    if (!db_row(db, get)) {
-        return false;
-    }
-    *out_target = db_u32(get, 0);
-    (void)sqlite3_reset(get);
-    return true;
+    return DB_ONE(db, DB_USE(db, DB_RESHARD_GET, stream), *out_target);
 }
 
 void db_reshard_put(struct db *db, uint32_t stream, uint32_t target)
 {
-    sqlite3_stmt *put = db_use(db, DB_RESHARD_PUT);
-    db_bind_u64(put, 1, stream);
-    db_bind_u64(put, 2, target);
-    db_run(db, put);
+    DB_RUN(db, DB_RESHARD_PUT, stream, target);
 }
 
 void db_reshard_delete(struct db *db, uint32_t stream)
 {
-    sqlite3_stmt *row = db_use(db, DB_RESHARD_DELETE);
-    db_bind_u64(row, 1, stream);
-    db_run(db, row);
+    DB_RUN(db, DB_RESHARD_DELETE, stream);
 }

@@ -37,9 +37,7 @@ void db_renew_numbers(struct db *db)
     m->next_stream = (uint32_t)renewed(db, m->next_stream, 0, 1 << 12, INT32_MAX);
     m->next_producer = renewed(db, m->next_producer, 26, UINT64_C(1) << 40, INT64_MAX);
     m->version = renewed(db, m->version, 20, UINT64_C(1) << 40, INT64_MAX);
-    sqlite3_stmt *versions = db_use(db, DB_RESTORED_RENEW);
-    db_bind_u64(versions, 1, m->version);
-    db_run(db, versions);
+    DB_RUN(db, DB_RESTORED_RENEW, m->version);
     db->is_to_be_renewed = false;
     db->changed = db->changes.renewed = true;
 }
@@ -64,29 +62,20 @@ uint32_t db_renewed_epoch(const struct db *db, uint32_t epoch)
 
 bool db_restored_waits(struct db *db, uint32_t broker, uint64_t *out_version)
 {
-    sqlite3_stmt *get = db_use(db, DB_RESTORED_GET);
-    db_bind_u64(get, 1, broker);
-    bool waits = db_row(db, get);
-    if (waits) {
-        *out_version = db_u64(get, 0);
-        (void)sqlite3_reset(get);
-    }
-    return waits;
+    return DB_ONE(db, DB_USE(db, DB_RESTORED_GET, broker), *out_version);
 }
 
 void db_restored_told(struct db *db, uint32_t broker)
 {
-    sqlite3_stmt *delete = db_use(db, DB_RESTORED_DELETE);
-    db_bind_u64(delete, 1, broker);
-    db_run(db, delete);
+    DB_RUN(db, DB_RESTORED_DELETE, broker);
 }
 
 size_t db_restored_each(struct db *db, uint32_t *out_brokers, size_t max)
 {
-    sqlite3_stmt *each = db_use(db, DB_RESTORED_EACH);
+    sqlite3_stmt *each = DB_USE(db, DB_RESTORED_EACH);
     size_t count = 0;
-    while (count < max && db_row(db, each)) {
-        out_brokers[count++] = db_u32(each, 0);
+    while (count < max && DB_NEXT(db, each, out_brokers[count])) {
+        count++;
     }
     (void)sqlite3_reset(each);
     return count;

@@ -1,35 +1,14 @@
 #include "controller/db/internal.h"
 
-static void read_shard(struct db *db, sqlite3_stmt *row, struct db_shard *out)
-{
-    uint8_t first[HASH_KEY_BYTES], last[HASH_KEY_BYTES];
-    db_blob(db, row, 1, first, sizeof(first));
-    db_blob(db, row, 2, last, sizeof(last));
-    *out = (struct db_shard){
-        .id = db_u64(row, 0),
-        .range = {.first = hash_key_from_bytes(first), .last = hash_key_from_bytes(last)},
-        .created_s = db_u64(row, 3),
-        .phase = (enum db_shard_phase)db_u32(row, 4),
-        .granted = db_u32(row, 5) != 0,
-        .epoch = db_u32(row, 6),
-        .generation = db_u32(row, 7),
-        .preferred = db_u32(row, 8),
-        .leader = {.broker = db_u32(row, 9), .disk_gen = db_u32(row, 10)},
-        .leader_boot = db_u64(row, 11),
-        .cfg.version = db_u32(row, 12),
-        .prev_cfg.version = db_u32(row, 13),
-    };
-}
-
 static void read_configs(struct db *db, struct db_shard *shard)
 {
-    sqlite3_stmt *get = db_use(db, DB_REPLICAS_GET);
-    db_bind_u64(get, 1, shard->id);
-    while (db_row(db, get)) {
-        struct db_config *config = db_u32(get, 0) == 0 ? &shard->cfg : &shard->prev_cfg;
+    sqlite3_stmt *get = DB_USE(db, DB_REPLICAS_GET, shard->id);
+    struct db_replica voter = {0};
+    for (bool is_previous = false;
+         DB_NEXT(db, get, is_previous, voter.broker, voter.disk_gen, voter.made);) {
+        struct db_config *config = is_previous ? &shard->prev_cfg : &shard->cfg;
         if (config->voter_count < DB_VOTERS_MAX) {
-            config->voter[config->voter_count++] = (struct db_replica){
-                .broker = db_u32(get, 1), .disk_gen = db_u32(get, 2), .made = db_u32(get, 3) != 0};
+            config->voter[config->voter_count++] = voter;
         }
     }
 }
@@ -38,23 +17,21 @@ static void read_configs(struct db *db, struct db_shard *shard)
  * may change rows. */
 static bool shard_next(struct db *db, uint64_t first, uint64_t end, struct db_shard *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_SHARD_NEXT);
-    db_bind_u64(get, 1, first);
-    db_bind_u64(get, 2, end);
-    if (!db_row(db, get)) {
+    struct db_shard s = {0};
+    uint8_t low[HASH_KEY_BYTES], high[HASH_KEY_BYTES];
+    if (!DB_ONE(db, DB_USE(db, DB_SHARD_NEXT, first, end), s.id, low, high, s.created_s, s.phase,
+                s.granted, s.epoch, s.generation, s.preferred, s.leader.broker, s.leader.disk_gen,
+                s.leader_boot, s.cfg.version, s.prev_cfg.version)) {
         return false;
     }
-    struct db_shard shard;
-    read_shard(db, get, &shard);
-    (void)sqlite3_reset(get);
-    read_configs(db, &shard);
-    db_lineage_read(db, &shard);
-    db_move_read(db, &shard);
-    if (db->failed) {
-        return false;
+    s.range = (struct hash_range){hash_key_from_bytes(low), hash_key_from_bytes(high)};
+    read_configs(db, &s);
+    db_lineage_read(db, s.id, &s.lineage);
+    db_move_read(db, s.id, &s.move);
+    if (!db->failed) {
+        *out = s;
     }
-    *out = shard;
-    return true;
+    return !db->failed;
 }
 
 bool db_shard_get(struct db *db, uint64_t id, struct db_shard *out)
@@ -80,54 +57,30 @@ void db_shard_put(struct db *db, const struct db_shard *shard)
     uint8_t first[HASH_KEY_BYTES], last[HASH_KEY_BYTES];
     hash_key_to_bytes(shard->range.first, first);
     hash_key_to_bytes(shard->range.last, last);
-    sqlite3_stmt *put = db_use(db, DB_SHARD_PUT);
-    db_bind_u64(put, 1, shard->id);
-    db_bind_blob(put, 2, first, sizeof(first));
-    db_bind_blob(put, 3, last, sizeof(last));
-    db_bind_u64(put, 4, shard->created_s);
-    db_bind_u64(put, 5, (uint64_t)shard->phase);
-    db_bind_u64(put, 6, shard->granted);
-    db_bind_u64(put, 7, shard->epoch);
-    db_bind_u64(put, 8, shard->generation);
-    db_bind_u64(put, 9, shard->preferred);
-    db_bind_u64(put, 10, shard->leader.broker);
-    db_bind_u64(put, 11, shard->leader.disk_gen);
-    db_bind_u64(put, 12, shard->leader_boot);
-    db_bind_u64(put, 13, shard->cfg.version);
-    db_bind_u64(put, 14, shard->prev_cfg.version);
-    db_run(db, put);
+    DB_RUN(db, DB_SHARD_PUT, shard->id, bytes_of(first, sizeof(first)),
+           bytes_of(last, sizeof(last)), shard->created_s, shard->phase, shard->granted,
+           shard->epoch, shard->generation, shard->preferred, shard->leader.broker,
+           shard->leader.disk_gen, shard->leader_boot, shard->cfg.version, shard->prev_cfg.version);
 }
 
 void db_shard_configs_put(struct db *db, const struct db_shard *shard)
 {
     db_note(db, DB_KIND_SHARD, shard->id);
-    sqlite3_stmt *clear = db_use(db, DB_REPLICAS_DELETE);
-    db_bind_u64(clear, 1, shard->id);
-    db_run(db, clear);
+    DB_RUN(db, DB_REPLICAS_DELETE, shard->id);
     const struct db_config *configs[] = {&shard->cfg, &shard->prev_cfg};
     for (uint32_t c = 0; c < 2; c++) {
         CHECK(configs[c]->voter_count <= DB_VOTERS_MAX);
         for (uint32_t v = 0; v < configs[c]->voter_count; v++) {
-            sqlite3_stmt *put = db_use(db, DB_REPLICA_PUT);
-            db_bind_u64(put, 1, shard->id);
-            db_bind_u64(put, 2, c);
-            db_bind_u64(put, 3, v);
-            db_bind_u64(put, 4, configs[c]->voter[v].broker);
-            db_bind_u64(put, 5, configs[c]->voter[v].disk_gen);
-            db_bind_u64(put, 6, configs[c]->voter[v].made);
-            db_run(db, put);
+            DB_RUN(db, DB_REPLICA_PUT, shard->id, c, v, configs[c]->voter[v].broker,
+                   configs[c]->voter[v].disk_gen, configs[c]->voter[v].made);
         }
     }
 }
 
 void db_replica_made(struct db *db, uint64_t shard, uint32_t broker, uint32_t disk_gen)
 {
-    sqlite3_stmt *made = db_use(db, DB_REPLICA_MADE);
-    db_bind_u64(made, 1, shard);
-    db_bind_u64(made, 2, broker);
-    db_bind_u64(made, 3, disk_gen);
-    db_run(db, made);
-    if (!db->failed && sqlite3_changes(db->sql) > 0) {
+    DB_RUN(db, DB_REPLICA_MADE, shard, broker, disk_gen);
+    if (db_has_changed_rows(db)) {
         db_note(db, DB_KIND_SHARD, shard);
     }
 }

@@ -41,15 +41,10 @@ const char *const db_schema_tables =
 
 /* ---- in memory ---- */
 
-static struct bytes text_bytes(const char *text)
-{
-    return bytes_of(text, strlen(text));
-}
-
 struct key_schema db_table_key(const Weir__TableKey *key)
 {
-    return (struct key_schema){.hash = text_bytes(key->hash),
-                               .range = text_bytes(key->range),
+    return (struct key_schema){.hash = bytes_of_string(key->hash),
+                               .range = bytes_of_string(key->range),
                                .hash_kind = (enum attribute_kind)key->hash_kind,
                                .range_kind = (enum attribute_kind)key->range_kind};
 }
@@ -70,17 +65,6 @@ void db_tables_forget(struct db *db)
     }
 }
 
-static void count(struct db *db, struct db_table *table)
-{
-    sqlite3_stmt *get = db_use(db, DB_ITEMS_COUNT);
-    db_bind_u64(get, 1, table->id);
-    if (db_row(db, get)) {
-        table->items = db_u64(get, 0);
-        table->bytes = db_u64(get, 1);
-        (void)sqlite3_reset(get);
-    }
-}
-
 /* Takes the info over. NULL: out of memory; the database has failed. */
 static struct db_table *keep(struct db *db, uint64_t id, Weir__TableInfo *info)
 {
@@ -93,7 +77,7 @@ static struct db_table *keep(struct db *db, uint64_t id, Weir__TableInfo *info)
     }
     *table = (struct db_table){.id = id, .info = info, .next = db->tables};
     table->key = db_table_key(info->key);
-    count(db, table);
+    (void)DB_ONE(db, DB_USE(db, DB_ITEMS_COUNT, id), table->items, table->bytes);
     db->tables = table;
     return table;
 }
@@ -110,31 +94,20 @@ struct db_table *db_table_find(struct db *db, const char *name)
         found->next = db->tables;
         return db->tables = found;
     }
-    sqlite3_stmt *get = db_use(db, DB_TABLE_FIND);
-    db_bind_text(get, 1, name);
-    if (!db_row(db, get)) {
+    sqlite3_stmt *get = DB_USE(db, DB_TABLE_FIND, name);
+    uint64_t id = 0;
+    struct bytes packed = {0};
+    if (!DB_NEXT(db, get, id, packed)) {
         return NULL;
     }
-    uint64_t id = db_u64(get, 0);
-    Weir__TableInfo *info = weir__table_info__unpack(NULL, (size_t)sqlite3_column_bytes(get, 1),
-                                                     sqlite3_column_blob(get, 1));
+    Weir__TableInfo *info = db_unpack(db, &weir__table_info__descriptor, packed);
     (void)sqlite3_reset(get);
     return keep(db, id, info);
 }
 
 struct db_table *db_table_put(struct db *db, const Weir__TableInfo *info)
 {
-    size_t size = weir__table_info__get_packed_size(info);
-    uint8_t *packed = malloc(size + 1);
-    if (packed == NULL) {
-        db_abort(db, STATUS_NO_MEMORY, "out of memory");
-        return NULL;
-    }
-    (void)weir__table_info__pack(info, packed);
-    sqlite3_stmt *put = db_use(db, DB_TABLE_PUT);
-    db_bind_text(put, 1, info->name);
-    db_bind_blob(put, 2, packed, size);
-    db_run(db, put);
+    DB_RUN(db, DB_TABLE_PUT, info->name, &info->base);
     char name[DB_TABLE_NAME_BYTES];
     (void)snprintf(name, sizeof(name), "%s", info->name); /* `info` may be what we forget */
     for (struct db_table **at = &db->tables; *at != NULL; at = &(*at)->next) {
@@ -145,18 +118,14 @@ struct db_table *db_table_put(struct db *db, const Weir__TableInfo *info)
             break;
         }
     }
-    free(packed);
     return db_table_find(db, name);
 }
 
 void db_table_delete(struct db *db, struct db_table *table)
 {
-    static const enum db_statement rows[] = {DB_ITEMS_DELETE, DB_ENTRIES_DELETE, DB_TABLE_DELETE};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-        sqlite3_stmt *delete = db_use(db, rows[i]);
-        db_bind_u64(delete, 1, table->id);
-        db_run(db, delete);
-    }
+    DB_RUN(db, DB_ITEMS_DELETE, table->id);
+    DB_RUN(db, DB_ENTRIES_DELETE, table->id);
+    DB_RUN(db, DB_TABLE_DELETE, table->id);
     db->tables_bytes -= table->bytes;
     struct db_table **at = &db->tables;
     while (*at != table) {
@@ -168,18 +137,13 @@ void db_table_delete(struct db *db, struct db_table *table)
 
 uint64_t db_tables_count(struct db *db)
 {
-    sqlite3_stmt *get = db_use(db, DB_TABLES_COUNT);
-    uint64_t found = db_row(db, get) ? db_u64(get, 0) : 0;
-    (void)sqlite3_reset(get);
-    return found;
+    return DB_NUMBER(db, DB_TABLES_COUNT);
 }
 
 uint64_t db_tables_bytes(struct db *db)
 {
     if (!db->has_tables_bytes) {
-        sqlite3_stmt *get = db_use(db, DB_TABLES_BYTES);
-        db->tables_bytes = db_row(db, get) ? db_u64(get, 0) : 0;
-        (void)sqlite3_reset(get);
+        db->tables_bytes = DB_NUMBER(db, DB_TABLES_BYTES);
         db->has_tables_bytes = true;
     }
     return db->tables_bytes;
@@ -188,41 +152,29 @@ uint64_t db_tables_bytes(struct db *db)
 void db_table_each(struct db *db, const char *after, bool (*visit)(const char *name, void *context),
                    void *context)
 {
-    sqlite3_stmt *each = db_use(db, DB_TABLE_EACH);
-    db_bind_text(each, 1, after);
-    bool more = true;
-    while (more && db_row(db, each)) {
-        more = visit((const char *)sqlite3_column_text(each, 0), context);
+    sqlite3_stmt *each = DB_USE(db, DB_TABLE_EACH, after);
+    char name[DB_TABLE_NAME_BYTES];
+    while (DB_NEXT(db, each, name) && visit(name, context)) {
     }
     (void)sqlite3_reset(each);
 }
 
 /* ---- items ---- */
 
-static struct bytes column(sqlite3_stmt *row, int at)
-{
-    const void *data = sqlite3_column_blob(row, at);
-    return bytes_of(data == NULL ? "" : data, (size_t)sqlite3_column_bytes(row, at));
-}
-
 bool db_item_get(struct db *db, const struct db_table *table, struct bytes key, struct arena *arena,
                  struct db_item *out)
 {
-    sqlite3_stmt *get = db_use(db, DB_ITEM_GET);
-    db_bind_u64(get, 1, table->id);
-    db_bind_blob(get, 2, key.data, key.size);
+    sqlite3_stmt *get = DB_USE(db, DB_ITEM_GET, table->id, key);
+    struct bytes item = {0}, digest = {0};
     *out = (struct db_item){0};
-    if (!db_row(db, get)) {
+    if (!DB_NEXT(db, get, item, out->size, digest, out->time_ms)) {
         return false;
     }
-    struct bytes digest = column(get, 2);
-    out->item = arena_copy(arena, column(get, 0));
-    out->size = db_u64(get, 1);
+    out->item = arena_copy(arena, item);
     out->has_digest = digest.size == DB_DIGEST_BYTES;
     if (out->has_digest) {
         memcpy(out->digest, digest.data, DB_DIGEST_BYTES);
     }
-    out->time_ms = db_u64(get, 3);
     (void)sqlite3_reset(get);
     if (out->item.data == NULL) {
         db_abort(db, STATUS_NO_MEMORY, "out of memory");
@@ -233,14 +185,8 @@ bool db_item_get(struct db *db, const struct db_table *table, struct bytes key, 
 void db_item_put(struct db *db, struct db_table *table, struct bytes key,
                  const struct db_item *item, const struct db_item *before)
 {
-    sqlite3_stmt *put = db_use(db, DB_ITEM_PUT);
-    db_bind_u64(put, 1, table->id);
-    db_bind_blob(put, 2, key.data, key.size);
-    db_bind_blob(put, 3, item->item.data, item->item.size);
-    db_bind_u64(put, 4, item->size);
-    db_bind_blob(put, 5, item->digest, item->has_digest ? DB_DIGEST_BYTES : 0);
-    db_bind_u64(put, 6, item->time_ms);
-    db_run(db, put);
+    DB_RUN(db, DB_ITEM_PUT, table->id, key, item->item, item->size,
+           bytes_of(item->digest, item->has_digest ? DB_DIGEST_BYTES : 0), item->time_ms);
     uint64_t more = item->size - (before == NULL ? 0 : before->size); /* modulo 2^64, as it adds */
     table->items += before == NULL;
     table->bytes += more;
@@ -250,10 +196,7 @@ void db_item_put(struct db *db, struct db_table *table, struct bytes key,
 void db_item_delete(struct db *db, struct db_table *table, struct bytes key,
                     const struct db_item *before)
 {
-    sqlite3_stmt *delete = db_use(db, DB_ITEM_DELETE);
-    db_bind_u64(delete, 1, table->id);
-    db_bind_blob(delete, 2, key.data, key.size);
-    db_run(db, delete);
+    DB_RUN(db, DB_ITEM_DELETE, table->id, key);
     table->items--;
     table->bytes -= before->size;
     db->tables_bytes -= before->size;
@@ -264,30 +207,18 @@ void db_item_delete(struct db *db, struct db_table *table, struct bytes key,
 void db_entry_put(struct db *db, const struct db_table *table, uint32_t index, struct bytes entry,
                   struct bytes key)
 {
-    sqlite3_stmt *put = db_use(db, DB_ENTRY_PUT);
-    db_bind_u64(put, 1, table->id);
-    db_bind_u64(put, 2, index);
-    db_bind_blob(put, 3, entry.data, entry.size);
-    db_bind_blob(put, 4, key.data, key.size);
-    db_run(db, put);
+    DB_RUN(db, DB_ENTRY_PUT, table->id, index, entry, key);
 }
 
 void db_entry_delete(struct db *db, const struct db_table *table, uint32_t index,
                      struct bytes entry)
 {
-    sqlite3_stmt *delete = db_use(db, DB_ENTRY_DELETE);
-    db_bind_u64(delete, 1, table->id);
-    db_bind_u64(delete, 2, index);
-    db_bind_blob(delete, 3, entry.data, entry.size);
-    db_run(db, delete);
+    DB_RUN(db, DB_ENTRY_DELETE, table->id, index, entry);
 }
 
 void db_index_delete(struct db *db, const struct db_table *table, uint32_t index)
 {
-    sqlite3_stmt *delete = db_use(db, DB_INDEX_DELETE);
-    db_bind_u64(delete, 1, table->id);
-    db_bind_u64(delete, 2, index);
-    db_run(db, delete);
+    DB_RUN(db, DB_INDEX_DELETE, table->id, index);
 }
 
 /* ---- ranges ---- */
@@ -295,21 +226,13 @@ void db_index_delete(struct db *db, const struct db_table *table, uint32_t index
 void db_items_each(struct db *db, const struct db_table *table, const struct db_range *range,
                    bool (*visit)(const struct db_row_of_item *row, void *context), void *context)
 {
-    bool is_index = range->index != 0;
-    sqlite3_stmt *each = db_use(db, is_index ? range->backwards ? DB_ENTRIES_BACK : DB_ENTRIES_EACH
-                                    : range->backwards ? DB_ITEMS_BACK
-                                                       : DB_ITEMS_EACH);
-    db_bind_u64(each, 1, table->id);
-    db_bind_blob(each, 2, range->from.data, range->from.size);
-    db_bind_blob(each, 3, range->to.data, range->to.size);
-    if (is_index) {
-        db_bind_u64(each, 4, range->index);
-    }
-    bool more = true;
-    while (more && db_row(db, each)) {
-        const struct db_row_of_item row = {
-            .place = column(each, 0), .item = column(each, 1), .time_ms = db_u64(each, 2)};
-        more = visit(&row, context);
+    sqlite3_stmt *each = range->index != 0
+                             ? DB_USE(db, range->backwards ? DB_ENTRIES_BACK : DB_ENTRIES_EACH,
+                                      table->id, range->from, range->to, range->index)
+                             : DB_USE(db, range->backwards ? DB_ITEMS_BACK : DB_ITEMS_EACH,
+                                      table->id, range->from, range->to);
+    struct db_row_of_item row = {0};
+    while (DB_NEXT(db, each, row.place, row.item, row.time_ms) && visit(&row, context)) {
     }
     (void)sqlite3_reset(each);
 }
@@ -319,26 +242,18 @@ void db_items_each(struct db *db, const struct db_table *table, const struct db_
 bool db_answer_get(struct db *db, const uint8_t digest[DB_DIGEST_BYTES], struct arena *arena,
                    struct bytes *out, uint64_t *out_time_ms)
 {
-    sqlite3_stmt *get = db_use(db, DB_ANSWER_GET);
-    db_bind_blob(get, 1, digest, DB_DIGEST_BYTES);
-    if (!db_row(db, get)) {
+    sqlite3_stmt *get = DB_USE(db, DB_ANSWER_GET, bytes_of(digest, DB_DIGEST_BYTES));
+    struct bytes answer = {0};
+    if (!DB_NEXT(db, get, answer, *out_time_ms)) {
         return false;
     }
-    *out = arena_copy(arena, column(get, 0));
-    *out_time_ms = db_u64(get, 1);
-    (void)sqlite3_reset(get);
-    return out->data != NULL;
+    *out = arena_copy(arena, answer);
+    return db_done(get, out->data != NULL);
 }
 
 void db_answer_put(struct db *db, const uint8_t digest[DB_DIGEST_BYTES], struct bytes answer)
 {
     uint64_t now_ms = db->meta.time_ms;
-    sqlite3_stmt *old = db_use(db, DB_ANSWERS_DELETE);
-    db_bind_u64(old, 1, now_ms < DB_ANSWER_AGE_MS ? 0 : now_ms - DB_ANSWER_AGE_MS);
-    db_run(db, old);
-    sqlite3_stmt *put = db_use(db, DB_ANSWER_PUT);
-    db_bind_blob(put, 1, digest, DB_DIGEST_BYTES);
-    db_bind_u64(put, 2, now_ms);
-    db_bind_blob(put, 3, answer.data, answer.size);
-    db_run(db, put);
+    DB_RUN(db, DB_ANSWERS_DELETE, now_ms < DB_ANSWER_AGE_MS ? 0 : now_ms - DB_ANSWER_AGE_MS);
+    DB_RUN(db, DB_ANSWER_PUT, bytes_of(digest, DB_DIGEST_BYTES), now_ms, answer);
 }
