@@ -123,6 +123,12 @@ enum lines_got lines_next(struct lines *lines, struct bytes *out)
     }
 }
 
+bool lines_has_next(const struct lines *lines)
+{
+    return lines->seen < lines->end &&
+           memchr(lines->data + lines->seen, '\n', lines->end - lines->seen) != NULL;
+}
+
 void lines_release(struct lines *lines)
 {
     free(lines->data);

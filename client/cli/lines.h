@@ -27,4 +27,6 @@ struct lines {
 
 /* Zero all but the first three. The line has no line end and is good until the next call. */
 enum lines_got lines_next(struct lines *lines, struct bytes *out);
+/* Whether the next line is read already. If so, the lines before it stay good over the next call. */
+bool lines_has_next(const struct lines *lines);
 void lines_release(struct lines *lines);

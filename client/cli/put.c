@@ -24,6 +24,7 @@ enum {
     PROGRESS_MS = 200,
     WHY_MS = 2000,
     RANDOM_KEY_BYTES = 16, /* as hexadecimal digits */
+    LINES_AT_ONCE = 64,
 };
 
 struct put {
@@ -226,34 +227,55 @@ static void fail_line(struct put *put, uint64_t line, enum weir_status status, c
     (void)pthread_mutex_unlock(&put->lock);
 }
 
-/* False: no further line can be put either. */
-static bool put_line(struct put *put, uint64_t number, struct bytes line)
+/* Lines that came together are put together: else the first goes alone, and the others linger. */
+struct together {
+    struct weir_record records[LINES_AT_ONCE];
+    char keys[LINES_AT_ONCE][RANDOM_KEY_BYTES + 1];
+    size_t count;
+};
+
+static void add_line(struct put *put, struct together *some, uint64_t number, struct bytes line)
 {
-    char made[RANDOM_KEY_BYTES + 1];
     struct bytes key;
     if (put->key_field != 0) {
         key = field_of(line, put->key_field, put->delimiter);
         if (key.size == 0) {
             fail_line(put, number, WEIR_INVALID, "it has no such field, so no key");
-            return true;
+            return;
         }
     } else if (put->program->key != NULL) {
         key = bytes_of_string(put->program->key);
     } else {
-        random_key(put, made);
-        key = bytes_of_string(made);
+        random_key(put, some->keys[some->count]);
+        key = bytes_of_string(some->keys[some->count]);
     }
-    struct weir_record record = {.key = key.data,
-                                 .key_size = key.size,
-                                 .data = line.data,
-                                 .data_size = line.size,
-                                 .context = (void *)(uintptr_t)number};
-    enum weir_status status = weir_put(put->producer, &record, acked);
-    if (status != WEIR_OK) {
-        fail_line(put, number, status,
-                  status == WEIR_TOO_LARGE ? too_large : weir_status_text(status));
+    some->records[some->count++] = (struct weir_record){.key = key.data,
+                                                        .key_size = key.size,
+                                                        .data = line.data,
+                                                        .data_size = line.size,
+                                                        .context = (void *)(uintptr_t)number};
+}
+
+/* `read`: the number of the last line. False: no further line can be put either. */
+static bool put_together(struct put *put, struct together *some, uint64_t read)
+{
+    bool go_on = true;
+    for (size_t at = 0, taken = 0; go_on && at < some->count; at += taken + 1) {
+        enum weir_status status =
+            weir_put_many(put->producer, some->records + at, some->count - at, acked, &taken);
+        if (status != WEIR_OK) {
+            uint64_t number = (uintptr_t)some->records[at + taken].context;
+            fail_line(put, number, status,
+                      status == WEIR_TOO_LARGE ? too_large : weir_status_text(status));
+            go_on = status == WEIR_INVALID || status == WEIR_TOO_LARGE;
+            read = go_on ? read : number;
+        }
     }
-    return status == WEIR_OK || status == WEIR_INVALID || status == WEIR_TOO_LARGE;
+    some->count = 0;
+    (void)pthread_mutex_lock(&put->lock);
+    put->read = read;
+    (void)pthread_mutex_unlock(&put->lock);
+    return go_on;
 }
 
 /* Puts all lines; the exit code so far. */
@@ -261,11 +283,12 @@ static int put_lines(struct put *put)
 {
     struct lines lines = {
         .fd = STDIN_FILENO, .stop = put_signals_open(), .bytes_max = RECORD_BYTES_MAX};
+    struct together some = {0};
     struct bytes line;
     enum lines_got got = LINES_END;
     bool go_on = true;
     uint64_t number = 0;
-    while (go_on && stopped_by == 0) {
+    while (go_on && (stopped_by == 0 || some.count > 0)) {
         got = lines_next(&lines, &line);
         if (got != LINES_ONE && got != LINES_TOO_LONG) {
             break;
@@ -274,11 +297,11 @@ static int put_lines(struct put *put)
         if (got == LINES_TOO_LONG) {
             fail_line(put, number, WEIR_TOO_LARGE, too_large);
         } else {
-            go_on = put_line(put, number, line);
+            add_line(put, &some, number, line);
         }
-        (void)pthread_mutex_lock(&put->lock);
-        put->read = number;
-        (void)pthread_mutex_unlock(&put->lock);
+        if (some.count == LINES_AT_ONCE || !lines_has_next(&lines)) {
+            go_on = put_together(put, &some, number);
+        }
     }
     int failure = errno;
     lines_release(&lines);

@@ -271,6 +271,18 @@ static void wake_loop(struct weir_producer *producer)
     }
 }
 
+/* A loop that is woken under the lock would go to sleep again for it. `wake_sent` keeps a close from
+ * coming between. */
+static void unlock_and_wake(struct weir_producer *producer)
+{
+    bool wakes = !producer->wake_sent && !list_empty(&producer->dirty);
+    producer->wake_sent |= wakes;
+    (void)pthread_mutex_unlock(&producer->lock);
+    if (wakes) {
+        net_mailbox_send(producer->client->mailbox, &producer->wake);
+    }
+}
+
 /* Under the lock. Waits for room where that is allowed. */
 NODISCARD static enum status wait_for_room(struct weir_producer *producer, uint64_t bytes)
 {
@@ -298,6 +310,7 @@ NODISCARD static enum status wait_for_room(struct weir_producer *producer, uint6
             handle_is_own_thread(producer->client)) {
             return STATUS_BUSY;
         }
+        wake_loop(producer); /* for those that this put has added so far */
         producer->blocked++;
         (void)pthread_cond_wait(&producer->room, &producer->lock);
         producer->blocked--;
@@ -371,7 +384,6 @@ NODISCARD static enum status take(struct weir_producer *producer, const struct w
     }
     if (status == STATUS_OK && news && list_empty(&lane->dirty)) {
         list_push(&producer->dirty, &lane->dirty);
-        wake_loop(producer); /* under the lock: a close must not come between */
     }
     return status;
 }
@@ -403,7 +415,7 @@ enum weir_status weir_put_many(struct weir_producer *producer, const struct weir
             status = take(producer, &records[taken], &ready[i], acked);
             taken += status == STATUS_OK;
         }
-        (void)pthread_mutex_unlock(&producer->lock);
+        unlock_and_wake(producer);
         status = status == STATUS_OK ? next : status;
     }
     *out_taken = taken;

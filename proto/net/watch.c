@@ -1,4 +1,6 @@
 /* Descriptors of others, and mail from other threads. */
+#include <sched.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include <pthread.h>
@@ -59,7 +61,8 @@ struct net_mailbox {
     uv_async_t async;
     struct net_loop *loop;
     pthread_mutex_t mutex;
-    struct list mails; /* under the mutex */
+    struct list mails;   /* under the mutex */
+    atomic_uint senders; /* threads that are about to wake the loop */
 };
 
 static void run_mails(struct net_mailbox *mailbox)
@@ -105,11 +108,12 @@ void net_mailbox_send(struct net_mailbox *mailbox, struct net_mail *mail)
     CHECK(pthread_mutex_lock(&mailbox->mutex) == 0);
     bool was_empty = list_empty(&mailbox->mails);
     list_push(&mailbox->mails, &mail->node);
-    if (was_empty) {
-        /* Under the mutex, so that a mailbox whose last mail has run may be closed. */
+    atomic_fetch_add(&mailbox->senders, 1);
+    CHECK(pthread_mutex_unlock(&mailbox->mutex) == 0);
+    if (was_empty) { /* a loop that is woken under the mutex would go to sleep again for it */
         CHECK(uv_async_send(&mailbox->async) == 0);
     }
-    CHECK(pthread_mutex_unlock(&mailbox->mutex) == 0);
+    atomic_fetch_sub(&mailbox->senders, 1);
 }
 
 static void on_mailbox_closed(uv_handle_t *handle)
@@ -124,6 +128,9 @@ static void on_mailbox_closed(uv_handle_t *handle)
 void net_mailbox_close(struct net_mailbox *mailbox)
 {
     if (mailbox != NULL) {
+        while (atomic_load(&mailbox->senders) > 0) { /* whose mail has run already */
+            (void)sched_yield();
+        }
         uv_close((uv_handle_t *)&mailbox->async, on_mailbox_closed);
     }
 }

@@ -110,6 +110,10 @@ class Tests:
         result = self.shell("(ulimit -v 1500000; (echo first; head -c 200000000 /dev/zero; echo; echo last) | weir put long --key k)")
         expect(result.returncode == 1 and "line 2: it is too large" in result.stderr, f"a line of 200 MB: {result}")
         expect(self.c.run("weir", "get", "long").stdout == "first\nlast\n", "the lines around it were not put")
+        lines = ["" if n == 70 else "k" * 2000 if n in (3, 64, 65) else f"k {n}" for n in range(1, 200)]
+        result = self.c.run("weir", "put", "long", "--key-field", "1", stdin="\n".join(lines), check=False)
+        expect(sorted(map(int, re.findall(r"line (\d+):", result.stderr))) == [3, 64, 65, 70], f"of lines that came together: {result}")
+        expect(self.c.run("weir", "get", "long").stdout.splitlines()[2:] == [line for line in lines if line.startswith("k ")], "others lack")
 
     def interrupted(self):
         """Ctrl-C: what was put is waited for, and the log of acknowledgements is whole."""

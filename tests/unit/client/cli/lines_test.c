@@ -129,3 +129,17 @@ TEST(a_word_to_stop_ends_the_wait_for_more)
     close_source(&source);
     close_source(&stop);
 }
+
+TEST(only_a_whole_line_that_was_read_is_at_hand)
+{
+    struct source source;
+    open_source(&source);
+    give(&source, "one\ntwo\nthr", 11);
+    assert_false(lines_has_next(&source.lines));
+    expect_line(&source, "one");
+    assert_true(lines_has_next(&source.lines));
+    expect_line(&source, "two");
+    assert_false(lines_has_next(&source.lines));
+    assert_int_equal(close(source.to), 0);
+    close_source(&source);
+}
