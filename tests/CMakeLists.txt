@@ -1,3 +1,9 @@
+# It links the hundreds of tests in half of the time.
+find_program(LLD ld.lld)
+if(LLD)
+    add_link_options(-fuse-ld=lld)
+endif()
+
 add_subdirectory(unit)
 add_subdirectory(support)
 add_subdirectory(sim)

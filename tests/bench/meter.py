@@ -4,10 +4,11 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "integration"))
-from cluster import arguments_of, run_all  # noqa: E402
+from cluster import Cluster, arguments_of, run_all  # noqa: E402
 from kinesis_api import with_boto3  # noqa: E402
 from maven import OPENED, Program, install  # noqa: E402
 
+Cluster.journal_file_bytes = None
 NO_LIMITS = [f"limit-{name}=0" for name in ("write-bytes", "write-records", "read-bytes", "read-calls")]
 
 

@@ -63,6 +63,8 @@ class Cluster:
     """with Cluster(bin_dir) as c: c.run("weirctl", "cluster", "status")"""
 
     up_now = []  # whose logs tell more when a test fails
+    # Each new broker fills four journal files with zeros. These hold the largest batch; None: the size that users have.
+    journal_file_bytes = "16MiB"
 
     def __init__(self, bin_dir, controllers=3, brokers=3, settings=(), controller_settings=(), directory=None, wait=True,
                  cleartext=False, deliveries=None, analysts=None):
@@ -110,6 +112,8 @@ class Cluster:
         command += ["--cleartext"] if self.cleartext else []
         command += [] if self.deliveries is None else ["--deliveries", str(self.deliveries)]
         command += [] if self.analysts is None else ["--analysts", str(self.analysts)]
+        if self.journal_file_bytes and not any(line.startswith("journal-file-bytes") for line in self.settings):
+            command += ["--set", f"journal-file-bytes={self.journal_file_bytes}"]
         for line in self.settings:
             command += ["--set", line]
         for line in self.controller_settings:

@@ -27,6 +27,7 @@ from steady_load import Native, Sdk  # noqa: E402
 
 BIN = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else "build/release/bin")
 NO_SDK = None  # why boto3 is not there
+Cluster.journal_file_bytes = None
 
 
 # ---- going there and back ----

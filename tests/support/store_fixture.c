@@ -54,9 +54,14 @@ void fixture_release(struct store_fixture *f)
 static void fill_payload(uint8_t *at, size_t size, uint64_t offset, uint32_t epoch)
 {
     uint64_t state = offset * 0x9e3779b97f4a7c15u + epoch;
-    for (size_t i = 0; i < size; i++) {
+    for (size_t i = 0; i < size; i += sizeof(state)) {
         state = state * 6364136223846793005u + 1442695040888963407u;
-        at[i] = (uint8_t)(state >> 56);
+        uint64_t word = state ^ state >> 32;
+        if (size - i >= sizeof(word)) {
+            memcpy(at + i, &word, sizeof(word));
+        } else {
+            memcpy(at + i, &word, size - i);
+        }
     }
 }
 

@@ -15,6 +15,8 @@ function(weir_test_needs path)
     set_property(GLOBAL APPEND PROPERTY weir_test_paths ${path})
 endfunction()
 
+# A test's own code runs once: optimising it would take longer than that.
+add_compile_options($<IF:$<BOOL:${SANITIZE}>,-O0,-Og>)
 if(WEIR_FUZZ) # no fuzzer runs this code, and counting what it reaches slows it and its compiler
     add_compile_options(-fno-sanitize=fuzzer-no-link)
 endif()
