@@ -37,7 +37,8 @@ enum trace_level trace_get_level(void)
 
 void trace(enum trace_level level, const char *part, const char *format, ...)
 {
-    if ((int)level > atomic_load_explicit(&current_level, memory_order_relaxed)) {
+    if (current_sink == NULL ||
+        (int)level > atomic_load_explicit(&current_level, memory_order_relaxed)) {
         return;
     }
     char text[TRACE_TEXT_BYTES];

@@ -10,7 +10,7 @@ typedef void trace_sink_fn(enum trace_level level, const char *part, const char 
 
 /* Replaces the default sink, which prints "LEVEL part: text" to standard error. Not while other
  * threads trace. */
-void trace_set_sink(trace_sink_fn *sink);
+void trace_set_sink(trace_sink_fn *sink); /* NULL: nothing is logged */
 
 /* Events above `level` are dropped before they are formatted. The default is TRACE_INFO. */
 void trace_set_level(enum trace_level level);

@@ -110,13 +110,6 @@ static void schedule(void *context)
     (void)context;
 }
 
-static void say_nothing(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 static void stop(void)
 {
     shards_close(peers.options.shards);
@@ -127,7 +120,7 @@ static void stop(void)
 static void start(void)
 {
     edits_directory(dir);
-    trace_set_sink(say_nothing);
+    trace_set_sink(NULL);
     struct store_options options;
     store_options_init(&options);
     options.dir = dir;

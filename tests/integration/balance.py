@@ -10,7 +10,7 @@ import sys
 import time
 
 import moves
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, arguments_of, expect, run_all, wait_for
 from moves import SHARDS, STREAM, Moves
 
 SPREAD_S, FILLED_S = 30, 40
@@ -48,7 +48,7 @@ class Balance(Moves):
         self.cluster.run("weirctl", "balance", "off", "all")
         self.set(interval="1s", leader_lasts="2s", rest="1s", replica_lasts="2s")
         self.all_to_one()
-        self.wait_for("it is told what would move", 20,
+        wait_for("it is told what would move", 20,
                       lambda: self.status()["leaders"]["moves"] and "switched off" in self.status()["leaders"]["state"])
         time.sleep(3)
         expect(self.leads()[0] == SHARDS, f"it is off, and moved: {self.leads()}")
@@ -58,7 +58,7 @@ class Balance(Moves):
 
         def spread():
             self.cluster.run("weirctl", "balance", "on", "leaders")
-            self.wait_for("each broker leads its share", SPREAD_S, lambda: min(self.leads()) >= SHARDS // self.cluster.brokers)
+            wait_for("each broker leads its share", SPREAD_S, lambda: min(self.leads()) >= SHARDS // self.cluster.brokers)
             return time.monotonic() - begin
         took, gap = self.gap_during(spread)
         moved = self.status()["leaders"]["moved"]
@@ -83,7 +83,7 @@ class Balance(Moves):
 
         def fill():
             self.cluster.run("weirctl", "balance", "on", "replicas")
-            self.wait_for("broker-4 has its share of zone a", FILLED_S,
+            wait_for("broker-4 has its share of zone a", FILLED_S,
                           lambda: self.plan(4)["replicas"] >= SHARDS // 2 - 1 and self.whole())
             return time.monotonic() - begin
         took, gap = self.gap_during(fill)

@@ -1,6 +1,7 @@
 """A local cluster under test: started by deploy/local/weir-local, on loopback, ended by process id."""
 import argparse
 import contextlib
+import importlib
 import json
 import os
 import re
@@ -26,10 +27,38 @@ def expect(condition, sentence):
 
 
 def wait_until(what, seconds, sentence):
+    """Until what() gives something true; returns it."""
     end = time.monotonic() + seconds
-    while not what():
-        expect(time.monotonic() < end, sentence() if callable(sentence) else sentence)
+    while not (found := what()):
+        if time.monotonic() >= end:
+            raise Failed(sentence() if callable(sentence) else sentence)
         time.sleep(0.1)
+    return found
+
+
+def wait_for(what, seconds, condition):
+    return wait_until(condition, seconds, f"not within {seconds} s: {what}")
+
+
+def with_modules(modules, packages):
+    """Runs this program again in a Python that has the modules, of pip's packages. Returns why there is none, or None."""
+    try:
+        for module in modules:
+            importlib.import_module(module)
+        return None
+    except ImportError:
+        pass
+    if os.environ.get("WEIR_TEST_VENV"):
+        return f"the virtual environment lacks one of {', '.join(packages)}"
+    venv = os.path.join(TREE, "build", "venv")
+    python = os.path.join(venv, "bin", "python")
+    try:
+        if not os.path.exists(python):
+            subprocess.run([sys.executable, "-m", "venv", venv], check=True, capture_output=True, timeout=120)
+        subprocess.run([python, "-m", "pip", "install", "--quiet", *packages], check=True, capture_output=True, timeout=300)
+    except (OSError, subprocess.SubprocessError) as problem:
+        return f"{', '.join(packages)} cannot be installed: {problem}"
+    os.execve(python, [python, *sys.argv], dict(os.environ, WEIR_TEST_VENV="1"))
 
 
 def arguments_of(text, *more):

@@ -9,12 +9,11 @@ import collections
 import datetime
 import itertools
 import os
-import subprocess
 import sys
 import threading
 import time
 
-from cluster import FAKETIME, Cluster, Failed, TREE, alone, arguments_of, expect, run_all
+from cluster import FAKETIME, Cluster, Failed, alone, arguments_of, expect, run_all, with_modules
 
 S0 = "shardId-000000000000"
 UTC = datetime.timezone.utc
@@ -22,23 +21,7 @@ UTC = datetime.timezone.utc
 
 def with_boto3():
     """Runs again in a Python that has boto3, and alone(). Returns why there is no boto3, or None."""
-    try:
-        import boto3  # noqa: F401
-        alone()
-        return None
-    except ImportError:
-        pass
-    if os.environ.get("WEIR_TEST_VENV"):
-        return "the virtual environment has no boto3"
-    venv = os.path.join(TREE, "build", "venv")
-    python = os.path.join(venv, "bin", "python")
-    try:
-        if not os.path.exists(python):
-            subprocess.run([sys.executable, "-m", "venv", venv], check=True, capture_output=True, timeout=120)
-        subprocess.run([python, "-m", "pip", "install", "--quiet", "boto3"], check=True, capture_output=True, timeout=300)
-    except (OSError, subprocess.SubprocessError) as problem:
-        return f"boto3 cannot be installed: {problem}"
-    os.execve(python, [python, *sys.argv], dict(os.environ, WEIR_TEST_VENV="1"))
+    return with_modules(["boto3"], ["boto3"]) or alone()
 
 
 class Api:

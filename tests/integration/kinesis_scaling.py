@@ -6,7 +6,7 @@ import sys
 import threading
 import time
 
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, arguments_of, expect, run_all, wait_for
 from kinesis_api import S0, Api, fails, told, with_boto3
 
 SETTINGS = ("limit-write-records=100", "limit-write-bytes=256KiB", "limit-read-calls=0", "limit-operations=DescribeLimits=2")
@@ -17,16 +17,6 @@ MAX_HASH = 2 ** 128 - 1
 def open_shards(api, name):
     shards = api.any().list_shards(StreamName=name, ShardFilter={"Type": "AT_LATEST"})["Shards"]
     return sorted(shards, key=lambda s: int(s["HashKeyRange"]["StartingHashKey"]))
-
-
-def wait_for(sentence, seconds, condition):
-    end = time.monotonic() + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        expect(time.monotonic() < end, f"{sentence}: not within {seconds} s")
-        time.sleep(0.2)
 
 
 class Writers:

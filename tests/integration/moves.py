@@ -14,7 +14,7 @@ import sys
 import threading
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all
+from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_for
 from failures import KEYS, AckWatcher, Campaign
 
 SHARDS = 8
@@ -75,12 +75,6 @@ class Moves:
         time.sleep(0.3)
         return said, self.watcher.longest_gap_ms()
 
-    def wait_for(self, what, seconds, condition):
-        end = time.monotonic() + seconds
-        while not condition():
-            expect(time.monotonic() < end, f"not within {seconds} s: {what}")
-            time.sleep(0.2)
-
     def whole(self):
         moves = self.cluster.json("weirctl", "moves", "list")
         return not moves["moves"] and moves["under_replicated"] == 0 and not moves["rebalancing"]
@@ -134,7 +128,7 @@ class Moves:
                f"rebalance --timeout 300ms ended after {waited:.1f} s with {impatient.returncode}: {impatient.stderr}")
         _, gap = self.gap_during(lambda: self.cluster.run("weirctl", "rebalance", "--timeout", "100s"))
         took = time.monotonic() - begin
-        self.wait_for("rebalancing ends", 30, self.whole)
+        wait_for("rebalancing ends", 30, self.whole)
         counts = [self.plan(i + 1)["replicas"] for i in range(self.cluster.brokers)]
         expect(sum(counts) == 3 * SHARDS and counts[3] == SHARDS // 2 and counts[0] == SHARDS // 2,
                f"{name} shares zone a with broker-1, so each should have half of its replicas: {counts}")
@@ -146,7 +140,7 @@ class Moves:
         took = time.monotonic() - begin
         expect(self.plan(1)["replicas"] == 0, f"broker-1 is not empty: {self.plan(1)}")
         self.cluster.run("weirctl", "broker", "drain", "broker-1")
-        self.wait_for("broker-1 has deleted its replicas", 20, lambda: self.plan(1)["drops"] == 0)
+        wait_for("broker-1 has deleted its replicas", 20, lambda: self.plan(1)["drops"] == 0)
         self.cluster.run("weirctl", "broker", "remove", "broker-1")
         self.cluster.run("weirctl", "broker", "remove", "broker-1")
 
@@ -156,7 +150,7 @@ class Moves:
                 return False
             except Failed:
                 return True
-        self.wait_for("broker-1 ends", 20, ended)
+        wait_for("broker-1 ends", 20, ended)
         expect("was removed from the cluster" in self.cluster.log("broker-1"), "broker-1 does not say why it ended")
         expect(all(row["name"] != "broker-1" for row in self.cluster.json("weirctl", "broker", "list")["brokers"]),
                "broker-1 is removed, and still listed")
@@ -182,7 +176,7 @@ class Moves:
             time.sleep(0.2)
             shutil.rmtree(os.path.join(self.cluster.dir, victim, "data"))
         _, gap = self.gap_during(kill)
-        self.wait_for("the replicas of broker-3 are elsewhere", 40,
+        wait_for("the replicas of broker-3 are elsewhere", 40,
                       lambda: self.plan(3)["replicas"] == 0 and self.whole())
         took = time.monotonic() - begin
         expect(took >= GRACE_S, f"replaced after {took:.1f} s, before the grace period was over")
@@ -199,7 +193,7 @@ class Moves:
         shutil.rmtree(os.path.join(self.cluster.dir, victim, "data"))
         begin = time.monotonic()
         self.cluster.local("start", victim)
-        self.wait_for("broker-2 has its replicas again", 40, lambda: self.plan(2)["replicas"] == SHARDS and self.whole())
+        wait_for("broker-2 has its replicas again", 40, lambda: self.plan(2)["replicas"] == SHARDS and self.whole())
         self.cluster.wait_in_sync(STREAM)
         return f"after {time.monotonic() - begin:.1f} s"
 
@@ -215,7 +209,7 @@ class Moves:
     def replicas(self):
         """Three replicas of every shard hold the same bytes, and nobody else has any."""
         self.cluster.wait_in_sync(STREAM)
-        self.wait_for("nothing is left to be deleted", 20,
+        wait_for("nothing is left to be deleted", 20,
                       lambda: not any(p["drops"] for p in self.cluster.json("weirctl", "moves", "list")["brokers"]
                                       if p["down_since_ms"] == 0 and p["mode"] != "removed"))
         self.cluster.local("down")

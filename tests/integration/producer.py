@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 
-from cluster import TREE, Cluster, alone, arguments_of, expect, run_all
+from cluster import Cluster, alone, arguments_of, expect, run_all, with_modules
 
 KEYS = 100
 WAYS = {
@@ -24,26 +24,8 @@ WAYS = {
 
 def with_packages():
     """Runs again in a Python that has boto3 and aws-kinesis-agg. Returns why there is none, or None."""
-    try:
-        import aws_kinesis_agg.deaggregator  # noqa: F401  (it wants six, which its package does not say)
-        import boto3  # noqa: F401
-        alone()
-        return None
-    except ImportError:
-        pass
-    if os.environ.get("WEIR_TEST_VENV"):
-        return "the virtual environment has no boto3 or aws-kinesis-agg"
-    venv = os.path.join(TREE, "build", "venv")
-    python = os.path.join(venv, "bin", "python")
-    try:
-        if not os.path.exists(python):
-            subprocess.run([sys.executable, "-m", "venv", venv], check=True, capture_output=True, timeout=120)
-        subprocess.run([python, "-m", "pip", "install", "--quiet", "boto3", "aws-kinesis-agg", "six"], check=True,
-                       capture_output=True, timeout=300)
-    except (OSError, subprocess.SubprocessError) as problem:
-        return f"boto3 and aws-kinesis-agg are not here and cannot be installed: {problem}"
-    os.environ["WEIR_TEST_VENV"] = "1"
-    os.execv(python, [python, *sys.argv])
+    # The latter wants six, which its package does not say.
+    return with_modules(["boto3", "aws_kinesis_agg.deaggregator"], ["boto3", "aws-kinesis-agg", "six"]) or alone()
 
 
 class Feeder(threading.Thread):

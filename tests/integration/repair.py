@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from cluster import Cluster, expect, run_all
+from cluster import Cluster, expect, run_all, wait_for
 
 STREAM, SHARDS, LINES = "mended", 3, 6000
 SETTINGS = ["segment-bytes=256KiB", "ring-bytes=1MiB", "block-bytes=64KiB", "journal-file-bytes=4MiB", "journal-files=4",
@@ -56,12 +56,6 @@ class Repair:
     def damage(self, broker):
         return next(row for row in self.cluster.json("weirctl", "broker", "list")["brokers"] if row["name"] == broker)
 
-    def wait_for(self, what, seconds, condition):
-        end = time.monotonic() + seconds
-        while not condition():
-            expect(time.monotonic() < end, f"not within {seconds} s: {what}")
-            time.sleep(0.2)
-
     # -- the tests ------------------------------------------------------------------------------------
 
     def by_readers(self):
@@ -83,7 +77,7 @@ class Repair:
                     file.truncate(size // 2)
         self.lead("broker-1")
         self.read_all("from the damaged leader")
-        self.wait_for("all that was damaged is found and repaired", 15,
+        wait_for("all that was damaged is found and repaired", 15,
                       lambda: self.damage("broker-1")["damage_found"] >= len(paths) and
                       self.damage("broker-1")["damage_repaired"] == self.damage("broker-1")["damage_found"] and
                       self.damage("broker-1")["damaged_replicas"] == 0)
@@ -102,7 +96,7 @@ class Repair:
         for broker in ("broker-2", "broker-3"):
             self.lead(broker)
             self.read_all(f"from {broker}")
-        self.wait_for("both are repaired", 15, lambda: all(
+        wait_for("both are repaired", 15, lambda: all(
             self.damage(broker)["damaged_replicas"] == 0 and self.damage(broker)["damage_repaired"] > 0
             for broker in ("broker-2", "broker-3")))
 
@@ -117,7 +111,7 @@ class Repair:
     def next_leader(self):
         """Whoever leads next is damaged in its cold segments; then the leader is killed."""
         self.lead("broker-1")
-        self.wait_for("broker-1 leads", 20, lambda: all(self.leader_of(s) == "broker-1" for s in range(SHARDS)))
+        wait_for("broker-1 leads", 20, lambda: all(self.leader_of(s) == "broker-1" for s in range(SHARDS)))
         before = {b: self.damage(b)["damage_repaired"] for b in ("broker-2", "broker-3")}
         for broker, first in (("broker-2", 0), ("broker-3", 2)):  # one of them leads next, each has what the other lacks
             for path in self.segments(broker)[first::4]:
@@ -126,7 +120,7 @@ class Repair:
         self.put_more("after the kill")
         expect(all(self.leader_of(s) in ("broker-2", "broker-3") for s in range(SHARDS)), "no other leader")
         self.read_all("from the damaged next leaders")
-        self.wait_for("both are repaired", 30, lambda: all(
+        wait_for("both are repaired", 30, lambda: all(
             self.damage(b)["damaged_replicas"] == 0 and self.damage(b)["damage_repaired"] > before[b] for b in before))
         self.cluster.local("start", "broker-1")
         self.cluster.wait_in_sync(STREAM)
@@ -135,21 +129,21 @@ class Repair:
         """A hole that nobody can fill now is known after a restart, reported, and filled when somebody can."""
         c, name = self.cluster, "broker-2"
         self.lead("broker-1")
-        self.wait_for("broker-1 leads", 20, lambda: all(self.leader_of(s) == "broker-1" for s in range(SHARDS)))
+        wait_for("broker-1 leads", 20, lambda: all(self.leader_of(s) == "broker-1" for s in range(SHARDS)))
         list_file = os.path.join(c.dir, name, "data", "damage")
         for other in ("broker-1", "broker-3"):
             c.local("kill", other)
         for path in self.segments(name)[::2]:
             self.flip(path, os.path.getsize(path) // 2, 40)
-        self.wait_for("the scrubber has found it", 60, lambda: os.path.exists(list_file) and os.path.getsize(list_file) > 32)
+        wait_for("the scrubber has found it", 60, lambda: os.path.exists(list_file) and os.path.getsize(list_file) > 32)
         c.local("kill", name)
         size = os.path.getsize(list_file)
         c.local("start", name)
-        self.wait_for("it is known after the restart", 20, lambda: self.damage(name)["damaged_replicas"] > 0)
+        wait_for("it is known after the restart", 20, lambda: self.damage(name)["damaged_replicas"] > 0)
         for other in ("broker-1", "broker-3"):
             c.local("start", other)
         self.put_more("after the restart")
-        self.wait_for("it is repaired", 40, lambda: self.damage(name)["damaged_replicas"] == 0)
+        wait_for("it is repaired", 40, lambda: self.damage(name)["damaged_replicas"] == 0)
         self.lead(name)
         self.read_all("from the broker with known holes")
         # a list that is damaged itself is not believed, and stops nobody
@@ -167,9 +161,9 @@ class Repair:
         paths = self.segments("broker-2")[1::5]
         for path in paths:
             self.flip(path, os.path.getsize(path) // 2, 3)
-        self.wait_for("the scrubber finds and repairs it", 30, lambda: self.damage("broker-2")["damage_repaired"] >=
+        wait_for("the scrubber finds and repairs it", 30, lambda: self.damage("broker-2")["damage_repaired"] >=
                       before["broker-2"]["damage_repaired"] + len(paths) and self.damage("broker-2")["damaged_replicas"] == 0)
-        self.wait_for("a pass ends on every broker", 30, lambda: all(
+        wait_for("a pass ends on every broker", 30, lambda: all(
             self.damage(b)["scrub_passes"] > before[b]["scrub_passes"] for b in before))
         expect(all(self.damage(b)["segments_differ"] == 0 for b in before), "segments differ")
         return f"{len(paths)} pieces"
@@ -195,23 +189,23 @@ class Repair:
         self.put_more("what pushes them out of memory", 6000)
         self.cluster.wait_in_sync("apart")
         mine = (set(os.listdir(root)) - others).pop()
-        self.wait_for("three segments", 20, lambda: len([n for n in os.listdir(os.path.join(root, mine)) if n.endswith(".log")]) > 2)
+        wait_for("three segments", 20, lambda: len([n for n in os.listdir(os.path.join(root, mine)) if n.endswith(".log")]) > 2)
         time.sleep(1.5)
         before = self.damage(name)["damage_repaired"]
         first, second = [path for path in self.segments(name) if f"/{mine}/" in path][:2]
         lost = [first.replace(f"/{name}/", f"/{broker}/") for broker in brokers]
         for path in lost:
             self.flip(path, os.path.getsize(first) // 4)
-        self.wait_for("the piece that all have lost is told", 30, lambda: self.damage(name)["damaged_replicas"] == 1)
-        self.wait_for("readers are told", 60, lambda: "damaged on every replica" in
+        wait_for("the piece that all have lost is told", 30, lambda: self.damage(name)["damaged_replicas"] == 1)
+        wait_for("readers are told", 60, lambda: "damaged on every replica" in
                       self.cluster.run("weir", "get", "apart", "--timeout", "6s", check=False).stderr)
         self.flip(first, os.path.getsize(first) * 3 // 4)
         self.flip(second, os.path.getsize(second) // 2)
-        self.wait_for("what others have is repaired", 60, lambda: self.damage(name)["damage_repaired"] >= before + 2)
+        wait_for("what others have is repaired", 60, lambda: self.damage(name)["damage_repaired"] >= before + 2)
         expect(self.damage(name)["damaged_replicas"] == 1, "the piece that all have lost is no longer told")
         for path in lost:
             self.flip(path, os.path.getsize(first) // 4)  # as it was
-        self.wait_for("nothing is damaged any more", 60, lambda: all(self.damage(b)["damaged_replicas"] == 0 for b in brokers))
+        wait_for("nothing is damaged any more", 60, lambda: all(self.damage(b)["damaged_replicas"] == 0 for b in brokers))
         got = self.cluster.run("weir", "get", "apart").stdout.splitlines()
         expect(sorted(got) == sorted(lines), f"{len(got)} lines of {len(lines)}, or other ones")
 
@@ -245,19 +239,13 @@ class Recovery:
     def leader(self):
         return self.cluster.shards("half")[0]["leader"]
 
-    def wait_for(self, what, seconds, condition):
-        end = time.monotonic() + seconds
-        while not condition():
-            expect(time.monotonic() < end, f"not within {seconds} s: {what}")
-            time.sleep(0.2)
-
     def lose_two(self):
         """Records that only two brokers have are lost with their disks: the shard stops, and says so."""
         c = self.cluster
         refused = c.run("weirctl", "shard", "force-recover", "half", "0", "--survivor", "broker-1", "--accept-loss", check=False)
         expect(refused.returncode != 0 and "a majority" in refused.stderr, f"not refused: {refused.stderr}")
         c.local("stop", "broker-1")
-        self.wait_for("another leader", 20, lambda: self.leader() not in (None, "broker-1"))
+        wait_for("another leader", 20, lambda: self.leader() not in (None, "broker-1"))
         self.put([f"lost {i}" for i in range(100)])
         for broker in ("broker-2", "broker-3"):
             c.local("kill", broker)
@@ -268,7 +256,7 @@ class Recovery:
         for broker in ("broker-2", "broker-3"):
             shutil.rmtree(os.path.join(c.dir, broker, "data"))
             c.local("start", broker)
-        self.wait_for("all brokers are back", 20, lambda: all(
+        wait_for("all brokers are back", 20, lambda: all(
             row["session"] and row["alive"] for row in c.json("weirctl", "broker", "list")["brokers"]))
         time.sleep(2)
         expect(self.leader() in (None, "", "none"), f"the shard is led by {self.leader()} without a majority")
@@ -286,7 +274,7 @@ class Recovery:
         got = c.run("weir", "get", "half", check=False)
         expect(got.stdout.splitlines() == self.old + new, f"{len(got.stdout.splitlines())} lines, not what it should be")
         expect("forced recovery" in got.stderr, f"the reader is not told: {got.stderr}")
-        self.wait_for("three replicas", 40, lambda: len(c.shards("half")[0]["replicas"]) == 3 and
+        wait_for("three replicas", 40, lambda: len(c.shards("half")[0]["replicas"]) == 3 and
                       all(r["in_sync"] for r in c.shards("half")[0]["replicas"]))
         c.run("weirctl", "leader", "move", "half", "0", "broker-3")
         expect(c.run("weir", "get", "half", check=False).stdout.splitlines() == self.old + new, "broker-3 has something else")

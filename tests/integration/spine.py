@@ -8,23 +8,15 @@ import sqlite3
 import subprocess
 import sys
 import tempfile
-import time
 
-from cluster import LOCAL, TREE, Cluster, arguments_of, expect, run_all
+from cluster import LOCAL, TREE, Cluster, arguments_of, expect, run_all, wait_until
 from failures import Campaign
 
 RECORDS = 500
 
 
 def wait_for(what, look, seconds=30):
-    """Until look() gives something true; returns it."""
-    end = time.monotonic() + seconds
-    while True:
-        found = look()
-        if found:
-            return found
-        expect(time.monotonic() < end, f"{what}: not within {seconds} s")
-        time.sleep(0.2)
+    return wait_until(look, seconds, f"{what}: not within {seconds} s")
 
 
 def put(cluster, stream, first=0, count=RECORDS):

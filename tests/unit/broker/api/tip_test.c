@@ -129,14 +129,7 @@ TEST(only_brokers_speak_for_consumers)
     bench_close(&b);
 }
 
-static void ignore_trace(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 BEFORE_TESTS
 {
-    trace_set_sink(ignore_trace);
+    trace_set_sink(NULL);
 }

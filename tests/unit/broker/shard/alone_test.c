@@ -91,16 +91,9 @@ TEST(a_commit_says_that_it_led_when_the_record_was_put)
     world_close(&w);
 }
 
-static void ignore_trace(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 BEFORE_TESTS
 {
-    trace_set_sink(ignore_trace);
+    trace_set_sink(NULL);
 }
 
 /* Others have resigned so often just now that the machines must be late, not this leader. */

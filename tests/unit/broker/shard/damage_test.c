@@ -431,14 +431,7 @@ TEST(a_copy_takes_the_place_of_a_log_whose_grant_waits)
     world_close(&w);
 }
 
-static void ignore_trace(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 BEFORE_TESTS
 {
-    trace_set_sink(ignore_trace);
+    trace_set_sink(NULL);
 }

@@ -54,14 +54,7 @@ TEST(an_heir_that_is_named_gets_it_however_often)
     world_close(&w);
 }
 
-static void ignore_trace(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 BEFORE_TESTS
 {
-    trace_set_sink(ignore_trace);
+    trace_set_sink(NULL);
 }

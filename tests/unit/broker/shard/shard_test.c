@@ -529,14 +529,7 @@ TEST(closing_answers_who_waits)
     assert_int_equal(reader.reader.status, STATUS_CLOSING);
 }
 
-static void ignore_trace(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 BEFORE_TESTS
 {
-    trace_set_sink(ignore_trace);
+    trace_set_sink(NULL);
 }

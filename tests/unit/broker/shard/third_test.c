@@ -6,13 +6,6 @@
 
 enum { WAIT_MS = 1000 }; /* world_settle() lets some ten milliseconds pass */
 
-static void ignore_trace(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 /* Broker 1 leads, and has seen that all others keep up; then 3 is silent, though connected. */
 static void open_world(struct world *w, struct world_put *put)
 {
@@ -101,5 +94,5 @@ TEST(what_is_committed_is_said_so_when_the_leadership_ends)
 
 BEFORE_TESTS
 {
-    trace_set_sink(ignore_trace);
+    trace_set_sink(NULL);
 }

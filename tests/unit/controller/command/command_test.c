@@ -12,21 +12,7 @@
     "> broker 2 zone=b\nOK, disk 1\n  v3: brokers 2\n" \
     "> broker 3 zone=c\nOK, disk 1\n  v4: brokers 3\n"
 
-static int open_script(void **state)
-{
-    static struct script script;
-    script_open(&script);
-    *state = &script;
-    return 0;
-}
-
-static int close_script(void **state)
-{
-    script_close(*state);
-    return 0;
-}
-
-TEST_IN(open_script, close_script, a_cluster_is_bootstrapped_once)
+TEST_IN(script_set_up, script_tear_down, a_cluster_is_bootstrapped_once)
 {
     script_check(*state, "> create orders\n"
                          "UNAVAILABLE: the cluster has not been bootstrapped yet\n"
@@ -37,7 +23,7 @@ TEST_IN(open_script, close_script, a_cluster_is_bootstrapped_once)
                          "> show\nindex 4 version 1 time 0\n");
 }
 
-TEST_IN(open_script, close_script, a_broker_registers_with_a_boot_that_rises)
+TEST_IN(script_set_up, script_tear_down, a_broker_registers_with_a_boot_that_rises)
 {
     script_check(*state,
                  "> bootstrap\nOK\n"
@@ -54,7 +40,7 @@ TEST_IN(open_script, close_script, a_broker_registers_with_a_boot_that_rises)
                  "broker 1 boot 6 disk 1 zone b alive replicas 0 preferred 0\n");
 }
 
-TEST_IN(open_script, close_script, a_new_disk_is_another_replica_and_nobody_elses)
+TEST_IN(script_set_up, script_tear_down, a_new_disk_is_another_replica_and_nobody_elses)
 {
     script_check(*state,
                  "> bootstrap\nOK\n"
@@ -69,7 +55,7 @@ TEST_IN(open_script, close_script, a_new_disk_is_another_replica_and_nobody_else
                  "restored from a copy; format it and start with an empty one\n");
 }
 
-TEST_IN(open_script, close_script, a_broker_without_zone_port_or_id_is_refused)
+TEST_IN(script_set_up, script_tear_down, a_broker_without_zone_port_or_id_is_refused)
 {
     script_check(*state, "> bootstrap\nOK\n"
                          "> broker 0\nINVALID: a broker's id and boot id begin at 1\n"
@@ -83,7 +69,7 @@ TEST_IN(open_script, close_script, a_broker_without_zone_port_or_id_is_refused)
                          "> show brokers\n");
 }
 
-TEST_IN(open_script, close_script, a_death_of_an_earlier_boot_is_ignored)
+TEST_IN(script_set_up, script_tear_down, a_death_of_an_earlier_boot_is_ignored)
 {
     script_check(*state, "> bootstrap\nOK\n"
                          "> broker 1 boot=5\nOK, disk 1\n  v2: brokers 1\n"
@@ -96,7 +82,7 @@ TEST_IN(open_script, close_script, a_death_of_an_earlier_boot_is_ignored)
                          "> broker 1 boot=5\nOK, disk 1\n  v4: brokers 1\n");
 }
 
-TEST_IN(open_script, close_script, a_stream_is_made_with_its_shards_in_their_first_epoch)
+TEST_IN(script_set_up, script_tear_down, a_stream_is_made_with_its_shards_in_their_first_epoch)
 {
     script_check(*state,
                  THREE_BROKERS "> create orders shards=2 time=5000\n"
@@ -119,7 +105,7 @@ TEST_IN(open_script, close_script, a_stream_is_made_with_its_shards_in_their_fir
                                "> show\nindex 7 version 6 time 5000\n");
 }
 
-TEST_IN(open_script, close_script, a_bad_stream_is_refused_with_a_sentence)
+TEST_IN(script_set_up, script_tear_down, a_bad_stream_is_refused_with_a_sentence)
 {
     char text[1024];
     char name[STREAM_NAME_MAX + 2];
@@ -150,7 +136,7 @@ TEST_IN(open_script, close_script, a_bad_stream_is_refused_with_a_sentence)
     script_check(*state, text);
 }
 
-TEST_IN(open_script, close_script, a_stream_needs_three_brokers_alive_in_three_zones)
+TEST_IN(script_set_up, script_tear_down, a_stream_needs_three_brokers_alive_in_three_zones)
 {
     script_check(*state,
                  "> bootstrap\nOK\n"
@@ -169,7 +155,7 @@ TEST_IN(open_script, close_script, a_stream_needs_three_brokers_alive_in_three_z
                  "PLACEMENT: 3 replicas need 3 brokers; 2 are alive, in zones: a, b\n");
 }
 
-TEST_IN(open_script, close_script, an_election_moves_only_along_its_epochs)
+TEST_IN(script_set_up, script_tear_down, an_election_moves_only_along_its_epochs)
 {
     script_check(*state, THREE_BROKERS
                  "> create s shards=2\nOK, stream 1 at version 5\n  v5: streams 1 shards 1/0,1/1\n"
@@ -196,7 +182,7 @@ TEST_IN(open_script, close_script, an_election_moves_only_along_its_epochs)
                  "stream 1 s ACTIVE hours 24 shards 2 waiting 0 created 0\n");
 }
 
-TEST_IN(open_script, close_script, a_replica_that_has_reported_is_made_once_and_for_all)
+TEST_IN(script_set_up, script_tear_down, a_replica_that_has_reported_is_made_once_and_for_all)
 {
     script_check(*state, THREE_BROKERS
                  "> create s\nOK, stream 1 at version 5\n  v5: streams 1 shards 1/0\n"
@@ -212,7 +198,8 @@ TEST_IN(open_script, close_script, a_replica_that_has_reported_is_made_once_and_
                  "shard 1/0 ACTIVE epoch 2 leader 2.1 boot 1 cfg 1:1.1!,2.1!,3.1! prefers 1\n");
 }
 
-TEST_IN(open_script, close_script, the_commands_of_an_entry_see_each_other_and_share_a_version)
+TEST_IN(script_set_up, script_tear_down,
+        the_commands_of_an_entry_see_each_other_and_share_a_version)
 {
     script_check(*state, THREE_BROKERS ">> create s\n"
                                        ">> create s\n"
@@ -227,7 +214,7 @@ TEST_IN(open_script, close_script, the_commands_of_an_entry_see_each_other_and_s
                                        "stream 1 s ACTIVE hours 24 shards 1 waiting 0 created 0\n");
 }
 
-TEST_IN(open_script, close_script, a_deleted_stream_goes_when_the_living_have_dropped_it)
+TEST_IN(script_set_up, script_tear_down, a_deleted_stream_goes_when_the_living_have_dropped_it)
 {
     script_check(*state, THREE_BROKERS
                  "> create s shards=2\nOK, stream 1 at version 5\n  v5: streams 1 shards 1/0,1/1\n"
@@ -263,7 +250,7 @@ TEST_IN(open_script, close_script, a_deleted_stream_goes_when_the_living_have_dr
                  "> show drops\n");
 }
 
-TEST_IN(open_script, close_script, a_death_finishes_a_deletion_that_waited_for_it)
+TEST_IN(script_set_up, script_tear_down, a_death_finishes_a_deletion_that_waited_for_it)
 {
     script_check(*state, THREE_BROKERS
                  "> create s\nOK, stream 1 at version 5\n  v5: streams 1 shards 1/0\n"
@@ -274,7 +261,7 @@ TEST_IN(open_script, close_script, a_death_finishes_a_deletion_that_waited_for_i
                  "> show streams\n");
 }
 
-TEST_IN(open_script, close_script, a_repeated_request_gets_its_first_result)
+TEST_IN(script_set_up, script_tear_down, a_repeated_request_gets_its_first_result)
 {
     script_check(*state, THREE_BROKERS
                  "> create s request=7\nOK, stream 1 at version 5\n  v5: streams 1 shards 1/0\n"
@@ -292,7 +279,7 @@ TEST_IN(open_script, close_script, a_repeated_request_gets_its_first_result)
                  "INVALID: producer ids come in blocks of 1 to 1048576\n");
 }
 
-TEST_IN(open_script, close_script, a_result_is_forgotten_after_a_day)
+TEST_IN(script_set_up, script_tear_down, a_result_is_forgotten_after_a_day)
 {
     script_check(*state, "> bootstrap\nOK\n"
                          "> producers request=1 time=1000\nOK, 1048576 from 1\n"
@@ -310,7 +297,7 @@ static const char long_script[] =
     "> create u shards=40 request=4\n> producers request=5\n> retention s hours=99\n"
     "> show brokers\n> show shards\n> show streams\n> show drops\n> show\n";
 
-TEST_IN(open_script, close_script, the_same_log_gives_the_same_rows_and_state_hash)
+TEST_IN(script_set_up, script_tear_down, the_same_log_gives_the_same_rows_and_state_hash)
 {
     struct script *first = *state;
     struct script second;
@@ -324,7 +311,7 @@ TEST_IN(open_script, close_script, the_same_log_gives_the_same_rows_and_state_ha
     script_close(&second);
 }
 
-TEST_IN(open_script, close_script, an_entry_that_was_applied_is_skipped)
+TEST_IN(script_set_up, script_tear_down, an_entry_that_was_applied_is_skipped)
 {
     struct script *script = *state;
     script_run(script, "> bootstrap\n> producers\n");
@@ -337,7 +324,7 @@ TEST_IN(open_script, close_script, an_entry_that_was_applied_is_skipped)
     assert_memory_equal(&before, db_meta(script->db), sizeof(before));
 }
 
-TEST_IN(open_script, close_script, what_is_not_a_command_stops_the_controller)
+TEST_IN(script_set_up, script_tear_down, what_is_not_a_command_stops_the_controller)
 {
     struct script *script = *state;
     struct command_results results;
@@ -352,7 +339,7 @@ TEST_IN(open_script, close_script, what_is_not_a_command_stops_the_controller)
 }
 
 /* Whoever skipped it would come to differ from those that know it. */
-TEST_IN(open_script, close_script, a_field_of_a_newer_version_stops_the_controller)
+TEST_IN(script_set_up, script_tear_down, a_field_of_a_newer_version_stops_the_controller)
 {
     struct script *script = *state;
     uint8_t cluster[CLUSTER_ID_BYTES] = {1}, entry[128] = {0x0a}, *at = entry + 2;

@@ -13,21 +13,7 @@
     "> active 1/0 epoch=1\nOK\n  v6: streams 1 shards 1/0\n"
 #define PLAIN "mode 0 record 0 monitoring 0 warm 0 "
 
-static int open_script(void **state)
-{
-    static struct script script;
-    script_open(&script);
-    *state = &script;
-    return 0;
-}
-
-static int close_script(void **state)
-{
-    script_close(*state);
-    return 0;
-}
-
-TEST_IN(open_script, close_script, a_change_makes_a_stream_updating_until_it_has_settled)
+TEST_IN(script_set_up, script_tear_down, a_change_makes_a_stream_updating_until_it_has_settled)
 {
     control_check(
         *state, ONE_STREAM
@@ -49,7 +35,7 @@ TEST_IN(open_script, close_script, a_change_makes_a_stream_updating_until_it_has
         "> attributes 1\nACTIVE mode 0 record 2048 monitoring 0 warm 0 change 1 updating 0\n");
 }
 
-TEST_IN(open_script, close_script, the_wait_for_the_third_copy_has_a_bound)
+TEST_IN(script_set_up, script_tear_down, the_wait_for_the_third_copy_has_a_bound)
 {
     control_check(*state,
                   ONE_STREAM "> control s third ms=50\nOK, UPDATING at v7 [stream]\n"
@@ -60,7 +46,7 @@ TEST_IN(open_script, close_script, the_wait_for_the_third_copy_has_a_bound)
                              "> control s third ms=4294967295\nOK, UPDATING at v10 [stream]\n");
 }
 
-TEST_IN(open_script, close_script, what_is_not_there_is_not_found)
+TEST_IN(script_set_up, script_tear_down, what_is_not_there_is_not_found)
 {
     control_check(*state, ONE_STREAM
                   "> control t record kib=2048\n"
@@ -72,7 +58,7 @@ TEST_IN(open_script, close_script, what_is_not_there_is_not_found)
                   "> control s record kib=2048 id=1\nOK, UPDATING at v7 [stream]\n");
 }
 
-TEST_IN(open_script, close_script, retention_goes_the_way_that_was_said)
+TEST_IN(script_set_up, script_tear_down, retention_goes_the_way_that_was_said)
 {
     control_check(
         *state, ONE_STREAM
@@ -94,7 +80,7 @@ TEST_IN(open_script, close_script, retention_goes_the_way_that_was_said)
         "> show streams\nstream 1 s UPDATING hours 24 shards 1 waiting 0 created 1000000\n");
 }
 
-TEST_IN(open_script, close_script, monitoring_answers_what_was_and_what_is)
+TEST_IN(script_set_up, script_tear_down, monitoring_answers_what_was_and_what_is)
 {
     control_check(*state, ONE_STREAM "> control s monitoring on=5\n"
                                      "OK, UPDATING at v7, monitoring 0 -> 5 [stream]\n"
@@ -109,7 +95,7 @@ TEST_IN(open_script, close_script, monitoring_answers_what_was_and_what_is)
                                      "OK, ACTIVE at v13 [stream]\n");
 }
 
-TEST_IN(open_script, close_script, consumers_come_and_go)
+TEST_IN(script_set_up, script_tear_down, consumers_come_and_go)
 {
     control_check(*state, ONE_STREAM
                   "> control s register consumer=b set=k:v time=2000000\n"
@@ -136,7 +122,7 @@ TEST_IN(open_script, close_script, consumers_come_and_go)
                   "  b:2002 CREATING\n");
 }
 
-TEST_IN(open_script, close_script, a_stream_has_so_many_consumers)
+TEST_IN(script_set_up, script_tear_down, a_stream_has_so_many_consumers)
 {
     char text[16 * 1024];
     int size = snprintf(text, sizeof(text), "%s", ONE_STREAM);
@@ -169,7 +155,7 @@ TEST_IN(open_script, close_script, a_stream_has_so_many_consumers)
     control_check(*state, text);
 }
 
-TEST_IN(open_script, close_script, a_stream_with_consumers_is_deleted_only_when_that_is_meant)
+TEST_IN(script_set_up, script_tear_down, a_stream_with_consumers_is_deleted_only_when_that_is_meant)
 {
     control_check(
         *state, ONE_STREAM
@@ -187,7 +173,7 @@ TEST_IN(open_script, close_script, a_stream_with_consumers_is_deleted_only_when_
         "> attributes 1\nGONE " PLAIN "change 0 updating 0\n");
 }
 
-TEST_IN(open_script, close_script, records_are_spread_in_on_demand_streams_only)
+TEST_IN(script_set_up, script_tear_down, records_are_spread_in_on_demand_streams_only)
 {
     control_check(
         *state, ONE_STREAM
@@ -208,7 +194,7 @@ TEST_IN(open_script, close_script, records_are_spread_in_on_demand_streams_only)
 }
 
 /* Controllers of before would refuse them: the command says that it has some. */
-TEST_IN(open_script, close_script, tags_may_have_colons_when_the_command_says_so)
+TEST_IN(script_set_up, script_tear_down, tags_may_have_colons_when_the_command_says_so)
 {
     control_check(
         *state, ONE_STREAM
@@ -222,7 +208,7 @@ TEST_IN(open_script, close_script, tags_may_have_colons_when_the_command_says_so
         "> attributes 1\nACTIVE " PLAIN "change 0 updating 0 tags cost:centre:4711\n");
 }
 
-TEST_IN(open_script, close_script, tags_are_kept_by_key)
+TEST_IN(script_set_up, script_tear_down, tags_are_kept_by_key)
 {
     control_check(
         *state, ONE_STREAM
@@ -244,7 +230,7 @@ TEST_IN(open_script, close_script, tags_are_kept_by_key)
         "change 0 updating 0 tags b:3,t100:t100,t101:t101,t102:t102,t103:t103,... 50\n");
 }
 
-TEST_IN(open_script, close_script, policies_are_of_streams_and_of_consumers)
+TEST_IN(script_set_up, script_tear_down, policies_are_of_streams_and_of_consumers)
 {
     control_check(*state, ONE_STREAM
                   "> control s policy text={}\nOK, ACTIVE at v7 [stream]\n"
@@ -265,7 +251,7 @@ TEST_IN(open_script, close_script, policies_are_of_streams_and_of_consumers)
                   "  c:1000 CREATING tags a:1\n");
 }
 
-TEST_IN(open_script, close_script, a_mode_changes_twice_a_day)
+TEST_IN(script_set_up, script_tear_down, a_mode_changes_twice_a_day)
 {
     control_check(
         *state, ONE_STREAM
@@ -293,7 +279,7 @@ TEST_IN(open_script, close_script, a_mode_changes_twice_a_day)
         "allows.\n");
 }
 
-TEST_IN(open_script, close_script, warm_throughput_needs_on_demand_and_the_commitment)
+TEST_IN(script_set_up, script_tear_down, warm_throughput_needs_on_demand_and_the_commitment)
 {
     control_check(
         *state, ONE_STREAM
@@ -320,7 +306,7 @@ TEST_IN(open_script, close_script, warm_throughput_needs_on_demand_and_the_commi
     "> ring create " K " alias=alias/k\nOK [settings]\n" \
     "> ring create " K2 " alias=alias/other\nOK [settings]\n"
 
-TEST_IN(open_script, close_script, encryption_starts_and_stops_with_its_key)
+TEST_IN(script_set_up, script_tear_down, encryption_starts_and_stops_with_its_key)
 {
     control_check(
         *state, ONE_STREAM TWO_KEYS
@@ -347,7 +333,7 @@ TEST_IN(open_script, close_script, encryption_starts_and_stops_with_its_key)
         "arn:aws:kms:us-east-1:000000000000:alias/other data-key 1 data-key 2\n");
 }
 
-TEST_IN(open_script, close_script, encryption_wants_a_key_that_may_be_used)
+TEST_IN(script_set_up, script_tear_down, encryption_wants_a_key_that_may_be_used)
 {
     control_check(
         *state, ONE_STREAM TWO_KEYS
@@ -369,7 +355,7 @@ TEST_IN(open_script, close_script, encryption_wants_a_key_that_may_be_used)
         "> control s encrypt key=alias/k ring=" K " version=1\nOK, UPDATING at v13 [stream]\n");
 }
 
-TEST_IN(open_script, close_script, a_rotated_key_gives_its_streams_new_data_keys)
+TEST_IN(script_set_up, script_tear_down, a_rotated_key_gives_its_streams_new_data_keys)
 {
     control_check(*state, ONE_STREAM TWO_KEYS
                   "> control s encrypt key=alias/k ring=" K " version=1\n"
@@ -386,7 +372,7 @@ TEST_IN(open_script, close_script, a_rotated_key_gives_its_streams_new_data_keys
                   "change 1 updating 0 key alias/k data-key 1 data-key 2/2\n");
 }
 
-TEST_IN(open_script, close_script, keys_of_the_ring_are_named_and_destroyed)
+TEST_IN(script_set_up, script_tear_down, keys_of_the_ring_are_named_and_destroyed)
 {
     control_check(*state,
                   "> bootstrap\nOK\n"
@@ -411,7 +397,7 @@ TEST_IN(open_script, close_script, keys_of_the_ring_are_named_and_destroyed)
                   "> ring enable " K2 "\nKEY_NOT_FOUND: the key ring has no key " K2 "\n");
 }
 
-TEST_IN(open_script, close_script, a_new_stream_keeps_to_the_limits_of_the_account)
+TEST_IN(script_set_up, script_tear_down, a_new_stream_keeps_to_the_limits_of_the_account)
 {
     control_check(
         *state, ONE_STREAM
@@ -436,7 +422,7 @@ TEST_IN(open_script, close_script, a_new_stream_keeps_to_the_limits_of_the_accou
         "> make v free=1\nOK, CREATING at v10 [stream]\n");
 }
 
-TEST_IN(open_script, close_script, a_commitment_lasts_a_day_at_least)
+TEST_IN(script_set_up, script_tear_down, a_commitment_lasts_a_day_at_least)
 {
     control_check(
         *state,
@@ -458,7 +444,7 @@ TEST_IN(open_script, close_script, a_commitment_lasts_a_day_at_least)
 }
 
 /* Whoever asks for a key does not know whether the first users are made before it. */
-TEST_IN(open_script, close_script, a_new_key_finds_or_makes_its_user)
+TEST_IN(script_set_up, script_tear_down, a_new_key_finds_or_makes_its_user)
 {
     control_check(*state, "> bootstrap\nOK\n"
                           "> key create WEIRAAAAAAAAAAAAAAAA name=joe\nOK [settings]\n"
@@ -470,7 +456,7 @@ TEST_IN(open_script, close_script, a_new_key_finds_or_makes_its_user)
                           "> key create WEIRDDDDDDDDDDDDDDDD name=ann existing=1\nOK [settings]\n");
 }
 
-TEST_IN(open_script, close_script, access_keys_are_made_switched_and_deleted)
+TEST_IN(script_set_up, script_tear_down, access_keys_are_made_switched_and_deleted)
 {
     control_check(
         *state,

@@ -13,20 +13,6 @@
     "> broker 2 zone=b\n" \
     "> broker 3 zone=c\n"
 
-static int open_script(void **state)
-{
-    static struct script script;
-    script_open(&script);
-    *state = &script;
-    return 0;
-}
-
-static int close_script(void **state)
-{
-    script_close(*state);
-    return 0;
-}
-
 struct seen {
     char text[4096]; /* the newest first */
     size_t count;
@@ -80,7 +66,8 @@ static void note(struct script *script, const char *by, uint64_t time_ms)
     apply(script, &command, by, time_ms);
 }
 
-TEST_IN(open_script, close_script, a_change_is_told_with_who_wanted_it_and_a_refused_one_is_not)
+TEST_IN(script_set_up, script_tear_down,
+        a_change_is_told_with_who_wanted_it_and_a_refused_one_is_not)
 {
     struct script *script = *state;
     (void)script_run(script, THREE_BROKERS "> create orders shards=2\n> create orders shards=3\n");
@@ -100,7 +87,7 @@ TEST_IN(open_script, close_script, a_change_is_told_with_who_wanted_it_and_a_ref
     assert_int_equal(look(script->db, (struct db_events_query){.stream = ""}).count, 5);
 }
 
-TEST_IN(open_script, close_script, events_are_found_by_time_and_number)
+TEST_IN(script_set_up, script_tear_down, events_are_found_by_time_and_number)
 {
     struct script *script = *state;
     (void)script_run(script, "> bootstrap\n");
@@ -113,7 +100,7 @@ TEST_IN(open_script, close_script, events_are_found_by_time_and_number)
     assert_int_equal(look(script->db, query).count, 1);
 }
 
-TEST_IN(open_script, close_script, events_are_bounded_in_number_and_age)
+TEST_IN(script_set_up, script_tear_down, events_are_bounded_in_number_and_age)
 {
     struct script *script = *state;
     (void)script_run(script, "> bootstrap\n");
@@ -137,7 +124,7 @@ static void count_leaderless(uint64_t shard, uint32_t broker, uint64_t since_ms,
     (*(size_t *)context)++;
 }
 
-TEST_IN(open_script, close_script,
+TEST_IN(script_set_up, script_tear_down,
         shards_that_lost_their_leader_are_one_event_when_they_have_another)
 {
     struct script *script = *state;

@@ -529,6 +529,20 @@ void script_open(struct script *script)
     assert_int_equal(db_open(script->path, &script->db, NULL), STATUS_OK);
 }
 
+int script_set_up(void **state)
+{
+    static struct script script;
+    script_open(&script);
+    *state = &script;
+    return 0;
+}
+
+int script_tear_down(void **state)
+{
+    script_close(*state);
+    return 0;
+}
+
 void script_restart(struct script *script)
 {
     db_close(script->db);

@@ -22,6 +22,9 @@ struct script {
 
 void script_open(struct script *script);
 void script_close(struct script *script);
+/* For TEST_IN(): the state is a script that is open. */
+int script_set_up(void **state);
+int script_tear_down(void **state);
 void script_restart(struct script *script);
 
 /* Runs the command lines of `text` (lines beginning with ">") and skips its others; returns the

@@ -15,26 +15,12 @@ static const char rows[] = "> bootstrap\n> broker 1 zone=a\n> broker 2 zone=b\n>
                            "> create t shards=2 hours=50\n";
 static const char show[] = "> show\n> show brokers\n> show streams\n> show shards\n> show drops\n";
 
-static int open_script(void **state)
-{
-    static struct script script;
-    script_open(&script);
-    *state = &script;
-    return 0;
-}
-
-static int close_script(void **state)
-{
-    script_close(*state);
-    return 0;
-}
-
 static void path_in(const struct script *script, const char *name, char out[128])
 {
     (void)snprintf(out, 128, "%s/%s", script->dir, name);
 }
 
-TEST_IN(open_script, close_script, rows_and_index_are_there_after_a_restart)
+TEST_IN(script_set_up, script_tear_down, rows_and_index_are_there_after_a_restart)
 {
     struct script *script = *state;
     (void)script_run(script, rows);
@@ -48,7 +34,7 @@ TEST_IN(open_script, close_script, rows_and_index_are_there_after_a_restart)
     free(before);
 }
 
-TEST_IN(open_script, close_script, an_uncommitted_entry_leaves_nothing)
+TEST_IN(script_set_up, script_tear_down, an_uncommitted_entry_leaves_nothing)
 {
     struct script *script = *state;
     (void)script_run(script, rows);
@@ -62,7 +48,7 @@ TEST_IN(open_script, close_script, an_uncommitted_entry_leaves_nothing)
     free(before);
 }
 
-TEST_IN(open_script, close_script, an_aborted_transaction_does_not_commit)
+TEST_IN(script_set_up, script_tear_down, an_aborted_transaction_does_not_commit)
 {
     struct script *script = *state;
     (void)script_run(script, "> bootstrap\n");
@@ -77,7 +63,7 @@ TEST_IN(open_script, close_script, an_aborted_transaction_does_not_commit)
     assert_int_equal(db_meta(script->db)->next_producer, 1);
 }
 
-TEST_IN(open_script, close_script, a_copy_taken_meanwhile_restores_all_rows_elsewhere)
+TEST_IN(script_set_up, script_tear_down, a_copy_taken_meanwhile_restores_all_rows_elsewhere)
 {
     struct script *script = *state;
     char copy[128];
@@ -129,7 +115,7 @@ static void damage_file(const char *path)
     assert_int_equal(fclose(file), 0);
 }
 
-TEST_IN(open_script, close_script, a_damaged_copy_is_refused_and_the_old_state_stays)
+TEST_IN(script_set_up, script_tear_down, a_damaged_copy_is_refused_and_the_old_state_stays)
 {
     struct script *script = *state;
     char copy[128];
@@ -149,7 +135,7 @@ TEST_IN(open_script, close_script, a_damaged_copy_is_refused_and_the_old_state_s
     free(before);
 }
 
-TEST_IN(open_script, close_script, a_copy_that_cannot_be_written_leaves_no_file)
+TEST_IN(script_set_up, script_tear_down, a_copy_that_cannot_be_written_leaves_no_file)
 {
     struct script *script = *state;
     (void)script_run(script, rows);
@@ -160,7 +146,7 @@ TEST_IN(open_script, close_script, a_copy_that_cannot_be_written_leaves_no_file)
     assert_int_equal(db_copy("/nowhere/state.db", "/nowhere/copy", &index, &error), STATUS_IO);
 }
 
-TEST_IN(open_script, close_script, a_foreign_or_newer_file_is_refused)
+TEST_IN(script_set_up, script_tear_down, a_foreign_or_newer_file_is_refused)
 {
     struct script *script = *state;
     char path[128];
@@ -190,7 +176,7 @@ TEST_IN(open_script, close_script, a_foreign_or_newer_file_is_refused)
     assert_int_equal(unlink(path), 0);
 }
 
-TEST_IN(open_script, close_script, a_write_that_fails_is_told_and_nothing_is_committed)
+TEST_IN(script_set_up, script_tear_down, a_write_that_fails_is_told_and_nothing_is_committed)
 {
     struct script *script = *state;
     (void)script_run(script, rows);
@@ -217,7 +203,7 @@ TEST_IN(open_script, close_script, a_write_that_fails_is_told_and_nothing_is_com
     assert_int_equal(sqlite3_close(sql), SQLITE_OK);
 }
 
-TEST_IN(open_script, close_script, the_wal_grows_until_a_checkpoint)
+TEST_IN(script_set_up, script_tear_down, the_wal_grows_until_a_checkpoint)
 {
     struct script *script = *state;
     (void)script_run(script, rows);
@@ -228,7 +214,7 @@ TEST_IN(open_script, close_script, the_wal_grows_until_a_checkpoint)
     assert_true(db_wal_pages(script->db) < pages);
 }
 
-TEST_IN(open_script, close_script, results_are_kept_up_to_a_number)
+TEST_IN(script_set_up, script_tear_down, results_are_kept_up_to_a_number)
 {
     struct script *script = *state;
     (void)script_run(script, "> bootstrap\n");

@@ -11,20 +11,6 @@ static const char rows[] = "> bootstrap\n> broker 1 zone=a\n> broker 2 zone=b\n>
                            "> create s shards=5 request=4\n> active 1/0\n> delete s\n"
                            "> create t shards=2 hours=50\n";
 
-static int open_script(void **state)
-{
-    static struct script script;
-    script_open(&script);
-    *state = &script;
-    return 0;
-}
-
-static int close_script(void **state)
-{
-    script_close(*state);
-    return 0;
-}
-
 static uint64_t digest_of(const char *path)
 {
     struct db_digest *digest = NULL;
@@ -44,7 +30,7 @@ static void edit(const char *path, const char *text)
     assert_int_equal(sqlite3_close(sql), SQLITE_OK);
 }
 
-TEST_IN(open_script, close_script, the_same_entries_give_the_same_digest)
+TEST_IN(script_set_up, script_tear_down, the_same_entries_give_the_same_digest)
 {
     struct script *script = *state;
     struct script other;
@@ -62,7 +48,7 @@ TEST_IN(open_script, close_script, the_same_entries_give_the_same_digest)
     script_close(&other);
 }
 
-TEST_IN(open_script, close_script, a_copy_has_the_digest_of_what_was_copied)
+TEST_IN(script_set_up, script_tear_down, a_copy_has_the_digest_of_what_was_copied)
 {
     const struct script *script = *state;
     char copy[128];
@@ -73,7 +59,7 @@ TEST_IN(open_script, close_script, a_copy_has_the_digest_of_what_was_copied)
     assert_true(digest_of(copy) == digest_of(script->path));
 }
 
-TEST_IN(open_script, close_script, one_changed_value_shows_and_its_way_back_too)
+TEST_IN(script_set_up, script_tear_down, one_changed_value_shows_and_its_way_back_too)
 {
     const struct script *script = *state;
     (void)script_run(*state, rows);
@@ -101,7 +87,7 @@ static uint64_t digest_after(struct db *db, const char *path, enum status status
 }
 
 /* Two versions apply the same entry, and refuse it in different words. */
-TEST_IN(open_script, close_script, what_was_done_matters_and_not_how_it_was_said)
+TEST_IN(script_set_up, script_tear_down, what_was_done_matters_and_not_how_it_was_said)
 {
     const struct script *one = *state;
     struct script other;
@@ -113,7 +99,7 @@ TEST_IN(open_script, close_script, what_was_done_matters_and_not_how_it_was_said
     script_close(&other);
 }
 
-TEST_IN(open_script, close_script, the_view_is_that_of_the_beginning)
+TEST_IN(script_set_up, script_tear_down, the_view_is_that_of_the_beginning)
 {
     struct script *script = *state;
     (void)script_run(script, rows);
@@ -137,7 +123,7 @@ TEST(a_file_that_is_no_database_gives_none)
     assert_null(digest);
 }
 
-TEST_IN(open_script, close_script, gathered_entries_reach_the_file_together_or_not_at_all)
+TEST_IN(script_set_up, script_tear_down, gathered_entries_reach_the_file_together_or_not_at_all)
 {
     struct script *script = *state;
     (void)script_run(script, rows);

@@ -289,3 +289,18 @@ const char *bench_own_name(void)
     freeaddrinfo(found);
     return "localhost";
 }
+
+int bench_set_up(void **state)
+{
+    *state = calloc(1, sizeof(struct bench));
+    assert_non_null(*state);
+    bench_init(*state);
+    return 0;
+}
+
+int bench_tear_down(void **state)
+{
+    bench_release(*state);
+    free(*state);
+    return 0;
+}

@@ -45,6 +45,9 @@ struct outcome {
 
 void bench_init(struct bench *bench);
 void bench_release(struct bench *bench);
+/* For TEST_IN(): the state is a bench. */
+int bench_set_up(void **state);
+int bench_tear_down(void **state);
 
 extern const struct session_handlers bench_handlers;
 

@@ -9,23 +9,6 @@
 #include "proto/net/session.h"
 #include "tests/support/test.h"
 
-static int set_up(void **state)
-{
-    struct bench *bench = calloc(1, sizeof(*bench));
-    assert_non_null(bench);
-
-    bench_init(bench);
-    *state = bench;
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    bench_release(*state);
-    free(*state);
-    return 0;
-}
-
 /* Opens a listener with these limits and dials it so often; returns how many were served. */
 static unsigned dialled(struct bench *bench, const struct net_source_limits *limits, unsigned count,
                         struct side *side)
@@ -56,14 +39,14 @@ static unsigned dialled(struct bench *bench, const struct net_source_limits *lim
     return opened;
 }
 
-TEST_IN(set_up, tear_down, one_address_may_have_only_so_many_connections)
+TEST_IN(bench_set_up, bench_tear_down, one_address_may_have_only_so_many_connections)
 {
     struct side side = {0};
     const struct net_source_limits limits = {.connections = 3};
     assert_int_equal(dialled(*state, &limits, 8, &side), 3);
 }
 
-TEST_IN(set_up, tear_down, one_address_may_make_only_so_many_connections_a_second)
+TEST_IN(bench_set_up, bench_tear_down, one_address_may_make_only_so_many_connections_a_second)
 {
     struct side side = {0};
     const struct net_source_limits limits = {.handshakes = 1};
@@ -116,7 +99,7 @@ static void close_crowd(struct crowd *crowd)
     bench_until(crowd->bench, &crowd->ours.closed, crowd->dialled);
 }
 
-TEST_IN(set_up, tear_down, users_leave_places_to_administrators_and_both_to_brokers)
+TEST_IN(bench_set_up, bench_tear_down, users_leave_places_to_administrators_and_both_to_brokers)
 {
     struct bench *bench = *state;
     struct crowd crowd;
@@ -135,7 +118,7 @@ TEST_IN(set_up, tear_down, users_leave_places_to_administrators_and_both_to_brok
     assert_string_equal(in, "uuuuuu-a-b-");
 }
 
-TEST_IN(set_up, tear_down, who_says_nothing_keeps_nobody_out)
+TEST_IN(bench_set_up, bench_tear_down, who_says_nothing_keeps_nobody_out)
 {
     enum { SILENT = 20 };
     struct bench *bench = *state;
@@ -240,7 +223,7 @@ static const char *begin_all(struct bench *bench, struct net_tls *tls, unsigned 
     return end_senders(&crowd, senders, SENDERS, gone);
 }
 
-TEST_IN(set_up, tear_down, frames_of_users_that_do_not_end_make_room)
+TEST_IN(bench_set_up, bench_tear_down, frames_of_users_that_do_not_end_make_room)
 {
     struct bench *bench = *state;
     struct net_tls *user = certs_tls(&bench->certs, CLUSTER_ONE, "user", "user");
@@ -249,7 +232,7 @@ TEST_IN(set_up, tear_down, frames_of_users_that_do_not_end_make_room)
     net_tls_close(user);
 }
 
-TEST_IN(set_up, tear_down, who_ends_its_frames_is_not_the_first_to_go)
+TEST_IN(bench_set_up, bench_tear_down, who_ends_its_frames_is_not_the_first_to_go)
 {
     struct bench *bench = *state;
     struct net_tls *user = certs_tls(&bench->certs, CLUSTER_ONE, "user", "user");

@@ -4,22 +4,6 @@
 
 #include "tests/support/test.h"
 
-static int set_up(void **state)
-{
-    struct bench *bench = calloc(1, sizeof(*bench));
-    assert_non_null(bench);
-    bench_init(bench);
-    *state = bench;
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    bench_release(*state);
-    free(*state);
-    return 0;
-}
-
 static struct net_link *open_link(struct bench *bench, uint16_t port)
 {
     struct session_options options = {
@@ -48,7 +32,7 @@ static void open_listener(struct bench *bench, uint16_t port)
                      STATUS_OK);
 }
 
-TEST_IN(set_up, tear_down, a_link_comes_back_when_the_listener_does)
+TEST_IN(bench_set_up, bench_tear_down, a_link_comes_back_when_the_listener_does)
 {
     struct bench *bench = *state;
     struct net_link *link = open_link(bench, bench->port);
@@ -72,7 +56,7 @@ TEST_IN(set_up, tear_down, a_link_comes_back_when_the_listener_does)
     assert_int_equal(bench->dialer.closed, closed + 1);
 }
 
-TEST_IN(set_up, tear_down, a_link_waits_longer_and_longer_for_who_does_not_come)
+TEST_IN(bench_set_up, bench_tear_down, a_link_waits_longer_and_longer_for_who_does_not_come)
 {
     struct bench *bench = *state;
     uint16_t port = bench->port;
@@ -88,7 +72,7 @@ TEST_IN(set_up, tear_down, a_link_waits_longer_and_longer_for_who_does_not_come)
     open_listener(bench, 0);
 }
 
-TEST_IN(set_up, tear_down, a_link_to_nobody_may_be_closed_at_once)
+TEST_IN(bench_set_up, bench_tear_down, a_link_to_nobody_may_be_closed_at_once)
 {
     struct bench *bench = *state;
     struct net_link *link = open_link(bench, bench->port);
@@ -98,7 +82,7 @@ TEST_IN(set_up, tear_down, a_link_to_nobody_may_be_closed_at_once)
     assert_int_equal(bench->dialer.closed, 0);
 }
 
-TEST_IN(set_up, tear_down, a_session_that_lived_long_is_redialled_at_once)
+TEST_IN(bench_set_up, bench_tear_down, a_session_that_lived_long_is_redialled_at_once)
 {
     struct bench *bench = *state;
     struct net_link *link = open_link(bench, bench->port);
@@ -116,7 +100,7 @@ TEST_IN(set_up, tear_down, a_session_that_lived_long_is_redialled_at_once)
     net_link_close(link);
 }
 
-TEST_IN(set_up, tear_down, a_link_moves_to_another_address)
+TEST_IN(bench_set_up, bench_tear_down, a_link_moves_to_another_address)
 {
     struct bench *bench = *state;
     struct net_listener *first = bench->listener;
@@ -133,7 +117,7 @@ TEST_IN(set_up, tear_down, a_link_moves_to_another_address)
     net_link_close(link);
 }
 
-TEST_IN(set_up, tear_down, a_name_that_nobody_has_is_told)
+TEST_IN(bench_set_up, bench_tear_down, a_name_that_nobody_has_is_told)
 {
     struct bench *bench = *state;
     struct session_options options = {
@@ -160,7 +144,7 @@ static void each_open_session_of_a_listener_is_visited(struct session *session, 
     (*count)++;
 }
 
-TEST_IN(set_up, tear_down, a_listener_knows_its_sessions)
+TEST_IN(bench_set_up, bench_tear_down, a_listener_knows_its_sessions)
 {
     struct bench *bench = *state;
     unsigned count = 0;

@@ -17,28 +17,10 @@
 #include "proto/wire/frame.h"
 #include "tests/support/test.h"
 
-static void swallow(enum trace_level level, const char *part, const char *text)
-{
-    (void)level;
-    (void)part;
-    (void)text;
-}
-
 static int set_up(void **state)
 {
-    struct bench *bench = calloc(1, sizeof(*bench));
-    assert_non_null(bench);
-    trace_set_sink(swallow);
-    bench_init(bench);
-    *state = bench;
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    bench_release(*state);
-    free(*state);
-    return 0;
+    trace_set_sink(NULL);
+    return bench_set_up(state);
 }
 
 /* Dials with this certificate and checks how both sides tell of the end. */
@@ -54,7 +36,7 @@ static void expect_refusal(struct bench *bench, struct net_tls *tls, enum rpc_ro
     assert_string_equal(status_name(bench->accepted.why), status_name(listener_why));
 }
 
-TEST_IN(set_up, tear_down, a_certificate_of_another_authority_is_refused_by_the_dialler)
+TEST_IN(set_up, bench_tear_down, a_certificate_of_another_authority_is_refused_by_the_dialler)
 {
     struct bench *bench = *state;
     struct certs other;
@@ -67,7 +49,7 @@ TEST_IN(set_up, tear_down, a_certificate_of_another_authority_is_refused_by_the_
     certs_release(&other);
 }
 
-TEST_IN(set_up, tear_down, a_certificate_of_another_authority_is_refused_by_the_listener)
+TEST_IN(set_up, bench_tear_down, a_certificate_of_another_authority_is_refused_by_the_listener)
 {
     struct bench *bench = *state;
     struct certs other;
@@ -85,7 +67,7 @@ TEST_IN(set_up, tear_down, a_certificate_of_another_authority_is_refused_by_the_
     certs_release(&other);
 }
 
-TEST_IN(set_up, tear_down, another_cluster_is_refused)
+TEST_IN(set_up, bench_tear_down, another_cluster_is_refused)
 {
     struct bench *bench = *state;
     struct net_tls *tls = certs_tls(&bench->certs, CLUSTER_TWO, "broker", "broker-1");
@@ -93,7 +75,7 @@ TEST_IN(set_up, tear_down, another_cluster_is_refused)
     net_tls_close(tls);
 }
 
-TEST_IN(set_up, tear_down, somebody_else_at_the_address_is_refused)
+TEST_IN(set_up, bench_tear_down, somebody_else_at_the_address_is_refused)
 {
     struct bench *bench = *state;
     expect_refusal(bench, bench->dialer_tls, RPC_ROLE_BROKER, 3, STATUS_WRONG_IDENTITY,
@@ -101,7 +83,7 @@ TEST_IN(set_up, tear_down, somebody_else_at_the_address_is_refused)
     assert_non_null(strstr(bench->dialer.why_text, "we expected broker-3 there"));
 }
 
-TEST_IN(set_up, tear_down, another_role_at_the_address_is_refused)
+TEST_IN(set_up, bench_tear_down, another_role_at_the_address_is_refused)
 {
     struct bench *bench = *state;
     expect_refusal(bench, bench->dialer_tls, RPC_ROLE_CONTROLLER, 0, STATUS_WRONG_IDENTITY,
@@ -109,7 +91,7 @@ TEST_IN(set_up, tear_down, another_role_at_the_address_is_refused)
     assert_non_null(strstr(bench->dialer.why_text, "we expected a controller there"));
 }
 
-TEST_IN(set_up, tear_down, an_expired_certificate_is_not_even_opened)
+TEST_IN(set_up, bench_tear_down, an_expired_certificate_is_not_even_opened)
 {
     struct bench *bench = *state;
     struct net_tls *tls = NULL;
@@ -124,7 +106,7 @@ TEST_IN(set_up, tear_down, an_expired_certificate_is_not_even_opened)
     assert_non_null(strstr(error.text, "not valid yet"));
 }
 
-TEST_IN(set_up, tear_down, bad_files_are_named)
+TEST_IN(set_up, bench_tear_down, bad_files_are_named)
 {
     struct bench *bench = *state;
     struct net_tls *tls = NULL;
@@ -169,7 +151,7 @@ static int raw_connect(struct bench *bench, bool slow)
     return fd;
 }
 
-TEST_IN(set_up, tear_down, garbage_instead_of_tls_ends_the_connection_only)
+TEST_IN(set_up, bench_tear_down, garbage_instead_of_tls_ends_the_connection_only)
 {
     struct bench *bench = *state;
     static const char *const garbage[] = {
@@ -188,7 +170,7 @@ TEST_IN(set_up, tear_down, garbage_instead_of_tls_ends_the_connection_only)
     bench_connect(bench);
 }
 
-TEST_IN(set_up, tear_down, a_half_open_connection_is_noticed)
+TEST_IN(set_up, bench_tear_down, a_half_open_connection_is_noticed)
 {
     struct bench *bench = *state;
     int fd = raw_connect(bench, false);
@@ -304,7 +286,7 @@ static void expect_end(struct bench *bench, struct hostile *hostile, enum status
     hostile_close(hostile);
 }
 
-TEST_IN(set_up, tear_down, a_name_that_is_not_the_certificates_is_refused)
+TEST_IN(set_up, bench_tear_down, a_name_that_is_not_the_certificates_is_refused)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -314,7 +296,7 @@ TEST_IN(set_up, tear_down, a_name_that_is_not_the_certificates_is_refused)
     expect_end(bench, &hostile, STATUS_WRONG_IDENTITY);
 }
 
-TEST_IN(set_up, tear_down, a_protocol_of_the_future_is_refused)
+TEST_IN(set_up, bench_tear_down, a_protocol_of_the_future_is_refused)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -325,7 +307,7 @@ TEST_IN(set_up, tear_down, a_protocol_of_the_future_is_refused)
 }
 
 /* The release after this one speaks ours, too: the newest version that both know counts. */
-TEST_IN(set_up, tear_down, a_newer_release_is_spoken_to_as_before)
+TEST_IN(set_up, bench_tear_down, a_newer_release_is_spoken_to_as_before)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -340,7 +322,7 @@ TEST_IN(set_up, tear_down, a_newer_release_is_spoken_to_as_before)
     expect_end(bench, &hostile, STATUS_UNAVAILABLE);
 }
 
-TEST_IN(set_up, tear_down, anything_before_hello_ends_the_connection)
+TEST_IN(set_up, bench_tear_down, anything_before_hello_ends_the_connection)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -361,7 +343,7 @@ static void hostile_enter(struct bench *bench, struct hostile *hostile, bool slo
     assert_int_equal(hostile_reply(bench, hostile), STATUS_OK);
 }
 
-TEST_IN(set_up, tear_down, a_bad_frame_ends_the_connection)
+TEST_IN(set_up, bench_tear_down, a_bad_frame_ends_the_connection)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -372,7 +354,7 @@ TEST_IN(set_up, tear_down, a_bad_frame_ends_the_connection)
     expect_end(bench, &hostile, STATUS_CORRUPT);
 }
 
-TEST_IN(set_up, tear_down, a_frame_that_says_it_is_huge_ends_the_connection)
+TEST_IN(set_up, bench_tear_down, a_frame_that_says_it_is_huge_ends_the_connection)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -385,7 +367,7 @@ TEST_IN(set_up, tear_down, a_frame_that_says_it_is_huge_ends_the_connection)
     expect_end(bench, &hostile, STATUS_TOO_LARGE);
 }
 
-TEST_IN(set_up, tear_down, a_message_that_its_role_may_not_send_ends_the_connection)
+TEST_IN(set_up, bench_tear_down, a_message_that_its_role_may_not_send_ends_the_connection)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -397,7 +379,7 @@ TEST_IN(set_up, tear_down, a_message_that_its_role_may_not_send_ends_the_connect
     expect_end(bench, &hostile, STATUS_DENIED);
 }
 
-TEST_IN(set_up, tear_down, a_call_outside_the_table_is_answered_and_the_connection_stays)
+TEST_IN(set_up, bench_tear_down, a_call_outside_the_table_is_answered_and_the_connection_stays)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -422,7 +404,7 @@ TEST_IN(set_up, tear_down, a_call_outside_the_table_is_answered_and_the_connecti
 }
 
 /* A frame of which one byte comes at a time. */
-TEST_IN(set_up, tear_down, a_frame_in_single_bytes_is_a_frame)
+TEST_IN(set_up, bench_tear_down, a_frame_in_single_bytes_is_a_frame)
 {
     struct bench *bench = *state;
     struct hostile hostile;
@@ -460,7 +442,7 @@ static bool pump(struct bench *bench, struct hostile *hostile, struct bytes call
     return moved;
 }
 
-TEST_IN(set_up, tear_down, who_does_not_read_its_replies_is_not_read_either)
+TEST_IN(set_up, bench_tear_down, who_does_not_read_its_replies_is_not_read_either)
 {
     enum { CALLS = 120, CALL_BYTES = 1 << 20, IDLE_TURNS = 50, STUCK_TURNS = 30000 };
     struct bench *bench = *state;
@@ -502,7 +484,7 @@ TEST_IN(set_up, tear_down, who_does_not_read_its_replies_is_not_read_either)
 
 /* Each request for new keys is answered by TLS itself; whoever reads none of the answers would fill
  * the memory, and on a public port needs no certificate for it. */
-TEST_IN(set_up, tear_down, who_asks_for_new_keys_without_end_is_cut_off)
+TEST_IN(set_up, bench_tear_down, who_asks_for_new_keys_without_end_is_cut_off)
 {
     enum { REQUESTS = 200000, AT_ONCE = 1000 };
     struct bench *bench = *state;
@@ -523,7 +505,7 @@ TEST_IN(set_up, tear_down, who_asks_for_new_keys_without_end_is_cut_off)
     expect_end(bench, &hostile, STATUS_CORRUPT);
 }
 
-TEST_IN(set_up, tear_down, connections_beyond_the_limit_are_turned_away)
+TEST_IN(set_up, bench_tear_down, connections_beyond_the_limit_are_turned_away)
 {
     struct bench *bench = *state;
     struct net_listener *small = NULL;
@@ -555,7 +537,7 @@ TEST_IN(set_up, tear_down, connections_beyond_the_limit_are_turned_away)
     assert_int_equal(side.why, STATUS_CLOSING);
 }
 
-TEST_IN(set_up, tear_down, an_address_in_use_is_named)
+TEST_IN(set_up, bench_tear_down, an_address_in_use_is_named)
 {
     struct bench *bench = *state;
     struct net_listener *listener = NULL;

@@ -6,22 +6,12 @@
 
 static int set_up(void **state)
 {
-    struct bench *bench = calloc(1, sizeof(*bench));
-    assert_non_null(bench);
-    bench_init(bench);
-    bench_connect(bench);
-    *state = bench;
+    (void)bench_set_up(state);
+    bench_connect(*state);
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    bench_release(*state);
-    free(*state);
-    return 0;
-}
-
-TEST_IN(set_up, tear_down, both_sides_know_who_the_other_is)
+TEST_IN(set_up, bench_tear_down, both_sides_know_who_the_other_is)
 {
     struct bench *bench = *state;
     const struct rpc_identity *listener = session_peer(bench->dialer.session);
@@ -34,7 +24,7 @@ TEST_IN(set_up, tear_down, both_sides_know_who_the_other_is)
     assert_int_equal(dialer->boot, 11);
 }
 
-TEST_IN(set_up, tear_down, a_call_gets_its_reply_whatever_its_size)
+TEST_IN(set_up, bench_tear_down, a_call_gets_its_reply_whatever_its_size)
 {
     struct bench *bench = *state;
     static const size_t sizes[] = {
@@ -57,7 +47,7 @@ TEST_IN(set_up, tear_down, a_call_gets_its_reply_whatever_its_size)
     }
 }
 
-TEST_IN(set_up, tear_down, calls_go_both_ways)
+TEST_IN(set_up, bench_tear_down, calls_go_both_ways)
 {
     struct bench *bench = *state;
     struct outcome there, back;
@@ -69,7 +59,7 @@ TEST_IN(set_up, tear_down, calls_go_both_ways)
     assert_int_equal(back.offset, 2);
 }
 
-TEST_IN(set_up, tear_down, many_calls_at_once_find_their_replies)
+TEST_IN(set_up, bench_tear_down, many_calls_at_once_find_their_replies)
 {
     struct bench *bench = *state;
     enum { CALLS = SESSION_CALLS_MAX };
@@ -89,7 +79,7 @@ TEST_IN(set_up, tear_down, many_calls_at_once_find_their_replies)
     free(outcomes);
 }
 
-TEST_IN(set_up, tear_down, an_error_brings_its_sentence_and_hint)
+TEST_IN(set_up, bench_tear_down, an_error_brings_its_sentence_and_hint)
 {
     struct bench *bench = *state;
     struct outcome outcome;
@@ -101,7 +91,7 @@ TEST_IN(set_up, tear_down, an_error_brings_its_sentence_and_hint)
     assert_string_equal(outcome.hint, "broker-7");
 }
 
-TEST_IN(set_up, tear_down, a_stream_has_many_replies_and_one_last)
+TEST_IN(set_up, bench_tear_down, a_stream_has_many_replies_and_one_last)
 {
     struct bench *bench = *state;
     struct outcome outcome;
@@ -112,7 +102,7 @@ TEST_IN(set_up, tear_down, a_stream_has_many_replies_and_one_last)
     assert_int_equal(outcome.offset, 2);
 }
 
-TEST_IN(set_up, tear_down, a_call_that_is_late_times_out_and_is_cancelled_there)
+TEST_IN(set_up, bench_tear_down, a_call_that_is_late_times_out_and_is_cancelled_there)
 {
     struct bench *bench = *state;
     struct outcome outcome;
@@ -128,7 +118,7 @@ TEST_IN(set_up, tear_down, a_call_that_is_late_times_out_and_is_cancelled_there)
     assert_non_null(bench->dialer.session);
 }
 
-TEST_IN(set_up, tear_down, cancelling_tells_both_sides_and_not_from_inside)
+TEST_IN(set_up, bench_tear_down, cancelling_tells_both_sides_and_not_from_inside)
 {
     struct bench *bench = *state;
     struct outcome outcome;
@@ -146,7 +136,7 @@ TEST_IN(set_up, tear_down, cancelling_tells_both_sides_and_not_from_inside)
     session_reply(bench->accepted.call, (struct session_payload){0});
 }
 
-TEST_IN(set_up, tear_down, the_end_of_a_session_ends_its_calls)
+TEST_IN(set_up, bench_tear_down, the_end_of_a_session_ends_its_calls)
 {
     struct bench *bench = *state;
     struct outcome sent, unsent;
@@ -185,7 +175,7 @@ static void on_first_done(struct session_request *request, const struct session_
     session_cancel(&pair->second.request);
 }
 
-TEST_IN(set_up, tear_down, one_ending_call_may_cancel_another)
+TEST_IN(set_up, bench_tear_down, one_ending_call_may_cancel_another)
 {
     struct bench *bench = *state;
     struct pair pair = {0};
@@ -205,7 +195,7 @@ TEST_IN(set_up, tear_down, one_ending_call_may_cancel_another)
     assert_int_equal(pair.second.status, STATUS_CANCELLED);
 }
 
-TEST_IN(set_up, tear_down, messages_arrive_in_order)
+TEST_IN(set_up, bench_tear_down, messages_arrive_in_order)
 {
     struct bench *bench = *state;
     for (size_t i = 0; i < 1000; i++) {
@@ -215,7 +205,7 @@ TEST_IN(set_up, tear_down, messages_arrive_in_order)
     assert_int_equal(bench->accepted.attachment.size, 999);
 }
 
-TEST_IN(set_up, tear_down, what_is_too_large_is_refused_at_the_source)
+TEST_IN(set_up, bench_tear_down, what_is_too_large_is_refused_at_the_source)
 {
     struct bench *bench = *state;
     struct outcome outcome;
@@ -230,14 +220,14 @@ TEST_IN(set_up, tear_down, what_is_too_large_is_refused_at_the_source)
     bench_until(bench, &bench->accepted.messaged, 1);
 }
 
-TEST_IN(set_up, tear_down, a_method_that_the_roles_forbid_is_not_even_sent)
+TEST_IN(set_up, bench_tear_down, a_method_that_the_roles_forbid_is_not_even_sent)
 {
     struct bench *bench = *state;
     assert_int_equal(session_send(bench->dialer.session, RPC_FENCE, (struct session_payload){0}),
                      STATUS_DENIED);
 }
 
-TEST_IN(set_up, tear_down, a_slow_reader_makes_busy_and_then_writable)
+TEST_IN(set_up, bench_tear_down, a_slow_reader_makes_busy_and_then_writable)
 {
     struct bench *bench = *state;
     enum status status = STATUS_OK;
@@ -259,7 +249,7 @@ TEST_IN(set_up, tear_down, a_slow_reader_makes_busy_and_then_writable)
     assert_int_equal(bench->dialer.writable, 1);
 }
 
-TEST_IN(set_up, tear_down, both_sides_may_be_busy_and_neither_waits_for_ever)
+TEST_IN(set_up, bench_tear_down, both_sides_may_be_busy_and_neither_waits_for_ever)
 {
     struct bench *bench = *state;
     struct session *sides[] = {bench->dialer.session, bench->accepted.session};
