@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "http/internal.h"
 
 static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -22,11 +23,6 @@ void connection_arm(struct http_connection *connection, uint64_t at_ms)
     if (net_timer_start(connection->server->loop, timer, at_ms, on_deadline) != STATUS_OK) {
         connection_abort(connection, STATUS_NO_MEMORY, "no memory for a timer");
     }
-}
-
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* The head of a request, or the wait for one. UINT64_MAX: neither is on. */
@@ -76,7 +72,7 @@ static bool network_is_stalled(struct http_connection *connection, uint64_t now,
     }
     uint64_t at =
         connection->taken_ms + (is_streaming ? limits->stream_stall_ms : limits->stall_ms);
-    *next_ms = earlier(*next_ms, at);
+    *next_ms = min_u64(*next_ms, at);
     return at <= now;
 }
 
@@ -103,7 +99,7 @@ static void look_at_exchanges(struct http_connection *connection, uint64_t now, 
             exchange_refuse(exchange,
                             (struct http_refusal){408, "The request's body came too slowly."});
         } else {
-            *next_ms = earlier(*next_ms, earlier(body, stall));
+            *next_ms = min_u64(*next_ms, min_u64(body, stall));
         }
     }
 }
@@ -127,12 +123,12 @@ static void on_deadline(struct net_timer *timer)
     if (head_ms <= now) {
         head_is_late(connection);
     } else {
-        next_ms = earlier(next_ms, head_ms);
+        next_ms = min_u64(next_ms, head_ms);
     }
     look_at_exchanges(connection, now, &next_ms);
     /* A deadline that has passed without an end of the connection is looked at again. */
     enum { AGAIN_MS = 5000 };
-    connection_arm(connection, head_ms <= now ? earlier(next_ms, now + AGAIN_MS) : next_ms);
+    connection_arm(connection, head_ms <= now ? min_u64(next_ms, now + AGAIN_MS) : next_ms);
 }
 
 /* ---- ending ---- */

@@ -111,7 +111,7 @@ PURE = ("iam/", "tables/", "delivery/window/", "broker/health/", "broker/kept/",
         "controller/moves/",
         "controller/placement/", "controller/rejoin/", "controller/reshard/", "controller/scaling/", "controller/zone/",
         "controller/lag/")
-IMPURE = r"#\s*include <(uv|sqlite3|liburing|openssl/.*|time|pthread|unistd|sys/.*)\.?h?>"
+IMPURE = r'#\s*include (<(uv|sqlite3|liburing|openssl/.*|time|pthread|unistd|sys/.*)\.?h?>|"base/clock.h")'
 BANNED = {"strcpy": "bytes", "strcat": "bytes", "sprintf": "snprintf", "atoi": "a parser that can fail",
           "rand": "rng_next", "time": "the clock you were given", "gettimeofday": "the clock you were given",
           "strtok": "a reader", "alloca": "a bounded buffer"}

@@ -58,8 +58,6 @@ struct live {
     struct weir_error error;
 };
 
-int64_t live_clock_ms(void); /* Unix */
-
 /* ---- shards ---- */
 
 bool shards_begin(struct live *live);

@@ -5,6 +5,7 @@
 
 #include "analytics/live/internal.h"
 #include "base/array.h"
+#include "base/clock.h"
 
 static void on_rows(void *context, size_t shard, size_t stream, const struct batch *rows,
                     const struct weir_mark *marks)
@@ -63,7 +64,7 @@ static bool next_record(struct live *live, struct shard *shard)
 static bool position_is_due(const struct live *live)
 {
     return live->options->position && !live->course.is_silent &&
-           llabs(live_clock_ms() - live->told) >= POSITION_MS;
+           llabs((int64_t)clock_unix_ms() - live->told) >= POSITION_MS;
 }
 
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
@@ -110,7 +111,7 @@ static bool tell_position(struct live *live, bool is_end)
         (!is_end && !position_is_due(live))) {
         return true;
     }
-    live->told = live_clock_ms();
+    live->told = (int64_t)clock_unix_ms();
     if (!outputs_flush(live->outputs, &live->error)) {
         return false;
     }
@@ -131,10 +132,10 @@ static bool step(struct live *live)
 /* What goes on may be another text, whose windows have other rows. */
 static bool halt(struct live *live)
 {
-    int64_t began = live_clock_ms();
+    int64_t began = (int64_t)clock_unix_ms();
     course_halt(&live->course);
     while (live->options->position && !course_has_halted(&live->course) &&
-           llabs(live_clock_ms() - began) < HALT_MS) {
+           llabs((int64_t)clock_unix_ms() - began) < HALT_MS) {
         if (!step(live)) {
             return false;
         }

@@ -3,13 +3,7 @@
 #include <time.h>
 
 #include "analytics/live/internal.h"
-
-int64_t live_clock_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
+#include "base/clock.h"
 
 /* ---- the client's thread ---- */
 
@@ -49,7 +43,7 @@ static bool fail(struct live *live, enum weir_status status, const char *text)
 static bool ask(struct shard *shard)
 {
     struct live *live = shard->live;
-    bool rests = live_clock_ms() < shard->rests_until;
+    bool rests = (int64_t)clock_unix_ms() < shard->rests_until;
     if (rests || shard->is_asked || shard->has_ended || shard->queued == QUEUE_MAX ||
         !shard->reader) {
         return true;
@@ -152,11 +146,11 @@ static void compare_clocks(struct live *live)
     const struct weir_app_request request = {.action = WEIR_APP_LIST};
     struct weir_apps *apps = NULL;
     struct weir_error ignored;
-    int64_t before = live_clock_ms();
+    int64_t before = (int64_t)clock_unix_ms();
     if (weir_app(live->options->client, &request, live->options->timeout_ms, &apps, &ignored) ==
             WEIR_OK &&
         apps->time_ms > 0) {
-        live->clock_ahead_ms = (before + live_clock_ms()) / 2 - (int64_t)apps->time_ms;
+        live->clock_ahead_ms = (before + (int64_t)clock_unix_ms()) / 2 - (int64_t)apps->time_ms;
     }
     weir_apps_free(apps);
 }
@@ -199,7 +193,9 @@ static int64_t idle_time(const struct live *live, const struct weir_records *rec
     if (records->promised_ms != 0) {
         return (int64_t)records->promised_ms - PROMISE_MARGIN_MS;
     }
-    return live->options->identity ? 0 : live_clock_ms() - live->clock_ahead_ms - IDLE_MARGIN_MS;
+    return live->options->identity
+               ? 0
+               : (int64_t)clock_unix_ms() - live->clock_ahead_ms - IDLE_MARGIN_MS;
 }
 
 bool shard_update(struct shard *shard)
@@ -258,7 +254,8 @@ static bool take(struct shard *shard)
         is_good = end_shard(shard, records);
     } else if (records->at_tip && shard->queued == 0) {
         int64_t time = idle_time(shard->live, records);
-        shard->rests_until = shard->live->options->until_now ? live_clock_ms() + IDLE_PAUSE_MS : 0;
+        shard->rests_until =
+            shard->live->options->until_now ? (int64_t)clock_unix_ms() + IDLE_PAUSE_MS : 0;
         shard->time = time > shard->time ? time : shard->time;
         is_good = shard_update(shard);
     } else {
@@ -270,19 +267,15 @@ static bool take(struct shard *shard)
 
 bool shards_take(struct live *live, uint32_t wait_ms)
 {
-    struct timespec until;
     for (struct shard *s = live->shards; s; s = s->next) {
         if (s->rests_until != 0 && !ask(s)) {
             return false;
         }
     }
-    (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_nsec += (long)wait_ms * 1000000;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
+    const struct timespec until = clock_after_ms(wait_ms);
     (void)pthread_mutex_lock(&live->lock);
     while (wait_ms > 0 && list_empty(&live->arrived) &&
-           pthread_cond_timedwait(&live->news, &live->lock, &until) == 0) {
+           clock_wait(&live->news, &live->lock, until)) {
     }
     bool is_good = true;
     while (is_good && !list_empty(&live->arrived)) {

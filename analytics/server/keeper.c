@@ -1,7 +1,7 @@
 #include <stdlib.h>
-#include <time.h>
 
 #include "analytics/server/server.h"
+#include "base/clock.h"
 #include "base/trace.h"
 
 enum { LOOK_MS = 500, CALL_MS = 5000 };
@@ -145,14 +145,9 @@ static void look(struct server *server)
 
 static bool wait_for_next(struct server *server)
 {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_nsec += LOOK_MS * 1000000L;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
     (void)pthread_mutex_lock(&server->lock);
     if (!server->quit && !server->has_news) {
-        (void)pthread_cond_timedwait(&server->wake, &server->lock, &until);
+        (void)clock_wait(&server->wake, &server->lock, clock_after_ms(LOOK_MS));
     }
     server->has_news = false;
     bool goes_on = !server->quit;

@@ -2,9 +2,9 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "analytics/server/server.h"
+#include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/trace.h"
 #include "process/daemon.h"
@@ -59,9 +59,7 @@ struct program {
 
 static double lag_seconds(const struct live_counts *counts)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    double lag = (double)now.tv_sec - (double)counts->time_ms / 1000;
+    double lag = ((double)clock_unix_ms() - (double)counts->time_ms) / 1000;
     return counts->time_ms > 0 && lag > 0 ? lag : 0;
 }
 

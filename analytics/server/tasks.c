@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "analytics/server/server.h"
+#include "base/clock.h"
 #include "base/trace.h"
 
 enum { CALL_MS = 10000, PAUSE_MS = 100, PAUSES_AFTER_FAILURE = 20, IDENTITY_BYTES = 64 };
@@ -138,11 +138,10 @@ static bool run_once(struct task_thread *task)
 static void *run(void *context)
 {
     struct task_thread *task = context;
-    const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
     while (!is_stopped(task)) {
         int pauses = run_once(task) ? PAUSES_AFTER_FAILURE : 1;
         for (int i = 0; i < pauses && !is_stopped(task); i++) {
-            (void)nanosleep(&pause, NULL);
+            clock_sleep_ms(PAUSE_MS);
         }
     }
     (void)pthread_mutex_lock(&task->slot->lock);

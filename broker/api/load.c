@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/minmax.h"
+
 enum {
     TABLE_SLOTS = 1024,
     AWS_WRITE_BYTES = 1024 * 1024,
@@ -165,11 +167,6 @@ static uint64_t permille(uint64_t amount, uint64_t elapsed_ms, uint64_t capacity
     return used < PERMILLE_MAX ? used : PERMILLE_MAX;
 }
 
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t or_aws(uint64_t limit, uint64_t aws)
 {
     return limit == 0 ? aws : limit;
@@ -226,9 +223,9 @@ bool loads_take(struct loads *loads, uint64_t shard, struct hash_range range, ui
                        (counters->write_exceeded - before.write_exceeded);
     uint64_t used = permille(counters->in_bytes - before.in_bytes, elapsed_ms,
                              or_aws(capacity->write_bytes, AWS_WRITE_BYTES));
-    used = greater(
+    used = max_u64(
         used, permille(records, elapsed_ms, or_aws(capacity->write_records, AWS_WRITE_RECORDS)));
-    used = greater(used, permille(counters->out_bytes - before.out_bytes, elapsed_ms,
+    used = max_u64(used, permille(counters->out_bytes - before.out_bytes, elapsed_ms,
                                   or_aws(capacity->read_bytes, AWS_READ_BYTES)));
     *out = (struct api_load){.shard = shard, .permille = (uint32_t)used};
     find_split(e, range, out);

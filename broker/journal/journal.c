@@ -3,9 +3,9 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "broker/journal/append.h"
 #include "broker/journal/private.h"
 
@@ -54,13 +54,6 @@ enum status journal_open(const struct journal_options *options, struct journal *
     return STATUS_OK;
 }
 
-static uint64_t clock_us(void)
-{
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
 static void submit_next(struct journal *j)
 {
     CHECK(!j->in_flight);
@@ -71,7 +64,7 @@ static void submit_next(struct journal *j)
     j->in_flight = true;
     j->writes++;
     j->bytes_written += j->flight.bytes;
-    j->flight_us = clock_us();
+    j->flight_us = clock_steady_us();
     if (j->flight.position < j->ring.size && j->next_position >= j->ring.size) {
         /* The ring comes round: all of its memory is in use anyway, and will stay so. Of its second
          * image only what a block may reach into, for the pages would count twice. */
@@ -155,7 +148,7 @@ static void complete(struct journal *j, enum status status)
         j->out = STATUS_IO; /* for ever: what the disk holds now is unknown */
         return;
     }
-    histogram_note(&j->took, clock_us() - j->flight_us);
+    histogram_note(&j->took, clock_steady_us() - j->flight_us);
     j->synced_lsn = j->flight.last_lsn;
     j->synced_position = j->flight.position + j->flight.bytes;
     for (uint32_t i = 0; i < j->file_count; i++) {
@@ -368,7 +361,7 @@ void journal_view(const struct journal *j, struct journal_view *out)
         .writes = j->writes,
         .bytes_written = j->bytes_written,
         .synced = j->took,
-        .in_flight_us = j->in_flight ? clock_us() - j->flight_us : 0,
+        .in_flight_us = j->in_flight ? clock_steady_us() - j->flight_us : 0,
     };
     for (uint32_t i = 0; i < j->file_count; i++) {
         out->files += j->file[i].state != FILE_ABSENT ? 1 : 0;

@@ -71,7 +71,7 @@ struct admin_job {
     struct admin_way way;
     struct waiter *waiter; /* when way.waits */
     char stream[STREAM_NAME_MAX + 1];
-    uint64_t deadline_ms; /* handle_now_ms() */
+    uint64_t deadline_ms; /* clock_steady_ms() */
     struct cluster_call call;
     struct stream_find find;
     struct net_timer timer;

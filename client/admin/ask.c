@@ -2,11 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/admin/admin.h"
 
 uint32_t admin_left_ms(const struct admin_job *job)
 {
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     return job->deadline_ms > now ? (uint32_t)(job->deadline_ms - now) : 1;
 }
 
@@ -112,7 +113,7 @@ NODISCARD static enum status job_new(struct weir_client *client,
     job->question = *question;
     job->question.body = body;
     job->way = *way;
-    job->deadline_ms = handle_now_ms() + handle_timeout(way->timeout_ms);
+    job->deadline_ms = clock_steady_ms() + handle_timeout(way->timeout_ms);
     list_init(&job->watcher.node);
     (void)snprintf(job->stream, sizeof(job->stream), "%s",
                    question->stream == NULL ? "" : question->stream);
@@ -194,7 +195,7 @@ static void looked(struct cluster_call *done, const struct cluster_reply *reply)
     bool has_happened = reply->status == STATUS_OK && is_settled(wait, reply->body);
     /* A look that fails has lasted until the time was over. */
     bool is_late = reply->status == STATUS_OK
-                       ? !has_happened && handle_now_ms() >= job->deadline_ms
+                       ? !has_happened && clock_steady_ms() >= job->deadline_ms
                        : reply->status == STATUS_UNAVAILABLE || reply->status == STATUS_TIMEOUT;
     if (is_late) {
         admin_finish(job, STATUS_TIMEOUT, wait->late, NULL);
@@ -206,7 +207,7 @@ static void looked(struct cluster_call *done, const struct cluster_reply *reply)
     } else {
         job->watcher.changed = on_change;
         cluster_watch(job->client->cluster, &job->watcher);
-        handle_timer(job->client, &job->timer, handle_now_ms() + wait->every_ms, look);
+        handle_timer(job->client, &job->timer, clock_steady_ms() + wait->every_ms, look);
     }
 }
 

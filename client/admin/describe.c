@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/admin/admin.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/wire/seqnum.h"
@@ -330,7 +331,7 @@ static void begin_asking(struct describe *describe)
     struct weir_client *client = describe->job->client;
     describe->watcher.changed = brokers_changed;
     cluster_watch(client->cluster, &describe->watcher);
-    handle_timer(client, &describe->patience, handle_now_ms() + LEADERS_PATIENCE_MS,
+    handle_timer(client, &describe->patience, clock_steady_ms() + LEADERS_PATIENCE_MS,
                  out_of_patience);
     send_asks(describe);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/handle/handle.h"
 #include "proto/schema/process.pb-c.h"
 
@@ -26,7 +27,7 @@ struct processes {
     struct weir_client *client;
     struct ask *asks;
     size_t count, left;
-    uint64_t deadline_ms; /* handle_now_ms() */
+    uint64_t deadline_ms; /* clock_steady_ms() */
     struct net_timer timer;
     struct waiter waiter;
 };
@@ -149,7 +150,7 @@ static void opened(struct session *session)
     struct ask *ask = session_data(session);
     static const enum rpc_method methods[] = {RPC_PROCESS_METRICS, RPC_PROCESS_LOG, RPC_LOG_LEVEL,
                                               RPC_AUDIT_LOG, RPC_AUDIT_LOG};
-    uint64_t now = handle_now_ms(), deadline = ask->all->deadline_ms;
+    uint64_t now = clock_steady_ms(), deadline = ask->all->deadline_ms;
     struct session_payload payload = {0};
     if (ask->from->question == WEIR_PROCESS_LOG_LEVEL) {
         payload.body = &ask->level.base;
@@ -254,7 +255,7 @@ enum weir_status weir_processes_ask(struct weir_client *client, const struct wei
     }
     struct processes all = {.client = client,
                             .count = count,
-                            .deadline_ms = handle_now_ms() + handle_timeout(timeout_ms)};
+                            .deadline_ms = clock_steady_ms() + handle_timeout(timeout_ms)};
     struct error why = {0};
     all.asks = calloc(count + 1, sizeof(*all.asks));
     enum status status = all.asks == NULL ? error_set(&why, STATUS_NO_MEMORY, "out of memory")

@@ -2,7 +2,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
+
+#include "base/clock.h"
 
 struct application application_of(const struct weir_definitions *list,
                                   const struct weir_definition *row)
@@ -26,9 +27,9 @@ struct application application_of(const struct weir_definitions *list,
         (void)snprintf(view.report.trouble, sizeof(view.report.trouble),
                        "there is no room for its position: delete it and create it again");
     }
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    int64_t behind = view.report.time_ms > 0 ? now.tv_sec - view.report.time_ms / 1000 : 0;
+    int64_t behind = view.report.time_ms > 0
+                         ? (int64_t)(clock_unix_ms() / 1000) - view.report.time_ms / 1000
+                         : 0;
     view.behind_s = behind > 0 ? (uint64_t)behind : 0;
     view.state = row->paused                      ? "STOPPED"
                  : !is_known                      ? "STARTING"

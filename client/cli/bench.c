@@ -6,8 +6,9 @@
 #include <string.h>
 #include <sys/random.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "base/clock.h"
 
 enum {
     OPEN_WAIT_MS = 30000,  /* until all consumers are at the tip */
@@ -15,18 +16,6 @@ enum {
     VIEW_MS = 500,
     LOOK_MS = 20,
 };
-
-uint64_t bench_now_us(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
-static void nap(uint32_t ms)
-{
-    (void)nanosleep(&(struct timespec){.tv_nsec = (long)ms * 1000000}, NULL);
-}
 
 /* All producers and consumers at one moment. */
 struct totals {
@@ -58,7 +47,7 @@ static void add_stats(struct weir_producer_stats *sum, const struct weir_produce
 static void look(struct bench *bench, struct totals *out)
 {
     struct weir_producer_stats one;
-    *out = (struct totals){.at_us = bench_now_us()};
+    *out = (struct totals){.at_us = clock_steady_us()};
     for (uint32_t i = 0; i < bench->options.producers; i++) {
         weir_producer_stats(bench->producers[i].producer, &one);
         add_stats(&out->put, &one);
@@ -113,7 +102,7 @@ static void view(const struct bench *bench, const struct totals *before, const s
 static int wait_for_consumers(struct bench *bench)
 {
     struct totals totals;
-    uint64_t until_us = bench_now_us() + OPEN_WAIT_MS * UINT64_C(1000);
+    uint64_t until_us = clock_steady_us() + OPEN_WAIT_MS * UINT64_C(1000);
     do {
         look(bench, &totals);
         if (totals.problem != NULL) {
@@ -122,8 +111,8 @@ static int wait_for_consumers(struct bench *bench)
         if (totals.opening == 0) {
             return EXIT_CODE_OK;
         }
-        nap(LOOK_MS);
-    } while (bench_now_us() < until_us);
+        clock_sleep_ms(LOOK_MS);
+    } while (clock_steady_us() < until_us);
     return program_fail(bench->program, WEIR_TIMEOUT, "the shards have no leaders");
 }
 
@@ -133,9 +122,9 @@ static void watch(struct bench *bench)
     uint64_t end_us = bench->begin_us + bench->options.duration_ms * UINT64_C(1000);
     struct totals before, now;
     look(bench, &before);
-    while (bench_now_us() < end_us) {
-        nap(LOOK_MS);
-        if (live && bench_now_us() - before.at_us >= VIEW_MS * UINT64_C(1000)) {
+    while (clock_steady_us() < end_us) {
+        clock_sleep_ms(LOOK_MS);
+        if (live && clock_steady_us() - before.at_us >= VIEW_MS * UINT64_C(1000)) {
             look(bench, &now);
             view(bench, &before, &now);
             before = now;
@@ -149,11 +138,11 @@ static void watch(struct bench *bench)
 /* Until the consumers have what was stored, or it takes too long. */
 static void drain(struct bench *bench, struct totals *out)
 {
-    uint64_t until_us = bench_now_us() + DRAIN_WAIT_MS * UINT64_C(1000);
+    uint64_t until_us = clock_steady_us() + DRAIN_WAIT_MS * UINT64_C(1000);
     look(bench, out);
-    while (bench->options.producers > 0 && out->problem == NULL && bench_now_us() < until_us &&
+    while (bench->options.producers > 0 && out->problem == NULL && clock_steady_us() < until_us &&
            out->got < out->put.records_acked * bench->options.consumers) {
-        nap(LOOK_MS);
+        clock_sleep_ms(LOOK_MS);
         look(bench, out);
     }
 }
@@ -258,14 +247,14 @@ static int run(struct bench *bench)
         return code;
     }
     struct result result = {.cpu_us = cpu_us()};
-    bench->begin_us = bench_now_us();
+    bench->begin_us = clock_steady_us();
     code = bench_producers_start(bench);
     if (code == EXIT_CODE_OK) {
         watch(bench);
     }
     int last = bench_producers_join(bench);
     code = code == EXIT_CODE_OK ? last : code;
-    result.seconds = (double)(bench_now_us() - bench->begin_us) / 1e6;
+    result.seconds = (double)(clock_steady_us() - bench->begin_us) / 1e6;
     drain(bench, &result.totals);
     result.cpu_us = cpu_us() - result.cpu_us;
     if (bench->program->json) {

@@ -59,8 +59,6 @@ struct bench {
     struct bench_consumer consumers[BENCH_SIDES_MAX];
 };
 
-uint64_t bench_now_us(void);
-
 /* bench_put.c */
 int bench_producers_open(struct bench *bench);
 int bench_producers_start(struct bench *bench);

@@ -2,9 +2,9 @@
  * in the callbacks of its handle. */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "client/cli/bench.h"
 
 enum { WAIT_MS = 5000 };
@@ -86,10 +86,8 @@ static double took_ms(const struct bench *bench, const struct weir_read_record *
 
 static void count(struct bench_consumer *c, const struct weir_records *records)
 {
-    struct timespec wall;
-    (void)clock_gettime(CLOCK_REALTIME, &wall);
-    uint64_t wall_ms = (uint64_t)wall.tv_sec * 1000 + (uint64_t)wall.tv_nsec / 1000000;
-    uint64_t now_us = bench_now_us();
+    uint64_t wall_ms = clock_unix_ms();
+    uint64_t now_us = clock_steady_us();
     (void)pthread_mutex_lock(&c->lock);
     for (size_t i = 0; i < records->count; i++) {
         const struct weir_read_record *record = &records->records[i];

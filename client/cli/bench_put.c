@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "client/cli/bench.h"
 
 enum { SLACK_US = 1000 /* a thread sleeps no shorter */ };
@@ -80,7 +81,7 @@ static void *put_records(void *data)
     }
     uint64_t end_us = bench->begin_us + o->duration_ms * UINT64_C(1000);
     uint64_t now_us;
-    while (p->status == WEIR_OK && (now_us = bench_now_us()) < end_us) {
+    while (p->status == WEIR_OK && (now_us = clock_steady_us()) < end_us) {
         if (sent >= due(bench, now_us)) {
             (void)nanosleep(&(struct timespec){.tv_nsec = SLACK_US * 1000}, NULL);
             continue;

@@ -9,8 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "base/clock.h"
 
 enum { LINE_MAX_BYTES = 16 * 1024 * 1024, EXIT_MS = 5000, TERM_MS = 2000, STEP_MS = 10 };
 
@@ -110,19 +111,12 @@ enum status child_start(char *const *command, struct child **out, struct error *
     return STATUS_OK;
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static int patience(uint64_t begin, uint32_t timeout_ms)
 {
     if (timeout_ms == 0) {
         return -1;
     }
-    uint64_t spent = now_ms() - begin;
+    uint64_t spent = clock_steady_ms() - begin;
     return spent >= timeout_ms ? 0 : (int)(timeout_ms - spent);
 }
 
@@ -162,7 +156,7 @@ NODISCARD static enum status wait_for(struct child *child, bool writing, uint64_
 enum status child_write(struct child *child, struct bytes text, uint32_t timeout_ms,
                         struct error *error)
 {
-    uint64_t begin = now_ms();
+    uint64_t begin = clock_steady_ms();
     enum status status = STATUS_OK;
     while (status == STATUS_OK && text.size > 0) {
         ssize_t put = write(child->in, text.data, text.size);
@@ -203,7 +197,7 @@ static const char *how_it_ended(struct child *child, char out[64])
 enum status child_read(struct child *child, uint32_t timeout_ms, struct bytes *out,
                        struct error *error)
 {
-    uint64_t begin = now_ms();
+    uint64_t begin = clock_steady_ms();
     enum status status = STATUS_OK;
     buf_consume(&child->output, child->line);
     child->line = 0;

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "client/cli/child.h"
 #include "client/cli/multilang.h"
 #include "client/cli/worker.h"
@@ -225,12 +225,10 @@ static enum weir_processed on_initialised(struct weir_lease *lease,
  * when these are the newest records. */
 static uint64_t behind_ms(const struct weir_delivery *delivery)
 {
-    struct timespec now;
     if (delivery->behind_records == 0 || delivery->count == 0) {
         return 0;
     }
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    uint64_t now_ms = clock_unix_ms();
     uint64_t last_ms = delivery->records[delivery->count - 1].position.arrival_ms;
     return now_ms > last_ms + delivery->behind_ms ? now_ms - last_ms : delivery->behind_ms;
 }

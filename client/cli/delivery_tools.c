@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "client/cli/delivery.h"
 #include "client/cli/place.h"
 #include "delivery/spec/report.h"
@@ -38,9 +38,8 @@ static int wait_for_results(struct program *program, const char *name)
     struct weir_error error = {0};
     for (uint32_t past = 0; past < program->timeout_ms; past += POLL_MS) {
         struct weir_definitions *list = NULL;
-        struct timespec step = {.tv_nsec = POLL_MS * 1000000L};
         size_t good = 0, bad = 0;
-        (void)nanosleep(&step, NULL);
+        clock_sleep_ms(POLL_MS);
         if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
             return program_error(program, &error);
         }
@@ -134,8 +133,7 @@ static bool choose_worker(struct program *program, const char *name, struct redr
 {
     struct weir_error error;
     for (uint32_t past = 0; past < WORKER_WAIT_MS && out->worker[0] == '\0'; past += POLL_MS) {
-        struct timespec step = {.tv_nsec = past == 0 ? 0 : POLL_MS * 1000000L};
-        (void)nanosleep(&step, NULL);
+        clock_sleep_ms(past == 0 ? 0 : POLL_MS);
         if (find_worker(program, name, out, &error) != WEIR_OK) {
             (void)program_error(program, &error);
             return false;
@@ -178,8 +176,7 @@ static int wait_until_redriven(struct program *program, const char *name)
             return UNHEARD;
         }
         struct weir_definitions *list = NULL;
-        struct timespec step = {.tv_nsec = POLL_MS * 1000000L};
-        (void)nanosleep(&step, NULL);
+        clock_sleep_ms(POLL_MS);
         if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
             return program_error(program, &error);
         }

@@ -7,9 +7,9 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/list.h"
 #include "client/cli/pick.h"
 #include "client/cli/place.h"
@@ -96,16 +96,9 @@ static void add(struct get *get, const char *shard, const struct weir_read_recor
     }
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static void show_progress(struct get *get)
 {
-    uint64_t now = now_ms();
+    uint64_t now = clock_steady_ms();
     if (get->progress && now >= get->shown_ms + PROGRESS_MS) {
         uint64_t took_ms = now > get->begin_ms ? now - get->begin_ms : 1;
         program_progress("%" PRIu64 " records, %" PRIu64 " a second", get->printed,
@@ -520,7 +513,7 @@ int run_get(struct program *program, const char *const *words)
     (void)pthread_mutex_init(&get.lock, NULL);
     (void)pthread_cond_init(&get.news, NULL);
     get.progress = isatty(STDERR_FILENO) != 0 && isatty(STDOUT_FILENO) == 0 && !program->quiet;
-    get.begin_ms = now_ms();
+    get.begin_ms = clock_steady_ms();
     int code = make_shards(&get, shard);
     if (code != EXIT_CODE_OK) {
         get.left = 0; /* what was begun comes, and is closed */

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <weir/app.h>
 
@@ -10,18 +9,12 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include "base/clock.h"
 #include "client/cli/judge.h"
 #include "client/cli/processes.h"
 #include "client/cli/prom.h"
 
 enum { ANSWER_MS = 2000 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* Ours: what the connection was made with. */
 static void look_at_certificate(struct judge *judge, const struct program *program)
@@ -34,7 +27,7 @@ static void look_at_certificate(struct judge *judge, const struct program *progr
     if (certificate != NULL &&
         ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) == 1) {
         int64_t left_ms = ((int64_t)days * 86400 + seconds) * 1000;
-        uint64_t now = now_ms();
+        uint64_t now = clock_unix_ms();
         judge_certificate(judge, path, left_ms > 0 ? now + (uint64_t)left_ms : now, now);
     }
     X509_free(certificate);
@@ -79,7 +72,7 @@ static void look_at_metrics(struct judge *judge, const char *name, const char *t
     double value = 0;
     while (prom_next(&at, "weir_certificate_end_seconds", "file", label, &value)) {
         (void)snprintf(whose, sizeof(whose), "%.40s (%s)", name, label);
-        judge_certificate(judge, whose, value > 0 ? (uint64_t)value * 1000 : 0, now_ms());
+        judge_certificate(judge, whose, value > 0 ? (uint64_t)value * 1000 : 0, clock_unix_ms());
     }
     at = text;
     while (prom_next(&at, "weir_limit_used_ratio", "limit", label, &value)) {

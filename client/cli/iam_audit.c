@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "client/cli/iam.h"
 #include "client/cli/processes.h"
 #include "iam/rights/rights.h"
@@ -328,9 +329,7 @@ static bool is_first_of_resource(const struct events *events, size_t at)
 static void keep_used(struct events *events)
 {
     char since[32];
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    time_t from = now.tv_sec - (time_t)DAYS * 24 * 60 * 60;
+    time_t from = (time_t)(clock_unix_ms() / 1000) - (time_t)DAYS * 24 * 60 * 60;
     struct tm tm;
     size_t count = 0;
     if (gmtime_r(&from, &tm) == NULL || strftime(since, sizeof(since), "%FT%TZ", &tm) == 0) {

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "client/cli/names.h"
 
 enum { LOOK_EVERY_MS = 300 };
@@ -191,8 +191,7 @@ static int follow(struct program *program, uint32_t broker, struct weir_moves *m
                                 program->timeout, moving);
         }
         uint32_t pause_ms = left_ms < LOOK_EVERY_MS ? left_ms : LOOK_EVERY_MS;
-        const struct timespec pause = {.tv_nsec = pause_ms * 1000000L};
-        (void)nanosleep(&pause, NULL);
+        clock_sleep_ms(pause_ms);
         struct weir_error error;
         if (weir_moves_status(program->client, ask_ms(program), &moves, &error) != WEIR_OK) {
             return program_error(program, &error);

@@ -2,8 +2,8 @@
 
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/moment.h"
 
 enum { SEQUENCE_DIGITS_MIN = 40 /* of 56; moments have 19 at most */ };
@@ -58,11 +58,8 @@ bool place_wants_more(const char *word)
 
 static enum status read_moment(const char *text, struct read_place *out, struct error *error)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
     out->from = WEIR_AT_TIMESTAMP;
-    return moment_read(text, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000,
-                       &out->timestamp_ms, error);
+    return moment_read(text, clock_unix_ms(), &out->timestamp_ms, error);
 }
 
 enum status place_read(const char *word, const char *more, struct read_place *out,

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/nearest.h"
 #include "client/cli/place.h"
@@ -41,16 +41,9 @@ static int exit_code_of(enum weir_status status)
     }
 }
 
-static uint64_t monotonic_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 uint32_t program_left_ms(const struct program *program)
 {
-    uint64_t now_ms = monotonic_ms();
+    uint64_t now_ms = clock_steady_ms();
     if (program->until_ms == 0) {
         return program->timeout_ms;
     }
@@ -399,7 +392,7 @@ int program_main(const char *name, const char *const *help, const struct command
     enum status status = parse(&program, argc, argv, &error);
     if (status == STATUS_OK && program.timeout != NULL) {
         status = args_duration(program.timeout, "--timeout", &program.timeout_ms, &error);
-        program.until_ms = monotonic_ms() + program.timeout_ms;
+        program.until_ms = clock_steady_ms() + program.timeout_ms;
     }
     if (status != STATUS_OK) {
         return usage(&program, error.text);

@@ -10,9 +10,9 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/limits.h"
 #include "client/cli/judge.h"
 #include "client/cli/lines.h"
@@ -44,13 +44,6 @@ struct put {
     uint64_t read, acked, failed;
     bool done, log_failed, timed_out;
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* ---- acknowledgements: the handle's thread ---- */
 
@@ -107,7 +100,7 @@ static void acked(const struct weir_ack *ack, void *context)
 
 static void show_progress(const struct put *put)
 {
-    double seconds = (double)(now_ms() - put->begin_ms) / 1000;
+    double seconds = (double)(clock_steady_ms() - put->begin_ms) / 1000;
     double rate = seconds > 0 ? (double)put->acked / seconds : 0;
     program_progress("%" PRIu64 " read, %" PRIu64 " acknowledged, %.0f a second, %" PRIu64
                      " failed",
@@ -131,24 +124,19 @@ static void *report(void *data)
     struct put *put = data;
     /* Not over the lines that somebody is typing. */
     bool progress = isatty(STDERR_FILENO) != 0 && isatty(STDIN_FILENO) == 0 && !put->program->quiet;
-    uint64_t shown_ms = now_ms();
+    uint64_t shown_ms = clock_steady_ms();
     (void)pthread_mutex_lock(&put->lock);
     while (!put->done || put->acks.size > 0) {
-        if (progress && now_ms() - shown_ms >= PROGRESS_MS) {
+        if (progress && clock_steady_ms() - shown_ms >= PROGRESS_MS) {
             show_progress(put);
-            shown_ms = now_ms();
+            shown_ms = clock_steady_ms();
         }
         if (put->acks.size > 0) {
             write_acks(put);
             continue;
         }
-        struct timespec until;
-        (void)clock_gettime(CLOCK_REALTIME, &until);
-        until.tv_nsec += PROGRESS_MS * 1000000L;
-        until.tv_sec += until.tv_nsec / 1000000000L;
-        until.tv_nsec %= 1000000000L;
         if (progress) {
-            (void)pthread_cond_timedwait(&put->news, &put->lock, &until);
+            (void)clock_wait(&put->news, &put->lock, clock_after_ms(PROGRESS_MS));
         } else {
             (void)pthread_cond_wait(&put->news, &put->lock);
         }
@@ -408,7 +396,7 @@ static void tell_why(const struct put *put)
 
 static int summary(struct put *put, int code)
 {
-    double seconds = (double)(now_ms() - put->begin_ms) / 1000;
+    double seconds = (double)(clock_steady_ms() - put->begin_ms) / 1000;
     double rate = seconds > 0 ? (double)put->acked / seconds : 0;
     if (put->log_failed) {
         code = program_fail(put->program, WEIR_IO,
@@ -474,7 +462,7 @@ int run_put(struct program *program, const char *const *words)
                            &put.producer, &error) != WEIR_OK) {
         code = program_error(program, &error);
     } else {
-        put.begin_ms = now_ms();
+        put.begin_ms = clock_steady_ms();
         code = put_all(&put);
         weir_producer_close(put.producer);
     }

@@ -4,7 +4,8 @@
 #include <signal.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <time.h>
+
+#include "base/clock.h"
 
 enum { SAME_MS = 100 };
 
@@ -20,9 +21,7 @@ void signals_end_by(int number)
 static void on_signal(int number)
 {
     int keep = errno;
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    uint64_t now_ms = clock_steady_ms();
     if (first_ms == 0) {
         first_ms = now_ms;
         stop_command(number);

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "client/cli/applications.h"
 #include "client/cli/sql.h"
 #include "client/cli/text.h"
@@ -248,7 +248,6 @@ static void wait_for_worker(struct program *program, const char *name)
     for (uint32_t past = 0; past < WAIT_MS; past += POLL_MS) {
         struct applications list;
         struct weir_error error;
-        const struct timespec step = {.tv_nsec = POLL_MS * 1000000L};
         if (applications_take(program, program->timeout_ms, &list, &error) != WEIR_OK) {
             break;
         }
@@ -261,7 +260,7 @@ static void wait_for_worker(struct program *program, const char *name)
         if (!waits) {
             return;
         }
-        (void)nanosleep(&step, NULL);
+        clock_sleep_ms(POLL_MS);
     }
     (void)fprintf(stderr, "%s: no worker has taken the new text yet: is a weir-analyst running?\n",
                   program->name);

@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/stream_name.h"
 #include "client/cli/figures.h"
 #include "client/cli/program.h"
@@ -44,7 +44,7 @@ static enum weir_status create_stream(struct program *program, const char *name,
             (void)fprintf(stderr, "weirctl: %s; waiting up to %d s for the others\n", error->text,
                           START_MS / 1000);
         }
-        (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_AGAIN_MS * 1000000L}, NULL);
+        clock_sleep_ms(LOOK_AGAIN_MS);
     }
 }
 

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <termios.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/stream_name.h"
 #include "client/cli/judge.h"
 #include "client/cli/text.h"
@@ -23,13 +23,6 @@ enum {
     COLUMNS_DEFAULT = 80,
     ROWS_DEFAULT = 24,
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* NULL: there are too many, or it is none of the users'. */
 static struct stream_view *stream_of(struct view *view, const char *name)
@@ -118,7 +111,7 @@ static struct view *view_take(struct program *program, struct weir_error *error)
         free(view);
         return NULL;
     }
-    view->at_ms = now_ms();
+    view->at_ms = clock_steady_ms();
     view->broker_count = view->processes.cluster->broker_count;
     view->brokers = calloc(view->broker_count + 1, sizeof(*view->brokers));
     if (view->brokers == NULL) {
@@ -406,7 +399,8 @@ static void terminal_end(void)
 /* Until `until`, a key, or another size. False: it is over. */
 static bool wait_until(uint64_t until)
 {
-    for (uint64_t now = now_ms(); now < until && ended == 0 && resized == 0; now = now_ms()) {
+    for (uint64_t now = clock_steady_ms(); now < until && ended == 0 && resized == 0;
+         now = clock_steady_ms()) {
         struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
         if (poll(&input, 1, (int)(until - now)) <= 0) {
             continue;
@@ -449,7 +443,7 @@ static int watch(struct program *program, uint32_t interval_ms)
         if (view == NULL) {
             (void)printf("\033[H\033[2J%s\n", error.text);
             (void)fflush(stdout);
-            on = wait_until(now_ms() + interval_ms);
+            on = wait_until(clock_steady_ms() + interval_ms);
             continue;
         }
         if (rates != NULL) {
@@ -476,9 +470,7 @@ static int once(struct program *program, uint32_t interval_ms)
     if (before == NULL) {
         return program_error(program, &error);
     }
-    const struct timespec pause = {.tv_sec = interval_ms / 1000,
-                                   .tv_nsec = (long)(interval_ms % 1000) * 1000000};
-    (void)nanosleep(&pause, NULL);
+    clock_sleep_ms(interval_ms);
     struct view *view = view_take(program, &error);
     struct view *rates = view == NULL ? NULL : view_rates(view, before);
     int code = EXIT_CODE_OK;

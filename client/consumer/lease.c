@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/consumer/consumer.h"
 #include "client/reader/reader.h"
 
@@ -27,7 +28,7 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
 {
     struct weir_lease *lease = context;
     struct weir_consumer *consumer = lease->consumer;
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     if (reader != NULL && reader->stream != (uint32_t)(lease->core.shard >> 32)) {
         weir_reader_close(reader); /* the lease of the old one goes away soon */
         consumer_trouble(consumer, lease, STATUS_NOT_FOUND,
@@ -85,7 +86,7 @@ void lease_open(struct weir_lease *lease)
     const struct route_shard *row = row_of(lease);
     if (row == NULL) {
         cluster_doubt(consumer->client->cluster, (uint32_t)(lease->core.shard >> 32));
-        core_open_failed(&consumer->core, &lease->core, handle_now_ms());
+        core_open_failed(&consumer->core, &lease->core, clock_steady_ms());
         return;
     }
     char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
@@ -96,7 +97,7 @@ void lease_open(struct weir_lease *lease)
                                                      &options, OPEN_READER_MS, on_opened, lease);
     if (status != WEIR_OK) {
         consumer_trouble(consumer, lease, (enum status)status, weir_status_text(status));
-        core_open_failed(&consumer->core, &lease->core, handle_now_ms());
+        core_open_failed(&consumer->core, &lease->core, clock_steady_ms());
     }
 }
 
@@ -126,7 +127,7 @@ static void keep(struct weir_lease *lease, struct weir_records *records)
     struct fetched *fetched = calloc(1, sizeof(*fetched));
     if (fetched == NULL) {
         weir_records_free(records);
-        core_fetch_failed(&consumer->core, &lease->core, handle_now_ms());
+        core_fetch_failed(&consumer->core, &lease->core, clock_steady_ms());
         return;
     }
     fetched->records = records;
@@ -153,7 +154,7 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
         if (error->status != WEIR_CANCELLED) {
             consumer_trouble(consumer, lease, (enum status)error->status, error->text);
         }
-        core_fetch_failed(&consumer->core, &lease->core, handle_now_ms());
+        core_fetch_failed(&consumer->core, &lease->core, clock_steady_ms());
     } else if (records->ended) {
         weir_records_free(records);
         lease->tip_records = lease->tip_bytes = lease->tip_ms = 0;
@@ -302,7 +303,7 @@ static void on_checkpoint(struct net_mail *mail)
 {
     struct checkpoint_call *call = CONTAINER_OF(mail, struct checkpoint_call, mail);
     struct weir_consumer *consumer = call->lease->consumer;
-    core_checkpoint(&consumer->core, &call->lease->core, &call->request, handle_now_ms());
+    core_checkpoint(&consumer->core, &call->lease->core, &call->request, clock_steady_ms());
     consumer_pump(consumer);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "client/consumer/consumer.h"
 
 enum {
@@ -138,7 +139,7 @@ static void on_open(struct net_mail *mail)
 {
     struct weir_consumer *consumer = CONTAINER_OF(mail, struct weir_consumer, opening.mail);
     handle_timer(consumer->client, &consumer->opening.patience,
-                 handle_now_ms() + consumer->opening.timeout_ms, on_patience);
+                 clock_steady_ms() + consumer->opening.timeout_ms, on_patience);
     consumer_pump(consumer);
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "client/consumer/consumer.h"
 
 enum status consumer_pool_init(struct weir_consumer *consumer)
@@ -12,13 +13,9 @@ enum status consumer_pool_init(struct weir_consumer *consumer)
     if (consumer->thread_ids == NULL) {
         return STATUS_NO_MEMORY;
     }
-    pthread_condattr_t clock;
     CHECK(pthread_mutex_init(&consumer->lock, NULL) == 0);
-    CHECK(pthread_condattr_init(&clock) == 0);
-    CHECK(pthread_condattr_setclock(&clock, CLOCK_MONOTONIC) == 0);
-    CHECK(pthread_cond_init(&consumer->news, &clock) == 0);
-    CHECK(pthread_cond_init(&consumer->over, &clock) == 0);
-    (void)pthread_condattr_destroy(&clock);
+    CHECK(pthread_cond_init(&consumer->news, NULL) == 0);
+    CHECK(pthread_cond_init(&consumer->over, NULL) == 0);
     return STATUS_OK;
 }
 
@@ -86,7 +83,7 @@ static void on_processed(struct net_mail *mail)
 {
     struct weir_lease *lease = CONTAINER_OF(mail, struct weir_lease, processed);
     struct weir_consumer *consumer = lease->consumer;
-    core_processed(&consumer->core, &lease->core, lease->good, handle_now_ms());
+    core_processed(&consumer->core, &lease->core, lease->good, clock_steady_ms());
     consumer_pump(consumer);
 }
 
@@ -169,26 +166,14 @@ void consumer_run(struct weir_lease *lease)
     (void)pthread_mutex_unlock(&consumer->lock);
 }
 
-static void until(struct timespec *out, uint32_t wait_ms)
-{
-    (void)clock_gettime(CLOCK_MONOTONIC, out);
-    out->tv_sec += wait_ms / 1000;
-    out->tv_nsec += (long)(wait_ms % 1000) * 1000000;
-    if (out->tv_nsec >= 1000000000) {
-        out->tv_sec++;
-        out->tv_nsec -= 1000000000;
-    }
-}
-
 enum weir_status weir_consumer_poll(struct weir_consumer *consumer, uint32_t wait_ms)
 {
-    struct timespec end;
-    until(&end, wait_ms);
+    const struct timespec end = clock_after_ms(wait_ms);
     bool in_time = true;
     (void)pthread_mutex_lock(&consumer->lock);
     struct weir_lease *lease = next_job(consumer);
     while (lease == NULL && !consumer->quit && in_time && wait_ms > 0) {
-        in_time = pthread_cond_timedwait(&consumer->news, &consumer->lock, &end) == 0;
+        in_time = clock_wait(&consumer->news, &consumer->lock, end);
         lease = next_job(consumer);
     }
     bool quit = consumer->quit;

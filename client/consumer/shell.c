@@ -1,4 +1,5 @@
 /* Does what the core says. */
+#include "base/clock.h"
 #include "client/consumer/consumer.h"
 
 #include <stdio.h>
@@ -28,7 +29,7 @@ void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, 
 static void on_timer(struct net_timer *timer)
 {
     struct weir_consumer *consumer = CONTAINER_OF(timer, struct weir_consumer, timer);
-    core_tick(&consumer->core, handle_now_ms());
+    core_tick(&consumer->core, clock_steady_ms());
     consumer_pump(consumer);
 }
 
@@ -135,7 +136,7 @@ void consumer_pump(struct weir_consumer *consumer)
     }
     consumer->pumping = true;
     struct core_effect effect;
-    while (core_next(&consumer->core, handle_now_ms(), &effect)) {
+    while (core_next(&consumer->core, clock_steady_ms(), &effect)) {
         if (!act(consumer, &effect)) {
             return;
         }
@@ -143,8 +144,8 @@ void consumer_pump(struct weir_consumer *consumer)
     consumer->pumping = false;
     consumer_checkpoint(consumer);
     note_queued(consumer);
-    handle_timer(consumer->client, &consumer->timer, core_next_ms(&consumer->core, handle_now_ms()),
-                 on_timer);
+    handle_timer(consumer->client, &consumer->timer,
+                 core_next_ms(&consumer->core, clock_steady_ms()), on_timer);
     if (consumer->core.joined) {
         opening_over(consumer);
     }
@@ -153,7 +154,7 @@ void consumer_pump(struct weir_consumer *consumer)
 void consumer_on_stop(struct net_mail *mail)
 {
     struct weir_consumer *consumer = CONTAINER_OF(mail, struct weir_consumer, stop_mail);
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     if (!consumer->core.stopped) {
         core_stop(&consumer->core, now, now + consumer->stop_within_ms);
         consumer_pump(consumer);

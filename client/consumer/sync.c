@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/consumer/consumer.h"
 
 static struct mark mark_of(const Weir__LeasePosition *position)
@@ -108,7 +109,7 @@ static void take_assigned(struct weir_consumer *consumer, const Weir__LeaseAssig
 
 static void take_reply(struct weir_consumer *consumer, const Weir__LeaseSyncReply *reply)
 {
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     for (size_t i = 0; i < reply->n_lost; i++) {
         core_lost(&consumer->core, reply->lost[i]);
     }
@@ -144,7 +145,7 @@ static void on_sync(struct cluster_call *call, const struct cluster_reply *reply
     } else {
         const char *text =
             status == STATUS_CORRUPT ? "the controllers' answer is malformed" : reply->text;
-        core_sync_failed(&consumer->core, handle_now_ms(), status, keep_text(consumer, text));
+        core_sync_failed(&consumer->core, clock_steady_ms(), status, keep_text(consumer, text));
         if (consumer->core.failed == STATUS_OK) { /* else it ends, and says so */
             consumer_trouble(consumer, NULL, status, text);
         }
@@ -192,7 +193,7 @@ void consumer_sync(struct weir_consumer *consumer)
     body->n_streams = consumer->stream_count;
     body->draining = consumer->core.stopping;
     body->leaving = consumer->core.leaving;
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     enum status status = fill_lists(consumer);
     core_sync_sent(&consumer->core, now);
     if (status == STATUS_OK) {
@@ -217,7 +218,7 @@ static void count_checkpoint(struct weir_consumer *consumer, enum status status)
 static void answer_items(struct weir_consumer *consumer, enum status status,
                          const Weir__LeaseCheckpointReply *reply)
 {
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     size_t count = consumer->checkpoint_body.n_items;
     consumer->checkpoint_busy = false;
     for (size_t i = 0; i < count; i++) {

@@ -5,21 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/trace.h"
-
-uint64_t handle_now_us(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
-uint64_t handle_now_ms(void)
-{
-    return handle_now_us() / 1000;
-}
 
 void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t at_ms,
                   void (*fire)(struct net_timer *timer))
@@ -28,7 +16,7 @@ void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t 
         net_timer_stop(client->loop, timer);
         return;
     }
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     uint64_t left = at_ms > now ? at_ms - now : 0;
     status_ignore(net_timer_start(client->loop, timer, net_now_ms(client->loop) + left, fire),
                   "the next event looks again");

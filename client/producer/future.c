@@ -1,9 +1,9 @@
 /* Puts whose outcome is asked for later. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "client/producer/producer.h"
 
 /* Of two owners, the caller and the acknowledgement: the last one frees it. */
@@ -59,12 +59,8 @@ enum weir_status weir_put_future(struct weir_producer *producer, const struct we
     if (future == NULL) {
         return WEIR_NO_MEMORY;
     }
-    pthread_condattr_t clock;
-    CHECK(pthread_condattr_init(&clock) == 0);
-    CHECK(pthread_condattr_setclock(&clock, CLOCK_MONOTONIC) == 0);
     CHECK(pthread_mutex_init(&future->lock, NULL) == 0);
-    CHECK(pthread_cond_init(&future->over, &clock) == 0);
-    (void)pthread_condattr_destroy(&clock);
+    CHECK(pthread_cond_init(&future->over, NULL) == 0);
     future->client = producer->client;
     future->owners = 2;
     struct weir_record waited = *record;
@@ -85,14 +81,9 @@ enum weir_status weir_future_wait(struct weir_future *future, uint32_t timeout_m
     if (timeout_ms > 0 && handle_is_own_thread(future->client)) {
         return WEIR_INVALID;
     }
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    uint64_t ns = (uint64_t)until.tv_nsec + timeout_ms * UINT64_C(1000000);
-    until.tv_sec += (time_t)(ns / 1000000000);
-    until.tv_nsec = (long)(ns % 1000000000);
+    const struct timespec until = clock_after_ms(timeout_ms);
     (void)pthread_mutex_lock(&future->lock);
-    while (!future->done && timeout_ms > 0 &&
-           pthread_cond_timedwait(&future->over, &future->lock, &until) != ETIMEDOUT) {
+    while (!future->done && timeout_ms > 0 && clock_wait(&future->over, &future->lock, until)) {
     }
     bool done = future->done;
     if (done) {

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/producer/producer.h"
 
 struct producer_batch *producer_batch_new(struct lane *lane)
@@ -26,7 +27,7 @@ void producer_batch_free(struct producer_batch *batch)
 
 uint64_t producer_until(const struct batcher_token *token)
 {
-    uint64_t now_us = handle_now_us();
+    uint64_t now_us = clock_steady_us();
     uint64_t age_ms = (put_clock(now_us) - token->put_at) / 10;
     uint64_t left_ms = age_ms < token->timeout_ms ? token->timeout_ms - age_ms : 0;
     return now_us / 1000 + left_ms;

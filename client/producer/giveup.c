@@ -2,6 +2,8 @@
  * their room. */
 #include <stdlib.h>
 
+#include "base/clock.h"
+#include "base/minmax.h"
 #include "client/producer/producer.h"
 
 enum { RETRY_MS = 20 };
@@ -85,7 +87,7 @@ static bool is_late(const struct batcher_token *token, uint32_t now)
 NODISCARD static enum status sort_out(const struct producer_batch *batch,
                                       struct producer_batch *kept, struct producer_batch *late)
 {
-    uint32_t now = put_clock(handle_now_us());
+    uint32_t now = put_clock(clock_steady_us());
     const struct batch_builder *builder = &batch->gathered.builder;
     struct bytes rest =
         bytes_of(builder->buf.data + BATCH_HEADER_BYTES, builder->buf.size - BATCH_HEADER_BYTES);
@@ -159,11 +161,6 @@ static uint64_t look(struct producer_batch *batch, uint64_t now_ms)
     return expire_batch(batch) == STATUS_OK ? batch->early_ms : now_ms + RETRY_MS;
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t lane_expire(struct lane *lane, uint64_t now_ms)
 {
     struct weir_producer *producer = lane->producer;
@@ -173,16 +170,16 @@ uint64_t lane_expire(struct lane *lane, uint64_t now_ms)
         struct delivery_batch *unsent = delivery_unsent(&lane->delivery, NULL);
         while (unsent != NULL) {
             struct delivery_batch *behind = delivery_unsent(&lane->delivery, unsent);
-            next_ms = earlier(next_ms, look(of_delivery(unsent), now_ms));
+            next_ms = min_u64(next_ms, look(of_delivery(unsent), now_ms));
             unsent = behind;
         }
         LIST_FOR_EACH_SAFE (node, &lane->batcher.full) {
-            next_ms = earlier(next_ms, look(of_node(node), now_ms));
+            next_ms = min_u64(next_ms, look(of_node(node), now_ms));
         }
         struct batcher_batch *open = lane->batcher.open;
         if (open != NULL) {
             next_ms =
-                earlier(next_ms, look(CONTAINER_OF(open, struct producer_batch, gathered), now_ms));
+                min_u64(next_ms, look(CONTAINER_OF(open, struct producer_batch, gathered), now_ms));
         }
     }
     (void)pthread_mutex_unlock(&producer->lock);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "client/producer/producer.h"
 
 void lane_init(struct lane *lane, struct weir_producer *producer, uint32_t shard,
@@ -197,7 +198,7 @@ static void put_done(struct session_request *request, const struct session_reply
     struct lane *lane = batch->lane;
     struct weir_producer *producer = lane->producer;
     enum status status = reply->status;
-    uint64_t now_ms = handle_now_ms();
+    uint64_t now_ms = clock_steady_ms();
     uint32_t pace_ms = status == STATUS_OK ? 0 : wait_of_hint(reply->hint);
     if (status == STATUS_OK && !take_reply(batch, reply->body, &pace_ms)) {
         status = STATUS_UNCERTAIN; /* acknowledged in words that we do not understand */
@@ -264,11 +265,11 @@ static void send_batch(struct lane *lane, struct producer_batch *batch)
         (void)pthread_mutex_unlock(&producer->lock);
         return;
     }
-    note_attempt(batch, status, handle_now_ms());
+    note_attempt(batch, status, clock_steady_ms());
     if (status == STATUS_UNAVAILABLE || status == STATUS_NO_MEMORY) {
         status = STATUS_BUSY; /* not a byte has left */
     }
-    if (delivery_reply(&lane->delivery, &batch->delivery, status, handle_now_ms()) ==
+    if (delivery_reply(&lane->delivery, &batch->delivery, status, clock_steady_ms()) ==
         DELIVERY_FAILED) {
         batch_done(batch, batch->delivery.maybe ? STATUS_UNCERTAIN : status, status_text(status));
     }
@@ -364,7 +365,7 @@ static uint64_t watch_for_stall(struct lane *lane, uint64_t now)
 
 void lane_pump(struct lane *lane)
 {
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     if (lane->moved) {
         return;
     }
@@ -398,13 +399,13 @@ void lane_soon(struct lane *lane)
 {
     if (!lane->moved) {
         lane_route(lane);
-        handle_timer(lane->producer->client, &lane->timer, handle_now_ms(), on_timer);
+        handle_timer(lane->producer->client, &lane->timer, clock_steady_ms(), on_timer);
     }
 }
 
 void lane_abandon(struct lane *lane)
 {
-    (void)take_batches(lane, handle_now_ms(), true);
+    (void)take_batches(lane, clock_steady_ms(), true);
     delivery_abandon(&lane->delivery);
     lane_pump(lane);
 }

@@ -1,6 +1,7 @@
 /* Producers with an identity: what shards have of it when one is opened, and what is put again. */
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "client/producer/producer.h"
 
 enum { RETRY_MS = 20 };
@@ -42,7 +43,7 @@ static void on_retry(struct net_timer *timer)
 
 static void ask_again(struct marks_reading *reading, const char *why)
 {
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     if (now >= reading->deadline_ms) {
         finish(reading, STATUS_UNAVAILABLE, why);
         return;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/producer/producer.h"
 
 enum {
@@ -23,7 +24,7 @@ struct opening {
     char name[STREAM_NAME_MAX + 1];
     struct weir_producer_options options;
     uint32_t timeout_ms;
-    uint64_t deadline_ms; /* handle_now_ms() */
+    uint64_t deadline_ms; /* clock_steady_ms() */
     weir_producer_opened_fn *opened;
     void *context;
     struct stream_find find;
@@ -177,7 +178,7 @@ static void found(struct stream_find *find, uint32_t stream, const struct error 
     weir__allocate_producers__init(&opening->body);
     opening->body.request.data = opening->request;
     opening->body.request.len = sizeof(opening->request);
-    uint64_t now = handle_now_ms();
+    uint64_t now = clock_steady_ms();
     uint32_t left = opening->deadline_ms > now ? (uint32_t)(opening->deadline_ms - now) : 1;
     enum status status = cluster_call(client->cluster, &opening->call, RPC_ALLOCATE_PRODUCERS,
                                       &opening->body.base, false, left, allocated);
@@ -254,7 +255,7 @@ enum weir_status weir_producer_open_async(struct weir_client *client, const char
                                 .opened = opened,
                                 .context = context,
                                 .named = named.high};
-    opening->deadline_ms = handle_now_ms() + opening->timeout_ms;
+    opening->deadline_ms = clock_steady_ms() + opening->timeout_ms;
     (void)snprintf(opening->name, sizeof(opening->name), "%s", stream);
     net_mailbox_send(client->mailbox, &opening->mail);
     return WEIR_OK;

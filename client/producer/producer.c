@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
+
 /* ---- telling ---- */
 
 static void tell_records(struct producer_batch *batch)
@@ -42,7 +44,7 @@ static void tell_records(struct producer_batch *batch)
 /* Under the lock. */
 static void count_latencies(struct weir_producer *producer, const struct producer_batch *batch)
 {
-    uint32_t now = put_clock(handle_now_us());
+    uint32_t now = put_clock(clock_steady_us());
     for (uint32_t i = 0; i < batch->gathered.builder.count; i++) {
         producer->stats.latency[latency_bucket(now - batch->gathered.tokens[i].put_at)]++;
     }
@@ -322,7 +324,7 @@ NODISCARD static enum status add(struct weir_producer *producer, struct lane *la
                                  const struct record *record, struct batcher_token token,
                                  bool *out_news)
 {
-    uint64_t now_us = handle_now_us();
+    uint64_t now_us = clock_steady_us();
     token.put_at = put_clock(now_us);
     producer->has_timeouts |= token.timeout_ms != 0;
     enum status status = producer_gather(lane, record, token, now_us / 1000, NULL, out_news);

@@ -183,7 +183,7 @@ NODISCARD enum status producer_gather(struct lane *lane, const struct record *re
                                       struct producer_batch *before, bool *out_news);
 struct producer_batch *producer_batch_new(struct lane *lane); /* NULL: out of memory */
 void producer_batch_free(struct producer_batch *batch);
-/* When a record with a time of its own runs out of it, on handle_now_ms(). */
+/* When a record with a time of its own runs out of it, on clock_steady_ms(). */
 uint64_t producer_until(const struct batcher_token *token);
 
 /* giveup.c: loop thread only. */

@@ -1,5 +1,6 @@
 /* Records that a broker sends as they are committed: one SUBSCRIBE instead of many READs. What the
  * broker may send ahead is granted in bytes, and granted again as gets take it. */
+#include "base/clock.h"
 #include "client/reader/reader.h"
 
 enum { SILENCE_MS = 6000 /* a broker says something every 1.5 s */ };
@@ -18,7 +19,7 @@ static void on_silence(struct net_timer *timer)
 
 static void expect_more(struct weir_reader *reader)
 {
-    handle_timer(reader->client, &reader->push.silence, handle_now_ms() + SILENCE_MS, on_silence);
+    handle_timer(reader->client, &reader->push.silence, clock_steady_ms() + SILENCE_MS, on_silence);
 }
 
 void reader_ask_push(struct weir_reader *reader)

@@ -1,6 +1,7 @@
 /* A reader's questions to brokers, and what it makes of the answers. */
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/reader/reader.h"
 
 static const struct route_shard *shard_row(const struct weir_reader *reader)
@@ -66,7 +67,7 @@ void reader_back_off(struct weir_reader *reader)
     if (reader->failures > 1) {
         cluster_doubt(reader->client->cluster, reader->stream);
     }
-    handle_timer(reader->client, &reader->retry, handle_now_ms() + ms, on_retry);
+    handle_timer(reader->client, &reader->retry, clock_steady_ms() + ms, on_retry);
 }
 
 static void ask(struct weir_reader *reader, enum reader_question question, enum rpc_method method,

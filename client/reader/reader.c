@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "client/reader/decode.h"
 #include "proto/wire/seqnum.h"
 
@@ -246,7 +247,7 @@ static void on_get(struct net_mail *mail)
             session_cancel(&reader->request); /* this get wants to know what is there now */
         }
         if (reader->get.wait_ms > 0) {
-            handle_timer(reader->client, &reader->patience, handle_now_ms() + reader->get.wait_ms,
+            handle_timer(reader->client, &reader->patience, clock_steady_ms() + reader->get.wait_ms,
                          on_patience);
         }
     }
@@ -390,7 +391,7 @@ static void begin(struct weir_reader *reader, uint32_t stream)
     }
     uint64_t left = reader->opening.find.deadline_ms - net_now_ms(reader->client->loop);
     handle_timer(reader->client, &reader->patience,
-                 handle_now_ms() + (left <= reader->opening.timeout_ms ? left : 0), on_patience);
+                 clock_steady_ms() + (left <= reader->opening.timeout_ms ? left : 0), on_patience);
     reader_start(reader);
 }
 

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/trace.h"
 #include "delivery/server/worker.h"
 
@@ -17,13 +17,6 @@ enum {
     REFUSED_AGAIN_MS = 2000,
     COUNTED_AT_ONCE = 5, /* streams that are asked for their shards in one look */
 };
-
-uint64_t worker_now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 static struct delivery *find(struct worker *worker, uint64_t id)
 {
@@ -204,7 +197,7 @@ static void look_at(struct worker *worker, const struct weir_definition *row)
         delivery->run != row->run) {
         struct error error = {0};
         if (delivery->refused == row->version &&
-            worker_now_ms() - delivery->refused_ms < REFUSED_AGAIN_MS) {
+            clock_steady_ms() - delivery->refused_ms < REFUSED_AGAIN_MS) {
             worker->revision = 0;
             return;
         }
@@ -216,7 +209,7 @@ static void look_at(struct worker *worker, const struct weir_definition *row)
             }
             (void)snprintf(delivery->trouble, sizeof(delivery->trouble), "%s", error.text);
             delivery->refused = row->version;
-            delivery->refused_ms = worker_now_ms();
+            delivery->refused_ms = clock_steady_ms();
             worker->revision = 0; /* look again */
             return;
         }
@@ -256,7 +249,7 @@ static enum status try_place(const struct worker *worker, const struct target *t
     if (target_has_objects(target->type)) {
         char key[SPEC_NAME_BYTES + 40];
         (void)snprintf(key, sizeof(key), "weir-test-%s-%llx", name,
-                       (unsigned long long)worker_now_ms());
+                       (unsigned long long)clock_steady_ms());
         const struct object object = {.bucket = bucket,
                                       .key = bytes_of_string(key),
                                       .body = bytes_of(body, sizeof(body) - 1)};
@@ -464,14 +457,9 @@ static void look(struct worker *worker, uint64_t now_ms, bool report)
 
 static bool wait_for_next(struct worker *worker)
 {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_nsec += LOOK_MS * 1000000L;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
     (void)pthread_mutex_lock(&worker->lock);
     if (!worker->quit) {
-        (void)pthread_cond_timedwait(&worker->wake, &worker->lock, &until);
+        (void)clock_wait(&worker->wake, &worker->lock, clock_after_ms(LOOK_MS));
     }
     bool goes_on = !worker->quit;
     (void)pthread_mutex_unlock(&worker->lock);
@@ -482,7 +470,7 @@ void keeper_run(struct worker *worker)
 {
     uint64_t reported_ms = 0;
     do {
-        uint64_t now = worker_now_ms();
+        uint64_t now = clock_steady_ms();
         LIST_FOR_EACH (node, &worker->all) { /* a quiet one's share shrinks when others gather */
             memory_make_room(CONTAINER_OF(node, struct delivery, node));
         }
@@ -499,7 +487,6 @@ void keeper_run(struct worker *worker)
         replace_place(worker, CONTAINER_OF(worker->places.next, struct place, node), NULL);
     }
     while (atomic_load(&worker->deliveries) > 0) { /* each hands its shards over */
-        struct timespec step = {.tv_nsec = 10000000};
-        (void)nanosleep(&step, NULL);
+        clock_sleep_ms(10);
     }
 }

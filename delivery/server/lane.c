@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/trace.h"
 #include "delivery/record/record.h"
 #include "delivery/server/worker.h"
@@ -15,21 +16,6 @@ enum {
     MEMORY_SHARES = 4, /* one window has at most so much of it */
     GENERATION_SHIFT = 48,
 };
-
-/* ---- waiting ---- */
-
-static void wait_ms(struct lane *lane, uint64_t ms)
-{
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (time_t)(ms / 1000);
-    until.tv_nsec += (long)(ms % 1000) * 1000000;
-    if (until.tv_nsec >= 1000000000) {
-        until.tv_sec++;
-        until.tv_nsec -= 1000000000;
-    }
-    (void)pthread_cond_timedwait(&lane->news, &lane->lock, &until);
-}
 
 /* ---- checkpoints ---- */
 
@@ -140,15 +126,16 @@ static void *run(void *context)
     (void)pthread_mutex_lock(&lane->lock);
     while (!lane->quit) {
         struct window_input input = {.type = WINDOW_TICK};
-        struct window_effect effect = window_step(&lane->window, worker_now_ms(), &input);
+        struct window_effect effect = window_step(&lane->window, clock_steady_ms(), &input);
         while (effect.order != WINDOW_WAIT) {
             input.type = carry_out(lane, sink, effect.order) ? WINDOW_DONE : WINDOW_LOST;
-            effect = window_step(&lane->window, worker_now_ms(), &input);
+            effect = window_step(&lane->window, clock_steady_ms(), &input);
         }
         (void)pthread_cond_broadcast(&lane->news);
-        uint64_t now = worker_now_ms(), due = window_deadline(&lane->window);
+        uint64_t now = clock_steady_ms(), due = window_deadline(&lane->window);
         if (!lane->quit && due > now) {
-            wait_ms(lane, due - now > LOOK_MS ? LOOK_MS : due - now);
+            (void)clock_wait(&lane->news, &lane->lock,
+                             clock_after_ms(due - now > LOOK_MS ? LOOK_MS : due - now));
         }
     }
     (void)pthread_mutex_unlock(&lane->lock);
@@ -176,7 +163,7 @@ void lane_update(struct lane *lane, struct plan *plan, uint32_t run_number)
     plan_drop(lane->newest);
     lane->newest = plan_keep(plan);
     const struct window_input update = newest_input(lane, run_number);
-    (void)window_step(&lane->window, worker_now_ms(), &update);
+    (void)window_step(&lane->window, clock_steady_ms(), &update);
     (void)pthread_cond_broadcast(&lane->news);
     (void)pthread_mutex_unlock(&lane->lock);
 }
@@ -186,7 +173,6 @@ struct lane *lane_new(struct delivery *delivery, struct weir_lease *lease,
                       struct plan *pending, const struct window_note *note)
 {
     struct lane *lane = calloc(1, sizeof(*lane));
-    pthread_condattr_t monotonic;
     if (lane == NULL) {
         plan_drop(plan);
         plan_drop(pending);
@@ -197,10 +183,7 @@ struct lane *lane_new(struct delivery *delivery, struct weir_lease *lease,
     lane->shard_created_s = start->shard_created_s;
     lane->shard = start->shard_created_s << 32 | weir_lease_shard_number(lease);
     (void)pthread_mutex_init(&lane->lock, NULL);
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&lane->news, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
+    (void)pthread_cond_init(&lane->news, NULL);
     lane->newest = plan;
     const struct window_input update = newest_input(lane, run_number);
     const struct window_input begin = {
@@ -231,7 +214,7 @@ struct lane *lane_new(struct delivery *delivery, struct weir_lease *lease,
 void lane_input(struct lane *lane, const struct window_input *input)
 {
     (void)pthread_mutex_lock(&lane->lock);
-    (void)window_step(&lane->window, worker_now_ms(), input);
+    (void)window_step(&lane->window, clock_steady_ms(), input);
     if (input->type == WINDOW_LOST) {
         atomic_store(&lane->stop, true);
     }
@@ -260,7 +243,7 @@ static void wait_for_memory(struct lane *lane)
         (void)pthread_mutex_unlock(&lane->lock);
         memory_make_room(lane->delivery);
         (void)pthread_mutex_lock(&lane->lock);
-        wait_ms(lane, MEMORY_WAIT_MS);
+        (void)clock_wait(&lane->news, &lane->lock, clock_after_ms(MEMORY_WAIT_MS));
     }
 }
 
@@ -294,9 +277,9 @@ static bool take_record(struct lane *lane, const struct weir_read_record *record
                                  .bytes = record->data_size};
     wait_for_memory(lane);
     while (!atomic_load(&lane->stop) &&
-           window_step(&lane->window, worker_now_ms(), &input).refused) {
+           window_step(&lane->window, clock_steady_ms(), &input).refused) {
         (void)pthread_cond_broadcast(&lane->news);
-        wait_ms(lane, LOOK_MS);
+        (void)clock_wait(&lane->news, &lane->lock, clock_after_ms(LOOK_MS));
     }
     bool is_ours = !atomic_load(&lane->stop);
     if (is_ours) {
@@ -326,11 +309,11 @@ void lane_take(struct lane *lane, const struct weir_delivery *records)
 
 void lane_settle(struct lane *lane, uint32_t ms)
 {
-    uint64_t until = worker_now_ms() + ms;
+    uint64_t until = clock_steady_ms() + ms;
     (void)pthread_mutex_lock(&lane->lock);
     while (lane->window.under_way != WINDOW_WAIT && lane->window.leased &&
-           lane->trouble[0] == '\0' && worker_now_ms() < until) {
-        wait_ms(lane, until - worker_now_ms() + 1);
+           lane->trouble[0] == '\0' && clock_steady_ms() < until) {
+        (void)clock_wait(&lane->news, &lane->lock, clock_after_ms(until - clock_steady_ms() + 1));
     }
     (void)pthread_mutex_unlock(&lane->lock);
 }

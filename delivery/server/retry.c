@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 
+#include "base/clock.h"
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "delivery/server/worker.h"
@@ -46,7 +46,7 @@ void retry_wait(struct retry *retry, struct lane *lane, const struct sink *sink,
     struct worker *worker = lane->delivery->worker;
     uint64_t asked = sink == NULL ? 0 : sink_retry_after_ms(sink);
     if (retry->attempts++ == 0) {
-        retry->since_ms = worker_now_ms();
+        retry->since_ms = clock_steady_ms();
         retry->ms = FIRST_MS;
     }
     atomic_fetch_add(&worker->failures, 1);
@@ -56,10 +56,9 @@ void retry_wait(struct retry *retry, struct lane *lane, const struct sink *sink,
     for (uint64_t past = 0;
          past < ms && !atomic_load(&lane->stop) && places == atomic_load(&worker->places_changed);
          past += STEP_MS) {
-        struct timespec step = {.tv_nsec = STEP_MS * 1000000L};
-        (void)nanosleep(&step, NULL);
+        clock_sleep_ms(STEP_MS);
     }
-    uint64_t most = max_u64((worker_now_ms() - retry->since_ms) / PARTS, DOUBLED_MAX_MS);
+    uint64_t most = max_u64((clock_steady_ms() - retry->since_ms) / PARTS, DOUBLED_MAX_MS);
     retry->ms = min_u64(2 * retry->ms, min_u64(most, MAX_MS));
     retry->places = atomic_load(&worker->places_changed);
     if (places != retry->places) {

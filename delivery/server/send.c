@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/json.h"
 #include "base/trace.h"
 #include "delivery/record/failure.h"
@@ -277,7 +278,7 @@ static void judge(const struct sending *s, const struct group *group, enum statu
     }
     bool too_large = status == STATUS_TOO_LARGE;
     bool too_late = spec->retry_ms != 0 && p->retry.attempts > 0 &&
-                    worker_now_ms() - p->retry.since_ms >= spec->retry_ms;
+                    clock_steady_ms() - p->retry.since_ms >= spec->retry_ms;
     if (too_large && receipt->tried > 1) {
         p->most = receipt->tried / 2;
         return;

@@ -245,7 +245,5 @@ uint64_t lane_gathered(struct lane *lane); /* bytes that a cut would send on the
 void lane_settle(struct lane *lane, uint32_t ms);
 void lane_free(struct lane *lane);
 
-uint64_t worker_now_ms(void); /* monotonic */
-
 /* keeper.c: until worker.quit. */
 void keeper_run(struct worker *worker);

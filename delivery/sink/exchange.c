@@ -7,6 +7,7 @@
 #include <openssl/evp.h>
 
 #include "aws/sigv4_sign.h"
+#include "base/clock.h"
 #include "base/sha256.h"
 #include "base/text.h"
 
@@ -40,9 +41,7 @@ static _Thread_local int64_t ahead_ms;
 
 static int64_t server_ms(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000 + ahead_ms;
+    return (int64_t)clock_unix_ms() + ahead_ms;
 }
 
 /* Signatures count for 5 or 15 minutes by the server's clock. */

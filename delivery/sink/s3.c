@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <openssl/evp.h>
 
 #include "aws/sigv4_sign.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/text.h"
 #include "delivery/sink/exchange.h"
 #include "delivery/sink/md5.h"
@@ -204,7 +204,7 @@ static enum status ask_signed(CURL *curl, struct request *r, struct error *error
         if (repeats == REPEATS_MAX || !is_worth_repeating(curl, r, status)) {
             return status;
         }
-        (void)nanosleep(&(struct timespec){.tv_nsec = (REPEAT_MS * 1000000L) << repeats}, NULL);
+        clock_sleep_ms((uint64_t)REPEAT_MS << repeats);
     }
 }
 

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/json.h"
 #include "base/json_reader.h"
 #include "delivery/record/failure.h"
@@ -105,8 +106,6 @@ static enum status refuse(const struct parcel *parcel, const struct document *do
                           const char *code, const char *text, struct receipt *receipt)
 {
     char index[INDEX_BYTES];
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
     write_index(parcel->spec, document->item->arrival_ms, index);
     const struct failure failure = {.type = FAILED_SEARCH,
                                     .code = code,
@@ -114,8 +113,7 @@ static enum status refuse(const struct parcel *parcel, const struct document *do
                                     .record = document->record,
                                     .attempts = parcel->attempts,
                                     .arrival_ms = document->item->arrival_ms,
-                                    .ended_ms = (uint64_t)now.tv_sec * 1000 +
-                                                (uint64_t)now.tv_nsec / 1000000,
+                                    .ended_ms = clock_unix_ms(),
                                     .document = parcel->spec->no_ids ? "" : document->name,
                                     .index = index};
     receipt->refused++;

@@ -1,8 +1,8 @@
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/json_reader.h"
 #include "delivery/sink/exchange.h"
 #include "delivery/sink/records.h"
@@ -73,18 +73,10 @@ static enum status ask(CURL *curl, const struct target *target, const char *chan
     return status == STATUS_OK && x->code != 200 ? exchange_refused(x, target, error) : status;
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static void pause_ms(const atomic_bool *stop, uint64_t ms)
 {
     for (uint64_t past = 0; past < ms && !atomic_load(stop); past += STEP_MS) {
-        struct timespec step = {.tv_nsec = STEP_MS * 1000000L};
-        (void)nanosleep(&step, NULL);
+        clock_sleep_ms(STEP_MS);
     }
 }
 
@@ -94,9 +86,9 @@ static enum status wait_for_ack(CURL *curl, const atomic_bool *stop, const struc
                                 struct error *error)
 {
     char body[ID_TEXT_BYTES + 16];
-    uint64_t until = now_ms() + limit_ms;
+    uint64_t until = clock_steady_ms() + limit_ms;
     int length = snprintf(body, sizeof(body), "{\"acks\":[%s]}", id);
-    for (uint64_t ms = ASK_FIRST_MS; now_ms() < until;
+    for (uint64_t ms = ASK_FIRST_MS; clock_steady_ms() < until;
          ms = 2 * ms > ASK_MAX_MS ? ASK_MAX_MS : 2 * ms) {
         AUTO(exchange_release) struct exchange x = {0};
         struct bytes value;

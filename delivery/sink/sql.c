@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <time.h>
 
 #include <libpq-fe.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "delivery/record/failure.h"
 #include "delivery/sink/rows.h"
 
@@ -339,15 +339,13 @@ static enum status refuse(const struct sql *sql, const struct parcel *parcel,
                           const struct rows *rows, size_t at, const char *text,
                           struct receipt *receipt)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
     const struct failure failure = {.type = FAILED_DATABASE,
                                     .code = sql->code,
                                     .text = text,
                                     .record = rows->records[at],
                                     .attempts = parcel->attempts,
                                     .arrival_ms = rows->items[at]->arrival_ms,
-                                    .ended_ms = (uint64_t)now.tv_sec * 1000};
+                                    .ended_ms = clock_unix_ms()};
     receipt->refused++;
     return failure_write(&failure, &receipt->failed);
 }

@@ -1,5 +1,7 @@
 #include "iam/rights/doubt.h"
 
+#include "base/minmax.h"
+
 void doubt_begin(struct doubt *doubt, uint64_t now_ms)
 {
     *doubt = (struct doubt){.company_ms = now_ms, .controller_ms = now_ms};
@@ -10,11 +12,6 @@ static bool is_newer(const struct doubt_versions *a, const struct doubt_versions
     return a->rights > b->rights || a->keys > b->keys;
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 void doubt_hear(struct doubt *doubt, uint64_t now_ms, const struct doubt_versions *told,
                 const struct doubt_versions *own)
 {
@@ -23,8 +20,8 @@ void doubt_hear(struct doubt *doubt, uint64_t now_ms, const struct doubt_version
         doubt->behind_ms = 0;
     }
     if (is_newer(told, own)) {
-        doubt->newest.rights = later(doubt->newest.rights, told->rights);
-        doubt->newest.keys = later(doubt->newest.keys, told->keys);
+        doubt->newest.rights = max_u64(doubt->newest.rights, told->rights);
+        doubt->newest.keys = max_u64(doubt->newest.keys, told->keys);
         doubt->behind_ms = doubt->behind_ms == 0 ? now_ms : doubt->behind_ms;
         doubt->told_ms = now_ms;
     }

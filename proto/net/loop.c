@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/trace.h"
 
 enum { TRACE_BYTES = 512 };
@@ -213,9 +213,7 @@ uint64_t net_now_ms(const struct net_loop *loop)
 
 uint64_t net_wall_ms(void)
 {
-    struct timespec now;
-    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return clock_unix_ms();
 }
 
 uint64_t net_clock_us(void)
