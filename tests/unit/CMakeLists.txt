@@ -16,7 +16,11 @@ function(weir_test_needs path)
 endfunction()
 
 # A test's own code runs once: optimising it would take longer than that.
-add_compile_options($<IF:$<BOOL:${SANITIZE}>,-O0,-Og>)
+if(SANITIZE MATCHES "address")
+    add_compile_options(-O0)
+else()
+    add_compile_options(-Og)
+endif()
 if(WEIR_FUZZ) # no fuzzer runs this code, and counting what it reaches slows it and its compiler
     add_compile_options(-fno-sanitize=fuzzer-no-link)
 endif()
