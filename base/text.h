@@ -1,4 +1,4 @@
-/* Text as both encodings need it: UTF-8 and base64. Pure, any thread. */
+/* Text: UTF-8, base64, and numbers in names. Pure, any thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -59,3 +59,16 @@ static inline size_t base64_encoded_size(size_t size)
  * the character. */
 enum base64_result base64_decode(struct bytes text, uint8_t *out, size_t *out_size);
 void base64_encode(struct bytes bytes, uint8_t *out);
+
+/* Of "broker-3" or "wait-20"; digits behind the ninth are left out. 0: `text` is NULL, or does not
+ * begin with the prefix and a digit. */
+static inline uint32_t number_behind(const char *text, const char *prefix)
+{
+    uint32_t number = 0;
+    if (text != NULL && strncmp(text, prefix, strlen(prefix)) == 0) {
+        for (text += strlen(prefix); *text >= '0' && *text <= '9' && number < 100000000; text++) {
+            number = number * 10 + (uint32_t)(*text - '0');
+        }
+    }
+    return number;
+}

@@ -6,6 +6,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "base/trace.h"
 #include "broker/controllers/internal.h"
 
@@ -286,9 +287,8 @@ static bool follow_hint(struct controllers *c, const char *hint)
 /* "wait-7500": many brokers start at once, and others come first. */
 static void wait_for_turn(struct controllers *c, const struct session_reply *reply)
 {
-    static const char before[] = "wait-";
-    if (reply->hint != NULL && strncmp(reply->hint, before, strlen(before)) == 0) {
-        uint64_t wait_ms = strtoull(reply->hint + strlen(before), NULL, 10);
+    uint64_t wait_ms = number_behind(reply->hint, "wait-");
+    if (wait_ms > 0) {
         trace(TRACE_WARNING, "controllers", "not registered yet: %s", reply->error.text);
         c->again_ms = now(c) + (wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX);
     }

@@ -16,30 +16,10 @@ struct controller {
     uint64_t time_asked_ms;
 };
 
-struct leading {
-    uint64_t shard;
-    uint32_t epoch, generation;
-};
-
-struct sealed {
-    uint64_t shard, end, time_ms;
-    uint32_t epoch;
-};
-
-struct resignation {
-    uint64_t shard;
-    uint32_t epoch, promised, heir;
-};
-
-struct learned {
-    uint64_t shard;
-    uint32_t epoch;
-    struct replica_id learner;
-};
-
 /* Gathered in a turn: a growing array. */
 struct gathered {
     void *items;
+    size_t item_bytes;
     uint32_t count, capacity;
 };
 
@@ -83,8 +63,6 @@ void clocks_ask(struct controller *at);
 /* orders.c. False: the message cannot be decoded. */
 bool controllers_obey(struct controllers *c, struct controller *from, enum rpc_method method,
                       struct bytes body);
-/* Room for one more item; NULL when out of memory (the controllers ask again). */
-void *controllers_gather(struct controllers *c, struct gathered *g, size_t item_bytes);
 
 /* moves.c: LEARN and HANDOVER. */
 bool moves_obey(struct controllers *c, enum rpc_method method, struct bytes body);

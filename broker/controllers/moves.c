@@ -81,12 +81,3 @@ bool moves_obey(struct controllers *c, enum rpc_method method, struct bytes body
 {
     return method == RPC_LEARN ? on_learn(c, body) : on_handover(c, body);
 }
-
-void controllers_learned(struct controllers *c, const struct shard *shard,
-                         struct replica_id learner)
-{
-    struct learned *l = controllers_gather(c, &c->learned, sizeof(*l));
-    if (l != NULL) {
-        *l = (struct learned){.shard = shard->id, .epoch = shard->epoch, .learner = learner};
-    }
-}

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/controllers/internal.h"
@@ -14,20 +15,26 @@ enum { GATHERED_MAX = 4096 /* shards in one message */ };
 
 /* ---- gathering ---- */
 
-struct report {
-    uint64_t shard;
-    uint32_t epoch, generation;
-    struct replica_id replica;
-    struct replica_report report;
+/* Rows are the messages that will be sent. These two point into themselves only then: until then the
+ * array may move. */
+struct report_row {
+    Weir__ReportShard message;
+    Weir__ReplicaId replica;
 };
 
-void *controllers_gather(struct controllers *c, struct gathered *g, size_t item_bytes)
+struct learned_row {
+    Weir__LearnedShard message;
+    Weir__ReplicaId learner;
+};
+
+/* Out of memory: the controllers ask again. */
+static void gather(struct controllers *c, struct gathered *g, const void *row, size_t row_bytes)
 {
-    if (!array_room_u32(&g->items, item_bytes, g->count, &g->capacity)) {
-        return NULL;
+    if (array_room_u32(&g->items, row_bytes, g->count, &g->capacity)) {
+        memcpy((char *)g->items + g->count++ * row_bytes, row, row_bytes);
+        g->item_bytes = row_bytes;
+        c->options.schedule(c->options.context);
     }
-    c->options.schedule(c->options.context);
-    return (char *)g->items + g->count++ * item_bytes;
 }
 
 void controllers_release_gathered(struct controllers *c)
@@ -43,51 +50,70 @@ void controllers_release_gathered(struct controllers *c)
 void controllers_report(struct controllers *c, const struct shard *shard, uint32_t epoch,
                         const struct replica_report *report)
 {
-    struct report *r = controllers_gather(c, &c->reports, sizeof(*r));
-    if (r != NULL) {
-        *r = (struct report){.shard = shard->id,
-                             .epoch = epoch,
-                             .generation = shard->log_generation,
-                             .replica = shard->self,
-                             .report = *report};
-    }
+    struct report_row row = {WEIR__REPORT_SHARD__INIT, WEIR__REPLICA_ID__INIT};
+    row.replica.broker = shard->self.broker;
+    row.replica.disk_gen = shard->self.disk_gen;
+    row.message.shard = shard->id;
+    row.message.epoch = epoch;
+    row.message.ok = report->ok;
+    row.message.certain = report->certain;
+    row.message.promised = report->promised;
+    row.message.last_epoch = report->last_epoch;
+    row.message.end = report->end;
+    row.message.log_start = report->log_start;
+    row.message.commit_hint = report->commit_hint;
+    row.message.holes = report->holes.count;
+    row.message.holes_begin = report->holes.begin;
+    row.message.holes_end = report->holes.end;
+    row.message.generation = shard->log_generation;
+    gather(c, &c->reports, &row, sizeof(row));
 }
 
 void controllers_leading(struct controllers *c, const struct shard *shard)
 {
-    struct leading *l = controllers_gather(c, &c->leadings, sizeof(*l));
-    if (l != NULL) {
-        *l = (struct leading){
-            .shard = shard->id, .epoch = shard->epoch, .generation = shard->generation};
-    }
+    Weir__LeadingShard row = WEIR__LEADING_SHARD__INIT;
+    row.shard = shard->id;
+    row.epoch = shard->epoch;
+    row.generation = shard->generation;
+    gather(c, &c->leadings, &row, sizeof(row));
 }
 
 void controllers_sealed(struct controllers *c, const struct shard *shard, uint64_t end,
                         uint64_t time_ms)
 {
-    struct sealed *s = controllers_gather(c, &c->seals, sizeof(*s));
-    if (s != NULL) {
-        *s = (struct sealed){
-            .shard = shard->id, .end = end, .time_ms = time_ms, .epoch = shard->epoch};
-    }
+    Weir__SealedShard row = WEIR__SEALED_SHARD__INIT;
+    row.shard = shard->id;
+    row.epoch = shard->epoch;
+    row.end = end;
+    row.time_ms = time_ms;
+    gather(c, &c->seals, &row, sizeof(row));
 }
 
 void controllers_resign(struct controllers *c, uint64_t shard, uint32_t epoch, uint32_t promised,
                         uint32_t heir)
 {
-    struct resignation *r = controllers_gather(c, &c->resignations, sizeof(*r));
-    if (r != NULL) {
-        *r = (struct resignation){
-            .shard = shard, .epoch = epoch, .promised = promised, .heir = heir};
-    }
+    Weir__ResignShard row = WEIR__RESIGN_SHARD__INIT;
+    row.shard = shard;
+    row.epoch = epoch;
+    row.promised = promised;
+    row.heir = heir;
+    gather(c, &c->resignations, &row, sizeof(row));
+}
+
+void controllers_learned(struct controllers *c, const struct shard *shard,
+                         struct replica_id learner)
+{
+    struct learned_row row = {WEIR__LEARNED_SHARD__INIT, WEIR__REPLICA_ID__INIT};
+    row.learner.broker = learner.broker;
+    row.learner.disk_gen = learner.disk_gen;
+    row.message.shard = shard->id;
+    row.message.epoch = shard->epoch;
+    gather(c, &c->learned, &row, sizeof(row));
 }
 
 void controllers_dropped(struct controllers *c, uint64_t shard)
 {
-    uint64_t *d = controllers_gather(c, &c->drops, sizeof(*d));
-    if (d != NULL) {
-        *d = shard;
-    }
+    gather(c, &c->drops, &shard, sizeof(shard));
 }
 
 /* ---- sending ---- */
@@ -100,174 +126,56 @@ static void send_to(struct session *session, enum rpc_method method, const Proto
     }
 }
 
-/* One kind of what is gathered: a row of its message for each item. */
-struct kind {
-    size_t item_bytes, row_bytes; /* a row begins with the message that stands for the item */
-    void (*fill)(void *row, const void *item);
-    void (*send)(const struct controllers *c, void *rows, uint32_t count, struct session *to);
-};
-
-/* Sends all, as many messages as that takes. Out of memory: the controllers ask again. */
-static void send_all(const struct controllers *c, const struct gathered *g, const struct kind *kind,
-                     struct session *to)
+/* Sends all of `g`, in as many messages as that takes. `count` and `rows` are fields of `message`. */
+static void send_all(struct gathered *g, struct session *to, enum rpc_method method,
+                     const ProtobufCMessage *message, size_t *count, void *rows)
 {
-    uint32_t capacity = g->count < GATHERED_MAX ? g->count : GATHERED_MAX;
-    AUTO(free_pointer) char *rows = calloc(capacity, kind->row_bytes);
-    AUTO(free_pointer) void **pointers = calloc(capacity, sizeof(void *));
-    if (rows == NULL || pointers == NULL) {
-        return;
-    }
-    for (uint32_t at = 0; at < g->count;) {
-        uint32_t count = 0;
-        for (; count < capacity && at < g->count; count++, at++) {
-            pointers[count] = rows + count * kind->row_bytes;
-            kind->fill(pointers[count], (const char *)g->items + at * kind->item_bytes);
+    AUTO(free_pointer) void **some = calloc(min_u64(g->count, GATHERED_MAX), sizeof(void *));
+    memcpy(rows, (void *)&some, sizeof(some));
+    for (uint32_t at = 0; some != NULL && at < g->count;) {
+        for (*count = 0; *count < GATHERED_MAX && at < g->count; at++) {
+            some[(*count)++] = (char *)g->items + at * g->item_bytes;
         }
-        kind->send(c, pointers, count, to);
+        send_to(to, method, message);
     }
+    g->count = 0;
 }
 
-static void fill_id(Weir__ReplicaId *to, struct replica_id id)
-{
-    weir__replica_id__init(to);
-    to->broker = id.broker;
-    to->disk_gen = id.disk_gen;
-}
-
-struct report_row {
-    Weir__ReportShard message;
-    Weir__ReplicaId replica;
-};
-
-static void fill_report(void *to, const void *item)
-{
-    struct report_row *row = to;
-    const struct report *r = item;
-    fill_id(&row->replica, r->replica);
-    weir__report_shard__init(&row->message);
-    row->message.shard = r->shard;
-    row->message.epoch = r->epoch;
-    row->message.ok = r->report.ok;
-    row->message.certain = r->report.certain;
-    row->message.promised = r->report.promised;
-    row->message.replica = &row->replica;
-    row->message.last_epoch = r->report.last_epoch;
-    row->message.end = r->report.end;
-    row->message.log_start = r->report.log_start;
-    row->message.commit_hint = r->report.commit_hint;
-    row->message.holes = r->report.holes.count;
-    row->message.holes_begin = r->report.holes.begin;
-    row->message.holes_end = r->report.holes.end;
-    row->message.generation = r->generation;
-}
-
-static void fill_leading(void *to, const void *item)
-{
-    Weir__LeadingShard *row = to;
-    const struct leading *l = item;
-    weir__leading_shard__init(row);
-    row->shard = l->shard;
-    row->epoch = l->epoch;
-    row->generation = l->generation;
-}
-
-static void fill_sealed(void *to, const void *item)
-{
-    Weir__SealedShard *row = to;
-    const struct sealed *s = item;
-    weir__sealed_shard__init(row);
-    row->shard = s->shard;
-    row->epoch = s->epoch;
-    row->end = s->end;
-    row->time_ms = s->time_ms;
-}
-
-static void fill_resignation(void *to, const void *item)
-{
-    Weir__ResignShard *row = to;
-    const struct resignation *r = item;
-    weir__resign_shard__init(row);
-    row->shard = r->shard;
-    row->epoch = r->epoch;
-    row->promised = r->promised;
-    row->heir = r->heir;
-}
-
-struct learned_row {
-    Weir__LearnedShard message;
-    Weir__ReplicaId learner;
-};
-
-static void fill_learned(void *to, const void *item)
-{
-    struct learned_row *row = to;
-    const struct learned *l = item;
-    fill_id(&row->learner, l->learner);
-    weir__learned_shard__init(&row->message);
-    row->message.shard = l->shard;
-    row->message.epoch = l->epoch;
-    row->message.learner = &row->learner;
-}
-
-/* send_NAME(), and the kind that it makes with fill_ITEM(). */
-#define KIND(name, item, row, Message, message_init, method)                               \
-    static void send_##name(const struct controllers *c, void *rows, uint32_t count,       \
-                            struct session *to)                                            \
-    {                                                                                      \
-        Message message;                                                                   \
-        message_init(&message);                                                            \
-        message.boot = c->options.boot;                                                    \
-        message.n_shards = count;                                                          \
-        message.shards = rows;                                                             \
-        send_to(to, method, &message.base);                                                \
-    }                                                                                      \
-    static const struct kind name##_kind = {sizeof(struct item), sizeof(row), fill_##item, \
-                                            send_##name}
-
-KIND(reports, report, struct report_row, Weir__FenceReport, weir__fence_report__init,
-     RPC_FENCE_REPORT);
-KIND(leadings, leading, Weir__LeadingShard, Weir__Leading, weir__leading__init, RPC_LEADING);
-KIND(seals, sealed, Weir__SealedShard, Weir__ShardsSealed, weir__shards_sealed__init,
-     RPC_SHARDS_SEALED);
-KIND(resignations, resignation, Weir__ResignShard, Weir__Resign, weir__resign__init, RPC_RESIGN);
-KIND(learned, learned, struct learned_row, Weir__Learned, weir__learned__init, RPC_LEARNED);
-
-static void send_drops(struct controllers *c, struct session *to)
-{
-    Weir__ShardsDropped message = WEIR__SHARDS_DROPPED__INIT;
-    message.n_shards = c->drops.count;
-    message.shards = c->drops.items;
-    send_to(to, RPC_SHARDS_DROPPED, &message.base);
-}
+#define SEND_ALL(c, g, to, method, Message, message_init)                                       \
+    do {                                                                                        \
+        if ((g)->count > 0) {                                                                   \
+            Message message;                                                                    \
+            message_init(&message);                                                             \
+            message.boot = (c)->options.boot;                                                   \
+            send_all(g, to, method, &message.base, &message.n_shards, (void *)&message.shards); \
+        }                                                                                       \
+    } while (0)
 
 void controllers_turn(struct controllers *c)
 {
-    /* A report goes to whoever fenced; the rest to whom we are registered with. */
+    /* A report goes to whoever fenced; the rest to whom we are registered with. While nobody is
+     * active, resignations and learners are dropped: they come again. */
     struct session *active = c->active != NULL ? c->active->session : NULL;
     struct session *fencer = c->fencer != NULL ? c->fencer->session : active;
-    if (c->reports.count > 0) {
-        send_all(c, &c->reports, &reports_kind, fencer);
-        c->reports.count = 0;
+    struct session *any = active != NULL ? active : fencer;
+    struct report_row *reports = c->reports.items;
+    struct learned_row *learned = c->learned.items;
+    for (uint32_t i = 0; i < c->reports.count; i++) {
+        reports[i].message.replica = &reports[i].replica;
     }
-    if (c->leadings.count > 0) {
-        send_all(c, &c->leadings, &leadings_kind, active != NULL ? active : fencer);
-        c->leadings.count = 0;
+    for (uint32_t i = 0; i < c->learned.count; i++) {
+        learned[i].message.learner = &learned[i].learner;
     }
-    if (c->seals.count > 0) {
-        send_all(c, &c->seals, &seals_kind, active != NULL ? active : fencer);
-        c->seals.count = 0;
-    }
-    if (c->resignations.count > 0) {
-        send_all(c, &c->resignations, &resignations_kind,
-                 active); /* said again, if nobody is active now */
-        c->resignations.count = 0;
-    }
-    if (c->learned.count > 0) {
-        send_all(c, &c->learned, &learned_kind, active); /* asked again, if nobody is active now */
-        c->learned.count = 0;
-    }
+    SEND_ALL(c, &c->reports, fencer, RPC_FENCE_REPORT, Weir__FenceReport, weir__fence_report__init);
+    SEND_ALL(c, &c->leadings, any, RPC_LEADING, Weir__Leading, weir__leading__init);
+    SEND_ALL(c, &c->seals, any, RPC_SHARDS_SEALED, Weir__ShardsSealed, weir__shards_sealed__init);
+    SEND_ALL(c, &c->resignations, active, RPC_RESIGN, Weir__Resign, weir__resign__init);
+    SEND_ALL(c, &c->learned, active, RPC_LEARNED, Weir__Learned, weir__learned__init);
     if (c->drops.count > 0) {
-        send_drops(c, active != NULL ? active : fencer);
+        Weir__ShardsDropped message = WEIR__SHARDS_DROPPED__INIT;
+        message.n_shards = c->drops.count;
+        message.shards = c->drops.items;
+        send_to(any, RPC_SHARDS_DROPPED, &message.base);
         c->drops.count = 0;
     }
 }

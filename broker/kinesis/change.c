@@ -220,23 +220,15 @@ void handle_decrease_stream_retention_period(struct request *r)
 
 static uint32_t metrics_of(const struct value *list)
 {
-    static const char *const names[] = {"IncomingBytes",
-                                        "IncomingRecords",
-                                        "OutgoingBytes",
-                                        "OutgoingRecords",
-                                        "WriteProvisionedThroughputExceeded",
-                                        "ReadProvisionedThroughputExceeded",
-                                        "IteratorAgeMilliseconds"};
-    enum { NAMES = sizeof(names) / sizeof(names[0]) };
     uint32_t bits = 0;
     VALUE_FOR_EACH(item, list)
     {
         struct bytes name = value_own_bytes(item);
         if (bytes_equal(name, bytes_of_string("ALL"))) {
-            bits |= (1U << NAMES) - 1;
+            bits |= (1U << SHARD_METRICS) - 1;
         }
-        for (uint32_t i = 0; i < NAMES; i++) {
-            bits |= bytes_equal(name, bytes_of_string(names[i])) ? 1U << i : 0;
+        for (uint32_t i = 0; i < SHARD_METRICS; i++) {
+            bits |= bytes_equal(name, bytes_of_string(shard_metrics[i])) ? 1U << i : 0;
         }
     }
     return bits;

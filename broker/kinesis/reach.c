@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "broker/kinesis/internal.h"
 
 enum {
@@ -19,19 +20,6 @@ static void go(struct reach *reach);
 static struct arena *arena_of(struct reach *reach)
 {
     return reach->arena == NULL ? &reach->r->arena : reach->arena;
-}
-
-static uint32_t broker_of_hint(const char *hint)
-{
-    static const char prefix[] = "broker-";
-    uint32_t id = 0;
-    if (hint == NULL || strncmp(hint, prefix, sizeof(prefix) - 1) != 0) {
-        return 0;
-    }
-    for (hint += sizeof(prefix) - 1; *hint >= '0' && *hint <= '9' && id < 100000000; hint++) {
-        id = id * 10 + (uint32_t)(*hint - '0');
-    }
-    return id;
 }
 
 static bool may_retry(enum status status)
@@ -138,7 +126,7 @@ static void retry_or_fail(struct reach *reach, enum status status, const char *t
                           const char *hint)
 {
     struct request *r = reach->r;
-    uint32_t leader = broker_of_hint(hint);
+    uint32_t leader = number_behind(hint, "broker-");
     if (status == STATUS_NOT_FOUND && !is_gone(reach)) {
         /* That broker has just come and knows nothing yet. Consumers that hear of no shard take it
          * for finished. */

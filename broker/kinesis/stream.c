@@ -402,19 +402,20 @@ uint64_t oldest_kept_ms(const struct request *r, const struct route_stream *stre
 
 /* ---- what all descriptions of a stream have ---- */
 
+const char *const shard_metrics[SHARD_METRICS] = {"IncomingBytes",
+                                                  "IncomingRecords",
+                                                  "OutgoingBytes",
+                                                  "OutgoingRecords",
+                                                  "WriteProvisionedThroughputExceeded",
+                                                  "ReadProvisionedThroughputExceeded",
+                                                  "IteratorAgeMilliseconds"};
+
 void add_monitoring(struct request *r, struct value *to, const char *name, uint32_t bits)
 {
-    static const char *const names[] = {"IncomingBytes",
-                                        "IncomingRecords",
-                                        "OutgoingBytes",
-                                        "OutgoingRecords",
-                                        "WriteProvisionedThroughputExceeded",
-                                        "ReadProvisionedThroughputExceeded",
-                                        "IteratorAgeMilliseconds"};
     struct value *list = value_add_list(&r->arena, to, name);
-    for (uint32_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (uint32_t i = 0; i < SHARD_METRICS; i++) {
         if ((bits & 1U << i) != 0) {
-            value_add_text(&r->arena, list, NULL, names[i]);
+            value_add_text(&r->arena, list, NULL, shard_metrics[i]);
         }
     }
 }

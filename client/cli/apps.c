@@ -289,12 +289,7 @@ int run_app_list(struct program *program, const char *const *words)
     json_array_end(&json);
     json_object_end(&json);
     weir_apps_free(apps);
-    if (program->json) {
-        table_release(&table);
-        return program_print_json(program, &json);
-    }
-    json_release(&json);
-    return program_print_table(program, &table);
+    return program_print_either(program, &json, &table);
 }
 
 int run_app_describe(struct program *program, const char *const *words)

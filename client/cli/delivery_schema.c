@@ -79,10 +79,5 @@ int run_delivery_schema_list(struct program *program, const char *const *words)
     json_array_end(&json);
     json_object_end(&json);
     weir_definitions_free(list);
-    if (program->json) {
-        table_release(&table);
-        return program_print_json(program, &json);
-    }
-    json_release(&json);
-    return program_print_table(program, &table);
+    return program_print_either(program, &json, &table);
 }

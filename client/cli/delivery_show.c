@@ -95,12 +95,7 @@ static int print_list(const struct program *program, const struct weir_definitio
     }
     json_array_end(&json);
     json_object_end(&json);
-    if (program->json) {
-        table_release(&table);
-        return program_print_json(program, &json);
-    }
-    json_release(&json);
-    return program_print_table(program, &table);
+    return program_print_either(program, &json, &table);
 }
 
 int run_delivery_list(struct program *program, const char *const *words)

@@ -125,6 +125,16 @@ int program_print_table(const struct program *program, struct table *table)
     return failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory") : check_output(program);
 }
 
+int program_print_either(const struct program *program, struct json *json, struct table *table)
+{
+    if (program->json) {
+        table_release(table);
+        return program_print_json(program, json);
+    }
+    json_release(json);
+    return program_print_table(program, table);
+}
+
 int program_changed(const struct program *program, const char *stream, bool settled)
 {
     if (!program->json) {

@@ -130,6 +130,8 @@ void program_progress_end(void);
 /* Prints what was written, with a line end; releases it. The exit code. */
 int program_print_json(const struct program *program, struct json *json);
 int program_print_table(const struct program *program, struct table *table);
+/* The first with --json, else the second; releases both. */
+int program_print_either(const struct program *program, struct json *json, struct table *table);
 
 /* A stream was changed: tells programs so (--json), people are told of failures only. `settled`: it
  * was waited for. */

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "client/producer/producer.h"
 
 void lane_init(struct lane *lane, struct weir_producer *producer, uint32_t shard,
@@ -146,20 +147,6 @@ static bool take_reply(struct producer_batch *batch, struct bytes body, uint32_t
 
 /* ---- pacing ---- */
 
-/* "wait-20"; 0: no such hint. */
-static uint32_t wait_of_hint(const char *hint)
-{
-    static const char prefix[] = "wait-";
-    uint32_t ms = 0;
-    if (hint == NULL || strncmp(hint, prefix, sizeof(prefix) - 1) != 0) {
-        return 0;
-    }
-    for (hint += sizeof(prefix) - 1; *hint >= '0' && *hint <= '9' && ms < PACE_MS_MAX; hint++) {
-        ms = ms * 10 + (uint32_t)(*hint - '0');
-    }
-    return ms;
-}
-
 /* The shard's leader asks for less. */
 static void pace(struct lane *lane, enum status status, uint32_t ms, uint64_t now_ms)
 {
@@ -199,7 +186,7 @@ static void put_done(struct session_request *request, const struct session_reply
     struct weir_producer *producer = lane->producer;
     enum status status = reply->status;
     uint64_t now_ms = clock_steady_ms();
-    uint32_t pace_ms = status == STATUS_OK ? 0 : wait_of_hint(reply->hint);
+    uint32_t pace_ms = status == STATUS_OK ? 0 : number_behind(reply->hint, "wait-");
     if (status == STATUS_OK && !take_reply(batch, reply->body, &pace_ms)) {
         status = STATUS_UNCERTAIN; /* acknowledged in words that we do not understand */
     }
