@@ -15,12 +15,6 @@ function(weir_test_needs path)
     set_property(GLOBAL APPEND PROPERTY weir_test_paths ${path})
 endfunction()
 
-# A test's own code runs once: optimising it would take longer than that.
-if(SANITIZE MATCHES "address")
-    add_compile_options(-O0)
-else()
-    add_compile_options(-Og)
-endif()
 if(WEIR_FUZZ) # no fuzzer runs this code, and counting what it reaches slows it and its compiler
     add_compile_options(-fno-sanitize=fuzzer-no-link)
 endif()
