@@ -88,15 +88,14 @@ static bool choose_way(struct program *program, const struct definition_body *ol
                        const struct plan *plan, uint64_t pairs, bool *out_by_shard)
 {
     enum { PAIRS_MAX = 4096 }; /* each is a question at the start, and has batches of its own */
-    struct sql_errors errors = {0};
-    struct plan *before =
-        old->sql.size > 0 && !program->from ? plan_new(old->sql, NULL, &errors) : NULL;
-    if (!before) {
+    if (old->sql.size == 0 || program->from) {
         *out_by_shard = plan->order == ORDER_BY_SHARD ||
                         (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
         return true;
     }
-    *out_by_shard = old->by_shard || before->order == ORDER_BY_SHARD;
+    struct sql_errors errors = {0};
+    struct plan *before = plan_new(old->sql, NULL, &errors);
+    *out_by_shard = old->by_shard || (before && before->order == ORDER_BY_SHARD);
     plan_free(before);
     bool differs = plan->order == (*out_by_shard ? ORDER_IN_ORDER : ORDER_BY_SHARD);
     if (differs) {
