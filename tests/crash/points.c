@@ -52,7 +52,7 @@ void points_release(struct points *points)
     medium_release(&points->medium);
 }
 
-static bool seen_add(struct points *points, uint64_t hash)
+bool points_is_new(struct points *points, uint64_t hash)
 {
     hash |= 1;
     uint64_t mask = points->seen_capacity - 1;
@@ -73,7 +73,7 @@ static bool seen_add(struct points *points, uint64_t hash)
         CHECK(points->seen != NULL);
         for (uint64_t i = 0; i < capacity; i++) {
             if (old[i] != 0) {
-                (void)seen_add(points, old[i]);
+                (void)points_is_new(points, old[i]);
             }
         }
         free(old);
@@ -87,7 +87,7 @@ static void look(struct points *points, const struct fate *fate)
     medium_crash(&points->medium, fate, &image);
     points->count++;
     uint64_t hash = image_hash(&image) ^ points->expected(points->context) * 0x9e3779b97f4a7c15u;
-    if (seen_add(points, hash)) {
+    if (points_is_new(points, hash)) {
         points->distinct++;
         points->each(points->context, &image);
     }

@@ -24,6 +24,8 @@ void points_init(struct points *points, const struct trace *trace, uint64_t seed
 void points_release(struct points *points);
 /* The first `upto` steps of the trace; may be called once. */
 void points_run(struct points *points, uint64_t upto);
+/* True the first time that it is called with this hash: for owners that check parts of images. */
+bool points_is_new(struct points *points, uint64_t hash);
 /* One random fate of what a medium has not yet; the caller releases *out. */
 void points_random(const struct medium *medium, struct rng *rng, struct image *out);
 

@@ -373,14 +373,11 @@ static struct expected look(struct run *r)
     open_store(r);
     struct expected found = found_log(r);
     raft_store_close(r->store);
-    check_state(r);
     return found;
 }
 
-static void each(void *context, const struct image *image)
+static void check_log(struct run *r, bool twice)
 {
-    struct run *r = context;
-    image_store(image, r->dir);
     struct expected found = look(r);
     uint64_t upto = issued(r), write = r->durable;
     while (write <= upto && !is_as_expected(r, found, &r->after[write])) {
@@ -398,9 +395,29 @@ static void each(void *context, const struct image *image)
                       (unsigned long long)e->first, (unsigned long long)e->last);
         exit(1);
     }
-    if (r->points.distinct % AGAIN_EVERY == 0) {
+    if (twice) {
         struct expected again = look(r);
         CHECK(is_equal(&found, &again));
+    }
+}
+
+/* The log and the state are in files of their own, and neither reads the other's. Most images differ
+ * from an earlier one in only one of them. */
+static void each(void *context, const struct image *image)
+{
+    struct run *r = context;
+    uint64_t state = image_hash_named(image, "state.db");
+    bool is_log_new = points_is_new(&r->points, fold(image_hash(image) - state, expected(r)));
+    bool is_state_new = points_is_new(&r->points, state);
+    bool twice = r->points.distinct % AGAIN_EVERY == 0;
+    if (is_log_new || is_state_new) {
+        image_store(image, r->dir);
+    }
+    if (is_log_new) {
+        check_log(r, twice);
+    }
+    for (int i = 0; is_state_new && i <= twice; i++) {
+        check_state(r);
     }
 }
 

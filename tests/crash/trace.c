@@ -230,14 +230,16 @@ static uint64_t hash_bytes(uint64_t hash, const void *data, size_t size)
     return hash;
 }
 
-static uint64_t hash_node(const struct image *image, uint32_t node, int depth)
+static uint64_t hash_node(const struct image *image, uint32_t node, const char *prefix, int depth)
 {
     const struct trace_node *it = &image->node[node];
     uint64_t hash = hash_bytes(it->is_dir ? 7 : 11 + it->size, it->data, it->size);
     for (uint32_t i = 0; it->is_dir && depth < 8 && i < image->entry_count; i++) {
-        if (image->entry[i].dir == node) { /* a sum: entries have no order */
-            hash += hash_bytes(hash_node(image, image->entry[i].node, depth + 1),
-                               image->entry[i].name, strlen(image->entry[i].name));
+        const struct trace_entry *entry = &image->entry[i];
+        if (entry->dir == node && strncmp(entry->name, prefix, strlen(prefix)) == 0) {
+            /* A sum: entries have no order. */
+            hash += hash_bytes(hash_node(image, entry->node, "", depth + 1), entry->name,
+                               strlen(entry->name));
         }
     }
     return hash;
@@ -245,7 +247,12 @@ static uint64_t hash_node(const struct image *image, uint32_t node, int depth)
 
 uint64_t image_hash(const struct image *image)
 {
-    return hash_node(image, TRACE_ROOT, 0);
+    return image_hash_named(image, "");
+}
+
+uint64_t image_hash_named(const struct image *image, const char *prefix)
+{
+    return hash_node(image, TRACE_ROOT, prefix, 0);
 }
 
 /* ---- traces ---- */

@@ -65,6 +65,8 @@ struct trace_node *image_file(const struct image *image, const char *path);
 /* Makes the directory `path` this tree; what it held before goes. */
 void image_store(const struct image *image, const char *path);
 uint64_t image_hash(const struct image *image);
+/* Of what lies in the root under names that begin with `prefix`; the rest is image_hash() less this. */
+uint64_t image_hash_named(const struct image *image, const char *prefix);
 
 struct trace {
     struct image base; /* as recording began */
