@@ -32,5 +32,11 @@ void test_add(const char *name, CMUnitTestFunction run, CMFixtureFunction begin,
 
 #define TEST(name) TEST_IN(NULL, NULL, name)
 
+/* Two structs have the same bytes from one field to another, between which is no padding: that may
+ * hold anything. */
+#define assert_fields_equal(a, b, first, last)    \
+    assert_memory_equal(&(a)->first, &(b)->first, \
+                        (size_t)((const char *)(&(a)->last + 1) - (const char *)&(a)->first))
+
 /* BEFORE_TESTS { … }: once for the whole program. */
 #define BEFORE_TESTS __attribute__((constructor)) static void before_tests(void)

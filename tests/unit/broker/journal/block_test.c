@@ -115,7 +115,10 @@ TEST(a_state_comes_back_as_it_went)
     struct epoch_pair history[JOURNAL_HISTORY_MAX];
     struct journal_state got;
     assert_int_equal(journal_state_decode(bytes_of(body, sizeof(body)), history, &got), STATUS_OK);
-    assert_memory_equal(history, pairs, sizeof(pairs));
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(history[i].epoch, pairs[i].epoch);
+        assert_int_equal(history[i].start, pairs[i].start);
+    }
     assert_int_equal(got.history_count, s.history_count);
     assert_int_equal(got.disk_gen, s.disk_gen);
     assert_int_equal(got.promised, s.promised);

@@ -476,7 +476,8 @@ TEST(replicas_have_equal_bytes_whatever_their_past)
                    b.dir);
     assert_int_equal(system(command), 0);
     struct log_summary again = inspect(&b); /* looking changes nothing */
-    assert_memory_equal(&again, &y, sizeof(y));
+    assert_fields_equal(&again, &y, shard, corrupt);
+    assert_fields_equal(&again, &y, encrypted, bytes_sha256);
     fixture_release(&a);
     fixture_release(&b);
 }

@@ -321,7 +321,7 @@ TEST_IN(script_set_up, script_tear_down, an_entry_that_was_applied_is_skipped)
     struct command_results results = {.count = 9};
     assert_int_equal(command_apply(script->db, 2, bytes_of("junk", 4), &results, NULL), STATUS_OK);
     assert_int_equal(results.count, 0);
-    assert_memory_equal(&before, db_meta(script->db), sizeof(before));
+    assert_fields_equal(&before, db_meta(script->db), applied_index, cluster);
 }
 
 TEST_IN(script_set_up, script_tear_down, what_is_not_a_command_stops_the_controller)

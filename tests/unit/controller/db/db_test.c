@@ -198,7 +198,7 @@ TEST_IN(script_set_up, script_tear_down, a_write_that_fails_is_told_and_nothing_
     assert_int_equal(db_commit(script->db, before.applied_index + 1, 0, &error), STATUS_IO);
     assert_non_null(strstr(error.text, "no space, says the test"));
     script_restart(script);
-    assert_memory_equal(&before, db_meta(script->db), sizeof(before));
+    assert_fields_equal(&before, db_meta(script->db), applied_index, cluster);
     assert_int_equal(sqlite3_exec(sql, "DROP TRIGGER no", NULL, NULL, NULL), SQLITE_OK);
     assert_int_equal(sqlite3_close(sql), SQLITE_OK);
 }

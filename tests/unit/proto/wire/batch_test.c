@@ -243,7 +243,7 @@ TEST(an_epoch_start_is_a_control_batch_that_tells_its_leader)
     assert_int_equal(h.header_crc, made.header_crc);
     struct bytes payload = bytes_of(at + BATCH_HEADER_BYTES, EPOCH_START_BYTES);
     assert_int_equal(epoch_start_decode(payload, &back), STATUS_OK);
-    assert_memory_equal(&start, &back, sizeof(start));
+    assert_fields_equal(&start, &back, epoch, lineage);
     payload.size--;
     assert_int_equal(epoch_start_decode(payload, &back), STATUS_CORRUPT);
 }
