@@ -52,7 +52,7 @@ def build(commit):
     archive = subprocess.Popen(["git", "-C", TREE, "archive", commit], stdout=subprocess.PIPE)
     subprocess.run(["tar", "-x", "-C", source], stdin=archive.stdout, check=True)
     expect(archive.wait() == 0, "git archive")
-    command = ["cmake", "-S", source, "-B", made, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DWEIR_TESTS=OFF"]
+    command = ["cmake", "-S", source, "-B", made, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-g1", "-DWEIR_TESTS=OFF"]
     if shutil.which("ccache"):
         command.append("-DCMAKE_C_COMPILER_LAUNCHER=ccache")
     environment = dict(os.environ, CCACHE_BASEDIR=source, CCACHE_NOHASHDIR="1")

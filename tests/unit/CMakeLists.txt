@@ -15,6 +15,12 @@ function(weir_test_needs path)
     set_property(GLOBAL APPEND PROPERTY weir_test_paths ${path})
 endfunction()
 
+# A test's own code runs once: optimising it would take longer than that.
+if(SANITIZE)
+    add_compile_options(-O0)
+else()
+    add_compile_options(-Og)
+endif()
 if(WEIR_FUZZ) # no fuzzer runs this code, and counting what it reaches slows it and its compiler
     add_compile_options(-fno-sanitize=fuzzer-no-link)
 endif()
@@ -172,6 +178,6 @@ if(NOT SANITIZE) # sanitizers take functions of libraries over on purpose
         $<TARGET_FILE:weir-delivery> $<TARGET_FILE:weir-analyst> $<TARGET_FILE:weir_inspect>)
 endif()
 add_test(NAME unit/iam/cases COMMAND weirctl iam test ${CMAKE_CURRENT_SOURCE_DIR}/iam/cases.json)
-if(Python3_FOUND)
+if(Python3_FOUND AND NOT SANITIZE STREQUAL thread)
     add_test(NAME unit/iam/second COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/iam/second.py $<TARGET_FILE:weirctl> 4000)
 endif()

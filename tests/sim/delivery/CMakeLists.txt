@@ -13,6 +13,9 @@ set_target_properties(weir_delivery_sim_mutants PROPERTIES
     OUTPUT_NAME weir-delivery-sim-mutants
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
+if(SANITIZE STREQUAL thread) # it has none
+    return()
+endif()
 add_test(NAME sim/deliveries COMMAND weir_delivery_sim --count 200)
 foreach(mutant RANGE 1 3)
     add_test(NAME sim/deliveries_without_rule_${mutant} COMMAND weir_delivery_sim_mutants --count 50 --mutant ${mutant})

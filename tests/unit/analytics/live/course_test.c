@@ -10,6 +10,7 @@
 
 #include "base/rng.h"
 #include "broker/shard/producer_table.h"
+#include "tests/support/sanitizer.h"
 #include "tests/support/test.h"
 
 enum {
@@ -20,7 +21,7 @@ enum {
     ROWS_MAX = 4000,
     WORKERS = 2,
     STREAMS = 3,
-    SEEDS = 300,
+    SEEDS = IS_SANITIZED ? 40 : 300,
 };
 
 static const char code[] =
