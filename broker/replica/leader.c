@@ -7,16 +7,6 @@
 #include "base/check.h"
 #include "broker/replica/core.h"
 
-static bool is_voter(const struct replica_config *config, struct replica_id id)
-{
-    for (uint32_t i = 0; i < config->voter_count; i++) {
-        if (replica_id_equal(config->voter[i], id)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A voter named twice would count twice. */
 static bool is_sound(const struct replica_config *config)
 {
@@ -24,10 +14,8 @@ static bool is_sound(const struct replica_config *config)
         return false;
     }
     for (uint32_t i = 0; i < config->voter_count; i++) {
-        for (uint32_t j = 0; j < i; j++) {
-            if (replica_id_equal(config->voter[i], config->voter[j])) {
-                return false;
-            }
+        if (replica_config_find(config, config->voter[i]) < i) {
+            return false;
         }
     }
     return true;
@@ -39,7 +27,7 @@ static bool may_lead(const struct replica *r, const struct replica_input *in)
     bool same_replica = MUTANT(AMNESIAC_VOTES) ? in->id.broker == r->self.broker
                                                : replica_id_equal(in->id, r->self);
     bool same_boot = MUTANT(LEADER_RESUMES_AFTER_RESTART) || in->boot == r->boot;
-    bool voter = MUTANT(AMNESIAC_VOTES) || is_voter(&in->config, r->self);
+    bool voter = MUTANT(AMNESIAC_VOTES) || replica_config_has(&in->config, r->self);
     bool promised = in->epoch == r->promised || MUTANT(GRANT_BELOW_PROMISE);
     return same_replica && same_boot && voter && !r->needs_floor && promised &&
            in->epoch > r->granted && in->epoch != r->epoch;

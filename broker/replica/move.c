@@ -6,16 +6,6 @@
 
 /* ---- learners ---- */
 
-static bool is_listed(const struct replica_config *list, struct replica_id id)
-{
-    for (uint32_t i = 0; i < list->voter_count; i++) {
-        if (replica_id_equal(list->voter[i], id)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Little is on its way, and not for long. */
 static bool is_near(const struct replica *r, const struct member *m, uint64_t now_ms)
 {
@@ -37,7 +27,7 @@ static void forget_others(struct replica *r, const struct replica_config *list)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < r->member_count; i++) {
-        if (!r->member[i].learner || is_listed(list, r->member[i].id)) {
+        if (!r->member[i].learner || replica_config_has(list, r->member[i].id)) {
             r->member[kept++] = r->member[i];
         }
     }
@@ -53,7 +43,7 @@ enum status move_on_learn(struct replica *r, const struct replica_input *in,
     if (in->epoch != r->epoch) {
         return STATUS_STALE;
     }
-    if (in->config.voter_count > REPLICA_LEARNERS_MAX || is_listed(&in->config, r->self)) {
+    if (in->config.voter_count > REPLICA_LEARNERS_MAX || replica_config_has(&in->config, r->self)) {
         return STATUS_INVALID;
     }
     forget_others(r, &in->config);

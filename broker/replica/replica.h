@@ -21,10 +21,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/replica_id.h"
 #include "base/status.h"
 
 enum {
-    REPLICA_VOTERS_MAX = 6,   /* three voters, and three more while a configuration changes */
     REPLICA_LEARNERS_MAX = 2, /* that a leader feeds beside its voters (R14) */
     REPLICA_MEMBERS_MAX = REPLICA_VOTERS_MAX + REPLICA_LEARNERS_MAX,
     REPLICA_HISTORY_SENT = 32, /* epoch pairs in a refusal */
@@ -38,17 +38,6 @@ enum {
     REPLICA_HANDOVER_MS = 1000,     /* a leader that hands over goes on if nobody came by then */
 };
 
-/* A replica is a broker with one particular disk: a new or wiped disk is a different replica (R14).
- */
-struct replica_id {
-    uint32_t broker, disk_gen;
-};
-
-static inline bool replica_id_equal(struct replica_id a, struct replica_id b)
-{
-    return a.broker == b.broker && a.disk_gen == b.disk_gen;
-}
-
 /* The log up to `end`: the last batch below it has this epoch and header crc. {0, 0, 0} is empty.
  */
 struct log_point {
@@ -60,12 +49,6 @@ struct log_point {
 struct epoch_pair {
     uint32_t epoch;
     uint64_t start;
-};
-
-struct replica_config {
-    uint32_t version;
-    uint32_t voter_count;
-    struct replica_id voter[REPLICA_VOTERS_MAX];
 };
 
 /* What the core may ask of the log that the shell keeps: the point at which a batch ends. Answers

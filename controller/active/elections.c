@@ -15,7 +15,6 @@ static_assert((int)ELECTION_ELECTING == DB_SHARD_ELECTING &&
                   (int)ELECTION_NO_QUORUM == DB_SHARD_NO_QUORUM &&
                   (int)ELECTION_DELETED == DB_SHARD_DELETED && (int)ELECTION_IDLE == DB_SHARD_IDLE,
               "a row's phase is the core's");
-static_assert((int)DB_VOTERS_MAX == ELECTION_VOTERS_MAX, "configurations are copied");
 
 enum {
     PROPOSAL_SHARDS_MAX = 1000, /* in one command */
@@ -211,8 +210,8 @@ struct item {
     } message;
     Weir__ReplicaId replica;
     struct config_message cfg, prev;
-    Weir__ReplicaId reported[2 * ELECTION_VOTERS_MAX];
-    Weir__ReplicaId *made[2 * ELECTION_VOTERS_MAX];
+    Weir__ReplicaId reported[2 * REPLICA_VOTERS_MAX];
+    Weir__ReplicaId *made[2 * REPLICA_VOTERS_MAX];
 };
 
 /* Effects of one type (and of one broker) become one message; these are its items. */
@@ -243,7 +242,7 @@ static void fill_active(const struct controller *c, struct item *item,
     const struct db_shard *row = watch_shard(c->watch, effect->shard);
     out->made = item->made;
     for (uint32_t i = 0; row != NULL && i < effect->reported_count; i++) {
-        const struct election_replica *reported = &effect->reported[i];
+        const struct replica_id *reported = &effect->reported[i];
         if (!replica_is_made(row, reported->broker, reported->disk_gen)) {
             item->reported[out->n_made] = replica_message(*reported);
             item->made[out->n_made] = &item->reported[out->n_made];
@@ -260,7 +259,7 @@ static void fill_fence(const struct controller *c, struct item *item,
     Weir__FenceShard *out = &item->message.fence;
     weir__fence_shard__init(out);
     item->replica = replica_message(
-        (struct election_replica){.broker = effect->broker, .disk_gen = client->disk_gen});
+        (struct replica_id){.broker = effect->broker, .disk_gen = client->disk_gen});
     out->shard = effect->shard;
     out->epoch = effect->epoch;
     out->config = config_message(&item->cfg, &effect->cfg);

@@ -76,17 +76,10 @@ static void step_one(struct controller *c, struct leader_call *l)
 static bool is_astray(const struct controller *c, const struct db_shard *row)
 {
     const struct db_broker *preferred = watch_broker(c->watch, row->preferred);
-    if (row->phase != DB_SHARD_ACTIVE || row->leader.broker == row->preferred ||
-        preferred == NULL || preferred->mode != DB_BROKER_NORMAL ||
-        !brokers_may_lead(c, row->preferred)) {
-        return false;
-    }
-    for (uint32_t v = 0; v < row->cfg.voter_count; v++) {
-        if (row->cfg.voter[v].broker == row->preferred) {
-            return row->cfg.voter[v].disk_gen == preferred->disk_gen;
-        }
-    }
-    return false;
+    return row->phase == DB_SHARD_ACTIVE && row->leader.broker != row->preferred &&
+           preferred != NULL && preferred->mode == DB_BROKER_NORMAL &&
+           brokers_may_lead(c, row->preferred) &&
+           db_config_voter(&row->cfg, row->preferred, preferred->disk_gen) != NULL;
 }
 
 static void step_all(struct controller *c, struct leader_call *l)

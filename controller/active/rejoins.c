@@ -29,22 +29,13 @@ static bool is_closed(const struct controller *c, const struct db_shard *shard)
            (shard->prev_cfg.voter_count > 0 && !has_majority(c, &shard->prev_cfg));
 }
 
-static bool is_voter(const struct db_config *config, uint32_t broker)
-{
-    for (uint32_t i = 0; i < config->voter_count; i++) {
-        if (config->voter[i].broker == broker) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool rejoins_miss(const struct controller *c, uint32_t broker)
 {
     size_t count = 0;
     const struct db_shard *shard = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        bool has_replica = is_voter(&shard[i].cfg, broker) || is_voter(&shard[i].prev_cfg, broker);
+        bool has_replica =
+            db_config_has(&shard[i].cfg, broker) || db_config_has(&shard[i].prev_cfg, broker);
         if (has_replica && shard[i].phase != DB_SHARD_DELETED && is_closed(c, &shard[i])) {
             return true;
         }

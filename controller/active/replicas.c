@@ -29,22 +29,11 @@ static struct replicas *own(const struct controller *c)
     return duty_state(c, DUTY_REPLICAS);
 }
 
-static const struct db_replica *find_voter(const struct db_config *config, uint32_t broker,
-                                           uint32_t disk_gen)
-{
-    for (uint32_t v = 0; v < config->voter_count; v++) {
-        if (config->voter[v].broker == broker && config->voter[v].disk_gen == disk_gen) {
-            return &config->voter[v];
-        }
-    }
-    return NULL;
-}
-
 static const struct db_replica *voter_of(const struct db_shard *shard, uint32_t broker,
                                          uint32_t disk_gen)
 {
-    const struct db_replica *voter = find_voter(&shard->cfg, broker, disk_gen);
-    return voter != NULL ? voter : find_voter(&shard->prev_cfg, broker, disk_gen);
+    const struct db_replica *voter = db_config_voter(&shard->cfg, broker, disk_gen);
+    return voter != NULL ? voter : db_config_voter(&shard->prev_cfg, broker, disk_gen);
 }
 
 bool replica_is_made(const struct db_shard *shard, uint32_t broker, uint32_t disk_gen)
@@ -67,7 +56,7 @@ static void fill(struct fence_item *item, const struct db_shard *shard, const st
     weir__fence_shard__init(&item->shard);
     struct election_row row = election_row_of(shard);
     item->self = replica_message(
-        (struct election_replica){.broker = client->broker, .disk_gen = client->disk_gen});
+        (struct replica_id){.broker = client->broker, .disk_gen = client->disk_gen});
     item->shard.shard = shard->id;
     item->shard.epoch = shard->epoch;
     item->shard.config = config_message(&item->cfg, &row.cfg);

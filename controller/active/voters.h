@@ -8,11 +8,11 @@
 
 struct config_message {
     Weir__ReplicaConfig config;
-    Weir__ReplicaId voter[ELECTION_VOTERS_MAX];
-    Weir__ReplicaId *voters[ELECTION_VOTERS_MAX];
+    Weir__ReplicaId voter[REPLICA_VOTERS_MAX];
+    Weir__ReplicaId *voters[REPLICA_VOTERS_MAX];
 };
 
-static inline Weir__ReplicaId replica_message(struct election_replica replica)
+static inline Weir__ReplicaId replica_message(struct replica_id replica)
 {
     Weir__ReplicaId out = WEIR__REPLICA_ID__INIT;
     out.broker = replica.broker;
@@ -22,7 +22,7 @@ static inline Weir__ReplicaId replica_message(struct election_replica replica)
 
 /* In *out; NULL when the configuration has no voters. */
 static inline Weir__ReplicaConfig *config_message(struct config_message *out,
-                                                  const struct election_config *config)
+                                                  const struct replica_config *config)
 {
     if (config->voter_count == 0) {
         return NULL;

@@ -88,8 +88,8 @@ struct balance_shard {
     uint64_t shard;
     bool free; /* led, stable, and nothing of it moves */
     uint32_t preferred;
-    struct election_replica leader;
-    struct election_config cfg; /* as it will be when what moves has moved */
+    struct replica_id leader;
+    struct replica_config cfg; /* as it will be when what moves has moved */
 };
 
 struct balance_input {
@@ -103,7 +103,7 @@ struct balance_input {
 
 struct balance_move {
     uint64_t shard;
-    struct election_replica from;
+    struct replica_id from;
     uint32_t to;
     uint32_t from_percent, to_percent; /* of the mean load, before it */
 };

@@ -45,7 +45,7 @@ struct balance {
 /* A shard, with its brokers as places in the input. */
 struct model_shard {
     uint16_t leader; /* MODEL_NOBODY: a broker that is not there */
-    uint16_t voter[ELECTION_VOTERS_MAX];
+    uint16_t voter[REPLICA_VOTERS_MAX];
     uint32_t weight; /* of its leadership, at most UINT32_MAX */
     bool rests;
     uint32_t missing; /* as reported */

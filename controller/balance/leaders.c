@@ -54,7 +54,7 @@ static bool helps(const struct model *m, size_t s, uint32_t v, double gap, doubl
 }
 
 /* Whether what would help may be done now. */
-static bool may(const struct model_shard *shard, const struct election_replica *to,
+static bool may(const struct model_shard *shard, const struct replica_id *to,
                 struct reasons *reasons)
 {
     if (shard->rests) {

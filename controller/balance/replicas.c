@@ -52,7 +52,7 @@ static uint32_t gap_percent(const struct model *m)
 
 static uint32_t zones_with(const struct model *m, size_t s, uint32_t voter, uint16_t to)
 {
-    uint32_t zone[ELECTION_VOTERS_MAX], different = 0;
+    uint32_t zone[REPLICA_VOTERS_MAX], different = 0;
     for (uint32_t v = 0; v < m->in->shards[s].cfg.voter_count; v++) {
         uint16_t at = v == voter ? to : m->shards[s].voter[v];
         zone[v] = at == MODEL_NOBODY ? UINT32_MAX : m->brokers[at].zone;

@@ -11,7 +11,7 @@ bool command_read_config(const Weir__ReplicaConfig *in, struct db_config *out)
     if (in == NULL) {
         return true;
     }
-    if (in->n_voters > DB_VOTERS_MAX) {
+    if (in->n_voters > REPLICA_VOTERS_MAX) {
         return false;
     }
     out->version = in->version;
@@ -31,17 +31,6 @@ static bool config_equal(const struct db_config *a, const struct db_config *b)
                 a->voter[v].disk_gen == b->voter[v].disk_gen;
     }
     return equal;
-}
-
-static bool config_has(const struct db_config *config, const Weir__ReplicaId *replica)
-{
-    for (uint32_t v = 0; v < config->voter_count; v++) {
-        if (config->voter[v].broker == replica->broker &&
-            config->voter[v].disk_gen == replica->disk_gen) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* The configurations stay as they are, or change places when only the previous one can have
@@ -98,7 +87,8 @@ static bool activate(struct db *db, const Weir__CmdActive__Shard *in)
     }
     if (in->epoch != row.epoch ||
         (row.phase != DB_SHARD_ELECTING && row.phase != DB_SHARD_NO_QUORUM) ||
-        !fits(&row, &cfg, &prev) || !config_has(&cfg, in->leader)) {
+        !fits(&row, &cfg, &prev) ||
+        db_config_voter(&cfg, in->leader->broker, in->leader->disk_gen) == NULL) {
         return false;
     }
     db_recalls_end(db); /* the shard may have new records where the rows say */

@@ -45,10 +45,10 @@ struct held {
 static void add_held(const struct db_shard *shard, void *context)
 {
     struct held *held = context;
-    const char *now[DB_VOTERS_MAX], *then[DB_VOTERS_MAX];
-    struct db_broker broker[DB_VOTERS_MAX];
+    const char *now[REPLICA_VOTERS_MAX], *then[REPLICA_VOTERS_MAX];
+    struct db_broker broker[REPLICA_VOTERS_MAX];
     bool holds = false;
-    CHECK(shard->cfg.voter_count <= DB_VOTERS_MAX);
+    CHECK(shard->cfg.voter_count <= REPLICA_VOTERS_MAX);
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
         bool here = shard->cfg.voter[v].broker == held->broker;
         holds = holds || here;

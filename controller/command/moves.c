@@ -8,21 +8,12 @@
 #include "controller/moves/plan.h"
 #include "controller/row/row.h"
 
-static uint32_t find_voter(const struct db_config *cfg, uint32_t broker)
-{
-    uint32_t at = 0;
-    while (at < cfg->voter_count && cfg->voter[at].broker != broker) {
-        at++;
-    }
-    return at;
-}
-
 /* The zones of the voters, with `to` in the place of voter `at`, are no fewer than now. */
 static bool zones_are_kept(struct db *db, const struct db_config *cfg, uint32_t at,
                            const struct db_broker *to)
 {
-    struct db_broker broker[DB_VOTERS_MAX];
-    const char *now[DB_VOTERS_MAX], *then[DB_VOTERS_MAX];
+    struct db_broker broker[REPLICA_VOTERS_MAX];
+    const char *now[REPLICA_VOTERS_MAX], *then[REPLICA_VOTERS_MAX];
     if (at == cfg->voter_count) {
         return true; /* one more */
     }
@@ -44,8 +35,8 @@ static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in)
         !db_broker_get(db, in->to, &to)) {
         return;
     }
-    uint32_t at = find_voter(&row.cfg, in->from->broker);
-    uint32_t there = find_voter(&row.cfg, in->to);
+    uint32_t at = db_config_find(&row.cfg, in->from->broker);
+    uint32_t there = db_config_find(&row.cfg, in->to);
     /* From nobody: after a forced recovery the shard has fewer replicas than it should. */
     bool adds = in->from->broker == 0 && row.cfg.voter_count < REPLICAS_PER_SHARD;
     bool good =
@@ -77,9 +68,9 @@ void command_move_begin(struct db *db, const Weir__Command *command, struct db_r
     }
 }
 
-static void take_config(struct db_config *to, const struct election_config *from)
+static void take_config(struct db_config *to, const struct replica_config *from)
 {
-    CHECK(from->voter_count <= DB_VOTERS_MAX);
+    CHECK(from->voter_count <= REPLICA_VOTERS_MAX);
     to->version = from->version;
     to->voter_count = from->voter_count;
     for (uint32_t v = 0; v < from->voter_count; v++) {
@@ -133,7 +124,7 @@ void command_move_join(struct db *db, const Weir__Command *command, struct db_re
 
 struct db_replica command_move_other(const struct db_shard *shard)
 {
-    uint32_t at = find_voter(&shard->cfg, shard->move.to.broker);
+    uint32_t at = db_config_find(&shard->cfg, shard->move.to.broker);
     bool joined =
         at < shard->cfg.voter_count && shard->cfg.voter[at].disk_gen == shard->move.to.disk_gen;
     return joined ? shard->move.from : shard->move.to;

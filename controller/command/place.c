@@ -73,7 +73,7 @@ void place_shard(struct db *db, const struct place *place, const struct placemen
 
 void place_beside(struct db *db, const struct db_shard *other, struct db_shard *shard)
 {
-    CHECK(other->cfg.voter_count > 0 && other->cfg.voter_count <= DB_VOTERS_MAX);
+    CHECK(other->cfg.voter_count > 0 && other->cfg.voter_count <= REPLICA_VOTERS_MAX);
     shard->preferred = other->preferred;
     shard->cfg = other->cfg;
     shard->cfg.version = 1;

@@ -73,12 +73,7 @@ static bool read_moved(const Weir__ReplicaConfig *in, struct db_config *out)
 static struct db_replica only_in(const struct db_config *cfg, const struct db_config *other)
 {
     for (uint32_t v = 0; v < cfg->voter_count; v++) {
-        uint32_t at = 0;
-        while (at < other->voter_count && (other->voter[at].broker != cfg->voter[v].broker ||
-                                           other->voter[at].disk_gen != cfg->voter[v].disk_gen)) {
-            at++;
-        }
-        if (at == other->voter_count) {
+        if (db_config_voter(other, cfg->voter[v].broker, cfg->voter[v].disk_gen) == NULL) {
             return cfg->voter[v];
         }
     }

@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "base/hash_key.h"
 #include "base/limits.h"
+#include "base/replica_id.h"
 #include "base/status.h"
 #include "controller/db/events.h"
 #include "controller/db/file.h"
@@ -35,7 +36,6 @@
 enum {
     DB_DISK_ID_BYTES = 16,
     DB_REQUEST_BYTES = 16,
-    DB_VOTERS_MAX = 6,
     DB_REQUESTS_MAX = 65536,                 /* results kept for retries … */
     DB_REQUEST_AGE_MS = 24 * 60 * 60 * 1000, /* … and for how long, in cluster time */
     DB_PRODUCER_BLOCK = 1 << 20,             /* producer ids given out at a time */
@@ -150,8 +150,35 @@ struct db_replica {
 struct db_config {
     uint32_t version;
     uint32_t voter_count; /* 0: no configuration */
-    struct db_replica voter[DB_VOTERS_MAX];
+    struct db_replica voter[REPLICA_VOTERS_MAX];
 };
+
+/* The place of a broker's voter; voter_count: it has none. */
+static inline uint32_t db_config_find(const struct db_config *config, uint32_t broker)
+{
+    uint32_t at = 0;
+    while (at < config->voter_count && config->voter[at].broker != broker) {
+        at++;
+    }
+    return at;
+}
+
+static inline bool db_config_has(const struct db_config *config, uint32_t broker)
+{
+    return db_config_find(config, broker) < config->voter_count;
+}
+
+/* The voter on that disk of the broker, or NULL. */
+static inline const struct db_replica *db_config_voter(const struct db_config *config,
+                                                       uint32_t broker, uint32_t disk_gen)
+{
+    for (uint32_t v = 0; v < config->voter_count; v++) {
+        if (config->voter[v].broker == broker && config->voter[v].disk_gen == disk_gen) {
+            return &config->voter[v];
+        }
+    }
+    return NULL;
+}
 
 /* The numbers are those of proto/schema/moves.proto. */
 enum db_broker_mode {

@@ -7,7 +7,7 @@ static void read_configs(struct db *db, struct db_shard *shard)
     for (bool is_previous = false;
          DB_NEXT(db, get, is_previous, voter.broker, voter.disk_gen, voter.made);) {
         struct db_config *config = is_previous ? &shard->prev_cfg : &shard->cfg;
-        if (config->voter_count < DB_VOTERS_MAX) {
+        if (config->voter_count < REPLICA_VOTERS_MAX) {
             config->voter[config->voter_count++] = voter;
         }
     }
@@ -69,7 +69,7 @@ void db_shard_configs_put(struct db *db, const struct db_shard *shard)
     DB_RUN(db, DB_REPLICAS_DELETE, shard->id);
     const struct db_config *configs[] = {&shard->cfg, &shard->prev_cfg};
     for (uint32_t c = 0; c < 2; c++) {
-        CHECK(configs[c]->voter_count <= DB_VOTERS_MAX);
+        CHECK(configs[c]->voter_count <= REPLICA_VOTERS_MAX);
         for (uint32_t v = 0; v < configs[c]->voter_count; v++) {
             DB_RUN(db, DB_REPLICA_PUT, shard->id, c, v, configs[c]->voter[v].broker,
                    configs[c]->voter[v].disk_gen, configs[c]->voter[v].made);

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 
-bool config_has(const struct election_config *cfg, struct election_replica id)
+bool config_has(const struct replica_config *cfg, struct replica_id id)
 {
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
         if (same_replica(cfg->voter[i], id)) {
@@ -18,7 +18,7 @@ bool config_has(const struct election_config *cfg, struct election_replica id)
     return false;
 }
 
-struct slot *slot_of(struct shard *s, struct election_replica id)
+struct slot *slot_of(struct shard *s, struct replica_id id)
 {
     for (uint32_t i = 0; i < s->slot_count; i++) {
         if (same_replica(s->slot[i].id, id)) {
@@ -28,7 +28,7 @@ struct slot *slot_of(struct shard *s, struct election_replica id)
     return NULL;
 }
 
-static const struct slot *slot_find(const struct shard *s, struct election_replica id)
+static const struct slot *slot_find(const struct shard *s, struct replica_id id)
 {
     for (uint32_t i = 0; i < s->slot_count; i++) {
         if (same_replica(s->slot[i].id, id)) {
@@ -38,7 +38,7 @@ static const struct slot *slot_find(const struct shard *s, struct election_repli
     return NULL;
 }
 
-static void add_voters(struct shard *s, const struct election_config *cfg)
+static void add_voters(struct shard *s, const struct replica_config *cfg)
 {
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
         if (slot_of(s, cfg->voter[i]) == NULL) {
@@ -67,7 +67,7 @@ void slots_reset(struct shard *s)
     }
 }
 
-static bool suffices(const struct shard *s, const struct election_config *cfg, uint32_t without)
+static bool suffices(const struct shard *s, const struct replica_config *cfg, uint32_t without)
 {
     uint32_t replied = 0, certain = 0, fresh = 0;
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
@@ -197,17 +197,17 @@ bool lacks_copies(const struct shard *s, const struct slot *best)
     return above && silent;
 }
 
-const struct broker *reachable(const struct election *e, struct election_replica id)
+const struct broker *reachable(const struct election *e, struct replica_id id)
 {
     const struct broker *b = table_broker(e, id.broker);
     if (b == NULL || !b->up) {
         return NULL;
     }
-    struct election_replica now = {.broker = b->id, .disk_gen = b->disk_gen};
+    struct replica_id now = {.broker = b->id, .disk_gen = b->disk_gen};
     return same_replica(now, id) ? b : NULL;
 }
 
-static bool majority_is_up(const struct election *e, const struct election_config *cfg)
+static bool majority_is_up(const struct election *e, const struct replica_config *cfg)
 {
     uint32_t up = 0;
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
@@ -228,12 +228,11 @@ bool hears_stalled(const struct election *e, struct shard *s, uint64_t now_ms, u
     return true;
 }
 
-static bool same_config(const struct election_config *a, const struct election_config *b)
+static bool same_config(const struct replica_config *a, const struct replica_config *b)
 {
     bool same = a->version == b->version && a->voter_count == b->voter_count;
     for (uint32_t i = 0; same && i < a->voter_count; i++) {
-        same = a->voter[i].broker == b->voter[i].broker &&
-               a->voter[i].disk_gen == b->voter[i].disk_gen;
+        same = replica_id_equal(a->voter[i], b->voter[i]);
     }
     return same;
 }

@@ -263,8 +263,8 @@ static enum status pursue(struct election *e, struct shard *s, uint64_t now_ms,
 static enum status on_row(struct election *e, uint64_t now_ms, const struct election_row *row,
                           struct election_effects *out)
 {
-    if (row->cfg.voter_count > ELECTION_VOTERS_MAX ||
-        row->prev_cfg.voter_count > ELECTION_VOTERS_MAX) {
+    if (row->cfg.voter_count > REPLICA_VOTERS_MAX ||
+        row->prev_cfg.voter_count > REPLICA_VOTERS_MAX) {
         return STATUS_INVALID;
     }
     struct shard *s = table_find(e, row->shard);

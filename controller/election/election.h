@@ -40,10 +40,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/replica_id.h"
 #include "base/status.h"
 
 enum {
-    ELECTION_VOTERS_MAX = 6,
     ELECTION_RESEND_MS = 500,      /* an unanswered FENCE or GRANT goes again; doubles from here */
     ELECTION_RESEND_MAX_MS = 4000, /* up to here */
     ELECTION_PROPOSE_MS = 1000,    /* a proposal that has not committed is made again */
@@ -51,17 +51,6 @@ enum {
     ELECTION_AVOID_MS = 1000,    /* with a quorum that needs the resigned leader, for the others */
     ELECTION_RESIGN_MS = 5000,   /* between elections that a shard's stalled leaders ask for */
     ELECTION_HEADROOM = 1 << 20, /* above a promise that our rows do not know */
-};
-
-/* A broker with one particular disk; a new or wiped disk is another replica (R14). */
-struct election_replica {
-    uint32_t broker, disk_gen;
-};
-
-struct election_config {
-    uint32_t version;
-    uint32_t voter_count; /* 0: no configuration */
-    struct election_replica voter[ELECTION_VOTERS_MAX];
 };
 
 enum election_phase {
@@ -78,15 +67,15 @@ struct election_row {
     uint64_t shard; /* stream id << 32 | shard number */
     enum election_phase phase;
     uint32_t epoch; /* the newest that was ever committed for the shard */
-    struct election_config cfg, prev_cfg;
-    struct election_replica leader; /* ACTIVE */
-    uint64_t leader_boot;           /* ACTIVE (R6) */
-    uint32_t preferred;             /* broker that should lead when all else is equal; 0: none */
+    struct replica_config cfg, prev_cfg;
+    struct replica_id leader; /* ACTIVE */
+    uint64_t leader_boot;     /* ACTIVE (R6) */
+    uint32_t preferred;       /* broker that should lead when all else is equal; 0: none */
 };
 
 /* One item of a FENCE_OK. */
 struct election_report {
-    struct election_replica replica;
+    struct replica_id replica;
     uint32_t epoch;   /* of the fence that it answers */
     bool ok, certain; /* !ok: refused, `promised` is higher */
     uint32_t promised, last_epoch;
@@ -145,10 +134,10 @@ struct election_effect {
     uint32_t broker; /* FENCE, GRANT */
     uint32_t epoch;
     uint64_t shard, boot, order;
-    struct election_replica leader;
-    struct election_config cfg, prev_cfg;
+    struct replica_id leader;
+    struct replica_config cfg, prev_cfg;
     uint32_t reported_count; /* PROPOSE_ACTIVE: the voters whose replies made the choice */
-    struct election_replica reported[2 * ELECTION_VOTERS_MAX];
+    struct replica_id reported[2 * REPLICA_VOTERS_MAX];
 };
 
 /* A zeroed struct is empty. Owned by the caller. */

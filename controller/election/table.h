@@ -5,11 +5,11 @@
 #include "controller/election/election.h"
 #include "controller/election/mutant.h"
 
-enum { SLOTS_MAX = 2 * ELECTION_VOTERS_MAX };
+enum { SLOTS_MAX = 2 * REPLICA_VOTERS_MAX };
 
 /* A voter of cfg or prev_cfg, and what it answered to the fence of the row's epoch. */
 struct slot {
-    struct election_replica id;
+    struct replica_id id;
     bool replied, certain;
     bool stale; /* of an earlier fence: only a mutant counts those */
     bool asked; /* a fence is out to the session that its broker has now */
@@ -75,15 +75,15 @@ void table_release(struct election *e);
 struct broker *table_broker(const struct election *e, uint32_t id); /* NULL: never heard of */
 struct broker *table_broker_add(struct election *e, uint32_t id);   /* NULL: out of memory */
 
-static inline bool same_replica(struct election_replica a, struct election_replica b)
+static inline bool same_replica(struct replica_id a, struct replica_id b)
 {
     return a.broker == b.broker && (a.disk_gen == b.disk_gen || MUTANT(AMNESIAC_VOTES));
 }
 
 /* choice.c: R4 and R5. */
 void slots_reset(struct shard *s);
-struct slot *slot_of(struct shard *s, struct election_replica id);
-bool config_has(const struct election_config *cfg, struct election_replica id);
+struct slot *slot_of(struct shard *s, struct replica_id id);
+bool config_has(const struct replica_config *cfg, struct replica_id id);
 /* `without`: as if that broker had not replied; 0: nobody. */
 bool quorum_replied(const struct shard *s, uint32_t without);
 /* Whom to grant row.epoch to; NULL when nobody who is up can have it. */
@@ -95,7 +95,7 @@ const struct slot *choose_whole(const struct election *e, const struct shard *s,
  */
 bool lacks_copies(const struct shard *s, const struct slot *best);
 /* The voter's broker, when a message would reach that very replica; else NULL. */
-const struct broker *reachable(const struct election *e, struct election_replica id);
+const struct broker *reachable(const struct election *e, struct replica_id id);
 /* Whether an election may help a leader that cannot reach a majority, which says so again and again
  * while it lasts. Notes that it was heard. */
 bool hears_stalled(const struct election *e, struct shard *s, uint64_t now_ms, uint32_t broker);

@@ -6,19 +6,9 @@
 
 enum { MUTANT_DROPPED_TOO_EARLY = 18 }; /* R15: broker/replica/mutant.h */
 
-static uint32_t find(const struct election_config *cfg, struct election_replica id)
+static bool has(const struct replica_config *cfg, struct replica_id id)
 {
-    uint32_t at = 0;
-    while (at < cfg->voter_count &&
-           (cfg->voter[at].broker != id.broker || cfg->voter[at].disk_gen != id.disk_gen)) {
-        at++;
-    }
-    return at;
-}
-
-static bool has(const struct election_config *cfg, struct election_replica id)
-{
-    return find(cfg, id) < cfg->voter_count;
+    return replica_config_find(cfg, id) < cfg->voter_count;
 }
 
 /* R15: nothing follows from a row whose previous configuration is still possible. */
@@ -55,12 +45,13 @@ bool move_may_join(const struct move *move, const struct election_row *row)
 {
     return move->state == MOVE_COPYING && move_next(move, row) == MOVE_COPY &&
            row->prev_cfg.voter_count == 0 && row->epoch != UINT32_MAX &&
-           (row->leader.broker != move->from.broker || row->leader.disk_gen != move->from.disk_gen);
+           !replica_id_equal(row->leader, move->from);
 }
 
 void move_join(const struct move *move, struct election_row *row)
 {
-    uint32_t at = adds(move, row) ? row->cfg.voter_count : find(&row->cfg, move->from);
+    uint32_t at =
+        adds(move, row) ? row->cfg.voter_count : replica_config_find(&row->cfg, move->from);
     CHECK(at < row->cfg.voter_count || adds(move, row));
     row->prev_cfg = row->cfg;
     row->cfg.voter_count += at == row->cfg.voter_count ? 1 : 0;

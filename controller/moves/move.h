@@ -21,7 +21,7 @@ enum move_state { MOVE_COPYING = 1, MOVE_JOINING = 2 };
 struct move {
     uint64_t shard;
     enum move_state state;
-    struct election_replica from, to;
+    struct replica_id from, to;
 };
 
 enum move_step {

@@ -39,7 +39,7 @@ static bool is_voter(const struct plan_shard *shard, uint32_t broker)
 static bool keeps_zones(const struct plan_input *in, const struct plan_shard *shard, uint32_t at,
                         const struct plan_broker *to)
 {
-    const char *now[ELECTION_VOTERS_MAX], *then[ELECTION_VOTERS_MAX];
+    const char *now[REPLICA_VOTERS_MAX], *then[REPLICA_VOTERS_MAX];
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
         const struct plan_broker *b = find_broker(in, shard->cfg.voter[v].broker);
         now[v] = b == NULL ? "" : b->zone;
@@ -62,7 +62,7 @@ static bool is_new_zone(const struct plan_input *in, const struct plan_shard *sh
 
 enum urgency { STAYS, LEAVES, DEAD, DISK_LOST };
 
-static enum urgency urgency_of(const struct plan_input *in, struct election_replica voter)
+static enum urgency urgency_of(const struct plan_input *in, struct replica_id voter)
 {
     const struct plan_broker *b = find_broker(in, voter.broker);
     if (b == NULL) {

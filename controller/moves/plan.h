@@ -34,12 +34,12 @@ struct plan_broker {
 struct plan_shard {
     uint64_t shard;
     bool free; /* ACTIVE, stable, and nothing of it moves */
-    struct election_config cfg;
+    struct replica_config cfg;
 };
 
 struct plan_move {
     uint64_t shard;
-    struct election_replica from;
+    struct replica_id from;
     uint32_t to;
     const char *reason; /* of static life */
 };

@@ -5,12 +5,12 @@
 #include "controller/election/election.h"
 #include "controller/moves/move.h"
 
-static inline struct election_config election_config_of(const struct db_config *config)
+static inline struct replica_config election_config_of(const struct db_config *config)
 {
-    struct election_config out = {.version = config->version, .voter_count = config->voter_count};
+    struct replica_config out = {.version = config->version, .voter_count = config->voter_count};
     for (uint32_t v = 0; v < config->voter_count; v++) {
-        out.voter[v] = (struct election_replica){.broker = config->voter[v].broker,
-                                                 .disk_gen = config->voter[v].disk_gen};
+        out.voter[v] = (struct replica_id){.broker = config->voter[v].broker,
+                                           .disk_gen = config->voter[v].disk_gen};
     }
     return out;
 }

@@ -28,23 +28,14 @@ static void free_reply(Weir__DataKeys **reply)
     weir__data_keys__free_unpacked(*reply, NULL);
 }
 
-static bool is_in(const struct db_config *config, uint32_t broker)
-{
-    for (uint32_t i = 0; i < config->voter_count; i++) {
-        if (config->voter[i].broker == broker) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Whether the broker holds a replica of a shard of the stream, or held one a moment ago: a broker
  * that was taken over must not collect the keys of streams that it does not have. */
 static bool may_have(const struct controller *c, const struct db_stream *stream, uint32_t broker)
 {
     for (uint32_t i = 0; i < stream->shard_count; i++) {
         const struct db_shard *shard = watch_shard(c->watch, db_shard_id(stream->id, i));
-        if (shard != NULL && (is_in(&shard->cfg, broker) || is_in(&shard->prev_cfg, broker))) {
+        if (shard != NULL &&
+            (db_config_has(&shard->cfg, broker) || db_config_has(&shard->prev_cfg, broker))) {
             return true;
         }
     }

@@ -57,7 +57,7 @@ static bool reach_init(struct reach *reach, const struct controller *c)
 
 static bool may_commit(const struct reach *reach, const struct db_shard *shard)
 {
-    size_t voter[DB_VOTERS_MAX];
+    size_t voter[REPLICA_VOTERS_MAX];
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
         voter[v] = index_of(reach, shard->cfg.voter[v].broker);
     }

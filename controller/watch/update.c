@@ -111,8 +111,8 @@ struct shard_message {
     Weir__ShardInfo info;
     Weir__ReplicaId leader;
     Weir__ReplicaConfig config[2];
-    Weir__ReplicaId voter[2][DB_VOTERS_MAX];
-    Weir__ReplicaId *voters[2][DB_VOTERS_MAX];
+    Weir__ReplicaId voter[2][REPLICA_VOTERS_MAX];
+    Weir__ReplicaId *voters[2][REPLICA_VOTERS_MAX];
     uint8_t first[HASH_KEY_BYTES], last[HASH_KEY_BYTES];
     uint32_t parents[DB_PARENTS_MAX];
     Weir__ReplicaId learner, *learners;

@@ -9,7 +9,7 @@ static void begin_election(struct world *w)
 {
     w->row.epoch++;
     w->row.phase = ELECTION_ELECTING;
-    w->row.leader = (struct election_replica){0};
+    w->row.leader = (struct replica_id){0};
     w->row.leader_boot = 0;
     w->opened = false;
 }
@@ -26,7 +26,7 @@ bool controllers_reconfigure(struct world *w, uint32_t leaves, uint32_t comes)
     if (row->phase != ELECTION_ACTIVE || row->prev_cfg.voter_count > 0) {
         return false;
     }
-    struct election_config next = row->cfg;
+    struct replica_config next = row->cfg;
     next.version++;
     bool found = false;
     for (uint32_t i = 0; i < next.voter_count; i++) {
@@ -35,7 +35,7 @@ bool controllers_reconfigure(struct world *w, uint32_t leaves, uint32_t comes)
         }
         if (next.voter[i].broker == leaves + 1) {
             next.voter[i] =
-                (struct election_replica){.broker = comes + 1, .disk_gen = w->site[comes].disk_gen};
+                (struct replica_id){.broker = comes + 1, .disk_gen = w->site[comes].disk_gen};
             found = true;
         }
     }
@@ -49,17 +49,12 @@ bool controllers_reconfigure(struct world *w, uint32_t leaves, uint32_t comes)
     return true;
 }
 
-static void add_voters(struct replica_config *out, const struct election_config *cfg)
+static void add_voters(struct replica_config *out, const struct replica_config *cfg)
 {
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
-        struct replica_id id = {.broker = cfg->voter[i].broker, .disk_gen = cfg->voter[i].disk_gen};
-        bool there = false;
-        for (uint32_t j = 0; j < out->voter_count; j++) {
-            there = there || replica_id_equal(out->voter[j], id);
-        }
-        if (!there) {
+        if (!replica_config_has(out, cfg->voter[i])) {
             CHECK(out->voter_count < REPLICA_VOTERS_MAX);
-            out->voter[out->voter_count++] = id;
+            out->voter[out->voter_count++] = cfg->voter[i];
         }
     }
 }
@@ -183,9 +178,7 @@ static void take_grant(struct world *w, const struct election_effect *e)
     w->row.cfg = e->cfg;
     w->row.prev_cfg = e->prev_cfg;
     struct grant *g = &w->grant[e->epoch];
-    *g = (struct grant){.made = true,
-                        .leader = {.broker = e->leader.broker, .disk_gen = e->leader.disk_gen},
-                        .boot = (uint32_t)e->boot};
+    *g = (struct grant){.made = true, .leader = e->leader, .boot = (uint32_t)e->boot};
     g->config.version = e->cfg.version;
     add_voters(&g->config, &e->cfg);
     add_voters(&g->previous, &e->prev_cfg);
@@ -244,7 +237,7 @@ bool controllers_settle(struct world *w)
     }
     bool stable = proposal(&q, ELECTION_PROPOSE_STABLE, w->row.epoch) != NULL;
     if (stable) {
-        w->row.prev_cfg = (struct election_config){0};
+        w->row.prev_cfg = (struct replica_config){0};
     }
     release(&q);
     return stable;

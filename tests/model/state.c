@@ -33,7 +33,7 @@ void world_init(struct world *w)
         w->site[s].exists = true;
         w->site[s].disk_gen = w->site[s].boot = 1;
         if (s < 3) {
-            w->row.cfg.voter[s] = (struct election_replica){.broker = s + 1, .disk_gen = 1};
+            w->row.cfg.voter[s] = (struct replica_id){.broker = s + 1, .disk_gen = 1};
         }
         site_recover(w, s);
     }
@@ -194,7 +194,7 @@ static void mix_message(struct mixer *m, const struct message *g, const uint32_t
     }
 }
 
-static uint64_t renamed_voters(const struct world *w, const struct election_config *cfg,
+static uint64_t renamed_voters(const struct world *w, const struct replica_config *cfg,
                                const uint32_t *place)
 {
     (void)w;

@@ -279,7 +279,7 @@ static bool on_medium(const struct world *w, struct replica_id id, uint32_t shar
 static void check_copies(struct world *w, struct broker *b, uint32_t shard, uint32_t epoch,
                          struct log_point point)
 {
-    struct replica_config cfg = core_config(&w->metadata.granted[shard][epoch].cfg);
+    struct replica_config cfg = w->metadata.granted[shard][epoch].cfg;
     uint32_t copies = 0;
     for (uint32_t i = 0; i < cfg.voter_count; i++) {
         copies += on_medium(w, cfg.voter[i], shard, point);
@@ -422,16 +422,6 @@ void check_acked(struct world *w, uint32_t shard, uint64_t attempt, uint64_t off
 
 /* ---------------------------------------------- I4, I6, I7: what a replica says of itself */
 
-static bool is_in_config(const struct election_config *cfg, struct election_replica id)
-{
-    for (uint32_t i = 0; i < cfg->voter_count; i++) {
-        if (cfg->voter[i].broker == id.broker && cfg->voter[i].disk_gen == id.disk_gen) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void tell_promise(struct replica_shell *r, uint32_t epoch)
 {
     r->told_promise = epoch > r->told_promise ? epoch : r->told_promise;
@@ -529,7 +519,7 @@ void check_choice(struct world *w, const struct election_effect *active)
     SEEN_IF(w, ELECTED_BESIDE_HOLES, better && leader->reported_holes_end == 0);
     uint32_t voters = row->cfg.voter_count;
     for (uint32_t i = 0; i < row->prev_cfg.voter_count; i++) {
-        voters += is_in_config(&row->cfg, row->prev_cfg.voter[i]) ? 0 : 1;
+        voters += replica_config_has(&row->cfg, row->prev_cfg.voter[i]) ? 0 : 1;
     }
     /* Controllers of the version before do not wait, as they did not. */
     if (above && active->reported_count < voters && !w->version.controllers_too) {

@@ -5,19 +5,14 @@
 #include "tests/sim/world.h"
 
 /* A fence names every voter that is still possible. */
-static struct replica_config both(const struct election_config *cfg,
-                                  const struct election_config *prev)
+static struct replica_config both(const struct replica_config *cfg,
+                                  const struct replica_config *prev)
 {
-    struct replica_config out = core_config(cfg);
-    struct replica_config more = core_config(prev);
-    for (uint32_t i = 0; i < more.voter_count; i++) {
-        bool known = false;
-        for (uint32_t k = 0; k < cfg->voter_count; k++) {
-            known = known || replica_id_equal(out.voter[k], more.voter[i]);
-        }
-        if (!known) {
+    struct replica_config out = *cfg;
+    for (uint32_t i = 0; i < prev->voter_count; i++) {
+        if (!replica_config_has(cfg, prev->voter[i])) {
             CHECK(out.voter_count < REPLICA_VOTERS_MAX);
-            out.voter[out.voter_count++] = more.voter[i];
+            out.voter[out.voter_count++] = prev->voter[i];
         }
     }
     return out;
@@ -50,10 +45,9 @@ static void send_fence_or_grant(struct world *w, uint32_t index, const struct el
     struct message *m = message_new(w, fence ? MESSAGE_FENCE : MESSAGE_GRANT,
                                     controller_endpoint(index), e->broker, shard);
     m->as.fence.epoch = e->epoch;
-    m->as.fence.previous = core_config(&e->prev_cfg);
-    m->as.fence.voters = fence ? both(&e->cfg, &e->prev_cfg) : core_config(&e->cfg);
-    m->as.fence.leader =
-        (struct replica_id){.broker = e->leader.broker, .disk_gen = e->leader.disk_gen};
+    m->as.fence.previous = e->prev_cfg;
+    m->as.fence.voters = fence ? both(&e->cfg, &e->prev_cfg) : e->cfg;
+    m->as.fence.leader = e->leader;
     m->as.fence.boot = e->boot;
     TRACE(w, "controller %u: %s %u shard %u epoch %u", index, fence ? "fences" : "grants to",
           e->broker, shard, e->epoch);

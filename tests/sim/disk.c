@@ -149,10 +149,10 @@ void journal_on_synced(struct world *w, struct broker *b, uint64_t boot)
 static bool all_present(const struct world *w, uint32_t shard)
 {
     const struct election_row *row = &w->metadata.row[shard];
-    const struct election_config *cfg[2] = {&row->cfg, &row->prev_cfg};
+    const struct replica_config *cfg[2] = {&row->cfg, &row->prev_cfg};
     for (uint32_t c = 0; c < 2; c++) {
         for (uint32_t i = 0; i < cfg[c]->voter_count; i++) {
-            struct election_replica v = cfg[c]->voter[i];
+            struct replica_id v = cfg[c]->voter[i];
             if (w->broker[v.broker].disk_gen != v.disk_gen ||
                 !w->broker[v.broker].replica[shard].exists) {
                 return false;

@@ -365,16 +365,6 @@ void holes_on_message(struct world *w, struct broker *b, const struct message *m
 
 /* ------------------------------------------------------------------------------------ faults */
 
-static bool is_in(const struct election_config *cfg, struct replica_id id)
-{
-    for (uint32_t i = 0; i < cfg->voter_count; i++) {
-        if (cfg->voter[i].broker == id.broker && cfg->voter[i].disk_gen == id.disk_gen) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Another voter, which stays one, has a good copy on its disk; or nobody else has any, and nobody
  * took it for committed. */
 static bool may_rot(const struct world *w, const struct broker *b, uint32_t shard,
@@ -394,7 +384,8 @@ static bool may_rot(const struct world *w, const struct broker *b, uint32_t shar
             continue;
         }
         any = true;
-        bool stays = row->prev_cfg.voter_count == 0 || is_in(&row->prev_cfg, broker_rid(other));
+        bool stays =
+            row->prev_cfg.voter_count == 0 || replica_config_has(&row->prev_cfg, broker_rid(other));
         good = good || (stays && log_batch_ending(&r->medium.log, point.end)->rot == ROT_NONE);
     }
     bool alone =

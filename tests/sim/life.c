@@ -120,7 +120,7 @@ void broker_restart(struct world *w, struct broker *b)
     TRACE(w, "broker %u starts, boot %llu", b->id, (unsigned long long)b->boot);
     for (uint32_t s = 0; s < w->plan.shards; s++) {
         b->replica[s].open_known = false;
-        const struct election_config *cfg = &w->metadata.row[s].cfg;
+        const struct replica_config *cfg = &w->metadata.row[s].cfg;
         for (uint32_t i = 0; i < cfg->voter_count && MUTANT(AMNESIAC_VOTES); i++) {
             b->replica[s].exists = b->replica[s].exists || cfg->voter[i].broker == b->id;
         }

@@ -6,25 +6,7 @@
 
 bool is_voter(const struct election_row *row, struct replica_id id)
 {
-    const struct election_config *cfg[2] = {&row->cfg, &row->prev_cfg};
-    for (uint32_t c = 0; c < 2; c++) {
-        for (uint32_t i = 0; i < cfg[c]->voter_count; i++) {
-            if (cfg[c]->voter[i].broker == id.broker && cfg[c]->voter[i].disk_gen == id.disk_gen) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-struct replica_config core_config(const struct election_config *cfg)
-{
-    struct replica_config out = {.version = cfg->version, .voter_count = cfg->voter_count};
-    for (uint32_t i = 0; i < cfg->voter_count; i++) {
-        out.voter[i] =
-            (struct replica_id){.broker = cfg->voter[i].broker, .disk_gen = cfg->voter[i].disk_gen};
-    }
-    return out;
+    return replica_config_has(&row->cfg, id) || replica_config_has(&row->prev_cfg, id);
 }
 
 /* ------------------------------------------------------------------ the metadata log */
@@ -51,7 +33,7 @@ void metadata_init(struct world *w)
         row.cfg.voter_count = 3;
         for (uint32_t i = 0; i < 3; i++) {
             uint32_t id = 1 + (s + i) % w->plan.brokers;
-            row.cfg.voter[i] = (struct election_replica){.broker = id, .disk_gen = 1};
+            row.cfg.voter[i] = (struct replica_id){.broker = id, .disk_gen = 1};
             broker_create_replica(w, &w->broker[id], s, 0, NULL, 0);
         }
         row.preferred = row.cfg.voter[0].broker;
@@ -131,7 +113,7 @@ static void apply_proposal(struct world *w, const struct election_effect *p)
         metadata_put(w, shard, &row);
     } else if (p->type == ELECTION_PROPOSE_STABLE && p->epoch == row.epoch &&
                row.phase == ELECTION_ACTIVE) {
-        row.prev_cfg = (struct election_config){0};
+        row.prev_cfg = (struct replica_config){0};
         TRACE(w, "shard %u: cfg v%u is stable", shard, row.cfg.version);
         SEEN(w, STABLE);
         metadata_put(w, shard, &row);
@@ -224,7 +206,7 @@ static void reconfigure(struct world *w, uint32_t shard, uint32_t slot, uint32_t
     }
     row.prev_cfg = row.cfg;
     row.cfg.version++;
-    row.cfg.voter[slot] = (struct election_replica){.broker = broker, .disk_gen = b->disk_gen};
+    row.cfg.voter[slot] = (struct replica_id){.broker = broker, .disk_gen = b->disk_gen};
     row.phase = ELECTION_ELECTING;
     row.epoch++;
     w->count.reconfigurations++;

@@ -26,7 +26,7 @@ struct command {
     enum command_type type;
     uint32_t shard, epoch, slot, step;
     bool empty;
-    struct election_replica to;
+    struct replica_id to;
     struct election_effect proposal;
 };
 
@@ -42,7 +42,6 @@ bool metadata_is_cut(const struct world *w);
 /* A command of the log, when the first controller applies it. */
 void metadata_apply(struct world *w, const struct command *command);
 bool is_voter(const struct election_row *row, struct replica_id id);
-struct replica_config core_config(const struct election_config *cfg);
 
 /* controller.c */
 void controller_activate(struct world *w, uint32_t index);

@@ -3,13 +3,13 @@
 #include "tests/sim/world.h"
 
 static void ask_leader(struct world *w, uint32_t shard, enum message_type type,
-                       struct election_replica whom)
+                       struct replica_id whom)
 {
     const struct election_row *row = &w->metadata.row[shard];
     struct message *m =
         message_new(w, type, controller_endpoint(w->metadata.leader), row->leader.broker, shard);
     m->as.fence.epoch = row->epoch;
-    m->as.fence.leader = (struct replica_id){.broker = whom.broker, .disk_gen = whom.disk_gen};
+    m->as.fence.leader = whom;
     m->as.fence.voters = (struct replica_config){.voter_count = 1};
     m->as.fence.voters.voter[0] = m->as.fence.leader;
     network_send(w, m);
@@ -65,7 +65,7 @@ bool moves_begin(struct world *w, uint32_t shard, uint32_t slot, uint32_t broker
         return false;
     }
     if (w->plan.raft) {
-        struct election_replica to = {broker, w->broker[broker].disk_gen};
+        struct replica_id to = {broker, w->broker[broker].disk_gen};
         return controllers_ask(
             w, &(struct command){.type = COMMAND_MOVE, .shard = shard, .slot = slot, .to = to});
     }
@@ -73,14 +73,14 @@ bool moves_begin(struct world *w, uint32_t shard, uint32_t slot, uint32_t broker
     return true;
 }
 
-static void drop_soon(struct world *w, uint32_t shard, struct election_replica id)
+static void drop_soon(struct world *w, uint32_t shard, struct replica_id id)
 {
     if (w->broker[id.broker].disk_gen == id.disk_gen) {
         w->metadata.drops[shard] |= 1u << id.broker;
     }
 }
 
-static bool is_there(const struct world *w, uint32_t shard, struct election_replica id)
+static bool is_there(const struct world *w, uint32_t shard, struct replica_id id)
 {
     const struct broker *b = &w->broker[id.broker];
     return b->disk_gen == id.disk_gen && b->replica[shard].exists;
@@ -173,11 +173,11 @@ void moves_on_event(struct world *w, uint32_t shard)
     schedule(w, delay_us, (struct event){.type = EVENT_MOVE, .b = shard});
 }
 
-static bool may_join(struct world *w, uint32_t shard, struct election_replica to, uint32_t epoch)
+static bool may_join(struct world *w, uint32_t shard, struct replica_id to, uint32_t epoch)
 {
     const struct move *move = &w->metadata.move[shard];
-    bool matches = move->to.broker == to.broker && move->to.disk_gen == to.disk_gen &&
-                   w->metadata.row[shard].epoch == epoch && move->state == MOVE_COPYING;
+    bool matches = replica_id_equal(move->to, to) && w->metadata.row[shard].epoch == epoch &&
+                   move->state == MOVE_COPYING;
     return matches && is_there(w, shard, move->to) &&
            !w->broker[move->to.broker].replica[shard].medium.uncertain;
 }
@@ -201,7 +201,7 @@ void moves_on_learned(struct world *w, uint32_t index, const struct message *m)
 {
     struct election_row row = w->metadata.row[m->shard];
     struct move *move = &w->metadata.move[m->shard];
-    struct election_replica to = {m->as.opened.heir, m->as.opened.promised};
+    struct replica_id to = {m->as.opened.heir, m->as.opened.promised};
     if (index != w->metadata.leader || !may_join(w, m->shard, to, m->as.opened.epoch)) {
         return;
     }
@@ -222,7 +222,7 @@ void moves_apply(struct world *w, const struct command *c)
 {
     struct move *move = &w->metadata.move[c->shard];
     const struct election_row *row = &w->metadata.row[c->shard];
-    bool same = move->to.broker == c->to.broker && move->to.disk_gen == c->to.disk_gen;
+    bool same = replica_id_equal(move->to, c->to);
     if (c->type == COMMAND_MOVE) {
         if (may_begin(w, c->shard, c->slot, c->to.broker) &&
             w->broker[c->to.broker].disk_gen == c->to.disk_gen) {

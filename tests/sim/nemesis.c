@@ -148,7 +148,7 @@ void nemesis_on_connect(struct world *w, uint32_t a, uint32_t b)
 
 static uint32_t third_voter(const struct world *w, uint32_t shard, uint32_t a, uint32_t b)
 {
-    const struct election_config *cfg = &w->metadata.row[shard].cfg;
+    const struct replica_config *cfg = &w->metadata.row[shard].cfg;
     uint32_t third = a;
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
         uint32_t id = cfg->voter[i].broker;
@@ -228,7 +228,7 @@ static void late_grant(struct world *w, uint32_t step, struct cast c)
 /* The slot of the voter on this broker in the shard's configuration. */
 static uint32_t slot_on(const struct world *w, uint32_t shard, uint32_t broker)
 {
-    const struct election_config *cfg = &w->metadata.row[shard].cfg;
+    const struct replica_config *cfg = &w->metadata.row[shard].cfg;
     uint32_t slot = 0;
     while (slot < cfg->voter_count && cfg->voter[slot].broker != broker) {
         slot++;
@@ -441,7 +441,7 @@ void nemesis_on_lead(struct world *w, struct broker *b, uint32_t shard)
  * voter that is cut off from the controllers does not hear. Nobody else would stop the two (R2). */
 static void overtake(struct world *w, const struct message *m)
 {
-    const struct election_config *cfg = &w->metadata.row[m->shard].cfg;
+    const struct replica_config *cfg = &w->metadata.row[m->shard].cfg;
     struct cast c = {.shard = m->shard, .leader = m->to};
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
         uint32_t id = cfg->voter[i].broker;

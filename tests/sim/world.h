@@ -190,9 +190,9 @@ struct row_entry {
 };
 
 struct granted {
-    struct election_replica leader;
+    struct replica_id leader;
     uint64_t boot;
-    struct election_config cfg;
+    struct replica_config cfg;
 };
 
 struct session {

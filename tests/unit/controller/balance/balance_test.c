@@ -46,7 +46,7 @@ static int set_up(void **state)
                                            .leader = {.broker = 1, .disk_gen = 1},
                                            .cfg = {.voter_count = 3}};
         for (uint32_t v = 0; v < 3; v++) {
-            shards[s].cfg.voter[v] = (struct election_replica){.broker = v + 1, .disk_gen = 1};
+            shards[s].cfg.voter[v] = (struct replica_id){.broker = v + 1, .disk_gen = 1};
         }
         loads[s].shard = s + 1;
     }
@@ -368,7 +368,7 @@ static void make_large(uint32_t count, struct balance_broker *broker, struct bal
         shard[s] = (struct balance_shard){.shard = s + 1, .free = true, .cfg = {.voter_count = 3}};
         for (uint32_t v = 0; v < 3; v++) {
             uint32_t id = s * steps[v] % (count / 3) * 3 + v + 1;
-            shard[s].cfg.voter[v] = (struct election_replica){.broker = id, .disk_gen = 1};
+            shard[s].cfg.voter[v] = (struct replica_id){.broker = id, .disk_gen = 1};
         }
         shard[s].leader = shard[s].cfg.voter[s / (count / 3) % 3];
         shard[s].preferred = shard[s].leader.broker;

@@ -20,7 +20,7 @@ struct shard {
     uint64_t led_since_ms; /* by a move of ours */
     uint32_t led_before;   /* from whom, while the load has been still */
     uint32_t copying;      /* looks left */
-    struct election_config after;
+    struct replica_config after;
 };
 
 struct world {
@@ -80,7 +80,7 @@ static void begin(struct world *w, uint64_t seed, uint32_t brokers)
         *row = (struct balance_shard){.shard = s + 1, .free = true, .cfg = {.voter_count = 3}};
         for (uint32_t v = 0; v < 3; v++) { /* one in each zone */
             uint32_t in_zone = (brokers - v + 2) / 3;
-            row->cfg.voter[v] = (struct election_replica){
+            row->cfg.voter[v] = (struct replica_id){
                 .broker = v + 1 + 3 * (uint32_t)below(w, in_zone), .disk_gen = 1};
         }
         row->leader = row->cfg.voter[below(w, 3)];

@@ -224,7 +224,7 @@ static void elect_all(uint32_t first, uint32_t end)
     struct shard_part {
         Weir__CmdActive__Shard shard;
         Weir__ReplicaConfig config;
-        Weir__ReplicaId voter[DB_VOTERS_MAX], *voters[DB_VOTERS_MAX];
+        Weir__ReplicaId voter[REPLICA_VOTERS_MAX], *voters[REPLICA_VOTERS_MAX];
     } *parts = calloc(end - first, sizeof(*parts));
     Weir__CmdActive__Shard **shards = calloc(end - first, sizeof(*shards));
     assert_non_null(parts);

@@ -178,7 +178,7 @@ void rows_elect(uint32_t number, uint32_t at, bool swapped)
     const struct db_config *cfg = swapped ? &shard.prev_cfg : &shard.cfg;
     const struct db_config *prev = swapped ? &shard.cfg : &shard.prev_cfg;
     Weir__ReplicaConfig config[2];
-    Weir__ReplicaId voter[2][DB_VOTERS_MAX], *voters[2][DB_VOTERS_MAX] = {0};
+    Weir__ReplicaId voter[2][REPLICA_VOTERS_MAX], *voters[2][REPLICA_VOTERS_MAX] = {0};
     Weir__CmdActive__Shard item = WEIR__CMD_ACTIVE__SHARD__INIT, *items[] = {&item};
     item.shard = shard.id;
     item.epoch = shard.epoch;

@@ -85,7 +85,7 @@ struct made {
     Weir__CmdActive__Shard active_shard[1], *active_shards[1];
     Weir__ReplicaId leader;
     Weir__ReplicaConfig config, prev;
-    Weir__ReplicaId voter[2][DB_VOTERS_MAX], *voters[2][DB_VOTERS_MAX];
+    Weir__ReplicaId voter[2][REPLICA_VOTERS_MAX], *voters[2][REPLICA_VOTERS_MAX];
     Weir__CmdStable stable;
     Weir__CmdStable__Shard stable_shard[1], *stable_shards[1];
     Weir__CmdShardsDropped dropped;
@@ -127,7 +127,7 @@ static Weir__ReplicaConfig *make_config(struct made *m, int which, char *text)
     weir__replica_config__init(config);
     config->version = (uint32_t)strtoul(text, &text, 10);
     config->voters = m->voters[which];
-    while (*text != '\0' && config->n_voters < DB_VOTERS_MAX) {
+    while (*text != '\0' && config->n_voters < REPLICA_VOTERS_MAX) {
         Weir__ReplicaId *voter = &m->voter[which][config->n_voters];
         weir__replica_id__init(voter);
         voter->broker = (uint32_t)strtoul(text + 1, &text, 10);

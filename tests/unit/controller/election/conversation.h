@@ -50,9 +50,9 @@ static inline enum status feed(struct election_input in)
         assert_string_equal(text, lines);  \
     } while (0)
 
-static inline struct election_config config(uint32_t version, uint32_t a, uint32_t b, uint32_t c)
+static inline struct replica_config config(uint32_t version, uint32_t a, uint32_t b, uint32_t c)
 {
-    return (struct election_config){
+    return (struct replica_config){
         .version = version, .voter_count = 3, .voter = {{a, 1}, {b, 1}, {c, 1}}};
 }
 
@@ -66,7 +66,7 @@ static inline struct election_row active_row(uint32_t shard, uint32_t epoch, uin
                                              uint64_t boot)
 {
     struct election_row row = new_row(shard, ELECTION_ACTIVE, epoch);
-    row.leader = (struct election_replica){leader, 1};
+    row.leader = (struct replica_id){leader, 1};
     row.leader_boot = boot;
     return row;
 }

@@ -317,7 +317,7 @@ TEST_IN(start, stop, a_changing_configuration_needs_a_quorum_of_both)
     EXPECT(STATUS_OK, (report(3, 5, 4, 9)), "active shard 1 epoch 5 leader 1.1 boot 10 v2\n");
     struct election_row row = joint_row(5);
     row.phase = ELECTION_ACTIVE;
-    row.leader = (struct election_replica){1, 1};
+    row.leader = (struct replica_id){1, 1};
     row.leader_boot = 10;
     EXPECT(STATUS_OK, (row_input(&row)), "grant to 1 shard 1 epoch 5 leader 1.1 boot 10 v2\n");
     EXPECT(STATUS_OK, (said(ELECTION_OPENED, 1, 10, 1, 5)), "stable shard 1 epoch 5\n");
@@ -351,7 +351,7 @@ TEST_IN(start, stop, deleted_and_sealed_shards_are_left_alone)
 TEST_IN(start, stop, a_row_beyond_the_limits_is_refused)
 {
     struct election_row row = new_row(1, ELECTION_ELECTING, 5);
-    row.cfg.voter_count = ELECTION_VOTERS_MAX + 1;
+    row.cfg.voter_count = REPLICA_VOTERS_MAX + 1;
     EXPECT(STATUS_INVALID, (row_input(&row)), "");
 }
 

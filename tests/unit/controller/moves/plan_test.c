@@ -24,7 +24,7 @@ static void add_shard(uint32_t a, uint32_t b, uint32_t c)
     const uint32_t id[3] = {a, b, c};
     *s = (struct plan_shard){.shard = in.shard_count, .free = true, .cfg = {.voter_count = 3}};
     for (uint32_t v = 0; v < 3; v++) {
-        s->cfg.voter[v] = (struct election_replica){.broker = id[v], .disk_gen = 1};
+        s->cfg.voter[v] = (struct replica_id){.broker = id[v], .disk_gen = 1};
         broker[id[v] - 1].replicas++;
     }
 }
@@ -168,7 +168,7 @@ TEST_IN(set_up, NULL, a_move_joins_when_its_leader_stays_and_is_over_when_stable
 TEST_IN(set_up, NULL, a_shard_with_too_few_replicas_gets_more)
 {
     shard[0].cfg.voter_count = 1;
-    shard[0].cfg.voter[0] = (struct election_replica){.broker = 3, .disk_gen = 1};
+    shard[0].cfg.voter[0] = (struct replica_id){.broker = 3, .disk_gen = 1};
     plan();
     assert_int_equal(out.count, 1); /* one at a time */
     assert_int_equal(moves[0].shard, 1);
@@ -177,7 +177,7 @@ TEST_IN(set_up, NULL, a_shard_with_too_few_replicas_gets_more)
     assert_non_null(moves[0].reason);
     /* The first of them took zone a: the second goes to zone b, whoever has fewer replicas. */
     shard[0].cfg.voter_count = 2;
-    shard[0].cfg.voter[1] = (struct election_replica){.broker = 4, .disk_gen = 1};
+    shard[0].cfg.voter[1] = (struct replica_id){.broker = 4, .disk_gen = 1};
     plan();
     assert_int_equal(out.count, 1);
     assert_int_equal(moves[0].to, 2);
@@ -193,7 +193,7 @@ TEST_IN(set_up, NULL, an_added_replica_joins_behind_the_others)
     struct move move = {.state = MOVE_COPYING, .to = {4, 1}};
     struct election_row row = {
         .phase = ELECTION_ACTIVE, .epoch = 5, .leader = {3, 1}, .preferred = 3};
-    row.cfg = (struct election_config){.version = 7, .voter_count = 1, .voter = {{3, 1}}};
+    row.cfg = (struct replica_config){.version = 7, .voter_count = 1, .voter = {{3, 1}}};
     assert_int_equal(move_next(&move, &row), MOVE_COPY);
     assert_true(move_may_join(&move, &row)); /* the leader need not go */
     move_join(&move, &row);
