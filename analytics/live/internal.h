@@ -33,8 +33,8 @@ struct shard {
     struct weir_records *queue[QUEUE_MAX];
     size_t queued, at; /* the next record of queue[0] */
     bool is_asked, at_tip, has_ended;
-    int64_t time;        /* of its last record, or before which none will come */
-    int64_t rests_until; /* it had nothing, and no broker waits: not asked again before */
+    int64_t time;         /* of its last record, or before which none will come */
+    uint64_t rests_until; /* it had nothing, and no broker waits: not asked again before */
 };
 
 struct outputs;
@@ -48,9 +48,9 @@ struct live {
     size_t done_count, done_capacity;
     struct arena texts; /* sequence numbers, ditto */
     struct outputs *outputs;
-    int64_t reach_ms;       /* before options.resume_ms, of all windows together */
-    int64_t clock_ahead_ms; /* of ours to the cluster's */
-    int64_t told;           /* our time of the last call of options.position */
+    int64_t reach_ms;         /* before options.resume_ms, of all windows together */
+    int64_t clock_ahead_ms;   /* of ours to the cluster's */
+    uint64_t position_due_ms; /* the next call of options.position, by the steady clock */
     pthread_mutex_t lock;
     pthread_cond_t news;
     struct list arrived; /* under the lock */

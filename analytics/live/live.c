@@ -64,7 +64,7 @@ static bool next_record(struct live *live, struct shard *shard)
 static bool position_is_due(const struct live *live)
 {
     return live->options->position && !live->course.is_silent &&
-           llabs((int64_t)clock_unix_ms() - live->told) >= POSITION_MS;
+           clock_steady_ms() >= live->position_due_ms;
 }
 
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
@@ -111,7 +111,7 @@ static bool tell_position(struct live *live, bool is_end)
         (!is_end && !position_is_due(live))) {
         return true;
     }
-    live->told = (int64_t)clock_unix_ms();
+    live->position_due_ms = clock_steady_ms() + POSITION_MS;
     if (!outputs_flush(live->outputs, &live->error)) {
         return false;
     }
@@ -132,10 +132,10 @@ static bool step(struct live *live)
 /* What goes on may be another text, whose windows have other rows. */
 static bool halt(struct live *live)
 {
-    int64_t began = (int64_t)clock_unix_ms();
+    uint64_t until_ms = clock_steady_ms() + HALT_MS;
     course_halt(&live->course);
     while (live->options->position && !course_has_halted(&live->course) &&
-           llabs((int64_t)clock_unix_ms() - began) < HALT_MS) {
+           clock_steady_ms() < until_ms) {
         if (!step(live)) {
             return false;
         }

@@ -43,7 +43,7 @@ static bool fail(struct live *live, enum weir_status status, const char *text)
 static bool ask(struct shard *shard)
 {
     struct live *live = shard->live;
-    bool rests = (int64_t)clock_unix_ms() < shard->rests_until;
+    bool rests = clock_steady_ms() < shard->rests_until;
     if (rests || shard->is_asked || shard->has_ended || shard->queued == QUEUE_MAX ||
         !shard->reader) {
         return true;
@@ -255,7 +255,7 @@ static bool take(struct shard *shard)
     } else if (records->at_tip && shard->queued == 0) {
         int64_t time = idle_time(shard->live, records);
         shard->rests_until =
-            shard->live->options->until_now ? (int64_t)clock_unix_ms() + IDLE_PAUSE_MS : 0;
+            shard->live->options->until_now ? clock_steady_ms() + IDLE_PAUSE_MS : 0;
         shard->time = time > shard->time ? time : shard->time;
         is_good = shard_update(shard);
     } else {
