@@ -72,32 +72,24 @@ int run_stream_third_copy(struct program *program, const char *const *words)
                          &(struct weir_change){.type = WEIR_CHANGE_THIRD_COPY, .number = ms});
 }
 
+const char *const shard_metric_names[WEIR_METRICS] = {"IncomingBytes",
+                                                      "IncomingRecords",
+                                                      "OutgoingBytes",
+                                                      "OutgoingRecords",
+                                                      "WriteProvisionedThroughputExceeded",
+                                                      "ReadProvisionedThroughputExceeded",
+                                                      "IteratorAgeMilliseconds"};
+
 /* "IncomingBytes,OutgoingBytes" or "ALL"; 0: a name is unknown. */
 static uint32_t metrics_of(const char *list)
 {
-    static const struct {
-        const char *name;
-        uint32_t bit;
-    } metrics[] = {
-#define METRIC(name) {#name, WEIR_METRIC_##name}
-        METRIC(IncomingBytes),
-        METRIC(IncomingRecords),
-        METRIC(OutgoingBytes),
-        METRIC(OutgoingRecords),
-        METRIC(WriteProvisionedThroughputExceeded),
-        METRIC(ReadProvisionedThroughputExceeded),
-        METRIC(IteratorAgeMilliseconds),
-        METRIC(ALL),
-#undef METRIC
-    };
     uint32_t bits = 0;
     while (*list != '\0') {
         size_t length = strcspn(list, ",");
-        uint32_t bit = 0;
-        for (size_t i = 0; i < sizeof(metrics) / sizeof(metrics[0]); i++) {
-            if (strlen(metrics[i].name) == length && strncmp(metrics[i].name, list, length) == 0) {
-                bit = metrics[i].bit;
-            }
+        const struct bytes name = bytes_of(list, length);
+        uint32_t bit = bytes_equal(name, bytes_of_string("ALL")) ? WEIR_METRIC_ALL : 0;
+        for (uint32_t i = 0; i < WEIR_METRICS; i++) {
+            bit |= bytes_equal(name, bytes_of_string(shard_metric_names[i])) ? 1U << i : 0;
         }
         if (bit == 0) {
             return 0;

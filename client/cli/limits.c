@@ -108,14 +108,6 @@ int run_stream_limits(struct program *program, const char *const *words)
 
 /* ---- shard metrics ---- */
 
-static const char *const metric_names[WEIR_METRICS] = {"IncomingBytes",
-                                                       "IncomingRecords",
-                                                       "OutgoingBytes",
-                                                       "OutgoingRecords",
-                                                       "WriteProvisionedThroughputExceeded",
-                                                       "ReadProvisionedThroughputExceeded",
-                                                       "IteratorAgeMilliseconds"};
-
 static bool is_enabled(const struct weir_shard *shard, int metric)
 {
     return (shard->metrics_enabled >> metric & 1) != 0;
@@ -138,7 +130,7 @@ static int metrics_as_json(const struct program *program, const struct weir_stre
         json_object_begin(&json, "metrics");
         for (int m = 0; m < WEIR_METRICS; m++) {
             if (is_enabled(shard, m)) {
-                json_number(&json, metric_names[m], shard->metrics[m]);
+                json_number(&json, shard_metric_names[m], shard->metrics[m]);
             }
         }
         json_object_end(&json);
