@@ -48,6 +48,17 @@ def is_there(pid):
         return False
 
 
+def command_line(pid):
+    """Empty of a process that ends (PF_EXITING) or is the kernel's (PF_KTHREAD). One that is between two programs is waited for."""
+    for _ in range(1000):
+        with open(f"/proc/{pid}/cmdline", "rb") as words, open(f"/proc/{pid}/stat", "rb") as stat:
+            line = words.read()
+            if line or int(stat.read().rpartition(b")")[2].split()[6]) & 0x200004:
+                break
+        time.sleep(0.01)
+    return line
+
+
 class Network:
     """A namespace for each name, held by a sleeping process."""
 
@@ -202,8 +213,7 @@ class World(Cluster):
         try:
             with open(os.path.join(self.dir, name, "pid"), encoding="ascii") as file:
                 pid = int(file.read())
-            with open(f"/proc/{pid}/cmdline", "rb") as file:
-                return pid if os.path.join(self.dir, name, "config").encode() in file.read() else None
+            return pid if os.path.join(self.dir, name, "config").encode() in command_line(pid) else None
         except (OSError, ValueError):
             return None
 
