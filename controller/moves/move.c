@@ -6,11 +6,6 @@
 
 enum { MUTANT_DROPPED_TOO_EARLY = 18 }; /* R15: broker/replica/mutant.h */
 
-static bool has(const struct replica_config *cfg, struct replica_id id)
-{
-    return replica_config_find(cfg, id) < cfg->voter_count;
-}
-
 /* R15: nothing follows from a row whose previous configuration is still possible. */
 static bool is_settled(const struct election_row *row)
 {
@@ -32,10 +27,10 @@ enum move_step move_next(const struct move *move, const struct election_row *row
     if (!is_settled(row)) {
         return MOVE_WAIT;
     }
-    if (has(&row->cfg, move->to)) {
+    if (replica_config_has(&row->cfg, move->to)) {
         return MOVE_DONE;
     }
-    if (!has(&row->cfg, move->from) && !adds(move, row)) {
+    if (!replica_config_has(&row->cfg, move->from) && !adds(move, row)) {
         return MOVE_VOID;
     }
     return move->state == MOVE_JOINING ? MOVE_AGAIN : MOVE_COPY;
