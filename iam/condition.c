@@ -1,7 +1,5 @@
 #include "iam/internal.h"
 
-#include <stdio.h>
-
 enum test { TEST_TEXT, TEST_TIME, TEST_NUMBER, TEST_FLAG, TEST_NETWORK, TEST_NULL };
 enum relation { EQUAL, LESS, LESS_EQUAL, GREATER, GREATER_EQUAL };
 

@@ -1,7 +1,5 @@
 #include "tables/json.h"
 
-#include <stdio.h>
-
 #include "base/text.h"
 
 #define INVALID_VALUES "One or more parameter values were invalid: "

@@ -1,5 +1,4 @@
 /* Names, literals and conversions. */
-#include <stdio.h>
 
 #include "analytics/plan/internal.h"
 

@@ -1,5 +1,4 @@
 #include <stdlib.h>
-#include <string.h>
 
 #include "analytics/server/server.h"
 #include "base/trace.h"

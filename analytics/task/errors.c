@@ -1,7 +1,6 @@
 #include "analytics/task/errors.h"
 #include "base/array.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { MESSAGE_BYTES = 512, DATA_BYTES = 24576 };

@@ -1,5 +1,4 @@
 /* Expressions, types and windows. */
-#include <stdlib.h>
 
 #include "analytics/text/parser.h"
 

@@ -1,7 +1,6 @@
 #include "broker/api/api.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "broker/api/internal.h"

@@ -2,7 +2,6 @@
  * the schema of a conversion, and the delivery stream's own target with its secret. One after
  * another, each a call to the controllers. The name of a new delivery stream is looked at first: its
  * own target would replace that of the one which has the name. */
-#include <stdio.h>
 #include <string.h>
 
 #include "broker/firehose/internal.h"

@@ -1,7 +1,5 @@
 #include "broker/health/slow.h"
 
-#include <string.h>
-
 void slow_init(struct slow *slow, uint32_t factor)
 {
     *slow = (struct slow){.factor = factor};

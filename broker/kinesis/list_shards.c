@@ -1,5 +1,4 @@
 /* ListShards: every filter, in pages. */
-#include <string.h>
 
 #include "broker/kinesis/internal.h"
 

@@ -1,6 +1,4 @@
 /* Calls to the leader of a shard, wherever it is by now. */
-#include <stdio.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/text.h"

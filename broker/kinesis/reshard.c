@@ -1,6 +1,5 @@
 /* SplitShard, MergeShards, UpdateShardCount: done by the controllers; here is checked what needs
  * the names that clients use. */
-#include <string.h>
 
 #include "broker/kinesis/internal.h"
 

@@ -1,7 +1,6 @@
 /* SubscribeToShard: an event stream fed by waiting reads of the shard's leader, which knows whose
  * turn it is (proto/schema/data.proto, `consumer`). */
 #include <stdio.h>
-#include <string.h>
 
 #include "aws/event_stream.h"
 #include "aws/json.h"

@@ -1,7 +1,6 @@
 #include "broker/log/identity.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/crc32c.h"

@@ -1,5 +1,4 @@
 /* Reads a stopped broker's directory: the same recovery, but nothing is written. */
-#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,6 @@
 #include "broker/log/recover.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/check.h"

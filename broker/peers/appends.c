@@ -2,7 +2,6 @@
  * list from the core's WAKE until replica_next_append() has nothing more. What the tail ring no
  * longer has is read from segments first, a few reads at a time. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"

@@ -1,7 +1,6 @@
 #include "broker/peers/tips.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/cleanup.h"
 #include "broker/tip/tip.h"

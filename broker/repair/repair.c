@@ -1,7 +1,6 @@
 #include "broker/repair/repair.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/shard_names.h"

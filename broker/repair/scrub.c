@@ -1,7 +1,6 @@
 #include "broker/repair/scrub.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/sha256.h"

@@ -3,7 +3,6 @@
  * first thing read is the last batch: append times must not go back. A grant waits for it, unless
  * it is damaged: then the core sees to its repair, or cuts it off, and EPOCH_START waits. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/shard_names.h"

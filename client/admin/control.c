@@ -2,7 +2,6 @@
 #include <weir/control.h>
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "client/admin/admin.h"
 

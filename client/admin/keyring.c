@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "client/admin/admin.h"
 #include "proto/schema/keyring.pb-c.h"

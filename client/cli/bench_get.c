@@ -1,7 +1,6 @@
 /* The consumers of weir bench: a connection each, with a reader for every shard. Everything happens
  * in the callbacks of its handle. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/bytes.h"
 #include "base/clock.h"

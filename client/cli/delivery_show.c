@@ -1,7 +1,6 @@
 /* What deliveries do, by their definitions and the reports of their workers. */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "client/cli/delivery.h"
 #include "client/cli/text.h"

@@ -1,5 +1,4 @@
 /* weirctl iam: rights in plain words, on top of the operations of IAM. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

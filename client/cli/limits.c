@@ -1,6 +1,5 @@
 /* What streams may take and give, and what is counted of their shards. */
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/program.h"

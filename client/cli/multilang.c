@@ -1,6 +1,5 @@
 #include "client/cli/multilang.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/json_reader.h"

@@ -1,7 +1,5 @@
 #include "client/consumer/core_internal.h"
 
-#include <string.h>
-
 static int mark_rank(struct mark mark)
 {
     return mark.kind < MARK_AT ? 0 : mark.kind == MARK_AT ? 1 : 2;

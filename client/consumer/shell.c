@@ -2,7 +2,6 @@
 #include "base/clock.h"
 #include "client/consumer/consumer.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,7 +1,6 @@
 /* What goes to the controllers and comes back: LEASE_SYNC and LEASE_CHECKPOINT. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "client/consumer/consumer.h"

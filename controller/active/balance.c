@@ -3,7 +3,6 @@
  * controller, in its memory; only what has come of it is in the rows. */
 #include "controller/balance/balance.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 /* Brokers: their registration, beats and deaths. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/trace.h"

@@ -1,7 +1,6 @@
 /* Brokers that should lead nothing, as they say in their beats (controller/fitness): the elections
  * prefer others, and what they lead is handed over, a tenth a second. And what brokers measure
  * cluster time by: our clock. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/trace.h"

@@ -1,6 +1,5 @@
 #include "controller/active/kcl.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "proto/wire/seqnum.h"

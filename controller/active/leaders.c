@@ -2,7 +2,6 @@
  * be. Nothing of it is kept: the leader is asked to hand over, again while that takes, and whoever
  * asked hears what has come of it. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/shard_names.h"
 #include "base/trace.h"

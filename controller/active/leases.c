@@ -1,7 +1,6 @@
 /* The shell around the lease core (controller/lease): rows in, commands out; and the calls of
  * consumers. The core decides, rows are the truth (docs/leases.md). */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 /* Streams in on-demand mode: their load as the leaders report it, and the commands that follow. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/cleanup.h"

@@ -1,7 +1,6 @@
 /* What leaders say of their shards' sizes, and what follows from it: how large streams are, and how far
  * applications are behind. For metrics. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/metrics.h"
 #include "controller/active/duty.h"

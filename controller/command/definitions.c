@@ -1,5 +1,4 @@
 /* Definitions are made, changed, told to begin again, and deleted (proto/schema/definition.proto). */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"

@@ -1,5 +1,4 @@
 /* The key ring: keys are made, switched, rotated, named and destroyed. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/cleanup.h"

@@ -2,7 +2,6 @@
 #include "controller/context/engine.h"
 
 #include <stdio.h>
-#include <string.h>
 
 uint64_t controller_now(const struct controller *c)
 {

@@ -2,7 +2,6 @@
 #include "controller/election/election.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/check.h"

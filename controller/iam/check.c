@@ -1,6 +1,4 @@
 /* What is allowed to be written in policies, and probably not meant. */
-#include <stdio.h>
-#include <string.h>
 
 #include "controller/iam/internal.h"
 

@@ -1,5 +1,4 @@
 /* Policies within a user, group or role, and those that are attached to them. */
-#include <stdio.h>
 #include <string.h>
 
 #include "controller/iam/internal.h"

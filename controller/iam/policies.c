@@ -1,6 +1,5 @@
 /* Managed policies and their versions. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "controller/iam/internal.h"

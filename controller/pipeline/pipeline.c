@@ -1,7 +1,6 @@
 #include "controller/pipeline/pipeline.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "proto/net/net.h"

@@ -1,5 +1,4 @@
 /* Data keys of encrypted streams, for the brokers that hold replicas of them. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/cleanup.h"

@@ -1,5 +1,4 @@
 /* MOVES_STATUS and BROKER_CONTROL: what moves, and what administrators want to be moved. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/trace.h"

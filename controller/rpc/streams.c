@@ -1,5 +1,4 @@
 /* Streams and producer ids: calls that become commands. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "controller/rpc/internal.h"

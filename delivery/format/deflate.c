@@ -1,7 +1,6 @@
 /* gzip, and a zip file of one entry. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <isa-l/crc.h>
 #include <isa-l/igzip_lib.h>

@@ -1,7 +1,5 @@
 #include "delivery/format/format.h"
 
-#include <string.h>
-
 #include "delivery/format/pack.h"
 
 static const struct {

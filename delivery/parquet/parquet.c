@@ -1,7 +1,6 @@
 #include "delivery/parquet/parquet.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"

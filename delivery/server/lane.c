@@ -1,8 +1,6 @@
 /* One shard: callbacks fill the open window, and a thread prepares, writes and commits what was
  * cut. */
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/clock.h"

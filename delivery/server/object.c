@@ -1,5 +1,4 @@
 /* What a group of records becomes: a name and a body. */
-#include <stdio.h>
 #include <string.h>
 
 #include "delivery/name/name.h"

@@ -1,4 +1,3 @@
-#include <stdio.h>
 
 #include "base/cleanup.h"
 #include "base/json.h"

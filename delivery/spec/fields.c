@@ -1,6 +1,5 @@
 #include "delivery/spec/fields.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static enum status read_text(struct json_reader *json, const struct field *field, char *out)

@@ -1,6 +1,5 @@
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "aws/api_time.h"
 #include "iam/rights/private.h"

@@ -1,5 +1,4 @@
 #include <stdio.h>
-#include <string.h>
 
 #include "iam/rights/private.h"
 

@@ -1,6 +1,5 @@
 /* Roles and identities: what a certificate says. */
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"

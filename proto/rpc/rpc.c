@@ -1,7 +1,6 @@
 #include "proto/rpc/rpc.h"
 
 #include <stddef.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "proto/wire/frame.h"

@@ -3,7 +3,6 @@
  * schema).
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "messages.inc"
 #include "tests/fuzz/fuzz.h"

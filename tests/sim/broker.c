@@ -1,7 +1,6 @@
 /* The shell around the replicas of one broker: what the real one does with a journal and sockets.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "tests/sim/world.h"
 

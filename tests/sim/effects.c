@@ -1,5 +1,4 @@
 /* What the core asks of a broker, carried out: the journal, messages, answers to clients. */
-#include <string.h>
 
 #include "tests/sim/world.h"
 

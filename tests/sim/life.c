@@ -1,6 +1,5 @@
 /* How brokers come, go, and come back with what their disks hold. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "tests/sim/world.h"
 

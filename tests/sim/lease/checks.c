@@ -1,7 +1,6 @@
 /* What must hold. U: nobody processes a shard for more than three terms. P: parents before
  * children. O: one owner per counter. C: checkpoints do not go back, and only their owner moves
  * them. T: who renews keeps its leases. M: moves are bounded. B: loads become even. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"

@@ -1,6 +1,5 @@
 #include "tables/number.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/support/test.h"

@@ -1,4 +1,3 @@
-#include <stdlib.h>
 
 #include "base/trace.h"
 #include "broker/api/api.h"

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum { TIMERS_MAX = 64 };
 static struct net_timer *timers[TIMERS_MAX];

@@ -1,4 +1,3 @@
-#include <stdlib.h>
 
 #include "base/rng.h"
 #include "broker/journal/block.h"

@@ -1,6 +1,5 @@
 #include "broker/journal/journal.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>

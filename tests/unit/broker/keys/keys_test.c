@@ -1,6 +1,5 @@
 #include "broker/keys/keys.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/support/test.h"

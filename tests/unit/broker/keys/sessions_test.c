@@ -1,7 +1,5 @@
 #include "broker/keys/sessions.h"
 
-#include <stdio.h>
-
 #include "aws/role_token.h"
 #include "proto/schema/rights.pb-c.h"
 #include "tests/support/test.h"

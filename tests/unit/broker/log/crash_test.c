@@ -1,6 +1,5 @@
 /* Random work on a store whose power fails at a random moment; then everything that was synced must
  * be there, and nothing else but a prefix of what came after it. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/support/fake_disk.h"

@@ -1,7 +1,5 @@
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"

@@ -1,7 +1,6 @@
 #include "fake_cluster.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <uv.h>
 

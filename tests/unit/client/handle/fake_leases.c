@@ -1,8 +1,6 @@
 /* The fake controllers' side of consumers: one application, whose worker has the one shard. */
 #include "fake_cluster.h"
 
-#include <string.h>
-
 #include "proto/schema/lease.pb-c.h"
 
 enum { TERM_MS = 10000, NEXT_MS = 100, COUNTER = 41 };

@@ -1,6 +1,5 @@
 /* What is sent of a gathered batch, and where each of its records is then. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "client/producer/encode.h"
 #include "tests/support/test.h"

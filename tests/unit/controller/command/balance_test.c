@@ -1,7 +1,6 @@
 /* Settings of balancing, and where leaderships belong. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "tests/support/test.h"
 #include "tests/unit/controller/command/rows.h"

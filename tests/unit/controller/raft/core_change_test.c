@@ -1,6 +1,5 @@
 /* Changes of the controllers' set: what is refused, what follows, and that nothing is lost when
  * they meet crashes, lost messages and new leaders. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "raft_sim.h"

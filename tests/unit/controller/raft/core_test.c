@@ -1,5 +1,4 @@
 /* The raft core in a simulated cluster: elections, crashes, partitions, snapshots, reads. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "raft_sim.h"

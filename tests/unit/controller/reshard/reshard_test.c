@@ -1,6 +1,5 @@
 #include "controller/reshard/reshard.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/support/test.h"

@@ -1,4 +1,3 @@
-#include <stdio.h>
 
 #include "proto/schema/metadata.pb-c.h"
 #include "tests/support/test.h"

@@ -1,7 +1,5 @@
 #include "proto/net/admission.h"
 
-#include <stdlib.h>
-
 #include "tests/support/test.h"
 
 enum { PLACES = 12, GUESTS = 40 };

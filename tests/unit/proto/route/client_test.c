@@ -1,6 +1,5 @@
 /* The image of a client, which takes the metadata of whichever cluster it reaches. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "proto/route/route.h"
 #include "tests/support/test.h"

@@ -1,4 +1,3 @@
-#include <stdio.h>
 
 #include "proto/rpc/calls.h"
 #include "proto/rpc/rpc.h"
