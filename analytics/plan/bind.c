@@ -1,5 +1,4 @@
 /* Names, literals and conversions. */
-
 #include "analytics/plan/internal.h"
 
 bool is_call(const struct node *node, const char *name)

@@ -1,6 +1,5 @@
 /* What columns a sample of records has, with types that leave room: a heart rate that was 100 all
  * morning shall not fail at 150. */
-
 #include "analytics/record/internal.h"
 #include "base/text.h"
 

@@ -1,5 +1,4 @@
 /* Expressions, types and windows. */
-
 #include "analytics/text/parser.h"
 
 static struct node *binary(struct parser *parser, const char *name, struct place place,

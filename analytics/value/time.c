@@ -1,4 +1,3 @@
-
 #include "analytics/value/value.h"
 
 /* Days since 1970 of the proleptic Gregorian calendar, by years that begin in March. */

@@ -1,5 +1,4 @@
 /* ListShards: every filter, in pages. */
-
 #include "broker/kinesis/internal.h"
 
 enum { LIST_SHARDS_MAX = 1000, TOKEN_BYTES = 21 };

@@ -1,5 +1,4 @@
 /* Calls to the leader of a shard, wherever it is by now. */
-
 #include "base/check.h"
 #include "base/text.h"
 #include "broker/kinesis/internal.h"

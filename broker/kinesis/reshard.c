@@ -1,6 +1,5 @@
 /* SplitShard, MergeShards, UpdateShardCount: done by the controllers; here is checked what needs
  * the names that clients use. */
-
 #include "broker/kinesis/internal.h"
 
 static void made(struct request *r, const Weir__StreamReply *reply)

@@ -1,5 +1,4 @@
 /* Stepping the core, and doing what it says, in its order. */
-
 #include "base/check.h"
 #include "base/shard_names.h"
 #include "base/trace.h"

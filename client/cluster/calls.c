@@ -1,5 +1,4 @@
 /* Calls to the active controller: whoever is asked first, redirected, tried again with back-off. */
-
 #include "client/cluster/internal.h"
 
 static void step(struct cluster_call *call);

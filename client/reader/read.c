@@ -1,5 +1,4 @@
 /* A reader's questions to brokers, and what it makes of the answers. */
-
 #include "base/clock.h"
 #include "client/reader/reader.h"
 

@@ -1,5 +1,4 @@
 /* The account's settings and limits; access keys and the keys that seal tokens. */
-
 #include "base/cleanup.h"
 #include "controller/command/stream_control.h"
 

@@ -1,5 +1,4 @@
 /* What is allowed to be written in policies, and probably not meant. */
-
 #include "controller/iam/internal.h"
 
 enum { FINDINGS_MAX = 1000 };

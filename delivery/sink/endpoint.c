@@ -1,4 +1,3 @@
-
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/json_reader.h"

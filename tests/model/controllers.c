@@ -1,6 +1,5 @@
 /* The shard's row, and the election core's choice. The core is asked afresh each time: what it
  * would know of this shard is told to a new one, and what it proposes is taken. */
-
 #include "base/check.h"
 #include "tests/model/model.h"
 

@@ -1,5 +1,4 @@
 /* What the core asks of a broker, carried out: the journal, messages, answers to clients. */
-
 #include "tests/sim/world.h"
 
 static void journal_op(struct world *w, struct broker *b, uint32_t shard, enum op_type type,

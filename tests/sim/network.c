@@ -1,4 +1,3 @@
-
 #include "tests/sim/world.h"
 
 struct message *message_new(struct world *w, enum message_type type, uint32_t from, uint32_t to,

@@ -1,4 +1,3 @@
-
 #include "base/trace.h"
 #include "broker/api/api.h"
 #include "proto/schema/data.pb-c.h"

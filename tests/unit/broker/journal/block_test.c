@@ -1,4 +1,3 @@
-
 #include "base/rng.h"
 #include "broker/journal/block.h"
 #include "tests/support/test.h"

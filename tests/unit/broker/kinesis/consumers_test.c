@@ -1,5 +1,4 @@
 /* What is asked of a stream's consumer, by its ARN. */
-
 #include "base/trace.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/kinesis/front.h"

@@ -1,5 +1,4 @@
 /* Batches that may still be given up, and leaders that ask for less. */
-
 #include "client/producer/batcher.h"
 #include "client/producer/delivery.h"
 #include "tests/support/test.h"

@@ -1,4 +1,3 @@
-
 #include "proto/schema/metadata.pb-c.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/rpc/rig.h"

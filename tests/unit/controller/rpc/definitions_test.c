@@ -1,5 +1,4 @@
 /* DEFINITION_CONTROL against a real controller. */
-
 #include "proto/schema/definition.pb-c.h"
 #include "proto/schema/lease.pb-c.h"
 #include "tests/support/test.h"

@@ -1,4 +1,3 @@
-
 #include "proto/rpc/calls.h"
 #include "proto/rpc/rpc.h"
 #include "tests/support/test.h"

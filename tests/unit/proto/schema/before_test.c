@@ -1,6 +1,5 @@
 /* Messages of the version before: what they do not say has the meaning that it had before anybody
  * could say it; and what they do not know does not hinder them. */
-
 #include "proto/rpc/rpc.h"
 #include "proto/schema/control.pb-c.h"
 #include "proto/schema/data.pb-c.h"
