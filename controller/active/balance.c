@@ -200,7 +200,7 @@ static void fill_brokers(const struct controller *c, struct balance_broker *out,
 /* Where its replicas will be. */
 static struct replica_config config_after(const struct db_shard *row)
 {
-    struct replica_config cfg = election_config_of(&row->cfg);
+    struct replica_config cfg = replica_config_of(&row->cfg);
     for (uint32_t v = 0; row->move.state != 0 && v < cfg.voter_count; v++) {
         if (cfg.voter[v].broker == row->move.from.broker) {
             cfg.voter[v] = (struct replica_id){.broker = row->move.to.broker,

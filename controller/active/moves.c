@@ -270,7 +270,7 @@ static void fill_shards(const struct controller *c, struct plan_input *in,
         shards[used++] = (struct plan_shard){
             .shard = row->id,
             .free = row->phase == DB_SHARD_ACTIVE && row->prev_cfg.voter_count == 0 && !moves,
-            .cfg = election_config_of(&row->cfg),
+            .cfg = replica_config_of(&row->cfg),
         };
     }
     in->shards = shards;

@@ -5,7 +5,7 @@
 #include "controller/election/election.h"
 #include "controller/moves/move.h"
 
-static inline struct replica_config election_config_of(const struct db_config *config)
+static inline struct replica_config replica_config_of(const struct db_config *config)
 {
     struct replica_config out = {.version = config->version, .voter_count = config->voter_count};
     for (uint32_t v = 0; v < config->voter_count; v++) {
@@ -21,8 +21,8 @@ static inline struct election_row election_row_of(const struct db_shard *shard)
         .shard = shard->id,
         .phase = (enum election_phase)shard->phase,
         .epoch = shard->epoch,
-        .cfg = election_config_of(&shard->cfg),
-        .prev_cfg = election_config_of(&shard->prev_cfg),
+        .cfg = replica_config_of(&shard->cfg),
+        .prev_cfg = replica_config_of(&shard->prev_cfg),
         .leader = {.broker = shard->leader.broker, .disk_gen = shard->leader.disk_gen},
         .leader_boot = shard->leader_boot,
         .preferred = shard->preferred,
