@@ -1,6 +1,7 @@
 /* Changes of streams and of the account: judged and made by the controllers. */
 #include <string.h>
 
+#include "base/shard_metrics.h"
 #include "broker/kinesis/change.h"
 
 enum { SHARDS_DEFAULT = 4, SHARD_LIMIT = 20000, CREATION_MS = 1000 };
@@ -223,13 +224,7 @@ static uint32_t metrics_of(const struct value *list)
     uint32_t bits = 0;
     VALUE_FOR_EACH(item, list)
     {
-        struct bytes name = value_own_bytes(item);
-        if (bytes_equal(name, bytes_of_string("ALL"))) {
-            bits |= (1U << SHARD_METRICS) - 1;
-        }
-        for (uint32_t i = 0; i < SHARD_METRICS; i++) {
-            bits |= bytes_equal(name, bytes_of_string(shard_metrics[i])) ? 1U << i : 0;
-        }
+        bits |= shard_metric_bits(value_own_bytes(item));
     }
     return bits;
 }

@@ -221,9 +221,7 @@ bool add_children(struct request *r, struct value *to, uint64_t shard);
 void add_hash_range(struct request *r, struct value *to, const struct hash_range *range);
 void add_common(struct request *r, struct value *to, const struct route_stream *stream);
 void add_mode(struct request *r, struct value *to, const struct route_stream *stream);
-/* Names of the metrics, by their bits in Weir__StreamAttributes.monitoring. */
-enum { SHARD_METRICS = 7 };
-extern const char *const shard_metrics[SHARD_METRICS];
+/* Names of the metrics of Weir__StreamAttributes.monitoring. */
 void add_monitoring(struct request *r, struct value *to, const char *name, uint32_t bits);
 uint32_t open_shards(const struct route_stream *stream);
 /* Records that arrived earlier are over their retention. */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/shard_metrics.h"
 #include "broker/kinesis/internal.h"
 #include "broker/kinesis/policy.h"
 
@@ -402,20 +403,12 @@ uint64_t oldest_kept_ms(const struct request *r, const struct route_stream *stre
 
 /* ---- what all descriptions of a stream have ---- */
 
-const char *const shard_metrics[SHARD_METRICS] = {"IncomingBytes",
-                                                  "IncomingRecords",
-                                                  "OutgoingBytes",
-                                                  "OutgoingRecords",
-                                                  "WriteProvisionedThroughputExceeded",
-                                                  "ReadProvisionedThroughputExceeded",
-                                                  "IteratorAgeMilliseconds"};
-
 void add_monitoring(struct request *r, struct value *to, const char *name, uint32_t bits)
 {
     struct value *list = value_add_list(&r->arena, to, name);
     for (uint32_t i = 0; i < SHARD_METRICS; i++) {
         if ((bits & 1U << i) != 0) {
-            value_add_text(&r->arena, list, NULL, shard_metrics[i]);
+            value_add_text(&r->arena, list, NULL, shard_metric_names[i]);
         }
     }
 }

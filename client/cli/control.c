@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/shard_metrics.h"
 #include "client/cli/program.h"
 
 static int change_stream(struct program *program, const char *stream, struct weir_change *change)
@@ -72,25 +73,13 @@ int run_stream_third_copy(struct program *program, const char *const *words)
                          &(struct weir_change){.type = WEIR_CHANGE_THIRD_COPY, .number = ms});
 }
 
-const char *const shard_metric_names[WEIR_METRICS] = {"IncomingBytes",
-                                                      "IncomingRecords",
-                                                      "OutgoingBytes",
-                                                      "OutgoingRecords",
-                                                      "WriteProvisionedThroughputExceeded",
-                                                      "ReadProvisionedThroughputExceeded",
-                                                      "IteratorAgeMilliseconds"};
-
 /* "IncomingBytes,OutgoingBytes" or "ALL"; 0: a name is unknown. */
 static uint32_t metrics_of(const char *list)
 {
     uint32_t bits = 0;
     while (*list != '\0') {
         size_t length = strcspn(list, ",");
-        const struct bytes name = bytes_of(list, length);
-        uint32_t bit = bytes_equal(name, bytes_of_string("ALL")) ? WEIR_METRIC_ALL : 0;
-        for (uint32_t i = 0; i < WEIR_METRICS; i++) {
-            bit |= bytes_equal(name, bytes_of_string(shard_metric_names[i])) ? 1U << i : 0;
-        }
+        uint32_t bit = shard_metric_bits(bytes_of(list, length));
         if (bit == 0) {
             return 0;
         }

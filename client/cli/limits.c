@@ -1,7 +1,9 @@
 /* What streams may take and give, and what is counted of their shards. */
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/shard_metrics.h"
 #include "client/cli/program.h"
 #include "client/cli/text.h"
 
@@ -106,6 +108,8 @@ int run_stream_limits(struct program *program, const char *const *words)
 }
 
 /* ---- shard metrics ---- */
+
+static_assert((int)WEIR_METRICS == SHARD_METRICS, "each counter has a name");
 
 static bool is_enabled(const struct weir_shard *shard, int metric)
 {

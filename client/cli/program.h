@@ -137,9 +137,6 @@ int program_print_either(const struct program *program, struct json *json, struc
  * was waited for. */
 int program_changed(const struct program *program, const char *stream, bool settled);
 
-/* In the order of the bits of enum weir_metric. */
-extern const char *const shard_metric_names[WEIR_METRICS];
-
 /* How records travel: --compression, --aggregate, --aggregate-bytes, --gather. INVALID with a
  * sentence. */
 NODISCARD enum status take_encoding(const struct program *program,
