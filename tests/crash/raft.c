@@ -407,9 +407,10 @@ static void each(void *context, const struct image *image)
 {
     struct run *r = context;
     uint64_t state = image_hash_named(image, "state.db");
-    bool is_log_new = points_is_new(&r->points, fold(image_hash(image) - state, expected(r)));
-    bool is_state_new = points_is_new(&r->points, state);
-    bool twice = r->points.distinct % AGAIN_EVERY == 0;
+    uint64_t log = fold(image_hash(image) - state, expected(r));
+    bool twice = r->points.distinct % AGAIN_EVERY == 0; /* also what was recovered once before */
+    bool is_log_new = points_is_new(&r->points, fold(log, twice));
+    bool is_state_new = points_is_new(&r->points, fold(state, twice));
     if (is_log_new || is_state_new) {
         image_store(image, r->dir);
     }
