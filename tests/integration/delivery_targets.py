@@ -113,8 +113,8 @@ def into_postgres(cluster, database, lake):
     expect(database.ask("SELECT name, at AT TIME ZONE 'UTC' FROM numbers WHERE n = 3") == "a\tb\\3|2026-02-01 00:00:00", "a row is another one")
     database.run("ALTER TABLE numbers DROP CONSTRAINT numbers_n_check")
     errors = os.path.join(lake, "rows")
-    wait_until(lambda: os.path.isdir(errors), 20, "no error is kept")
-    kept = [os.path.join(folder, name) for folder, _, names in os.walk(errors) for name in names]
+    kept = wait_until(lambda: [os.path.join(folder, name) for folder, _, names in os.walk(errors) for name in names
+                               if not name.endswith(".part")], 20, "no error is kept")
     with open(kept[0], "r+", encoding="utf-8") as file:
         whole = file.read()
         file.write("{torn")
