@@ -1,6 +1,7 @@
 """A local cluster under test: started by deploy/local/weir-local, on loopback, ended by process id."""
 import argparse
 import contextlib
+import fcntl
 import importlib
 import json
 import os
@@ -40,6 +41,15 @@ def wait_for(what, seconds, condition):
     return wait_until(condition, seconds, f"not within {seconds} s: {what}")
 
 
+@contextlib.contextmanager
+def making(folder):
+    """Tests run side by side: one at a time looks into this folder of build/, or makes it."""
+    os.makedirs(os.path.dirname(folder), exist_ok=True)
+    with open(folder + ".lock", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
 def with_modules(modules, packages):
     """Runs this program again in a Python that has the modules, of pip's packages. Returns why there is none, or None."""
     try:
@@ -53,9 +63,10 @@ def with_modules(modules, packages):
     venv = os.path.join(TREE, "build", "venv")
     python = os.path.join(venv, "bin", "python")
     try:
-        if not os.path.exists(python):
-            subprocess.run([sys.executable, "-m", "venv", venv], check=True, capture_output=True, timeout=120)
-        subprocess.run([python, "-m", "pip", "install", "--quiet", *packages], check=True, capture_output=True, timeout=300)
+        with making(venv):
+            if not os.path.exists(python):
+                subprocess.run([sys.executable, "-m", "venv", venv], check=True, capture_output=True, timeout=120)
+            subprocess.run([python, "-m", "pip", "install", "--quiet", *packages], check=True, capture_output=True, timeout=300)
     except (OSError, subprocess.SubprocessError) as problem:
         return f"{', '.join(packages)} cannot be installed: {problem}"
     os.execve(python, [python, *sys.argv], dict(os.environ, WEIR_TEST_VENV="1"))

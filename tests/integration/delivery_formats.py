@@ -21,7 +21,7 @@ import threading
 import time
 import zipfile
 
-from cluster import TREE, Cluster, arguments_of, expect, run_all
+from cluster import TREE, Cluster, arguments_of, expect, making, run_all
 
 COLUMNS = "id bigint, flag boolean, small smallint, n int, ratio double, word string, long string, day date, at timestamp"
 
@@ -166,16 +166,19 @@ def endpoint(cluster):
     return f"{len(Endpoint.requests)} requests, each answered with 503 first"
 
 
+READERS = os.path.join(TREE, "build", "readers")
+
+
+@making(READERS)
 def python_with_readers():
     """A Python that has pyarrow and DuckDB, made in build/ where packages can be had."""
-    home = os.path.join(TREE, "build", "readers")
-    for python in (os.environ.get("WEIR_TEST_READERS"), sys.executable, os.path.join(home, "bin", "python3")):
+    for python in (os.environ.get("WEIR_TEST_READERS"), sys.executable, os.path.join(READERS, "bin", "python3")):
         if python and shutil.which(python) and subprocess.run([python, "-c", "import duckdb, pyarrow"], capture_output=True, check=False).returncode == 0:
             return python
-    made = subprocess.run([sys.executable, "-m", "venv", home], capture_output=True, check=False).returncode == 0 and \
-        subprocess.run([os.path.join(home, "bin", "pip"), "install", "-q", "duckdb", "pyarrow"], capture_output=True, check=False,
+    made = subprocess.run([sys.executable, "-m", "venv", READERS], capture_output=True, check=False).returncode == 0 and \
+        subprocess.run([os.path.join(READERS, "bin", "pip"), "install", "-q", "duckdb", "pyarrow"], capture_output=True, check=False,
                        timeout=300).returncode == 0
-    return os.path.join(home, "bin", "python3") if made else None
+    return os.path.join(READERS, "bin", "python3") if made else None
 
 
 def main():
