@@ -15,14 +15,14 @@ weir_library(delivery_window SOURCES window/window.c LINK base)
 weir_library(delivery_name SOURCES name/date.c name/zone.c name/zone_rule.c name/pattern.c name/prefix.c name/name.c
     LINK base PkgConfig::OPENSSL)
 weir_library(delivery_format SOURCES format/format.c format/deflate.c format/blocks.c
-    LINK base PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::SNAPPY)
-weir_library(delivery_parquet SOURCES parquet/parquet.c parquet/pages.c parquet/thrift.c parquet/columns.c parquet/words.c
+    LINK delivery_spec base PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::SNAPPY)
+weir_library(delivery_parquet SOURCES parquet/parquet.c parquet/pages.c parquet/thrift.c parquet/words.c
     LINK delivery_format delivery_name base PkgConfig::SNAPPY m)
 weir_protobuf_c(delivery_orc_layout orc/layout.proto)
 weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.c orc/pack.c orc/runs.c
     LINK delivery_orc_layout delivery_parquet delivery_format base)
 weir_library(delivery_spec SOURCES spec/spec.c spec/target.c spec/report.c spec/fields.c spec/path.c spec/expression.c
-    LINK delivery_name delivery_format delivery_parquet base)
+    spec/compression.c parquet/columns.c LINK delivery_name base m)
 weir_library(delivery_record SOURCES record/record.c record/bundle.c record/convert.c record/failure.c record/unpack.c
     LINK delivery_spec delivery_orc PkgConfig::ZLIB)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec base ${JQ_LIBRARY})

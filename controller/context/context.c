@@ -94,3 +94,13 @@ void reply_not_active(const struct controller *c, struct session_call *call)
                         "controller-%u is not the active controller%s%s", c->options.id,
                         hint[0] == '\0' ? "; nobody is at the moment" : ", ask ", hint);
 }
+
+bool has_cluster_key(const struct controller *c, struct session_call *call)
+{
+    if (c->options.secrets == NULL) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
+                            "this cluster has no cluster key: set cluster-key-file on every "
+                            "controller");
+    }
+    return c->options.secrets != NULL;
+}

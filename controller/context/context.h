@@ -87,6 +87,8 @@ void reply_result(struct session_call *call, struct bytes body,
 void reply_malformed(struct session_call *call);
 void reply_no_memory(struct session_call *call);
 void reply_not_active(const struct controller *c, struct session_call *call);
+/* Returns false, and replies with an error, if the cluster has no cluster key. */
+bool has_cluster_key(const struct controller *c, struct session_call *call);
 
 /* ---- commands ---- */
 

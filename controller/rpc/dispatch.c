@@ -146,13 +146,3 @@ void dispatch_message(struct session *session, enum rpc_method method, struct by
         session_close(session, status, text);
     }
 }
-
-bool has_cluster_key(const struct controller *c, struct session_call *call)
-{
-    if (c->options.secrets == NULL) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "this cluster has no cluster key: set cluster-key-file on every "
-                            "controller");
-    }
-    return c->options.secrets != NULL;
-}

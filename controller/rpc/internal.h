@@ -47,9 +47,6 @@ void dispatch_message(struct session *session, enum rpc_method method, struct by
 /* judge.c: whether the caller may ask this. False: answered. */
 bool judge_call(struct controller *c, struct session_call *call, const ProtobufCMessage *in);
 
-/* False: answered, there is none. */
-bool has_cluster_key(const struct controller *c, struct session_call *call);
-
 bool backup_under_way(const struct controller *c);
 void backup_release(struct controller *c);
 /* Behind a commit of state.db. */

@@ -2,7 +2,8 @@
 #pragma once
 
 #include "aws/sigv4.h"
-#include "controller/rpc/internal.h"
+#include "controller/active/active.h"
+#include "controller/context/calls.h"
 
 /* The signing key of an enabled access key for a day and a service, and its owner's name. */
 enum sigv4_key keys_signing_key(const struct controller *c, const char *id, const char *date,

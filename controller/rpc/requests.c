@@ -2,10 +2,14 @@
  * believed: the signature is checked here, with the secrets. */
 
 #include "controller/rpc/requests.h"
+
+#include <stdio.h>
+
 #include "aws/protocol.h"
 #include "aws/role_token.h"
 #include "aws/sigv4.h"
 #include "base/sha256.h"
+#include "controller/context/engine.h"
 #include "controller/rpc/keys.h"
 #include "controller/rpc/roles.h"
 #include "controller/secret/secret.h"

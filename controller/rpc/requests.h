@@ -4,7 +4,8 @@
 
 #include "aws/protocol.h"
 #include "aws/sigv4.h"
-#include "controller/rpc/internal.h"
+#include "controller/active/active.h"
+#include "controller/context/calls.h"
 #include "iam/rights/rights.h"
 
 /* Everything in it lives until its handler returns, which answers once, by aws_answer() or

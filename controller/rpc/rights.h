@@ -1,8 +1,9 @@
 /* Operations of IAM on the rows of this cluster. Private to this folder. */
 #pragma once
 
+#include "controller/active/active.h"
+#include "controller/context/calls.h"
 #include "controller/iam/iam.h"
-#include "controller/rpc/internal.h"
 
 struct rights_ask {
     struct session_call

@@ -1,6 +1,7 @@
 /* What a group of records becomes: a name and a body. */
 #include <string.h>
 
+#include "delivery/format/format.h"
 #include "delivery/name/name.h"
 #include "delivery/record/convert.h"
 #include "delivery/record/failure.h"

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/json.h"
-#include "delivery/format/format.h"
 #include "delivery/name/prefix.h"
+#include "delivery/spec/compression.h"
 
 #define SPEC_KIND      "delivery"
 #define SPEC_TEST_KIND "delivery-test" /* of its name: workers try its target, and report */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "delivery/format/format.h"
 #include "delivery/record/convert.h"
 
 static enum status gather(struct bundle *bundle)
