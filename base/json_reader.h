@@ -1,6 +1,6 @@
 /* Reads JSON (RFC 8259) where it lies: names, strings and numbers are borrowed from the text, and
  * copied only to take escapes out. No tree, and nothing is allocated but in the caller's arena.
- * What a value means is the caller's: aws/json.c is guided by shapes.
+ * What a value means is the caller's: lib/aws/json.c is guided by shapes.
  *
  * INVALID: this is no JSON, or deeper than `depth_max`; NO_MEMORY: the arena has failed. Pure. */
 #pragma once

@@ -1,3 +1,3 @@
-foreach(folder disk health journal log crypt replica tip kept shard api keys services firehose tables monitoring kinesis peers controllers repair server)
+foreach(folder disk health journal log crypt replica tip kept shard api keys gateway peers controllers repair server)
     add_subdirectory(${folder})
 endforeach()

@@ -17,10 +17,6 @@ weir_library(weir_client
     LINK weir_headers client_producer_core client_reader_core client_consumer_core client_cluster)
 set_target_properties(weir_client PROPERTIES OUTPUT_NAME weir)
 
-foreach(folder IN ITEMS cli examples)
-    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
-        add_subdirectory(${folder})
-    endif()
-endforeach()
+add_subdirectory(examples)
 
 include(install.cmake)

@@ -23,12 +23,14 @@ LAYERS = {
     "proto/schema": "",
     "proto/rpc": "proto/wire",
     "proto/net": "proto/wire proto/rpc proto/schema",
-    "aws": "",
-    "iam": "aws",
-    "iam/rights": "aws iam proto/schema",
-    "http": "proto/net",
-    "tables": "",
-    "process": "proto/net proto/schema",
+    "lib/aws": "",
+    "lib/iam": "lib/aws",
+    "lib/iam/rights": "lib/aws lib/iam proto/schema",
+    "lib/http": "proto/net",
+    "lib/dynamodb": "",
+    "lib/delivery/name": "",
+    "lib/delivery/spec": "lib/delivery/name",
+    "lib/process": "proto/net proto/schema",
     "broker/disk": "",
     "broker/health": "",
     "broker/replica": "",
@@ -39,29 +41,29 @@ LAYERS = {
     "broker/log": "proto/wire broker/disk broker/journal broker/replica",
     "proto/route": "proto/schema",
     "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
-    "broker/api": "iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt proto/route broker/shard",
-    "broker/keys": "aws proto/schema",
-    "broker/services": "iam/rights aws http proto/wire proto/net proto/schema proto/route",
-    "broker/monitoring": "aws broker/services",
-    "broker/tables": "tables proto/net proto/schema broker/services",
-    "broker/kinesis": "iam iam/rights aws http proto/wire proto/codec proto/net proto/schema broker/api broker/kept broker/keys proto/route "
-                      "broker/services delivery/format delivery/name delivery/spec",
-    "broker/firehose": "aws http proto/wire proto/net proto/schema broker/api broker/kept proto/route broker/services "
-                       "delivery/format delivery/name delivery/spec",
+    "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt proto/route broker/shard",
+    "broker/keys": "lib/aws proto/schema",
+    "broker/gateway": "lib/iam/rights lib/aws lib/http proto/wire proto/net proto/schema proto/route",
+    "broker/gateway/cloudwatch": "lib/aws broker/gateway",
+    "broker/gateway/dynamodb": "lib/dynamodb proto/net proto/schema broker/gateway",
+    "broker/gateway/kinesis": "lib/iam lib/iam/rights lib/aws lib/http proto/wire proto/codec proto/net proto/schema broker/api "
+                              "broker/kept broker/keys proto/route broker/gateway lib/delivery/name lib/delivery/spec",
+    "broker/gateway/firehose": "lib/aws lib/http proto/wire proto/net proto/schema broker/api broker/kept proto/route broker/gateway "
+                               "lib/delivery/name lib/delivery/spec",
     "broker/peers": "proto/net proto/schema broker/api broker/health proto/route broker/shard broker/tip",
-    "broker/controllers": "iam/rights proto/net proto/schema broker/crypt broker/health broker/keys broker/peers proto/route "
+    "broker/controllers": "lib/iam/rights proto/net proto/schema broker/crypt broker/health broker/keys broker/peers proto/route "
                           "broker/shard",
     "broker/repair": "proto/net proto/schema broker/peers proto/route broker/shard",
-    "broker/server": "iam/rights process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
-                     "broker/firehose broker/kinesis broker/monitoring broker/peers broker/repair proto/route broker/services "
-                     "broker/shard broker/tables broker/tip",
+    "broker/server": "lib/iam/rights lib/process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
+                     "broker/gateway/firehose broker/gateway/kinesis broker/gateway/cloudwatch broker/peers broker/repair proto/route broker/gateway "
+                     "broker/shard broker/gateway/dynamodb broker/tip",
     "controller/election": "",
     "controller/fitness": "",
     "controller/lag": "",
     "controller/lease": "",
     "controller/liveness": "",
     "controller/placement": "",
-    "controller/iam": "aws iam iam/rights proto/schema",
+    "controller/gateway/iam": "lib/aws lib/iam lib/iam/rights proto/schema",
     "controller/rejoin": "",
     "controller/reshard": "",
     "controller/secret": "",
@@ -69,25 +71,27 @@ LAYERS = {
     "controller/balance": "controller/election",
     "controller/moves": "controller/election",
     "controller/scaling": "controller/reshard",
-    "controller/db": "tables proto/schema",
+    "controller/db": "lib/dynamodb proto/schema",
     "controller/row": "controller/db controller/election controller/moves",
     "controller/ring": "proto/schema controller/db",
-    "controller/kms": "aws iam/rights controller/ring",
-    "controller/command": "tables proto/wire proto/schema controller/db controller/lease controller/moves controller/placement "
+    "controller/gateway/kms": "lib/aws lib/iam/rights controller/ring",
+    "controller/command": "lib/dynamodb proto/wire proto/schema controller/db controller/lease controller/moves controller/placement "
                           "controller/reshard controller/ring controller/row",
     "controller/watch": "proto/schema controller/db controller/moves",
     "controller/raft": "proto/rpc proto/net proto/schema",
     "controller/backup": "proto/rpc",
     "controller/pipeline": "proto/net proto/schema controller/command controller/raft",
-    "controller/context": "iam/rights proto/net proto/schema controller/command controller/db controller/liveness controller/pipeline "
+    "controller/context": "lib/iam/rights proto/net proto/schema controller/command controller/db controller/liveness controller/pipeline "
                           "controller/raft controller/scaling controller/watch",
-    "controller/active": "iam/rights tables proto/wire proto/net proto/schema controller/balance controller/context controller/election "
+    "controller/active": "lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
                          "controller/fitness controller/lag controller/lease controller/moves controller/rejoin controller/ring "
                          "controller/row controller/scaling controller/secret controller/zone",
-    "controller/rpc": "controller/iam controller/kms iam iam/rights aws tables process proto/net proto/schema controller/active "
+    "controller/gateway": "lib/aws lib/iam lib/iam/rights proto/schema controller/active controller/context controller/gateway/iam "
+                          "controller/gateway/kms controller/secret",
+    "controller/rpc": "lib/iam lib/iam/rights lib/aws lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/backup controller/context "
                       "controller/fitness controller/lease controller/raft controller/ring controller/row controller/secret",
-    "controller/server": "process proto/rpc proto/net controller/backup controller/db controller/raft controller/rpc "
+    "controller/server": "lib/process proto/rpc proto/net controller/backup controller/db controller/raft controller/rpc "
                          "controller/secret",
     "client/include/weir": "",
     "client/cluster": "proto/net proto/route proto/schema",
@@ -96,18 +100,22 @@ LAYERS = {
     "client/producer": "proto/wire proto/codec proto/schema client/handle",
     "client/reader": "proto/wire proto/codec proto/schema client/handle",
     "client/consumer": "proto/schema client/handle client/reader",
-    "client/cli": "iam iam/rights analytics/definition analytics/live analytics/plan analytics/task delivery/format delivery/name delivery/spec",
     "client/examples": "",
 }
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
-PARTS = {"analytics": ["http", "process"], "delivery": ["aws", "http", "process"]}
+PARTS = {
+    "apps/analytics": "lib/http lib/process",
+    "apps/delivery": "lib/aws lib/delivery/name lib/delivery/spec lib/http lib/process",
+    "apps/cli": "lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
+                "apps/analytics/task",
+}
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("aws", "base", "iam", "iam/rights", "process", "tables", "broker/crypt", "broker/health", "broker/keys",
-        "broker/peers", "broker/repair", "delivery/name", "delivery/parquet", "delivery/record", "delivery/sink", "delivery/spec",
-        "broker/services", "client/cluster", "client/handle", "client/reader",
+OPEN = ("lib/aws", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
+        "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
+        "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/schema")
-PURE = ("iam/", "tables/", "delivery/window/", "broker/health/", "broker/kept/", "broker/replica/", "broker/tip/", "proto/wire/", "proto/rpc/",
-        "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
+PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/window/", "broker/health/", "broker/kept/", "broker/replica/", "broker/tip/",
+        "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",
         "controller/placement/", "controller/rejoin/", "controller/reshard/", "controller/scaling/", "controller/zone/",
         "controller/lag/")
@@ -124,10 +132,14 @@ BANNED_CALL = re.compile(rf"(?<![\w.>])({'|'.join(BANNED)})\(")
 WORDS = re.compile("|".join([r"\b(?:TODO|FIXME|XXX)\b", *GLOSSARY]), re.I)
 
 
+def part_of(folder: str) -> str:
+    return "/".join(folder.split("/")[:2])
+
+
 def allowed_of(folder: str) -> list[str] | None:
     """The folders that one may include from; None when nobody knows it."""
-    part = folder.split("/")[0]
-    return LAYERS[folder].split() if folder in LAYERS else PARTS.get(part)
+    allowed = LAYERS.get(folder, PARTS.get(part_of(folder)))
+    return None if allowed is None else allowed.split()
 
 
 def layer_findings(path: str, number: int, folder: str, name: str) -> InFile:
@@ -135,12 +147,12 @@ def layer_findings(path: str, number: int, folder: str, name: str) -> InFile:
     allowed = allowed_of(home)
     if path.startswith("tests/") or allowed is None or folder in (home, "base"):
         return
-    same_part = home.split("/")[0] in PARTS and folder.split("/")[0] == home.split("/")[0]
+    same_part = part_of(home) in PARTS and part_of(folder) == part_of(home)
     if folder not in allowed and not same_part:
         yield number, f"{home} may not depend on {folder}"
     elif (home, name) == ("controller/active", "engine.h"):
         yield number, "a duty gets what context.h has, and not the engine"
-    elif folder not in OPEN and name not in (folder.split("/")[-1] + ".h", "mutant.h"):
+    elif folder not in OPEN and part_of(folder) != "apps/cli" and name not in (folder.split("/")[-1] + ".h", "mutant.h"):
         yield number, f"{folder}/{name} is private to {folder}"
 
 
@@ -176,13 +188,13 @@ def circles(paths: list[str]) -> InTree:
 
 
 def unknown_actions() -> InTree:
-    """A statement about an action that iam/actions.def lacks is kept unread, and would deny nothing."""
-    with open("iam/actions.def", encoding="utf-8") as file:
+    """A statement about an action that lib/iam/actions.def lacks is kept unread, and would deny nothing."""
+    with open("lib/iam/actions.def", encoding="utf-8") as file:
         known = set(re.findall(r'"(\w+)"', file.read()))
-    for path in ("aws/api.def", "controller/iam/internal.h"):
+    for path in ("lib/aws/api.def", "controller/gateway/iam/internal.h"):
         with open(path, encoding="utf-8") as file:
             for name in sorted(set(re.findall(r"\b(?:X|OPERATION)\(([A-Z][a-z]\w+),", file.read())) - known):
-                yield path, 1, f"iam/actions.def lacks the action {name}"
+                yield path, 1, f"lib/iam/actions.def lacks the action {name}"
 
 
 def code_findings(path: str, lines: list[str]) -> InFile:

@@ -17,7 +17,7 @@
 #include "broker/keys/keys.h"
 #include "broker/peers/peers.h"
 #include "broker/shard/shard.h"
-#include "iam/rights/rights.h"
+#include "lib/iam/rights/rights.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
 #include "proto/schema/control.pb-c.h"

@@ -4,7 +4,7 @@
  * One home thread, that of the loop. */
 #pragma once
 
-#include "iam/rights/rights.h"
+#include "lib/iam/rights/rights.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
 

@@ -3,9 +3,9 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
-#include "aws/api_time.h"
 #include "base/sha256.h"
 #include "base/text.h"
+#include "lib/aws/api_time.h"
 
 /* A token: version (8, big-endian, 1), key id (4), time of issue (8), payload, HMAC (32).
  * Big-endian as AWS's begin: the version makes ours begin like theirs. */

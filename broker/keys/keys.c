@@ -6,9 +6,9 @@
 
 #include <openssl/crypto.h>
 
-#include "aws/role_token.h"
 #include "base/check.h"
 #include "broker/keys/sessions.h"
+#include "lib/aws/role_token.h"
 
 enum { DAY_MS = 24 * 60 * 60 * 1000, PRINCIPAL_MAX = 64, ID_MAX = 32 };
 

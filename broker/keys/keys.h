@@ -11,9 +11,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "aws/sigv4.h"
 #include "base/status.h"
 #include "broker/keys/iterator.h"
+#include "lib/aws/sigv4.h"
 #include "proto/schema/metadata.pb-c.h"
 
 enum {
@@ -55,7 +55,7 @@ enum sigv4_key keys_signing_key(const struct keys *keys, enum signing_service se
                                 char out_principal[SIGV4_PRINCIPAL_BYTES]);
 
 /* The same for temporary credentials. Whoever has those of a key (base/credentials.h) is their owner
- * until they expire, or the owner's key is disabled. Those of a role (aws/role_token.h) are called
+ * until they expire, or the owner's key is disabled. Those of a role (lib/aws/role_token.h) are called
  * "ROLE/SESSION". */
 struct session_scope {
     enum signing_service service;

@@ -5,8 +5,8 @@
 
 #include <openssl/crypto.h>
 
-#include "aws/role_token.h"
 #include "base/sha256.h"
+#include "lib/aws/role_token.h"
 #include "proto/schema/rights.pb-c.h"
 
 enum { KEYS = 8, SEEN = 256, DIGEST_BYTES = 32 };

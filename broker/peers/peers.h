@@ -47,7 +47,7 @@ struct peers_options {
     void (*schedule)(void *context);
     /* A session to a broker was reset or refused, or such a one is back. */
     void (*reset_changed)(void *context);
-    /* What goes with each ping, and what came with one (broker/kinesis/calls.h). */
+    /* What goes with each ping, and what came with one (broker/gateway/kinesis/calls.h). */
     size_t (*tell_calls)(void *context, Weir__CallCount ***out);
     void (*hear_calls)(void *context, uint32_t broker, uint64_t boot, Weir__CallCount *const *list,
                        size_t count);

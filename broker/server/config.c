@@ -8,7 +8,7 @@
 #include "broker/server/entrances.h"
 #include "broker/server/quarantine.h"
 #include "broker/server/server.h"
-#include "process/config.h"
+#include "lib/process/config.h"
 
 #define KEY(name, type, field, fallback, help)                            \
     {                                                                     \

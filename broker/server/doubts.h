@@ -1,8 +1,8 @@
-/* Whether this broker may still go by its rights and keys (iam/rights/doubt.h). When it may not,
+/* Whether this broker may still go by its rights and keys (lib/iam/rights/doubt.h). When it may not,
  * users are answered that it is unavailable, and their subscriptions end. Private to the folder. */
 #pragma once
 
-#include "iam/rights/doubt.h"
+#include "lib/iam/rights/doubt.h"
 #include "proto/net/net.h"
 
 struct controllers;

@@ -5,7 +5,7 @@
 
 #include "base/door.h"
 #include "base/metrics.h"
-#include "broker/kinesis/kinesis.h"
+#include "broker/gateway/kinesis/kinesis.h"
 
 struct server_config;
 

@@ -2,7 +2,7 @@
  * and controllers are not judged, whoever asked them was. */
 #pragma once
 
-#include "iam/rights/rights.h"
+#include "lib/iam/rights/rights.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/trace.h"
 #include "broker/controllers/controllers.h"
-#include "broker/kinesis/kinesis.h"
+#include "broker/gateway/kinesis/kinesis.h"
 
 enum {
     LEAVE_EVERY_MS = 10,

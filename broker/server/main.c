@@ -4,7 +4,7 @@
 
 #include "base/descriptors.h"
 #include "broker/server/server.h"
-#include "process/memory.h"
+#include "lib/process/memory.h"
 
 /* Requests, batches and frames of a megabyte come and go all the time. */
 enum { MAPPED_FROM = 16 * 1024 * 1024, KEPT_FREE = 64 * 1024 * 1024 };

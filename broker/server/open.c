@@ -8,7 +8,7 @@
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "broker/server/server_internal.h"
-#include "process/memory.h"
+#include "lib/process/memory.h"
 
 enum status server_open_identity(struct server *s, struct error *error)
 {

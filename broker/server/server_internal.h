@@ -6,9 +6,10 @@
 
 #include "broker/api/api.h"
 #include "broker/controllers/controllers.h"
-#include "broker/firehose/firehose.h"
-#include "broker/kinesis/kinesis.h"
-#include "broker/monitoring/monitoring.h"
+#include "broker/gateway/cloudwatch/cloudwatch.h"
+#include "broker/gateway/dynamodb/dynamodb.h"
+#include "broker/gateway/firehose/firehose.h"
+#include "broker/gateway/kinesis/kinesis.h"
 #include "broker/peers/peers.h"
 #include "broker/peers/tips.h"
 #include "broker/server/counts.h"
@@ -21,9 +22,8 @@
 #include "broker/server/mend.h"
 #include "broker/server/quarantine.h"
 #include "broker/server/server.h"
-#include "broker/tables/tables.h"
-#include "iam/rights/journal.h"
-#include "process/process.h"
+#include "lib/iam/rights/journal.h"
+#include "lib/process/process.h"
 
 struct server {
     const struct server_config *config;

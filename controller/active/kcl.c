@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "lib/dynamodb/key.h"
 #include "proto/wire/seqnum.h"
-#include "tables/key.h"
 
 enum { LEASES_MAX = 20000, KIND_BYTES = 16, SILENT_S = 60 };
 

@@ -5,8 +5,8 @@
 
 #include "base/cleanup.h"
 #include "controller/active/kcl.h"
+#include "lib/dynamodb/write.h"
 #include "proto/wire/seqnum.h"
-#include "tables/write.h"
 
 enum { PAGE_WRITES = 2000, RENEWAL_MS = 60 * 1000 };
 

@@ -4,8 +4,8 @@
 
 #include "base/trace.h"
 #include "controller/active/duty.h"
-#include "iam/rights/doubt.h"
-#include "iam/rights/rights.h"
+#include "lib/iam/rights/doubt.h"
+#include "lib/iam/rights/rights.h"
 
 enum {
     FIRST_MS = 250,  /* between two looks whether the first rights can be made */

@@ -1,5 +1,5 @@
 /* Users, groups, roles and policies. What a change means was found out by the active controller
- * (controller/iam), from the rights of the version that the command names: if others have changed
+ * (controller/gateway/iam), from the rights of the version that the command names: if others have changed
  * them meanwhile, it is found out again. */
 #include <stdio.h>
 

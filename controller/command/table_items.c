@@ -9,8 +9,8 @@
 #include "base/cleanup.h"
 #include "controller/command/internal.h"
 #include "controller/command/tables.h"
+#include "lib/dynamodb/write.h"
 #include "proto/schema/in_arena.h"
-#include "tables/write.h"
 
 enum { WEAK_MS = 10 * 1000 };
 

@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "base/trace.h"
 #include "controller/context/engine.h"
-#include "iam/rights/rights.h"
+#include "lib/iam/rights/rights.h"
 
 static void take(const Weir__RightsRow *row, void *context)
 {

@@ -26,12 +26,12 @@
 #include "controller/db/events.h"
 #include "controller/db/file.h"
 #include "controller/db/rights.h"
+#include "lib/dynamodb/key.h"
 #include "proto/schema/balance.pb-c.h"
 #include "proto/schema/definition.pb-c.h"
 #include "proto/schema/keyring.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
 #include "proto/schema/table.pb-c.h"
-#include "tables/key.h"
 
 enum {
     DB_DISK_ID_BYTES = 16,

@@ -9,7 +9,7 @@
 #include "base/trace.h"
 #include "controller/lease/lease.h"
 #include "controller/rpc/internal.h"
-#include "iam/rights/rights.h"
+#include "lib/iam/rights/rights.h"
 
 static void turn_fired(struct net_turn *turn)
 {

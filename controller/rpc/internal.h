@@ -7,8 +7,8 @@
 #include "controller/rpc/agreement.h"
 #include "controller/rpc/rpc.h"
 #include "controller/rpc/starts.h"
-#include "iam/rights/journal.h"
-#include "process/process.h"
+#include "lib/iam/rights/journal.h"
+#include "lib/process/process.h"
 
 enum { TABLE_RATES = 256 };
 

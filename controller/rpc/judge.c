@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "controller/rpc/internal.h"
-#include "iam/rights/rights.h"
+#include "lib/iam/rights/rights.h"
 
 enum about { STREAM, APPLICATION, CLUSTER };
 

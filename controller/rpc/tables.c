@@ -4,8 +4,8 @@
 
 #include "base/cleanup.h"
 #include "controller/rpc/internal.h"
-#include "tables/program.h"
-#include "tables/write.h"
+#include "lib/dynamodb/program.h"
+#include "lib/dynamodb/write.h"
 
 enum {
     PAGE_BYTES = 1024 * 1024, /* of a Query or a Scan, as at AWS */

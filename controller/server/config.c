@@ -5,7 +5,7 @@
 #include "base/config.h"
 #include "base/door.h"
 #include "controller/server/server.h"
-#include "process/config.h"
+#include "lib/process/config.h"
 
 #define KEY(name, type, field, fallback, help)                            \
     {                                                                     \

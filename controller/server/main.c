@@ -15,7 +15,7 @@
 #include "controller/rpc/rpc.h"
 #include "controller/secret/secret.h"
 #include "controller/server/server.h"
-#include "process/memory.h"
+#include "lib/process/memory.h"
 #include "proto/net/net.h"
 
 enum { RETIRE_MS = 500, RETIRE_POLL_MS = 5, SIGNALS = 3 };

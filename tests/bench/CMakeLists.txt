@@ -10,7 +10,7 @@ target_link_libraries(weir_bench_store PRIVATE broker_log warnings)
 
 add_executable(weir_bench_tables EXCLUDE_FROM_ALL tables.c)
 target_include_directories(weir_bench_tables PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(weir_bench_tables PRIVATE controller_command tables warnings)
+target_link_libraries(weir_bench_tables PRIVATE controller_command dynamodb warnings)
 
 add_executable(weir_bench_sql EXCLUDE_FROM_ALL sql.c)
 target_include_directories(weir_bench_sql PRIVATE ${CMAKE_SOURCE_DIR})
@@ -19,7 +19,7 @@ target_link_libraries(weir_bench_sql PRIVATE analytics_task warnings)
 add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c
     ${CMAKE_SOURCE_DIR}/tests/support/store_fixture.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/api/fake_net.c
-    ${CMAKE_SOURCE_DIR}/tests/unit/broker/kinesis/front.c
+    ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/kinesis/front.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/shard/world.c)
 target_include_directories(weir_bench_paths PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(weir_bench_paths PRIVATE broker_kinesis PkgConfig::CMOCKA warnings)
+target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis PkgConfig::CMOCKA warnings)

@@ -8,7 +8,7 @@
 
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
-#include "tests/unit/broker/kinesis/front.h"
+#include "tests/unit/broker/gateway/kinesis/front.h"
 
 enum { CALLS = 30, RECORDS = 100, RECORD_BYTES = 1024, SHARDS = 12 };
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "analytics/task/task.h"
+#include "apps/analytics/task/task.h"
 #include "base/check.h"
 
 #define INPUT                                                                                    \

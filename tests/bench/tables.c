@@ -8,10 +8,10 @@
 
 #include "base/check.h"
 #include "controller/command/command.h"
+#include "lib/dynamodb/expression.h"
+#include "lib/dynamodb/json.h"
+#include "lib/dynamodb/write.h"
 #include "proto/schema/command.pb-c.h"
-#include "tables/expression.h"
-#include "tables/json.h"
-#include "tables/write.h"
 
 enum { BATCH = 256, TEXT_BYTES = 1024 };
 

@@ -1,7 +1,7 @@
 /* What json.c and cbor.c share. */
 #pragma once
 
-#include "aws/api.h"
+#include "lib/aws/api.h"
 
 /* The first byte of the input chooses an operation, the rest is its body. What can be read can be
  * written in both encodings, and is the same when it is read again; only then it may be validated.

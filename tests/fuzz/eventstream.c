@@ -2,7 +2,7 @@
  * read. */
 #include <string.h>
 
-#include "aws/event_stream.h"
+#include "lib/aws/event_stream.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_written(struct bytes name, struct bytes value, struct bytes payload)

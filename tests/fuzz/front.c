@@ -9,7 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "http/http1.h"
+#include "lib/http/http1.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { TURNS_MAX = 400, QUIET_TURNS = 12 };

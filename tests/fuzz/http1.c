@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "http/http1.h"
+#include "lib/http/http1.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { TRANSCRIPT_BYTES = 1 << 16 };

@@ -1,6 +1,6 @@
 /* Policies that anybody may hand in: read as every kind, then asked; and files of cases. */
-#include "iam/iam.h"
-#include "iam/cases.h"
+#include "lib/iam/iam.h"
+#include "lib/iam/cases.h"
 #include "tests/fuzz/fuzz.h"
 
 static void ask(const struct iam_policy *policy)

@@ -1,6 +1,6 @@
 /* Names of streams, consumers and shards, and resource policies, as clients give them. */
-#include "broker/kinesis/internal.h"
-#include "broker/kinesis/policy.h"
+#include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/kinesis/policy.h"
 #include "tests/fuzz/fuzz.h"
 
 static void arn(struct bytes text)

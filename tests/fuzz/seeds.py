@@ -81,7 +81,7 @@ BODIES = {
 
 def operations():
     """Names in the order of api.def, which is that of their numbers."""
-    with open(os.path.join(HERE, "..", "..", "aws", "api.def"), encoding="utf-8") as file:
+    with open(os.path.join(HERE, "..", "..", "lib", "aws", "api.def"), encoding="utf-8") as file:
         return [m[1] for m in re.finditer(r"^OPERATION\((\w+),", file.read(), re.M)]
 
 

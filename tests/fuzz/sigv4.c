@@ -1,13 +1,13 @@
 /* Signatures. The input is an Authorization header that must not verify, and a change of a request
- * that botocore signed (tests/unit/aws/sigv4_vectors.py): changed in what is signed, it
+ * that botocore signed (tests/unit/lib/aws/sigv4_vectors.py): changed in what is signed, it
  * must not verify either. It is a query, too. */
 #include <stdio.h>
 #include <string.h>
 
-#include "aws/sigv4.h"
-#include "aws/sigv4_private.h"
+#include "lib/aws/sigv4.h"
+#include "lib/aws/sigv4_private.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/aws/sigv4_vectors.h"
+#include "tests/unit/lib/aws/sigv4_vectors.h"
 
 #define NOW_MS UINT64_C(1440938160000) /* 2015-08-30T12:36:00Z */
 

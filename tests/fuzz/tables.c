@@ -2,8 +2,8 @@
  * changes), and as brokers send them to controllers ("p", then bytes). */
 #include <string.h>
 
-#include "tables/expression.h"
-#include "tables/json.h"
+#include "lib/dynamodb/expression.h"
+#include "lib/dynamodb/json.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct bytes line(struct bytes *rest)

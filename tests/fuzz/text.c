@@ -3,18 +3,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/cli/cluster/prom.h"
+#include "apps/cli/common/args.h"
+#include "apps/cli/common/text.h"
+#include "apps/cli/data/multilang.h"
 #include "base/hash_key.h"
 #include "base/moment.h"
 #include "base/quantity.h"
-#include "client/cli/args.h"
-#include "client/cli/multilang.h"
-#include "client/cli/prom.h"
-#include "client/cli/text.h"
 #include "client/cluster/bootstrap.h"
 #include "controller/backup/backup.h"
 #include "controller/rpc/starts.h"
 #include "controller/server/server.h"
-#include "process/page_request.h"
+#include "lib/process/page_request.h"
 #include "proto/wire/seqnum.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "http/http.h"
+#include "lib/http/http.h"
 #include "proto/net/stream.h"
 
 enum { LINE_BYTES = 512 };

@@ -4,9 +4,9 @@
  * usage: weir-object DEFINITION      such as {"source":"s","target":"t","columns":"n int"} */
 #include <stdio.h>
 
+#include "apps/delivery/format/format.h"
+#include "apps/delivery/record/convert.h"
 #include "base/cleanup.h"
-#include "delivery/format/format.h"
-#include "delivery/record/convert.h"
 
 static enum status gather(struct bundle *bundle)
 {

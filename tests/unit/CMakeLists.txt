@@ -1,5 +1,5 @@
 # Every FOLDER/NAME_test.c here is the test unit/FOLDER/NAME. It is linked with the library of that
-# folder of the tree (broker/api: broker_api) and with the fixtures, which are the other .c files
+# folder of the tree (broker/api: broker_api; lib/aws: aws) and with the fixtures, which are the other .c files
 # beside it. What differs is said below, for a whole folder or for one test:
 #
 #   weir_test_needs(FOLDER[/NAME] [ALONE] [LINK libraries] [SOURCES files of tests/ or of the tree] [WRAP functions])
@@ -30,7 +30,7 @@ set(disk support/store_fixture.c support/fake_disk.c)
 set(broker_world unit/broker/shard/world.c unit/broker/api/fake_net.c)
 set(cluster unit/client/handle/scene.c unit/client/handle/fake_cluster.c unit/client/handle/fake_leases.c)
 
-weir_test_needs(http LINK http SOURCES ${certificates})
+weir_test_needs(lib/http LINK http SOURCES ${certificates})
 weir_test_needs(proto/net/memory WRAP malloc calloc realloc)
 weir_test_needs(proto/schema LINK proto_schema proto_rpc)
 
@@ -39,8 +39,8 @@ weir_test_needs(broker/log LINK broker_log SOURCES ${disk} support/store_model.c
 weir_test_needs(broker/shard LINK broker_shard broker_disk SOURCES support/fake_disk.c)
 weir_test_needs(broker/shard/drop WRAP store_delete_shard)
 weir_test_needs(broker/api SOURCES unit/broker/shard/world.c)
-weir_test_needs(broker/kinesis SOURCES ${broker_world})
-weir_test_needs(broker/services SOURCES unit/broker/api/fake_net.c)
+weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world})
+weir_test_needs(broker/gateway SOURCES unit/broker/api/fake_net.c)
 weir_test_needs(broker/replica/durable WRAP realloc calloc)
 # The other brokers are the tests' own.
 weir_test_needs(broker/repair LINK broker_shard proto_route proto_net PkgConfig::UV PkgConfig::OPENSSL
@@ -48,7 +48,7 @@ weir_test_needs(broker/repair LINK broker_shard proto_route proto_net PkgConfig:
 weir_test_needs(broker/repair/retention SOURCES broker/repair/retention.c)
 weir_test_needs(broker/repair/scrub SOURCES broker/repair/scrub.c broker/repair/scrub_state.c)
 
-weir_test_needs(controller/command LINK controller_command SOURCES unit/tables/item.c)
+weir_test_needs(controller/command LINK controller_command SOURCES unit/lib/dynamodb/item.c)
 weir_test_needs(controller/db LINK controller_command PkgConfig::SQLITE SOURCES unit/controller/command/script.c)
 weir_test_needs(controller/watch LINK controller_watch controller_command SOURCES unit/controller/command/script.c)
 weir_test_needs(controller/backup LINK controller_backup controller_server)
@@ -61,9 +61,9 @@ weir_test_needs(controller/rpc/refused WRAP pipeline_submit)
 weir_test_needs(controller/pipeline/pipeline ALONE LINK controller_command
     SOURCES controller/pipeline/pipeline.c controller/pipeline/gate.c)
 
-weir_test_needs(analytics LINK analytics_plan)
-weir_test_needs(analytics/definition LINK analytics_definition)
-weir_test_needs(analytics/live/course LINK analytics_live broker_shard)
+weir_test_needs(apps/analytics LINK analytics_plan)
+weir_test_needs(apps/analytics/definition LINK analytics_definition)
+weir_test_needs(apps/analytics/live/course LINK analytics_live broker_shard)
 
 weir_test_needs(client/producer LINK client_producer_core)
 weir_test_needs(client/reader LINK client_reader_core)
@@ -71,13 +71,15 @@ weir_test_needs(client/consumer LINK client_consumer_core)
 weir_test_needs(client/cluster LINK client_bootstrap)
 weir_test_needs(client/handle LINK weir_client SOURCES ${certificates})
 weir_test_needs(client/admin LINK weir_client SOURCES ${cluster} ${certificates})
-weir_test_needs(client/cli LINK client_program)
-weir_test_needs(delivery/format LINK delivery_format z)
-weir_test_needs(delivery/parquet LINK delivery_record)
-weir_test_needs(delivery/server/keeper WRAP weir_define weir_definitions_free)
+foreach(folder IN ITEMS cluster common data)
+    weir_test_needs(apps/cli/${folder} LINK client_program)
+endforeach()
+weir_test_needs(apps/delivery/format LINK delivery_format z)
+weir_test_needs(apps/delivery/parquet LINK delivery_record)
+weir_test_needs(apps/delivery/server/keeper WRAP weir_define weir_definitions_free)
 # The core once more, with the rules that the search takes out.
-weir_test_needs(delivery/window/search ALONE LINK base SOURCES delivery/window/window.c unit/delivery/window/search.c)
-set_source_files_properties(${CMAKE_SOURCE_DIR}/delivery/window/window.c PROPERTIES COMPILE_DEFINITIONS WEIR_MUTANTS)
+weir_test_needs(apps/delivery/window/search ALONE LINK base SOURCES apps/delivery/window/window.c unit/apps/delivery/window/search.c)
+set_source_files_properties(${CMAKE_SOURCE_DIR}/apps/delivery/window/window.c PROPERTIES COMPILE_DEFINITIONS WEIR_MUTANTS)
 
 add_library(test_frame STATIC ${CMAKE_SOURCE_DIR}/tests/support/test.c)
 target_include_directories(test_frame PUBLIC ${CMAKE_SOURCE_DIR})
@@ -96,15 +98,16 @@ endfunction()
 
 # For ThreadSanitizer only tests of what has more than one thread are built.
 set(threaded
-    "^(client|http|process|proto/net|broker/(api|disk|journal|log|server|shard/shard)|controller/(backup|raft/(node|store)|rpc|server))")
+    "^(apps/cli|client|lib/(http|process)|proto/net|broker/(api|disk|journal|log|server|shard/shard)|controller/(backup|raft/(node|store)|rpc|server))")
 # One at a time: a link that redials a port which its test has given back would disturb whoever was
 # given that port next.
-set(listening "^(http/server|process|proto/net|controller/raft/node|controller/rpc|client/handle)")
+set(listening "^(lib/http/server|lib/process|proto/net|controller/raft/node|controller/rpc|client/handle)")
 
 function(weir_unit_test path)
     get_filename_component(folder ${path} DIRECTORY)
     string(REPLACE "/" "_" program ${path})
-    string(REPLACE "/" "_" links ${folder})
+    string(REGEX REPLACE "^(apps|lib)/" "" links ${folder})
+    string(REPLACE "/" "_" links ${links})
     file(GLOB sources RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.c)
     list(FILTER sources EXCLUDE REGEX "_test\\.c$")
     set(wraps)
@@ -167,8 +170,8 @@ endforeach()
 # Skipped where no botocore of today can be had: it is no dependency of the build.
 find_package(Python3 COMPONENTS Interpreter)
 if(Python3_FOUND)
-    add_test(NAME unit/aws/model COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/aws/model_test.py)
-    set_tests_properties(unit/aws/model PROPERTIES SKIP_RETURN_CODE 77)
+    add_test(NAME unit/lib/aws/model COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/aws/model_test.py)
+    set_tests_properties(unit/lib/aws/model PROPERTIES SKIP_RETURN_CODE 77)
 endif()
 
 # What policies decide, by the command that users have for their own.
@@ -177,7 +180,7 @@ if(NOT SANITIZE) # sanitizers take functions of libraries over on purpose
         $<TARGET_FILE:weirctl> $<TARGET_FILE:weir-broker> $<TARGET_FILE:weir-controller>
         $<TARGET_FILE:weir-delivery> $<TARGET_FILE:weir-analyst> $<TARGET_FILE:weir_inspect>)
 endif()
-add_test(NAME unit/iam/cases COMMAND weirctl iam test ${CMAKE_CURRENT_SOURCE_DIR}/iam/cases.json)
+add_test(NAME unit/lib/iam/cases COMMAND weirctl iam test ${CMAKE_CURRENT_SOURCE_DIR}/lib/iam/cases.json)
 if(Python3_FOUND AND NOT SANITIZE STREQUAL thread)
-    add_test(NAME unit/iam/second COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/iam/second.py $<TARGET_FILE:weirctl> 4000)
+    add_test(NAME unit/lib/iam/second COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/iam/second.py $<TARGET_FILE:weirctl> 4000)
 endif()

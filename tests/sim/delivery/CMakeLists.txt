@@ -1,7 +1,7 @@
 # weir-delivery-sim runs the real core of deliveries in a simulated world. weir-delivery-sim-mutants is
-# the same program with every rule that can be taken out (delivery/window/mutant.h): --mutant N.
+# the same program with every rule that can be taken out (apps/delivery/window/mutant.h): --mutant N.
 function(weir_delivery_simulator target)
-    weir_program(${target} SOURCES main.c ${CMAKE_SOURCE_DIR}/delivery/window/window.c LINK base)
+    weir_program(${target} SOURCES main.c ${CMAKE_SOURCE_DIR}/apps/delivery/window/window.c LINK base)
 endfunction()
 
 weir_delivery_simulator(weir_delivery_sim)

@@ -1,7 +1,7 @@
 /* weir-delivery-sim [--from SEED] [--count N] [--trace]; and of weir-delivery-sim-mutants
  * [--mutant N]
  *
- * The real core of deliveries (delivery/window) on hundreds of records, some of them aggregated: with
+ * The real core of deliveries (apps/delivery/window) on hundreds of records, some of them aggregated: with
  * workers that die, freeze and go on after another one has their shard, requests that arrive at any
  * later time, changes of the definition, rewinds, short memory and the end of the shard. At the end
  * each record is in exactly one object of its run, and the objects have them in order. */
@@ -11,9 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/delivery/window/window.h"
 #include "base/check.h"
 #include "base/rng.h"
-#include "delivery/window/window.h"
 
 enum {
     RECORDS = 400,

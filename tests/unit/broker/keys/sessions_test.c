@@ -1,6 +1,6 @@
 #include "broker/keys/sessions.h"
 
-#include "aws/role_token.h"
+#include "lib/aws/role_token.h"
 #include "proto/schema/rights.pb-c.h"
 #include "tests/support/test.h"
 

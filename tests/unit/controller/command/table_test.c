@@ -2,11 +2,11 @@
 #include <stdlib.h>
 
 #include "controller/command/command.h"
+#include "lib/dynamodb/write.h"
 #include "proto/schema/command.pb-c.h"
-#include "tables/write.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/command/script.h"
-#include "tests/unit/tables/item.h"
+#include "tests/unit/lib/dynamodb/item.h"
 
 static struct script script;
 static char answer[8192];

@@ -1,0 +1,199 @@
+#include "apps/analytics/definition/definition.h"
+
+#include <stdio.h>
+
+#include "base/json_reader.h"
+
+static const char *const places[] = {"text", "now", "trim-horizon"};
+
+void definition_write(const struct definition_body *body, struct json *out)
+{
+    json_object_begin(out, NULL);
+    json_text(out, "sql", body->sql);
+    json_string(out, "from", places[body->from]);
+    json_number(out, "begin", body->begin);
+    json_signed(out, "since_ms", body->since_ms);
+    json_number(out, "by_shard", body->by_shard);
+    json_array_begin(out, "tables");
+    for (size_t i = 0; i < body->table_count; i++) {
+        json_text(out, NULL, body->tables[i]);
+    }
+    json_array_end(out);
+    json_object_end(out);
+}
+
+/* ---- reading ---- */
+
+struct member {
+    const char *name;
+    struct bytes *text;
+    int64_t *number;
+};
+
+static enum status read_value(struct json_reader *json, const struct member *member)
+{
+    struct json_decimal number;
+    if (member && member->text && json_peek(json) == '"') {
+        return json_read_string(json, member->text);
+    }
+    uint8_t first = json_peek(json);
+    if (member && member->number && (first == '-' || (first >= '0' && first <= '9'))) {
+        enum status status = json_read_number(json, &number);
+        *member->number = status == STATUS_OK ? json_integer(&number, 0) : 0;
+        return status;
+    }
+    return json_skip(json);
+}
+
+static enum status read_tables(struct json_reader *json, struct definition_body *out)
+{
+    if (!json_take(json, '[')) {
+        return STATUS_CORRUPT;
+    }
+    while (json_peek(json) == '"' && out->table_count < DEFINITION_TABLES_MAX) {
+        if (json_read_string(json, &out->tables[out->table_count++]) != STATUS_OK) {
+            return STATUS_CORRUPT;
+        }
+        (void)json_take(json, ',');
+    }
+    return json_take(json, ']') ? STATUS_OK : STATUS_CORRUPT;
+}
+
+/* Members that nobody knows are those of a newer version. */
+static enum status read_members(struct bytes text, struct arena *arena,
+                                const struct member *members, size_t count,
+                                struct definition_body *tables)
+{
+    struct json_reader json = {text.data, text.data + text.size, arena, 0, JSON_DEPTH_MAX};
+    if (!json_take(&json, '{')) {
+        return STATUS_CORRUPT;
+    }
+    do {
+        struct bytes name = {0};
+        const struct member *member = NULL;
+        if (json_read_name(&json, &name) != STATUS_OK) {
+            return STATUS_CORRUPT;
+        }
+        for (size_t i = 0; i < count; i++) {
+            member = bytes_equal(name, bytes_of_string(members[i].name)) ? &members[i] : member;
+        }
+        bool are_tables = tables && bytes_equal(name, bytes_of_string("tables"));
+        if ((are_tables ? read_tables(&json, tables) : read_value(&json, member)) != STATUS_OK) {
+            return STATUS_CORRUPT;
+        }
+    } while (json_take(&json, ','));
+    return json_take(&json, '}') ? STATUS_OK : STATUS_CORRUPT;
+}
+
+enum status definition_read(struct bytes text, struct arena *arena, struct definition_body *out)
+{
+    struct bytes from = {0};
+    int64_t begin = 0, since_ms = 0, by_shard = 0;
+    const struct member members[] = {{.name = "sql", .text = &out->sql},
+                                     {.name = "from", .text = &from},
+                                     {.name = "begin", .number = &begin},
+                                     {.name = "since_ms", .number = &since_ms},
+                                     {.name = "by_shard", .number = &by_shard}};
+    *out = (struct definition_body){0};
+    enum status status = read_members(text, arena, members, 5, out);
+    out->by_shard = by_shard != 0;
+    out->since_ms = since_ms;
+    out->begin = (uint32_t)begin;
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+        out->from =
+            bytes_equal(from, bytes_of_string(places[i])) ? (enum definition_from)i : out->from;
+    }
+    return status == STATUS_OK && out->sql.size > 0 ? STATUS_OK : STATUS_CORRUPT;
+}
+
+void definition_report_write(const struct definition_report *report, struct json *out)
+{
+    json_object_begin(out, NULL);
+    json_number(out, "records", report->records);
+    json_number(out, "errors", report->errors);
+    json_number(out, "put", report->put);
+    json_signed(out, "time_ms", report->time_ms);
+    json_number(out, "version", report->version);
+    json_string(out, "trouble", report->trouble);
+    json_object_end(out);
+}
+
+enum status definition_report_read(struct bytes text, struct arena *arena,
+                                   struct definition_report *out)
+{
+    int64_t records = 0, errors = 0, put = 0, time = 0, version = 0;
+    struct bytes trouble = {0};
+    const struct member members[] = {
+        {.name = "records", .number = &records}, {.name = "errors", .number = &errors},
+        {.name = "put", .number = &put},         {.name = "time_ms", .number = &time},
+        {.name = "version", .number = &version}, {.name = "trouble", .text = &trouble}};
+    enum status status = read_members(text, arena, members, 6, NULL);
+    *out = (struct definition_report){.records = (uint64_t)records,
+                                      .errors = (uint64_t)errors,
+                                      .put = (uint64_t)put,
+                                      .time_ms = time,
+                                      .version = (uint32_t)version};
+    (void)snprintf(out->trouble, sizeof(out->trouble), "%.*s", (int)trouble.size,
+                   trouble.size > 0 ? (const char *)trouble.data : "");
+    return status;
+}
+
+/* ---- positions ---- */
+
+size_t positions_write(const struct position *positions, size_t count,
+                       uint8_t out[POSITIONS_MAX * POSITION_BYTES])
+{
+    for (size_t i = 0; i < count; i++) {
+        uint8_t *at = out + i * POSITION_BYTES;
+        put_u64(at, positions[i].id);
+        put_u32(at + 8, positions[i].begin);
+        put_u64(at + 12, (uint64_t)positions[i].time_ms);
+    }
+    return count * POSITION_BYTES;
+}
+
+size_t positions_read(struct bytes note, struct position out[POSITIONS_MAX])
+{
+    size_t count = note.size / POSITION_BYTES;
+    count = count < POSITIONS_MAX ? count : POSITIONS_MAX;
+    for (size_t i = 0; i < count; i++) {
+        const uint8_t *at = note.data + i * POSITION_BYTES;
+        out[i] = (struct position){get_u64(at), get_u32(at + 8), (int64_t)get_u64(at + 12)};
+    }
+    return count;
+}
+
+/* Ids rise: one above all of the list may have been made since. */
+static bool is_deleted(const struct weir_definitions *all, uint64_t id)
+{
+    bool has_newer = false;
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->definitions[i].id == id) {
+            return false;
+        }
+        has_newer |= all->definitions[i].id > id;
+    }
+    return has_newer;
+}
+
+size_t positions_forget_deleted(struct position *positions, size_t count,
+                                const struct weir_definitions *all)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!is_deleted(all, positions[i].id)) {
+            positions[kept++] = positions[i];
+        }
+    }
+    return kept;
+}
+
+bool position_has_room(const struct weir_definitions *all, uint64_t id)
+{
+    size_t older = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        uint64_t other = all->definitions[i].id;
+        older += other < id && other % DEFINITION_SLOTS == id % DEFINITION_SLOTS;
+    }
+    return older < POSITIONS_MAX;
+}

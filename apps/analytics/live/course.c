@@ -1,0 +1,193 @@
+#include "apps/analytics/live/course.h"
+
+#include <stdlib.h>
+
+#include "base/array.h"
+
+/* A shard that is read by itself. */
+struct strand {
+    bool has_begun;
+    struct origins origins;
+    struct error_tally errors;
+    struct weir_mark last_marks[]; /* of each stream */
+};
+
+/* Rows of a stream come in the order of their times. The rest of a mark is the row's record and its
+ * place among that one's rows: so another text, which gives other rows, knows how far this one came. */
+static struct weir_mark next_mark(struct weir_mark mark, int64_t time_ms, uint32_t origin)
+{
+    const uint64_t sign = (uint64_t)1 << 63; /* as unsigned numbers, times keep their order */
+    const struct weir_mark first = {(uint64_t)time_ms ^ sign, (uint64_t)origin << 32 | 1};
+    bool is_later = first.high > mark.high || (first.high == mark.high && first.low > mark.low);
+    return is_later ? first : (struct weir_mark){mark.high, mark.low + 1};
+}
+
+static uint32_t next_origin(struct origins *origins, int64_t time_ms)
+{
+    *origins = (struct origins){time_ms, time_ms == origins->time_ms ? origins->count + 1 : 1};
+    return origins->count;
+}
+
+static void on_rows(void *context, size_t stream, const struct batch *rows)
+{
+    struct course *course = context;
+    bool has_state = course->options.plan->streams[stream].op->has_state;
+    size_t shard = has_state ? SIZE_MAX : course->current;
+    struct weir_mark *last =
+        shard == SIZE_MAX ? course->last_marks : course->strands[shard]->last_marks;
+    const struct origins others = shard == SIZE_MAX ? (struct origins){0} : course->others;
+    for (size_t row = 0; row < rows->count; row++) {
+        int64_t time = rows->columns[COLUMN_TIME].cells[row].integer;
+        uint32_t origin = rows->origins[row] - (time == others.time_ms ? others.count : 0);
+        course->marks[row] = last[stream] = next_mark(last[stream], time, origin);
+    }
+    if (!course->is_silent) {
+        course->options.rows(course->options.context, shard, stream, rows, course->marks);
+    }
+}
+
+bool course_init(struct course *course, const struct course_options *options)
+{
+    bool is_in_order = !options->by_shard || options->plan->has_state;
+    *course = (struct course){.options = *options,
+                              .last = INT64_MIN,
+                              .newest = INT64_MIN,
+                              .current = SIZE_MAX,
+                              .is_in_order = is_in_order,
+                              .is_silent = options->resume_ms != 0 && is_in_order};
+    course->task = task_new(options->plan, &options->limits, on_rows, course);
+    course->last_marks = calloc(options->plan->stream_count + 1, sizeof(*course->last_marks));
+    return course->task && course->last_marks;
+}
+
+void course_release(struct course *course)
+{
+    for (size_t i = 0; course->strands && i < course->merge.count; i++) {
+        free(course->strands[i]);
+    }
+    free(course->strands);
+    merge_release(&course->merge);
+    task_free(course->task);
+    free(course->last_marks);
+}
+
+int64_t course_reach(const struct course *course)
+{
+    const struct plan *plan = course->options.plan;
+    int64_t reach = 0;
+    for (size_t i = 0; course->options.resume_ms != 0 && i < plan->operator_count; i++) {
+        reach += operator_reach(plan->operators[i], course->options.resume_ms);
+    }
+    return reach;
+}
+
+size_t course_add(struct course *course, uint64_t order)
+{
+    const struct plan *plan = course->options.plan;
+    struct strand *strand = NULL;
+    if (course->options.by_shard) {
+        strand = calloc(1, sizeof(*strand) + plan->stream_count * sizeof(struct weir_mark));
+        if (!strand || !ARRAY_ROOM(course->strands, course->merge.count, course->strand_capacity)) {
+            free(strand);
+            return SIZE_MAX;
+        }
+    }
+    size_t number = merge_add(&course->merge, order, course->last);
+    if (strand && number != SIZE_MAX) {
+        course->strands[number] = strand;
+    } else {
+        free(strand);
+    }
+    return number;
+}
+
+static bool has_record(const struct course *course, size_t shard, bool may_pause)
+{
+    const struct merge_item *item = &course->merge.items[shard];
+    return item->place != SIZE_MAX && item->has_record &&
+           (item->time <= course->newest || !(may_pause || course->is_halting));
+}
+
+size_t course_next(const struct course *course, bool may_pause)
+{
+    size_t first = merge_first(&course->merge), count = course->merge.count;
+    if (first == SIZE_MAX || course->is_in_order) {
+        return first != SIZE_MAX && has_record(course, first, may_pause) ? first : SIZE_MAX;
+    }
+    for (size_t i = 0; !may_pause && i < count; i++) {
+        size_t shard = (course->cursor + i) % count;
+        if (has_record(course, shard, false) &&
+            (course->strands[shard]->has_begun || shard == first)) {
+            return shard;
+        }
+    }
+    return SIZE_MAX;
+}
+
+/* From this moment on rows are given: those of windows that ended before it were given already. */
+static void end_silence(struct course *course)
+{
+    if (course->is_silent && course->last >= course->options.resume_ms) {
+        task_settle(course->task, course->options.resume_ms);
+        course->is_silent = false;
+    }
+}
+
+/* Returns the record's origin. In order that counts the records of all shards, and `others` says how
+ * many of them the shard's own marks must not count. */
+static uint32_t turn_to(struct course *course, size_t shard, int64_t time_ms)
+{
+    struct strand *strand = course->strands[shard];
+    uint32_t own = next_origin(&strand->origins, time_ms);
+    uint32_t origin = course->is_in_order ? next_origin(&course->origins, time_ms) : own;
+    if (shard != course->current) {
+        task_turn(course->task, &strand->errors);
+        strand->has_begun = true;
+        course->others = (struct origins){time_ms, origin - own};
+    }
+    course->current = course->cursor = shard;
+    return origin;
+}
+
+void course_put(struct course *course, size_t shard, size_t input, struct task_record *record)
+{
+    if (course->is_in_order) {
+        /* A leader whose clock was behind: never back. */
+        course->last = record->time_ms =
+            record->time_ms > course->last ? record->time_ms : course->last;
+        end_silence(course);
+    }
+    course->newest = record->time_ms > course->newest ? record->time_ms : course->newest;
+    record->origin = course->strands ? turn_to(course, shard, record->time_ms)
+                                     : next_origin(&course->origins, record->time_ms);
+    task_put(course->task, input, record);
+}
+
+void course_settle(struct course *course)
+{
+    size_t first = merge_first(&course->merge);
+    int64_t time = first == SIZE_MAX ? course->last : course->merge.items[first].time;
+    course->last = time > course->last ? time : course->last;
+    end_silence(course);
+    task_settle(course->task, course->last);
+    course->cursor++; /* so that a shard that never runs dry leaves turns to the others */
+}
+
+bool course_position(const struct course *course, int64_t *out)
+{
+    *out = course->last;
+    if (!course->is_in_order) {
+        return course->last != INT64_MIN && course->last >= course->options.resume_ms;
+    }
+    return !course->is_silent && course->last != INT64_MIN && course->last > course->newest;
+}
+
+void course_halt(struct course *course)
+{
+    course->is_halting = true;
+}
+
+bool course_has_halted(const struct course *course)
+{
+    return course->is_silent || course->newest == INT64_MIN || course->last > course->newest;
+}

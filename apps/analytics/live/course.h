@@ -1,0 +1,84 @@
+/* The course of an application through its streams: which record is next, which rows it gives, what
+ * they are known by, and where it can go on. Pure: the simulation of tests/unit runs the same code.
+ *
+ * Nothing decides the rows but the records and their times. So whoever goes on at a position gives
+ * the rows, and the marks, that the one before would have given.
+ *
+ * By shard, that holds for each shard alone: rows of streams without state have that shard's marks.
+ * When the whole plan has none, only a shard's first record waits for the others, among which its
+ * parents are. */
+#pragma once
+
+#include <weir/producer.h>
+
+#include "apps/analytics/live/merge.h"
+#include "apps/analytics/task/task.h"
+
+struct course_options {
+    struct plan *plan;
+    struct task_limits limits;
+    bool by_shard;
+    /* A position: everything before it was handled and put. What is read of that is only to fill
+     * windows that were open then. 0: it begins. */
+    int64_t resume_ms;
+    /* Rows of a stream that the plan exports, with their marks; borrowed for the call. `shard`: the
+     * number of the one whose marks they are; SIZE_MAX: of all together. */
+    void (*rows)(void *context, size_t shard, size_t stream, const struct batch *rows,
+                 const struct weir_mark *marks);
+    void *context;
+};
+
+struct strand;
+
+/* How many records had the time of the last one. */
+struct origins {
+    int64_t time_ms;
+    uint32_t count;
+};
+
+struct course {
+    struct course_options options;
+    struct task *task;
+    struct merge merge;
+    int64_t last;   /* up to which all is there */
+    int64_t newest; /* time of the latest record that was put */
+    bool is_silent; /* until resume_ms */
+    bool is_halting;
+    bool is_in_order; /* each shard waits for the others */
+    struct origins origins;
+    struct weir_mark *last_marks; /* of each stream */
+    struct weir_mark marks[BATCH_ROWS];
+    /* By shard: */
+    struct strand **strands; /* of each one */
+    size_t strand_capacity;
+    struct origins others; /* records of other shards that had the time of this turn's first one */
+    size_t current;        /* whose records are put; SIZE_MAX: nobody's */
+    size_t cursor;         /* who is asked first for a record */
+};
+
+/* False: out of memory; then, too, it is to be released. */
+bool course_init(struct course *course, const struct course_options *options);
+void course_release(struct course *course);
+
+/* How long before `resume_ms` records matter for what comes later. */
+int64_t course_reach(const struct course *course);
+
+/* The number of a further shard; `order` decides between records of one time. SIZE_MAX: out of
+ * memory. What it has is told with merge_set() and merge_end(). */
+size_t course_add(struct course *course, uint64_t order);
+
+/* The shard whose record is to be put next; SIZE_MAX: some shard has to say more first, or, where
+ * `may_pause`, an application could go on here. */
+size_t course_next(const struct course *course, bool may_pause);
+void course_put(struct course *course, size_t shard, size_t input, struct task_record *record);
+
+/* Gives what is due until now. Records that were put need not be kept any longer. */
+void course_settle(struct course *course);
+
+/* Whether everything before *out was given; and nothing of then or later was read, if in order. */
+bool course_position(const struct course *course, int64_t *out);
+
+/* From now on no record is next that is later than the latest one so far. When it has halted there is
+ * a position from which another text can go on: it meets no row of this one. */
+void course_halt(struct course *course);
+bool course_has_halted(const struct course *course);

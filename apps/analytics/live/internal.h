@@ -1,0 +1,84 @@
+/* What the files of apps/analytics/live share. */
+#pragma once
+
+#include <pthread.h>
+
+#include "apps/analytics/live/course.h"
+#include "apps/analytics/live/live.h"
+#include "base/list.h"
+
+enum {
+    QUEUE_MAX = 2,
+    READ_WAIT_MS = 1000,
+    IDLE_PAUSE_MS = 50,
+    IDLE_MARGIN_MS = 150,
+    PROMISE_MARGIN_MS = 50, /* by which clocks of brokers may differ: the next leader's counts */
+    POSITION_MS = 1000,     /* between two positions that are stored */
+    HALT_MS = 1000,         /* for all shards to come to one time, at the end */
+    ROUND_RECORDS = 20000
+};
+
+/* A shard that is read. What arrived is handed over under the lock. */
+struct shard {
+    struct list node; /* on live.arrived */
+    struct shard *next;
+    struct live *live;
+    size_t input, number; /* of the plan; in the merge */
+    uint32_t shard;
+    char id[WEIR_SHARD_ID_BYTES];
+    struct weir_reader *opened, *reader;
+    struct weir_records *records;
+    struct weir_error error;
+    /* The main thread's: */
+    struct weir_records *queue[QUEUE_MAX];
+    size_t queued, at; /* the next record of queue[0] */
+    bool is_asked, at_tip, has_ended;
+    int64_t time;         /* of its last record, or before which none will come */
+    uint64_t rests_until; /* it had nothing, and no broker waits: not asked again before */
+};
+
+struct outputs;
+
+struct live {
+    const struct live_options *options;
+    struct course course;
+    struct shard *shards, **by_number;
+    size_t by_number_count;
+    struct weir_records **done; /* whose rows may still be in a batch */
+    size_t done_count, done_capacity;
+    struct arena texts; /* sequence numbers, ditto */
+    struct outputs *outputs;
+    int64_t reach_ms;         /* before options.resume_ms, of all windows together */
+    int64_t clock_ahead_ms;   /* of ours to the cluster's */
+    uint64_t position_due_ms; /* the next call of options.position, by the steady clock */
+    pthread_mutex_t lock;
+    pthread_cond_t news;
+    struct list arrived; /* under the lock */
+    size_t pending;      /* shards that something will arrive for */
+    struct weir_error error;
+};
+
+/* ---- shards ---- */
+
+bool shards_begin(struct live *live);
+/* Waits for news up to `wait_ms`, and takes what arrived. False: live.error says why. */
+bool shards_take(struct live *live, uint32_t wait_ms);
+/* Behind the last record of queue[0], and when a shard becomes idle. */
+bool shard_update(struct shard *shard);
+bool shards_are_at_tip(const struct live *live);
+void shards_close(struct live *live);
+
+/* ---- outputs ---- */
+
+struct outputs *outputs_open(const struct live_options *options, struct weir_error *error);
+/* `from`: the shard whose own marks they have; NULL: they have those of all. */
+void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
+                 const struct batch *rows, const struct weir_mark *marks);
+/* False: a record could not be put. */
+bool outputs_are_good(struct outputs *outputs, struct weir_error *error);
+/* Waits for what was put. */
+bool outputs_flush(struct outputs *outputs, struct weir_error *error);
+/* Behind a flush: no more rows come from this shard. */
+void outputs_forget(struct outputs *outputs, const struct shard *shard);
+uint64_t outputs_count(const struct outputs *outputs);
+void outputs_close(struct outputs *outputs); /* NULL is fine */

@@ -1,0 +1,239 @@
+#include "apps/analytics/live/live.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "apps/analytics/live/internal.h"
+#include "base/array.h"
+#include "base/clock.h"
+
+static void on_rows(void *context, size_t shard, size_t stream, const struct batch *rows,
+                    const struct weir_mark *marks)
+{
+    struct live *live = context;
+    outputs_put(live->outputs, shard == SIZE_MAX ? NULL : live->by_number[shard], stream, rows,
+                marks);
+    live->options->rows(live->options->context, stream, rows);
+}
+
+/* ---- records ---- */
+
+static void put_record(struct live *live, const struct shard *shard)
+{
+    const struct weir_read_record *record = &shard->queue[0]->records[shard->at];
+    struct task_record out = {
+        .time_ms = (int64_t)record->position.arrival_ms,
+        .key = bytes_of(record->key, record->key_size),
+        .data = bytes_of(record->data, record->data_size),
+        .shard = bytes_of_string(shard->id),
+    };
+    if (live->options->plan->needs_sequence_numbers) {
+        char number[WEIR_SEQUENCE_NUMBER_BYTES];
+        weir_sequence_number(&record->position, number);
+        out.sequence_number = arena_copy(&live->texts, bytes_of_string(number));
+    }
+    course_put(&live->course, shard->number, shard->input, &out);
+}
+
+/* The records stay until the rows that borrow from them are handled. */
+static bool keep_done(struct live *live, struct weir_records *records)
+{
+    if (!ARRAY_ROOM(live->done, live->done_count, live->done_capacity)) {
+        return false;
+    }
+    live->done[live->done_count++] = records;
+    return true;
+}
+
+static bool next_record(struct live *live, struct shard *shard)
+{
+    put_record(live, shard);
+    if (++shard->at == shard->queue[0]->count) {
+        struct weir_records *records = shard->queue[0];
+        shard->queue[0] = shard->queue[1];
+        shard->queued--;
+        shard->at = 0;
+        if (!keep_done(live, records)) {
+            live->error.status = WEIR_NO_MEMORY;
+            return false;
+        }
+    }
+    return shard_update(shard);
+}
+
+static bool position_is_due(const struct live *live)
+{
+    return live->options->position && !live->course.is_silent &&
+           clock_steady_ms() >= live->position_due_ms;
+}
+
+/* Whatever is next in time, as far as all shards have something to say. A position lies between two
+ * milliseconds, and a busy stream's round ends there only on purpose. */
+static bool take_round(struct live *live)
+{
+    size_t next;
+    int least = position_is_due(live) && live->course.is_in_order ? 0 : ROUND_RECORDS;
+    for (int i = 0; (next = course_next(&live->course, i >= least)) != SIZE_MAX; i++) {
+        if (!next_record(live, live->by_number[next])) {
+            return false;
+        }
+    }
+    course_settle(&live->course);
+    for (size_t i = 0; i < live->done_count; i++) {
+        weir_records_free(live->done[i]);
+    }
+    live->done_count = 0;
+    arena_release(&live->texts);
+    const char *failure = task_failure(live->course.task);
+    if (failure) {
+        live->error.status = WEIR_INVALID;
+        (void)snprintf(live->error.text, sizeof(live->error.text), "%s", failure);
+    }
+    return !failure && outputs_are_good(live->outputs, &live->error);
+}
+
+static struct live_counts counts_of(const struct live *live)
+{
+    const struct task_counts counts = task_counts(live->course.task);
+    return (struct live_counts){counts.records, counts.errors, outputs_count(live->outputs),
+                                live->course.last};
+}
+
+/* What was put must be stored before the position is. */
+static bool tell_position(struct live *live, bool is_end)
+{
+    const struct live_options *options = live->options;
+    int64_t position;
+    if (options->counts) {
+        *options->counts = counts_of(live);
+    }
+    if (!options->position || !course_position(&live->course, &position) ||
+        (!is_end && !position_is_due(live))) {
+        return true;
+    }
+    live->position_due_ms = clock_steady_ms() + POSITION_MS;
+    if (!outputs_flush(live->outputs, &live->error)) {
+        return false;
+    }
+    for (const struct shard *shard = live->shards; shard; shard = shard->next) {
+        if (shard->has_ended && shard->queued == 0) {
+            outputs_forget(live->outputs, shard);
+        }
+    }
+    return options->position(options->context, position);
+}
+
+static bool step(struct live *live)
+{
+    bool has_more = course_next(&live->course, false) != SIZE_MAX;
+    return shards_take(live, has_more ? 0 : IDLE_PAUSE_MS) && take_round(live);
+}
+
+/* What goes on may be another text, whose windows have other rows. */
+static bool halt(struct live *live)
+{
+    uint64_t until_ms = clock_steady_ms() + HALT_MS;
+    course_halt(&live->course);
+    while (live->options->position && !course_has_halted(&live->course) &&
+           clock_steady_ms() < until_ms) {
+        if (!step(live)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool run(struct live *live)
+{
+    const struct live_options *options = live->options;
+    for (size_t i = 0; i < options->plan->table_count; i++) {
+        task_put_table(live->course.task, i, options->tables[i]);
+    }
+    if (!shards_begin(live)) {
+        return false;
+    }
+    for (;;) {
+        if (!step(live)) {
+            return false;
+        }
+        if (!tell_position(live, false)) {
+            return live->error.status == WEIR_OK;
+        }
+        bool is_read = merge_first(&live->course.merge) == SIZE_MAX ||
+                       (options->until_now && shards_are_at_tip(live));
+        if (is_read) {
+            task_finish(live->course.task);
+        }
+        if (options->is_over(options->context) || is_read) {
+            return (is_read || halt(live)) && outputs_flush(live->outputs, &live->error) &&
+                   (is_read || tell_position(live, true));
+        }
+    }
+}
+
+enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,
+                          struct weir_error *error)
+{
+    struct live live = {.options = options};
+    const struct course_options course = {.plan = options->plan,
+                                          .limits = options->limits,
+                                          .by_shard = options->by_shard,
+                                          .resume_ms = options->resume_ms,
+                                          .rows = on_rows,
+                                          .context = &live};
+    list_init(&live.arrived);
+    (void)pthread_mutex_init(&live.lock, NULL);
+    (void)pthread_cond_init(&live.news, NULL);
+    *error = (struct weir_error){.status = WEIR_OK};
+    bool has_course = course_init(&live.course, &course);
+    live.outputs = has_course ? outputs_open(options, error) : NULL;
+    if (!has_course) {
+        error->status = WEIR_NO_MEMORY;
+    } else if (live.outputs && !run(&live)) {
+        *error = live.error;
+    }
+    shards_close(&live);
+    if (has_course) {
+        *out_counts = counts_of(&live);
+    }
+    outputs_close(live.outputs);
+    for (size_t i = 0; i < live.done_count; i++) {
+        weir_records_free(live.done[i]);
+    }
+    free(live.done);
+    arena_release(&live.texts);
+    course_release(&live.course);
+    (void)pthread_cond_destroy(&live.news);
+    (void)pthread_mutex_destroy(&live.lock);
+    return error->status;
+}
+
+/* ---- samples ---- */
+
+enum weir_status live_sample(struct weir_client *client, const char *name, size_t most,
+                             uint32_t timeout_ms, struct sample *sample, struct weir_error *error)
+{
+    const struct weir_reader_options from = {
+        .from = WEIR_TRIM_HORIZON, .confirm_tip = true, .deaggregate = true, .read_bytes = 65536};
+    struct weir_stream *stream = NULL;
+    enum weir_status status = weir_stream_describe(client, name, false, timeout_ms, &stream, error);
+    for (uint32_t i = 0; status == WEIR_OK && most > 0 && i < stream->shard_count; i++) {
+        struct weir_reader *reader = NULL;
+        struct weir_records *records = NULL;
+        if (strcmp(stream->shards[i].state, "DELETED") == 0 ||
+            strcmp(stream->shards[i].state, "WAITING") == 0) {
+            continue;
+        }
+        status = weir_reader_open(client, name, i, &from, timeout_ms, &reader, error);
+        if (status == WEIR_OK) {
+            status = weir_reader_get(reader, timeout_ms, &records, error);
+        }
+        for (size_t k = 0; status == WEIR_OK && k < records->count && most > 0; k++, most--) {
+            sample_add(sample, bytes_of(records->records[k].data, records->records[k].data_size));
+        }
+        weir_records_free(records);
+        weir_reader_close(reader);
+    }
+    weir_stream_free(stream);
+    return status;
+}

@@ -1,0 +1,55 @@
+/* Runs an application on the streams of a cluster: reads their shards in the order of time, and puts
+ * what its outputs give.
+ *
+ * Each run begins where it is told to: nothing is remembered between runs. What it puts is stored once,
+ * as long as it runs. With an identity that holds for all its runs together: each computes the same
+ * rows again, and those that are there are known by their marks (weir/producer.h), which are their
+ * times and the places of their records. */
+#pragma once
+
+#include <weir/weir.h>
+
+#include "apps/analytics/task/task.h"
+
+struct live_options {
+    struct weir_client *client; /* that runs its own thread */
+    struct plan *plan;
+    struct task_limits limits;
+    bool by_shard;                   /* as in course.h; the same in all runs of an identity */
+    struct weir_reader_options from; /* of all inputs; sequence numbers mean nothing here */
+    bool has_from;                   /* else each input's START AT, and what comes from now on */
+    bool until_now;                  /* ends when all was read that is there */
+    uint32_t timeout_ms;
+    /* The records of each reference table, whole files. */
+    const struct bytes *tables;
+    /* Rows of the streams that the plan exports; borrowed for the call. */
+    void (*rows)(void *context, size_t stream, const struct batch *rows);
+    /* After each round, some ten a second at least: true ends the run. */
+    bool (*is_over)(void *context);
+    void *context;
+    /* Of an application that goes on where it was: what came before was handled and put. Windows that
+     * were open then are filled again, without a word. 0: it begins. */
+    int64_t resume_ms;
+    /* Of an application whose rows are stored once over all its runs; NULL: of this run only. */
+    const char *identity;
+    int64_t
+        since_ms; /* ... which began at this time, where it was not told to read older records */
+    /* About once a second and at the end, when everything before `time_ms` was put, and nothing of
+     * then or later was read: false ends the run. NULL: nobody asks. */
+    bool (*position)(void *context, int64_t time_ms);
+    struct live_counts *counts; /* kept up to date for other threads to look at; may be NULL */
+};
+
+struct live_counts {
+    uint64_t records, errors, put;
+    int64_t time_ms; /* up to which all shards were read */
+};
+
+/* Blocks; not on the client's thread. Errors as those of readers and producers; INVALID when the
+ * application cannot go on. */
+enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,
+                          struct weir_error *error);
+
+/* Adds records of the stream to a sample, up to `most`; NOT_FOUND: there is no such stream. */
+enum weir_status live_sample(struct weir_client *client, const char *name, size_t most,
+                             uint32_t timeout_ms, struct sample *sample, struct weir_error *error);

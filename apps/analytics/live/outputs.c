@@ -1,0 +1,287 @@
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "apps/analytics/live/internal.h"
+#include "base/array.h"
+#include "base/text.h"
+
+enum {
+    KEY_BYTES_MAX = 256,
+    IDENTITY_BYTES = 1024,
+    ROWS_AT_ONCE = 64,
+    BYTES_AT_ONCE = 1024 * 1024,
+    UNFLUSHED_BYTES_MAX = 64 * 1024 * 1024, /* of all shards' own producers together */
+};
+
+struct output {
+    const struct plan_output *plan;
+    const struct plan_stream *stream;
+    struct record_writer *writer;
+    struct weir_producer *producer;
+    /* Of shards that are read by themselves, by number; NULL: none yet. */
+    struct weir_producer **own;
+    size_t own_count, own_capacity;
+    char name[WEIR_STREAM_NAME_BYTES];
+};
+
+struct outputs {
+    const struct live_options *options;
+    struct arena arena;
+    struct output *list;
+    size_t count;
+    uint64_t put, unflushed_bytes;
+    struct json text;
+    struct buf key;
+    pthread_mutex_t lock;
+    struct weir_error error; /* under the lock: of the first record that could not be put */
+};
+
+/* Each OUTPUT has an identity of its own, since several may write one stream; and so has `from`. */
+static bool open_producer(const struct live_options *options, const struct output *output,
+                          const struct shard *from, struct weir_producer **out,
+                          struct weir_error *error)
+{
+    const struct plan *plan = options->plan;
+    char identity[IDENTITY_BYTES], shard[IDENTITY_BYTES / 2] = "";
+    struct weir_producer_options how = {.linger_ms = 1}; /* rows come in batches already */
+    if (from) {
+        const struct plan_input *input = &plan->inputs[from->input];
+        (void)snprintf(shard, sizeof(shard), "/%.*s/%.*s/%s",
+                       NAME_ARGUMENTS(plan->streams[input->stream].name),
+                       NAME_ARGUMENTS(input->source), from->id);
+    }
+    if (options->identity) {
+        (void)snprintf(identity, sizeof(identity), "%s/%.*s/%s%s", options->identity,
+                       NAME_ARGUMENTS(output->stream->name), output->name, shard);
+        how.identity = identity;
+    }
+    return weir_producer_open(options->client, output->name, &how, options->timeout_ms, out,
+                              error) == WEIR_OK;
+}
+
+struct outputs *outputs_open(const struct live_options *options, struct weir_error *error)
+{
+    const struct plan *plan = options->plan;
+    struct outputs *outputs = calloc(1, sizeof(*outputs));
+    if (!outputs) {
+        error->status = WEIR_NO_MEMORY;
+        return NULL;
+    }
+    (void)pthread_mutex_init(&outputs->lock, NULL);
+    outputs->options = options;
+    outputs->text.compact = true;
+    outputs->list = arena_take(&outputs->arena, (plan->output_count + 1) * sizeof(struct output));
+    for (size_t i = 0; outputs->list && i < plan->output_count; i++) {
+        struct output *output = &outputs->list[outputs->count++];
+        output->plan = &plan->outputs[i];
+        output->stream = &plan->streams[output->plan->stream];
+        output->writer = record_writer_new(&outputs->arena, &output->plan->format,
+                                           output->stream->columns, output->stream->count);
+        (void)snprintf(output->name, sizeof(output->name), "%.*s", (int)output->plan->target.size,
+                       (const char *)output->plan->target.data);
+        if (!open_producer(options, output, NULL, &output->producer, error)) {
+            outputs_close(outputs);
+            return NULL;
+        }
+    }
+    if (outputs->arena.failed) {
+        error->status = WEIR_NO_MEMORY;
+        outputs_close(outputs);
+        return NULL;
+    }
+    return outputs;
+}
+
+/* Any thread. */
+static void fail(struct outputs *outputs, enum weir_status status, const char *text)
+{
+    (void)pthread_mutex_lock(&outputs->lock);
+    if (outputs->error.status == WEIR_OK) {
+        outputs->error.status = status;
+        (void)snprintf(outputs->error.text, sizeof(outputs->error.text),
+                       "a row could not be put: %.200s", text ? text : weir_status_text(status));
+    }
+    (void)pthread_mutex_unlock(&outputs->lock);
+}
+
+static void on_ack(const struct weir_ack *ack, void *context)
+{
+    if (ack->status != WEIR_OK) {
+        fail(context, ack->status, ack->text);
+    }
+}
+
+/* A shard's first row waits until all others are stored: its parents' have the same keys. NULL: it has
+ * failed. */
+static struct weir_producer *producer_of(struct outputs *outputs, struct output *output,
+                                         const struct shard *from)
+{
+    struct weir_error error = {.status = WEIR_OK};
+    if (!from || !outputs->options->identity) {
+        return output->producer;
+    }
+    while (output->own_count <= from->number) {
+        if (!ARRAY_ROOM(output->own, output->own_count, output->own_capacity)) {
+            fail(outputs, WEIR_NO_MEMORY, NULL);
+            return NULL;
+        }
+        output->own[output->own_count++] = NULL;
+    }
+    struct weir_producer **own = &output->own[from->number];
+    bool waits = !*own || outputs->unflushed_bytes > UNFLUSHED_BYTES_MAX;
+    if ((waits && !outputs_flush(outputs, &error)) ||
+        (!*own && !open_producer(outputs->options, output, from, own, &error))) {
+        fail(outputs, error.status, error.text);
+        return NULL;
+    }
+    return *own;
+}
+
+/* The columns of KEY, else what the rows are grouped by or the record's; never empty. */
+static struct bytes key_of(struct outputs *outputs, const struct output *output,
+                           const struct batch *rows, size_t row)
+{
+    const struct column *own = &rows->columns[COLUMN_KEY];
+    struct bytes key = own->nulls[row] ? bytes_of(NULL, 0) : own->cells[row].text;
+    outputs->key.size = 0;
+    for (size_t i = 0; i < output->plan->key_count; i++) {
+        size_t place = output->plan->key[i];
+        const struct column *column = &rows->columns[COLUMN_FIRST + place];
+        char room[CELL_TEXT_BYTES];
+        struct bytes part = column->nulls[row] ? bytes_of(NULL, 0)
+                                               : cell_text(output->stream->columns[place].type,
+                                                           column->cells[row], room);
+        bool has_room = buf_append(&outputs->key, "|", i > 0) == STATUS_OK &&
+                        buf_append(&outputs->key, part.data, part.size) == STATUS_OK;
+        outputs->text.failed |= !has_room;
+        key = buf_bytes(&outputs->key);
+    }
+    key = key.size > KEY_BYTES_MAX ? utf8_cut(key, KEY_BYTES_MAX) : key;
+    return key.size > 0 && utf8_is_valid(key) ? key : bytes_of_string(output->name);
+}
+
+/* Their data and keys lie one behind the other in outputs->text. Returns how many it has taken. */
+static size_t write_rows(struct outputs *outputs, const struct output *output,
+                         const struct batch *rows, size_t first,
+                         struct weir_record out[ROWS_AT_ONCE])
+{
+    struct buf *text = &outputs->text.out;
+    text->size = 0;
+    size_t count = 0;
+    for (; count < ROWS_AT_ONCE && first + count < rows->count && text->size < BYTES_AT_ONCE;
+         count++) {
+        size_t before = text->size;
+        record_write(output->writer, rows, first + count, COLUMN_FIRST, &outputs->text);
+        struct bytes key = key_of(outputs, output, rows, first + count);
+        out[count] = (struct weir_record){
+            .data_size = text->size - before, .key_size = key.size, .context = outputs};
+        outputs->text.failed |= buf_append(text, key.data, key.size) != STATUS_OK;
+    }
+    for (size_t i = 0, at = 0; i < count && !outputs->text.failed; i++) {
+        out[i].data = text->data + at;
+        out[i].key = text->data + at + out[i].data_size;
+        at += out[i].data_size + out[i].key_size;
+    }
+    outputs->unflushed_bytes += text->size;
+    return count;
+}
+
+static void put_rows(struct outputs *outputs, struct output *output, const struct shard *from,
+                     const struct batch *rows, const struct weir_mark *marks)
+{
+    struct weir_record records[ROWS_AT_ONCE];
+    struct weir_producer *producer = producer_of(outputs, output, from);
+    for (size_t first = 0, count = 0; producer && first < rows->count; first += count) {
+        count = write_rows(outputs, output, rows, first, records);
+        for (size_t i = 0; i < count && outputs->options->identity; i++) {
+            records[i].mark = marks[first + i];
+        }
+        for (size_t at = 0; at < count;) {
+            size_t taken = 0;
+            enum weir_status status =
+                outputs->text.failed
+                    ? WEIR_NO_MEMORY
+                    : weir_put_many(producer, records + at, count - at, on_ack, &taken);
+            outputs->put += taken;
+            if (status != WEIR_OK && status != WEIR_EXISTS) {
+                fail(outputs, status, NULL);
+                return;
+            }
+            at += taken + 1; /* and the one that is there already */
+        }
+    }
+}
+
+void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
+                 const struct batch *rows, const struct weir_mark *marks)
+{
+    /* Behind a row that lacks, none may be stored: its mark would hide that one. */
+    struct weir_error error;
+    for (size_t i = 0; i < outputs->count; i++) {
+        if (outputs->list[i].plan->stream == stream && outputs_are_good(outputs, &error)) {
+            put_rows(outputs, &outputs->list[i], from, rows, marks);
+        }
+    }
+}
+
+bool outputs_are_good(struct outputs *outputs, struct weir_error *error)
+{
+    (void)pthread_mutex_lock(&outputs->lock);
+    bool is_good = outputs->error.status == WEIR_OK;
+    if (!is_good) {
+        *error = outputs->error;
+    }
+    (void)pthread_mutex_unlock(&outputs->lock);
+    return is_good;
+}
+
+bool outputs_flush(struct outputs *outputs, struct weir_error *error)
+{
+    for (size_t i = 0; i < outputs->count; i++) {
+        const struct output *output = &outputs->list[i];
+        for (size_t k = 0; k <= output->own_count; k++) {
+            struct weir_producer *producer =
+                k < output->own_count ? output->own[k] : output->producer;
+            if (producer && weir_producer_flush(producer, error) != WEIR_OK) {
+                return false;
+            }
+        }
+    }
+    outputs->unflushed_bytes = 0;
+    return outputs_are_good(outputs, error);
+}
+
+void outputs_forget(struct outputs *outputs, const struct shard *shard)
+{
+    for (size_t i = 0; i < outputs->count; i++) {
+        struct output *output = &outputs->list[i];
+        if (shard->number < output->own_count) {
+            weir_producer_close(output->own[shard->number]);
+            output->own[shard->number] = NULL;
+        }
+    }
+}
+
+uint64_t outputs_count(const struct outputs *outputs)
+{
+    return outputs ? outputs->put : 0;
+}
+
+void outputs_close(struct outputs *outputs)
+{
+    if (outputs) {
+        for (size_t i = 0; outputs->list && i < outputs->count; i++) {
+            const struct output *output = &outputs->list[i];
+            for (size_t k = 0; k < output->own_count; k++) {
+                weir_producer_close(output->own[k]);
+            }
+            free(output->own);
+            weir_producer_close(output->producer);
+        }
+        json_release(&outputs->text);
+        buf_release(&outputs->key);
+        arena_release(&outputs->arena);
+        (void)pthread_mutex_destroy(&outputs->lock);
+        free(outputs);
+    }
+}

@@ -1,0 +1,331 @@
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "apps/analytics/live/internal.h"
+#include "base/clock.h"
+
+/* ---- the client's thread ---- */
+
+static void arrive(struct shard *shard, const struct weir_error *error)
+{
+    struct live *live = shard->live;
+    shard->error = *error;
+    (void)pthread_mutex_lock(&live->lock);
+    list_push(&live->arrived, &shard->node);
+    (void)pthread_cond_signal(&live->news);
+    (void)pthread_mutex_unlock(&live->lock);
+}
+
+static void on_opened(struct weir_reader *reader, const struct weir_error *error, void *context)
+{
+    struct shard *shard = context;
+    shard->opened = reader;
+    arrive(shard, error);
+}
+
+static void on_records(struct weir_records *records, const struct weir_error *error, void *context)
+{
+    struct shard *shard = context;
+    shard->records = records;
+    arrive(shard, error);
+}
+
+/* ---- asking ---- */
+
+static bool fail(struct live *live, enum weir_status status, const char *text)
+{
+    live->error.status = status;
+    (void)snprintf(live->error.text, sizeof(live->error.text), "%s", text);
+    return false;
+}
+
+static bool ask(struct shard *shard)
+{
+    struct live *live = shard->live;
+    bool rests = clock_steady_ms() < shard->rests_until;
+    if (rests || shard->is_asked || shard->has_ended || shard->queued == QUEUE_MAX ||
+        !shard->reader) {
+        return true;
+    }
+    enum weir_status status = weir_reader_get_async(shard->reader, READ_WAIT_MS, on_records, shard);
+    if (status != WEIR_OK) {
+        return fail(live, status, weir_status_text(status));
+    }
+    shard->is_asked = true;
+    live->pending++;
+    return true;
+}
+
+static bool begin(struct live *live, size_t input, uint32_t number,
+                  const struct weir_reader_options *from)
+{
+    for (const struct shard *s = live->shards; s; s = s->next) {
+        if (s->input == input && s->shard == number) {
+            return true;
+        }
+    }
+    struct shard *shard = calloc(1, sizeof(*shard));
+    size_t room = live->by_number_count + 1;
+    struct shard **by_number = realloc(live->by_number, room * sizeof(struct shard *));
+    live->by_number = by_number ? by_number : live->by_number;
+    if (!shard || !by_number) {
+        free(shard);
+        return fail(live, WEIR_NO_MEMORY, "out of memory");
+    }
+    *shard = (struct shard){.next = live->shards,
+                            .live = live,
+                            .input = input,
+                            .shard = number,
+                            .time = INT64_MIN,
+                            .is_asked = true};
+    live->shards = shard;
+    weir_shard_id(number, shard->id);
+    shard->number = course_add(&live->course, (uint64_t)input << 32 | number);
+    if (shard->number == SIZE_MAX) {
+        return fail(live, WEIR_NO_MEMORY, "out of memory");
+    }
+    live->by_number[live->by_number_count++] = shard;
+    const struct bytes source = live->options->plan->inputs[input].source;
+    char stream[WEIR_STREAM_NAME_BYTES];
+    (void)snprintf(stream, sizeof(stream), "%.*s", (int)source.size, (const char *)source.data);
+    enum weir_status status = weir_reader_open_async(live->options->client, stream, number, from,
+                                                     live->options->timeout_ms, on_opened, shard);
+    if (status != WEIR_OK) {
+        shard->is_asked = false;
+        return fail(live, status, weir_status_text(status));
+    }
+    live->pending++;
+    return true;
+}
+
+/* ---- the first shards ---- */
+
+static struct weir_reader_options from_of(const struct live *live, size_t input)
+{
+    const struct live_options *options = live->options;
+    struct weir_reader_options from = options->from;
+    if (!options->has_from) {
+        bool is_whole = options->plan->inputs[input].start == START_TRIM_HORIZON;
+        from.from = is_whole ? WEIR_TRIM_HORIZON : WEIR_LATEST;
+    }
+    int64_t begin = from.from == WEIR_LATEST ? options->since_ms : 0;
+    if (options->resume_ms != 0 && options->resume_ms - live->reach_ms > begin) {
+        begin = options->resume_ms - live->reach_ms;
+    }
+    if (begin > 0) {
+        from = (struct weir_reader_options){.from = WEIR_AT_TIMESTAMP,
+                                            .timestamp_ms = (uint64_t)begin};
+    }
+    from.deaggregate = true;
+    from.confirm_tip = true; /* an idle shard must say so, that time may go on */
+    from.confirm_after_ms = options->until_now ? 0 : IDLE_PAUSE_MS;
+    return from;
+}
+
+static bool is_first(const struct weir_stream *stream, const struct weir_shard *shard,
+                     enum weir_from from)
+{
+    if (strcmp(shard->state, "DELETED") == 0 || strcmp(shard->state, "WAITING") == 0) {
+        return false;
+    }
+    if (from == WEIR_LATEST) {
+        return shard->takes_records;
+    }
+    for (uint32_t i = 0; i < shard->parent_count; i++) {
+        if (strcmp(stream->shards[shard->parents[i]].state, "DELETED") != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* How far our clock is ahead: a shard without records has time all the same. */
+static void compare_clocks(struct live *live)
+{
+    const struct weir_app_request request = {.action = WEIR_APP_LIST};
+    struct weir_apps *apps = NULL;
+    struct weir_error ignored;
+    int64_t before = (int64_t)clock_unix_ms();
+    if (weir_app(live->options->client, &request, live->options->timeout_ms, &apps, &ignored) ==
+            WEIR_OK &&
+        apps->time_ms > 0) {
+        live->clock_ahead_ms = (before + (int64_t)clock_unix_ms()) / 2 - (int64_t)apps->time_ms;
+    }
+    weir_apps_free(apps);
+}
+
+bool shards_begin(struct live *live)
+{
+    const struct plan *plan = live->options->plan;
+    compare_clocks(live);
+    live->reach_ms = course_reach(&live->course);
+    for (size_t input = 0; input < plan->input_count; input++) {
+        char name[WEIR_STREAM_NAME_BYTES];
+        struct weir_stream *stream = NULL;
+        struct weir_reader_options from = from_of(live, input);
+        (void)snprintf(name, sizeof(name), "%.*s", (int)plan->inputs[input].source.size,
+                       (const char *)plan->inputs[input].source.data);
+        if (weir_stream_describe(live->options->client, name, false, live->options->timeout_ms,
+                                 &stream, &live->error) != WEIR_OK) {
+            return false;
+        }
+        bool is_good = true;
+        for (uint32_t i = 0; is_good && i < stream->shard_count; i++) {
+            is_good =
+                !is_first(stream, &stream->shards[i], from.from) || begin(live, input, i, &from);
+        }
+        weir_stream_free(stream);
+        if (!is_good) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- what arrives ---- */
+
+/* Without records the time counts that the shard's leader promises. Brokers that promise nothing yet
+ * leave the cluster's, less what a record may need to be stored: right but for slow disks, so not for
+ * whoever must compute the same again. 0: nothing is known. */
+static int64_t idle_time(const struct live *live, const struct weir_records *records)
+{
+    if (records->promised_ms != 0) {
+        return (int64_t)records->promised_ms - PROMISE_MARGIN_MS;
+    }
+    return live->options->identity
+               ? 0
+               : (int64_t)clock_unix_ms() - live->clock_ahead_ms - IDLE_MARGIN_MS;
+}
+
+bool shard_update(struct shard *shard)
+{
+    if (shard->queued > 0) {
+        shard->time = (int64_t)shard->queue[0]->records[shard->at].position.arrival_ms;
+    }
+    if (shard->has_ended && shard->queued == 0) {
+        merge_end(&shard->live->course.merge, shard->number);
+        return true;
+    }
+    merge_set(&shard->live->course.merge, shard->number, shard->time, shard->queued > 0);
+    return ask(shard);
+}
+
+/* Its children go on where it ended. */
+static bool end_shard(struct shard *shard, const struct weir_records *records)
+{
+    struct weir_reader_options from = from_of(shard->live, shard->input);
+    from.from = from.from == WEIR_AT_TIMESTAMP ? WEIR_AT_TIMESTAMP : WEIR_TRIM_HORIZON;
+    shard->has_ended = true;
+    for (size_t i = 0; i < records->child_count; i++) {
+        if (!begin(shard->live, shard->input, records->children[i].shard, &from)) {
+            return false;
+        }
+    }
+    return shard_update(shard);
+}
+
+static bool take(struct shard *shard)
+{
+    struct weir_records *records = shard->records;
+    shard->records = NULL;
+    shard->is_asked = false;
+    shard->live->pending--;
+    if (shard->opened) {
+        shard->reader = shard->opened;
+        shard->opened = NULL;
+    }
+    if (shard->error.status != WEIR_OK) {
+        char text[sizeof(shard->error.text)];
+        (void)snprintf(text, sizeof(text), "%s: %.200s", shard->id, shard->error.text);
+        weir_records_free(records);
+        return fail(shard->live, shard->error.status, text);
+    }
+    if (!records) {
+        return ask(shard);
+    }
+    shard->at_tip |= records->count == 0 && (records->at_tip || records->ended);
+    if (records->count > 0) {
+        shard->queue[shard->queued++] = records;
+        return shard->queued > 1 ? ask(shard) : shard_update(shard);
+    }
+    bool is_good = true;
+    if (records->ended) {
+        is_good = end_shard(shard, records);
+    } else if (records->at_tip && shard->queued == 0) {
+        int64_t time = idle_time(shard->live, records);
+        shard->rests_until =
+            shard->live->options->until_now ? clock_steady_ms() + IDLE_PAUSE_MS : 0;
+        shard->time = time > shard->time ? time : shard->time;
+        is_good = shard_update(shard);
+    } else {
+        is_good = ask(shard);
+    }
+    weir_records_free(records);
+    return is_good;
+}
+
+bool shards_take(struct live *live, uint32_t wait_ms)
+{
+    for (struct shard *s = live->shards; s; s = s->next) {
+        if (s->rests_until != 0 && !ask(s)) {
+            return false;
+        }
+    }
+    const struct timespec until = clock_after_ms(wait_ms);
+    (void)pthread_mutex_lock(&live->lock);
+    while (wait_ms > 0 && list_empty(&live->arrived) &&
+           clock_wait(&live->news, &live->lock, until)) {
+    }
+    bool is_good = true;
+    while (is_good && !list_empty(&live->arrived)) {
+        struct shard *shard = CONTAINER_OF(list_pop(&live->arrived), struct shard, node);
+        (void)pthread_mutex_unlock(&live->lock);
+        is_good = take(shard);
+        (void)pthread_mutex_lock(&live->lock);
+    }
+    (void)pthread_mutex_unlock(&live->lock);
+    return is_good;
+}
+
+bool shards_are_at_tip(const struct live *live)
+{
+    for (const struct shard *s = live->shards; s; s = s->next) {
+        if (s->queued > 0 || (!s->has_ended && !s->at_tip)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void shards_close(struct live *live)
+{
+    for (struct shard *s = live->shards; s; s = s->next) {
+        weir_reader_close(s->reader); /* what still waits is answered */
+        s->reader = NULL;
+    }
+    struct weir_error kept = live->error;
+    while (live->pending > 0) {
+        (void)pthread_mutex_lock(&live->lock);
+        while (list_empty(&live->arrived)) {
+            (void)pthread_cond_wait(&live->news, &live->lock);
+        }
+        struct shard *shard = CONTAINER_OF(list_pop(&live->arrived), struct shard, node);
+        (void)pthread_mutex_unlock(&live->lock);
+        weir_records_free(shard->records);
+        shard->records = NULL;
+        weir_reader_close(shard->opened);
+        shard->opened = NULL;
+        live->pending--;
+    }
+    live->error = kept;
+    while (live->shards) {
+        struct shard *shard = live->shards;
+        live->shards = shard->next;
+        for (size_t i = 0; i < shard->queued; i++) {
+            weir_records_free(shard->queue[i]);
+        }
+        free(shard);
+    }
+    free(live->by_number);
+}

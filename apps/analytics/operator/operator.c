@@ -1,0 +1,295 @@
+#include "apps/analytics/operator/operator.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "apps/analytics/operator/internal.h"
+#include "base/check.h"
+
+void flow_fail(struct flow *flow, const char *format, ...)
+{
+    if (!flow->failed) {
+        va_list arguments;
+        va_start(arguments, format);
+        (void)vsnprintf(flow->reason, sizeof(flow->reason), format, arguments);
+        va_end(arguments);
+        flow->failed = true;
+    }
+}
+
+void operator_count(struct op *op, size_t bytes)
+{
+    struct flow *flow = op->flow;
+    flow->used += bytes - op->bytes;
+    op->bytes = bytes;
+    if (flow->limit != 0 && flow->used > flow->limit) {
+        flow_fail(flow,
+                  "%s%sthe %s of line %u needs more memory: the queries have %zu MiB, which is "
+                  "the limit",
+                  op->pump, op->pump[0] ? ": " : "", op->kind->name, op->line, flow->used >> 20);
+    }
+}
+
+/* 0, 1, 2, …: all rows of a batch. */
+static const uint16_t *all_rows(void)
+{
+    static _Thread_local uint16_t all[BATCH_ROWS];
+    if (all[1] == 0) {
+        for (unsigned i = 0; i < BATCH_ROWS; i++) {
+            all[i] = (uint16_t)i;
+        }
+    }
+    return all;
+}
+
+struct rows operator_rows(struct op *op, const struct batch *batch)
+{
+    return (struct rows){batch, all_rows(), batch->count, &op->texts, &op->faults};
+}
+
+size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selection)
+{
+    size_t count = 0;
+    EACH_ROW(rows, r)
+    {
+        struct flow_fault fault = {
+            op, rows->faults->where[r], rows->faults->kinds[r], rows->batch, r, 0};
+        selection[count] = (uint16_t)r;
+        count += fault.fault == FAULT_NONE;
+        if (fault.fault != FAULT_NONE) {
+            op->flow->fault(op->flow->context, &fault);
+        }
+    }
+    memset(rows->faults->kinds, 0, rows->batch->count);
+    rows->faults->count = 0;
+    return count;
+}
+
+void operator_push(struct op *op, unsigned side, const struct batch *batch)
+{
+    if (batch->count == 0 || op->flow->failed) {
+        return;
+    }
+    uint16_t chosen[BATCH_ROWS], good[BATCH_ROWS];
+    struct rows rows = operator_rows(op, batch);
+    op->rows_in += batch->count;
+    if (op->where) {
+        size_t count = expression_choose(op->where, &rows, chosen);
+        if (op->faults.count > 0) {
+            (void)operator_settle(op, &rows, good);
+        }
+        rows.selection = chosen;
+        rows.count = count;
+    }
+    if (rows.count > 0) {
+        op->kind->rows(op, side, &rows);
+    }
+    if (op->texts.failed) {
+        flow_fail(op->flow, "out of memory");
+    }
+    if (op->texts.chunks) {
+        arena_release(&op->texts);
+    }
+}
+
+void operator_emit(struct op *op, const struct batch *batch)
+{
+    op->rows_out += batch->count;
+    if (op->next) {
+        operator_push(op->next, op->side, batch);
+    }
+}
+
+void operator_time(struct op *op, int64_t now)
+{
+    if (op->kind->time && !op->own_time && !op->flow->failed) {
+        op->kind->time(op, now);
+    }
+}
+
+int64_t operator_next_time(struct op *op)
+{
+    return op->kind->next_time && !op->own_time ? op->kind->next_time(op) : TIME_NEVER;
+}
+
+void operator_finish(struct op *op)
+{
+    if (op->kind->finish && !op->flow->failed) {
+        op->kind->finish(op);
+    }
+}
+
+int64_t reach_of_values(struct op *op, int64_t time)
+{
+    (void)op;
+    (void)time;
+    return REACH_OF_VALUES_MS;
+}
+
+int64_t operator_reach(struct op *op, int64_t time)
+{
+    return op->kind->reach ? op->kind->reach(op, time) : 0;
+}
+
+void operator_release(struct op *op)
+{
+    if (op->kind->release) {
+        op->kind->release(op);
+    }
+    arena_release(&op->texts);
+}
+
+/* ---- projection ---- */
+
+struct project {
+    struct op op;
+    struct expression *const *columns;
+    size_t count;
+    bool retimed;
+    int64_t last;
+    struct batch *out;
+};
+
+/* Rows whose time is before that of the row before. */
+static void refuse_late(struct project *project, const struct rows *rows,
+                        const struct column *times)
+{
+    EACH_ROW(rows, r)
+    {
+        int64_t time = times->cells[r].integer;
+        if (times->nulls[r]) {
+            fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_INVALID_ARGUMENT);
+        } else if (time < project->last && rows->faults->kinds[r] == FAULT_NONE) {
+            fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_LATE_ROW);
+        } else if (rows->faults->kinds[r] == FAULT_NONE) {
+            project->last = time;
+        }
+    }
+}
+
+static void project_rows(struct op *op, unsigned side, const struct rows *rows)
+{
+    (void)side;
+    struct project *project = CONTAINER_OF(op, struct project, op);
+    const struct column *results[PROJECT_COLUMNS_MAX];
+    uint16_t good[BATCH_ROWS];
+    struct rows left = *rows;
+    size_t count = project->count;
+    CHECK(count > COLUMN_TIME);
+    for (size_t i = 0; i < count; i++) {
+        results[i] = expression_run(project->columns[i], rows);
+    }
+    if (project->retimed) {
+        refuse_late(project, rows, results[COLUMN_TIME]);
+    }
+    if (op->faults.count > 0) {
+        left.count = operator_settle(op, rows, good);
+        left.selection = good;
+    }
+    struct batch *out = project->out;
+    for (size_t i = 0; i < count; i++) {
+        const struct column *from = results[i];
+        struct column *to = &out->columns[i];
+        for (size_t k = 0; k < left.count; k++) {
+            to->cells[k] = from->cells[left.selection[k]];
+            to->nulls[k] = from->nulls[left.selection[k]];
+        }
+    }
+    for (size_t k = 0; k < left.count && !project->retimed; k++) {
+        out->origins[k] = rows->batch->origins[left.selection[k]];
+    }
+    out->count = left.count;
+    operator_emit(op, out);
+}
+
+struct op *project_new(struct arena *arena, struct expression *const *columns, size_t count,
+                       bool retimed)
+{
+    static const struct operator_kind kind = {
+        .name = "projection", .takes_any_order = true, .rows = project_rows};
+    static const struct operator_kind in_order = {.name = "projection with AS ROWTIME",
+                                                  .rows = project_rows};
+    struct project *project = arena_take(arena, sizeof(*project));
+    if (!project) {
+        return NULL;
+    }
+    project->op.kind = retimed ? &in_order : &kind;
+    project->columns = columns;
+    project->count = count;
+    project->retimed = retimed;
+    project->last = INT64_MIN;
+    project->out = batch_new(arena, count);
+    return project->out ? &project->op : NULL;
+}
+
+/* ---- streams ---- */
+
+struct subscriber {
+    struct subscriber *next;
+    struct op *reader;
+    unsigned side;
+};
+
+struct stream {
+    struct op op;
+    size_t index;
+    struct subscriber *first, **end;
+};
+
+static void stream_rows(struct op *op, unsigned side, const struct rows *rows)
+{
+    (void)side;
+    struct stream *stream = CONTAINER_OF(op, struct stream, op);
+    if (stream->index != SIZE_MAX) {
+        op->flow->output(op->flow->context, stream->index, rows->batch);
+    }
+    for (struct subscriber *s = stream->first; s; s = s->next) {
+        operator_push(s->reader, s->side, rows->batch);
+    }
+}
+
+struct op *stream_op_new(struct arena *arena, size_t index)
+{
+    static const struct operator_kind kind = {
+        .name = "stream", .takes_any_order = true, .rows = stream_rows};
+    struct stream *stream = arena_take(arena, sizeof(*stream));
+    if (!stream) {
+        return NULL;
+    }
+    stream->op.kind = &kind;
+    stream->index = index;
+    stream->end = &stream->first;
+    return &stream->op;
+}
+
+void stream_op_export(struct op *op, size_t index)
+{
+    CONTAINER_OF(op, struct stream, op)->index = index;
+}
+
+bool stream_op_subscribe(struct arena *arena, struct op *op, struct op *reader, unsigned side)
+{
+    struct stream *stream = CONTAINER_OF(op, struct stream, op);
+    struct subscriber *subscriber = arena_take(arena, sizeof(*subscriber));
+    if (!subscriber) {
+        return false;
+    }
+    subscriber->reader = reader;
+    subscriber->side = side;
+    *stream->end = subscriber;
+    stream->end = &subscriber->next;
+    return true;
+}
+
+void operator_find_state(struct op *op)
+{
+    op->has_state |= !op->kind->takes_any_order;
+    if (op->next) {
+        op->next->has_state |= op->has_state;
+    }
+    if (op->kind->rows == stream_rows) {
+        for (struct subscriber *s = CONTAINER_OF(op, struct stream, op)->first; s; s = s->next) {
+            s->reader->has_state |= op->has_state;
+        }
+    }
+}

@@ -1,0 +1,225 @@
+/* Operators: rows of streams go in, rows come out, in the order of their times.
+ *
+ * An operator gives its results to the next one within the call that caused them. It is told two
+ * things: rows, and that time has come to a moment, so that all rows before it are there. Nothing
+ * else decides what it gives: no clock, no random, no order of a hash table. Pure; all operators of
+ * an application belong to one thread. */
+#pragma once
+
+#include "apps/analytics/operator/expression.h"
+
+#define TIME_NEVER INT64_MAX
+
+struct op;
+struct scratch;
+
+/* Of what depends on records of any age (docs/analytics.md), so much is read again after a failure:
+ * where the number of rows depends on it, and where only their values do. */
+#define REACH_OF_ROWS_MS   MS_DAY
+#define REACH_OF_VALUES_MS MS_HOUR
+
+/* A row that failed, for the error stream. */
+struct flow_fault {
+    const struct op *at;
+    const struct expression *where; /* NULL: no expression's fault */
+    enum fault fault;
+    const struct batch *batch;
+    size_t row;
+    int64_t late_ms; /* LATE_ROW */
+};
+
+/* What the operators of an application share. */
+struct flow {
+    size_t used, limit;      /* bytes of state */
+    struct scratch *scratch; /* for windows that need more; NULL: they fail */
+    bool failed;             /* it cannot go on, because of `reason` */
+    char reason[256];
+    void (*fault)(void *context, const struct flow_fault *fault);
+    /* Rows that arrive at a stream which somebody outside wants. */
+    void (*output)(void *context, size_t stream, const struct batch *batch);
+    void *context;
+};
+void flow_fail(struct flow *flow, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+struct operator_kind {
+    const char *name;
+    bool takes_any_order; /* what a row gives depends on no other row */
+    void (*rows)(struct op *op, unsigned side, const struct rows *rows);
+    void (*time)(struct op *op, int64_t now); /* NULL: it holds nothing back */
+    int64_t (*next_time)(struct op *op);      /* when `time` would give rows by itself */
+    void (*finish)(struct op *op);            /* the input has ended: what no time would end */
+    /* How long before `time` rows begin to matter for what comes later; NULL: not at all. */
+    int64_t (*reach)(struct op *op, int64_t time);
+    void (*release)(struct op *op);
+};
+
+struct op {
+    const struct operator_kind *kind;
+    struct flow *flow;
+    const char *pump; /* for messages and the error stream */
+    uint32_t line;    /* in the SQL text */
+    struct op *next;
+    unsigned side;            /* of `next` */
+    struct expression *where; /* rows where it is not true are left out; NULL: none */
+    bool own_time;            /* its rows have times of their own: only they make time go on */
+    bool has_state;           /* it, or one that gives it rows, does not take any order */
+    const struct type *types; /* of the rows that come in, for the error stream; NULL: unknown */
+    size_t width;
+    const bool *shown; /* which of them the error stream shows; NULL: all */
+    size_t rows_in, rows_out;
+    /* Of what handles the rows: */
+    struct arena texts; /* of the present batch */
+    struct faults faults;
+    size_t bytes; /* as it was last counted */
+};
+
+/* Operators are allocated in the plan's arena. NULL from any *_new(): it has failed. */
+
+/* The rows, which need not outlive the call. */
+void operator_push(struct op *op, unsigned side, const struct batch *batch);
+void operator_time(struct op *op, int64_t now);
+int64_t operator_next_time(struct op *op);
+void operator_finish(struct op *op);
+int64_t operator_reach(struct op *op, int64_t time);
+void operator_release(struct op *op);
+/* Sets has_state, and passes it on: for each operator after those that give it rows. */
+void operator_find_state(struct op *op);
+
+/* ---- the kinds ---- */
+
+/* Computes columns; the first two are the row's time and key. `retimed`: the time was set by the
+ * query; rows that go back are late. */
+struct op *project_new(struct arena *arena, struct expression *const *columns, size_t count,
+                       bool retimed);
+
+/* An in-application stream: gives its rows to all that read it, and to flow.output if `index` is
+ * not SIZE_MAX. */
+struct op *stream_op_new(struct arena *arena, size_t index);
+bool stream_op_subscribe(struct arena *arena, struct op *stream, struct op *reader, unsigned side);
+void stream_op_export(struct op *op, size_t index);
+
+enum aggregate_kind {
+    AGGREGATE_COUNT_ALL,
+    AGGREGATE_COUNT,
+    AGGREGATE_SUM,
+    AGGREGATE_AVG,
+    AGGREGATE_MIN,
+    AGGREGATE_MAX,
+    AGGREGATE_VAR_POP,
+    AGGREGATE_VAR_SAMP,
+    AGGREGATE_STDDEV_POP,
+    AGGREGATE_STDDEV_SAMP,
+    AGGREGATE_FIRST,
+    AGGREGATE_LAST,
+    /* only over sliding windows: */
+    AGGREGATE_NTH,
+    AGGREGATE_LAG,
+    AGGREGATE_EXP_AVG,
+};
+struct aggregate {
+    enum aggregate_kind kind;
+    struct expression *argument; /* NULL: COUNT(*) */
+    struct type type;            /* of the result */
+    bool distinct, ignores_nulls;
+    size_t window;                /* of sliding ones: which */
+    int64_t parameter;            /* NTH, LAG: n; EXP_AVG: half-life in ms */
+    struct expression *otherwise; /* LAG: where there is no such row */
+};
+
+/* How a term of GROUP BY or ORDER BY ends a window. */
+enum term {
+    TERM_KEY,    /* not at all */
+    TERM_TIMED,  /* depends on ROWTIME only and never falls: its end can be computed */
+    TERM_RISING, /* the author says that it rises: ends when another value comes */
+};
+struct terms {
+    size_t count;
+    struct expression **list;
+    struct expression **probes; /* the timed ones again: they are run on times to come */
+    enum term *kinds;
+    bool keeps_time; /* the only timed term is ROWTIME itself: results keep it */
+};
+
+/* GROUP BY. Gives [time, key, terms…, aggregates…]; the time is the end of the window. */
+struct op *group_new(struct arena *arena, const struct terms *terms,
+                     const struct aggregate *aggregates, size_t count);
+/* WINDOWED BY STAGGER: a window for each key, from its first row on. The same columns. */
+struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t length_ms,
+                       const struct aggregate *aggregates, size_t count);
+
+/* Sliding windows. Gives the columns of its input and one for each aggregate, a row for each row. */
+struct slide_window {
+    bool is_rows;
+    int64_t extent; /* ms or rows before the present one */
+    struct expression **keys;
+    size_t key_count;
+};
+struct op *slide_new(struct arena *arena, size_t width, const struct slide_window *windows,
+                     size_t window_count, const struct aggregate *aggregates, size_t count);
+
+/* Joins. Both give [time, key, all columns of the left side, all of the right]; sides are 0 and 1.
+ * Keys are pairs of expressions that must be equal; `on` is over the joined columns, NULL: true. */
+struct join_side {
+    size_t width;
+    const struct type *types; /* of its columns */
+    int64_t extent_ms;        /* of its window; 0: the present time only */
+    struct expression **keys;
+    bool keeps; /* rows without a partner come with NULLs */
+};
+struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t key_count,
+                    struct expression *on);
+
+/* A reference table. Rows are added before the first push. */
+struct reference;
+struct reference *reference_new(struct arena *arena, const struct type *types, size_t width);
+bool reference_add(struct reference *table, const struct batch *rows); /* false: out of memory */
+void reference_release(struct reference *table);
+size_t reference_bytes(const struct reference *table);
+struct op *lookup_new(struct arena *arena, struct reference *table, const struct join_side *left,
+                      struct expression **table_keys, size_t key_count, struct expression *on);
+
+/* ORDER BY: rows are held until the first term changes. `within_ms`: until time is so far beyond
+ * its value. */
+struct sort_term {
+    struct expression *value;
+    bool descending;
+};
+struct op *sort_new(struct arena *arena, const struct type *types, size_t width,
+                    const struct terms *first, const struct sort_term *terms, size_t count,
+                    int64_t within_ms);
+
+/* DISTINCT: rows equal to one of the same time are left out. */
+struct op *distinct_new(struct arena *arena, const struct type *types, size_t width);
+
+/* RANDOM_CUT_FOREST: adds ANOMALY_SCORE and, if it `explains`, ANOMALY_EXPLANATION. */
+struct anomaly_options {
+    size_t trees, sample, shingle;
+    int64_t decay;
+    const size_t *columns; /* that are looked at; numbers */
+    const struct bytes *names;
+    size_t column_count;
+    const struct type *types; /* of all columns */
+    bool explains;
+    uint64_t seed;
+};
+struct op *anomaly_new(struct arena *arena, size_t width, const struct anomaly_options *options);
+
+/* Where many of the last `window` points lie together; adds HOTSPOTS_RESULT. */
+struct hotspot_options {
+    size_t window, minimum;
+    double radius;
+    const size_t *columns;
+    size_t column_count;
+    const struct type *types;
+};
+struct op *hotspots_new(struct arena *arena, size_t width, const struct hotspot_options *options);
+
+/* GROUP_RANK: adds the rank of each row among those of the same time. */
+struct rank_options {
+    size_t column;
+    bool descending; /* the highest is first */
+    int order; /* of the rows that come out: 0 as they came, 1 by rank, -1 from the last rank on */
+    size_t most; /* rows of a time; 0: all */
+    const struct type *types;
+};
+struct op *rank_new(struct arena *arena, size_t width, const struct rank_options *options);

@@ -1,0 +1,342 @@
+/* Functions of time: steps, parts, and Java's format letters. */
+#include <stdio.h>
+
+#include "apps/analytics/operator/functions.h"
+
+static const char *const month_names[] = {"January",   "February", "March",    "April",
+                                          "May",       "June",     "July",     "August",
+                                          "September", "October",  "November", "December"};
+static const char *const day_names[] = {"Thursday", "Friday",  "Saturday", "Sunday",
+                                        "Monday",   "Tuesday", "Wednesday"}; /* 1970 began so */
+
+enum fault scalar_to_timestamp(struct scalar *s, const union cell *a, union cell *out)
+{
+    (void)s;
+    *out = a[0];
+    return FAULT_NONE;
+}
+
+enum fault scalar_unix_timestamp(struct scalar *s, const union cell *a, union cell *out)
+{
+    (void)s;
+    *out = a[0];
+    return FAULT_NONE;
+}
+
+enum fault scalar_difference(struct scalar *s, const union cell *a, union cell *out)
+{
+    (void)s;
+    return __builtin_sub_overflow(a[1].integer, a[0].integer, &out->integer) ? FAULT_OVERFLOW
+                                                                             : FAULT_NONE;
+}
+
+enum fault scalar_floor_step(struct scalar *s, const union cell *a, union cell *out)
+{
+    out->integer = floor_to(a[0].integer, s->e->parameter);
+    return FAULT_NONE;
+}
+
+enum fault scalar_ceil_step(struct scalar *s, const union cell *a, union cell *out)
+{
+    int64_t step = s->e->parameter, start = floor_to(a[0].integer, step);
+    out->integer = start;
+    if (start == a[0].integer) {
+        return FAULT_NONE;
+    }
+    return __builtin_add_overflow(start, step, &out->integer) ? FAULT_OVERFLOW : FAULT_NONE;
+}
+
+enum fault scalar_floor_month(struct scalar *s, const union cell *a, union cell *out)
+{
+    int64_t months = s->e->parameter;
+    bool is_ceil = months < 0;
+    struct civil c = civil_of(a[0].integer);
+    struct civil start = {
+        .year = c.year, .month = months == 1 || months == -1 ? c.month : 1, .day = 1};
+    out->integer = civil_ms(&start);
+    if (is_ceil && out->integer != a[0].integer) {
+        start.year += months == -12 || start.month == 12;
+        start.month = months == -12 || start.month == 12 ? 1 : start.month + 1;
+        out->integer = civil_ms(&start);
+    }
+    return FAULT_NONE;
+}
+
+/* Of an interval the parts are what is left below the next larger one. */
+enum fault scalar_extract(struct scalar *s, const union cell *a, union cell *out)
+{
+    struct civil c = civil_of(a[0].integer);
+    bool is_interval = s->e->arguments[0]->type.kind == TYPE_INTERVAL;
+    switch (s->e->parameter) {
+    case 'y':
+        out->integer = c.year;
+        break;
+    case 'M':
+        out->integer = c.month;
+        break;
+    case 'd':
+        out->integer = is_interval ? a[0].integer / MS_DAY : c.day;
+        break;
+    case 'h':
+        out->integer = is_interval ? a[0].integer / MS_HOUR % 24 : c.hour;
+        break;
+    case 'm':
+        out->integer = is_interval ? a[0].integer / MS_MINUTE % 60 : c.minute;
+        break;
+    default:
+        out->integer = is_interval ? a[0].integer / MS_SECOND % 60 : c.second;
+    }
+    return FAULT_NONE;
+}
+
+/* ---- formats ---- */
+
+/* A run of one letter, or text as it stands. */
+struct part {
+    uint8_t letter; /* 0: text */
+    size_t count;
+    struct bytes text;
+};
+
+static bool is_letter(uint8_t byte)
+{
+    return (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z');
+}
+
+/* Between quotes is text; two quotes are one. */
+static struct part next_part(struct bytes format, size_t *at)
+{
+    const uint8_t *from = format.data + *at;
+    size_t left = format.size - *at, size = 1;
+    if (from[0] == '\'') {
+        const uint8_t *end = left > 1 ? memchr(from + 1, '\'', left - 1) : NULL;
+        size_t inside = end ? (size_t)(end - from - 1) : left - 1;
+        *at += inside + 1 + (end != NULL);
+        return inside > 0 ? (struct part){.text = bytes_of(from + 1, inside)}
+                          : (struct part){.text = bytes_of("'", 1)};
+    }
+    while (is_letter(from[0]) && size < left && from[size] == from[0]) {
+        size++;
+    }
+    *at += size;
+    return is_letter(from[0]) ? (struct part){.letter = from[0], .count = size}
+                              : (struct part){.text = bytes_of(from, 1)};
+}
+
+/* The text of one run; false: the letter means nothing. */
+static bool print_part(const struct part *part, int64_t ms, char out[32])
+{
+    struct civil c = civil_of(ms);
+    int width = (int)(part->count > 9 ? 9 : part->count);
+    int hour_12 = c.hour % 12 == 0 ? 12 : c.hour % 12;
+    int value;
+    switch (part->letter) {
+    case 'y':
+        value = part->count == 2 ? (int)(c.year % 100) : (int)c.year;
+        break;
+    case 'M':
+        if (part->count > 2) {
+            (void)snprintf(out, 32, "%.*s", part->count == 3 ? 3 : 9, month_names[c.month - 1]);
+            return true;
+        }
+        value = c.month;
+        break;
+    case 'E':
+        (void)snprintf(out, 32, "%.*s", part->count < 4 ? 3 : 9,
+                       day_names[(floor_to(ms, MS_DAY) / MS_DAY % 7 + 7) % 7]);
+        return true;
+    case 'a':
+        (void)snprintf(out, 32, "%s", c.hour < 12 ? "AM" : "PM");
+        return true;
+    case 'z':
+    case 'Z':
+    case 'X':
+        (void)snprintf(out, 32, "%s",
+                       part->letter == 'z'   ? "UTC"
+                       : part->letter == 'Z' ? "+0000"
+                                             : "Z");
+        return true;
+    case 'd':
+        value = c.day;
+        break;
+    case 'H':
+        value = c.hour;
+        break;
+    case 'h':
+        value = hour_12;
+        break;
+    case 'm':
+        value = c.minute;
+        break;
+    case 's':
+        value = c.second;
+        break;
+    case 'S':
+        value = c.ms;
+        break;
+    default:
+        return false;
+    }
+    (void)snprintf(out, 32, "%0*d", width, value);
+    return true;
+}
+
+enum fault scalar_timestamp_to_char(struct scalar *s, const union cell *a, union cell *out)
+{
+    struct buf text = {0};
+    bool is_good = true, has_room = true;
+    for (size_t at = 0; at < a[0].text.size && is_good && has_room;) {
+        struct part part = next_part(a[0].text, &at);
+        char room[32];
+        if (part.letter != 0) {
+            is_good = print_part(&part, a[1].integer, room);
+            part.text = bytes_of(room, is_good ? strlen(room) : 0);
+        }
+        has_room = buf_append(&text, part.text.data, part.text.size) == STATUS_OK;
+    }
+    out->text = arena_copy(s->arena, buf_bytes(&text));
+    buf_release(&text);
+    return !is_good                     ? FAULT_INVALID_ARGUMENT
+           : has_room && out->text.data ? FAULT_NONE
+                                        : FAULT_MEMORY;
+}
+
+/* ---- reading ---- */
+
+struct reading {
+    struct bytes text;
+    size_t at;
+    struct civil time;
+    bool is_afternoon, has_half;
+    int64_t offset_ms;
+};
+
+static bool read_digits(struct reading *r, size_t most, int *out)
+{
+    size_t begin = r->at;
+    int value = 0;
+    while (r->at < r->text.size && r->at - begin < most && r->text.data[r->at] >= '0' &&
+           r->text.data[r->at] <= '9') {
+        value = value * 10 + (r->text.data[r->at++] - '0');
+    }
+    *out = value;
+    return r->at > begin;
+}
+
+static bool read_word(struct reading *r, const char *word, size_t size)
+{
+    if (r->text.size - r->at < size) {
+        return false;
+    }
+    for (size_t i = 0; i < size; i++) {
+        if ((r->text.data[r->at + i] | 0x20) != ((uint8_t)word[i] | 0x20)) {
+            return false;
+        }
+    }
+    r->at += size;
+    return true;
+}
+
+static bool read_name(struct reading *r, const char *const *names, size_t count, int *out)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (read_word(r, names[i], strlen(names[i])) || read_word(r, names[i], 3)) {
+            *out = (int)i + 1;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool read_offset(struct reading *r)
+{
+    int hours, minutes = 0;
+    if (read_word(r, "Z", 1) || read_word(r, "UTC", 3) || read_word(r, "GMT", 3)) {
+        return true;
+    }
+    bool is_west = r->at < r->text.size && r->text.data[r->at] == '-';
+    if (r->at >= r->text.size || (!is_west && r->text.data[r->at] != '+')) {
+        return false;
+    }
+    r->at++;
+    if (!read_digits(r, 2, &hours)) {
+        return false;
+    }
+    r->at += r->at < r->text.size && r->text.data[r->at] == ':';
+    (void)read_digits(r, 2, &minutes);
+    int64_t ms = (int64_t)hours * MS_HOUR + (int64_t)minutes * MS_MINUTE;
+    r->offset_ms = is_west ? ms : -ms;
+    return true;
+}
+
+static bool read_part(struct reading *r, const struct part *part)
+{
+    int value, ignored;
+    size_t most = part->count < 2 ? 2 : part->count;
+    switch (part->letter) {
+    case 'y':
+        if (!read_digits(r, part->count == 2 ? 2 : 4, &value)) {
+            return false;
+        }
+        r->time.year = part->count == 2 ? value + (value < 70 ? 2000 : 1900) : value;
+        return true;
+    case 'M':
+        return part->count > 2 ? read_name(r, month_names, 12, &r->time.month)
+                               : read_digits(r, most, &r->time.month);
+    case 'E':
+        return read_name(r, day_names, 7, &ignored);
+    case 'a':
+        r->has_half = true;
+        r->is_afternoon = read_word(r, "PM", 2);
+        return r->is_afternoon || read_word(r, "AM", 2);
+    case 'z':
+    case 'Z':
+    case 'X':
+        return read_offset(r);
+    case 'd':
+        return read_digits(r, most, &r->time.day);
+    case 'H':
+    case 'h':
+        return read_digits(r, most, &r->time.hour);
+    case 'm':
+        return read_digits(r, most, &r->time.minute);
+    case 's':
+        return read_digits(r, most, &r->time.second);
+    case 'S': {
+        size_t begin = r->at;
+        bool is_there = read_digits(r, 9, &r->time.ms);
+        for (size_t digits = r->at - begin; digits > 3; digits--) {
+            r->time.ms /= 10;
+        }
+        return is_there;
+    }
+    default:
+        return false;
+    }
+}
+
+enum fault scalar_char_to_timestamp(struct scalar *s, const union cell *a, union cell *out)
+{
+    (void)s;
+    struct reading r = {.text = a[1].text, .time = {.year = 1970, .month = 1, .day = 1}};
+    for (size_t at = 0; at < a[0].text.size;) {
+        struct part part = next_part(a[0].text, &at);
+        bool is_text = part.letter == 0 && r.text.size - r.at >= part.text.size &&
+                       memcmp(r.text.data + r.at, part.text.data, part.text.size) == 0;
+        if (is_text) {
+            r.at += part.text.size;
+        } else if (part.letter == 0 || !read_part(&r, &part)) {
+            return FAULT_INVALID_ARGUMENT;
+        }
+    }
+    if (r.has_half) {
+        r.time.hour = r.time.hour % 12 + (r.is_afternoon ? 12 : 0);
+    }
+    struct civil *t = &r.time;
+    int64_t ms = civil_ms(t);
+    struct civil check = civil_of(ms);
+    bool is_real = t->month >= 1 && t->month <= 12 && check.day == t->day && t->day > 0 &&
+                   t->hour < 24 && t->minute < 60 && t->second < 60;
+    out->integer = ms + r.offset_ms;
+    return is_real ? FAULT_NONE : FAULT_INVALID_ARGUMENT;
+}

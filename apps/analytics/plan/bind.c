@@ -1,0 +1,226 @@
+/* Names, literals and conversions. */
+#include "apps/analytics/plan/internal.h"
+
+bool is_call(const struct node *node, const char *name)
+{
+    return node->kind == NODE_CALL && bytes_equal(node->name, bytes_of_string(name));
+}
+
+static struct expression *placed(const struct node *node, struct expression *e)
+{
+    if (e && e->line == 0) {
+        e->line = node->place.line;
+        e->column = node->place.column;
+    }
+    return e;
+}
+
+bool constant_of(const struct expression *e, union cell *out)
+{
+    if (!e->run || e->argument_count > 0 || e->own.nulls[0]) {
+        return false;
+    }
+    *out = e->own.cells[0];
+    return true;
+}
+
+struct expression *convert_to(struct binder *binder, const struct node *node, struct expression *e,
+                              struct type type, const char *what)
+{
+    if (!e) {
+        return NULL;
+    }
+    if (!type_converts(e->type, type)) {
+        char from[TYPE_TEXT_BYTES], to[TYPE_TEXT_BYTES];
+        type_print(e->type, from);
+        type_print(type, to);
+        plan_error(binder->planner, node->place, NULL, "%s is %s, which does not become %s", what,
+                   from, to);
+        return NULL;
+    }
+    return placed(node, expression_convert(&binder->planner->plan->arena, e, type));
+}
+
+struct expression *bind_as(struct binder *binder, const struct node *node, struct type type,
+                           const char *what)
+{
+    return convert_to(binder, node, bind_node(binder, node), type, what);
+}
+
+struct expression *bind_boolean(struct binder *binder, const struct node *node, const char *what)
+{
+    struct expression *e = bind_node(binder, node);
+    if (e && e->type.kind != TYPE_BOOLEAN && e->type.kind != TYPE_NULL) {
+        char type[TYPE_TEXT_BYTES];
+        type_print(e->type, type);
+        plan_error(binder->planner, node->place, NULL, "%s must be true or false, and this is %s",
+                   what, type);
+        return NULL;
+    }
+    return e ? expression_convert(&binder->planner->plan->arena, e, type_of(TYPE_BOOLEAN)) : NULL;
+}
+
+/* CURRENT_TIMESTAMP and its like are the row's time: a clock would make replays differ. */
+static struct expression *clock_name(struct binder *binder, const struct node *node)
+{
+    static const struct {
+        const char *name;
+        enum type_kind kind;
+    } clocks[] = {{"CURRENT_ROW_TIMESTAMP", TYPE_TIMESTAMP},
+                  {"CURRENT_TIMESTAMP", TYPE_TIMESTAMP},
+                  {"LOCALTIMESTAMP", TYPE_TIMESTAMP},
+                  {"CURRENT_DATE", TYPE_DATE},
+                  {"CURRENT_TIME", TYPE_TIME},
+                  {"LOCALTIME", TYPE_TIME}};
+    struct arena *arena = &binder->planner->plan->arena;
+    for (size_t i = 0; i < sizeof(clocks) / sizeof(clocks[0]); i++) {
+        if (!node->quoted && node->qualifier.size == 0 &&
+            bytes_equal(node->name, bytes_of_string(clocks[i].name))) {
+            struct expression *time =
+                expression_column(arena, type_of(TYPE_TIMESTAMP), COLUMN_TIME);
+            return expression_convert(arena, time, type_of(clocks[i].kind));
+        }
+    }
+    return NULL;
+}
+
+/* Behind GROUP BY there are its terms, the aggregates, and the time of the result. */
+static struct expression *grouped_name(struct binder *binder, const struct node *node)
+{
+    if (node->qualifier.size == 0 && bytes_equal(node->name, bytes_of_string("ROWTIME"))) {
+        return expression_column(&binder->planner->plan->arena, type_of(TYPE_TIMESTAMP),
+                                 COLUMN_TIME);
+    }
+    if (!name_resolve(binder, node, false)) {
+        return NULL;
+    }
+    bool is_time = bytes_equal(node->name, bytes_of_string("ROWTIME"));
+    plan_error(binder->planner, node->place,
+               is_time ? "ROWTIME alone is the end of the window"
+                       : "or put it into an aggregate, as MAX(…)",
+               "column \"%.*s\" must be in GROUP BY", NAME_ARGUMENTS(node->name));
+    return NULL;
+}
+
+static struct expression *bind_name(struct binder *binder, const struct node *node)
+{
+    for (struct parameter *p = binder->parameters; p; p = p->next) {
+        if (node->qualifier.size == 0 && bytes_equal(p->name, node->name)) {
+            return p->value;
+        }
+    }
+    struct expression *clock = clock_name(binder, node);
+    if (clock) {
+        return clock;
+    }
+    if (binder->grouping) {
+        return grouped_name(binder, node);
+    }
+    const struct visible *column = name_resolve(binder, node, false);
+    if (!column) {
+        return NULL;
+    }
+    bool is_number =
+        column->is_hidden && bytes_equal(column->name, bytes_of_string("SEQUENCE_NUMBER"));
+    binder->planner->plan->needs_sequence_numbers |= is_number;
+    size_t index = binder->in_term && column->is_rowtime ? COLUMN_TIME : column->index;
+    return expression_column(&binder->planner->plan->arena, column->type, index);
+}
+
+struct expression *bind_node(struct binder *binder, const struct node *node)
+{
+    struct arena *arena = &binder->planner->plan->arena;
+    struct expression *e = NULL;
+    if (binder->planner->depth > SQL_CHAIN_MAX || binder->planner->expressions > EXPRESSIONS_MAX) {
+        bool is_deep = binder->planner->depth > SQL_CHAIN_MAX;
+        plan_error(binder->planner, node->place, NULL,
+                   is_deep ? "this expression is nested too deeply"
+                           : "there are too many expressions");
+        return NULL;
+    }
+    binder->planner->expressions++;
+    binder->planner->depth++;
+    if (binder->grouping && node->kind != NODE_LITERAL) {
+        /* the terms themselves were bound on the rows before */
+        struct binder rows = *binder;
+        rows.grouping = NULL;
+        for (size_t i = 0; i < binder->grouping->nodes.count && !e; i++) {
+            if (node_same(&rows, binder->grouping->nodes.list[i], node)) {
+                e = expression_column(arena, binder->grouping->terms.list[i]->type,
+                                      COLUMN_FIRST + i);
+            }
+        }
+    }
+    if (!e) {
+        switch (node->kind) {
+        case NODE_NAME:
+            e = bind_name(binder, node);
+            break;
+        case NODE_LITERAL:
+            e = expression_constant(arena, node->type, node->value);
+            break;
+        case NODE_CALL:
+            e = bind_call(binder, node);
+            break;
+        case NODE_STAR:
+        case NODE_QUERY:
+            plan_error(binder->planner, node->place, NULL, "this cannot stand in an expression");
+            break;
+        }
+    }
+    binder->planner->depth--;
+    binder->planner->failed |= !e;
+    return placed(node, e);
+}
+
+/* ---- what rises with time ---- */
+
+bool is_rowtime(const struct binder *binder, const struct node *node)
+{
+    const struct visible *column =
+        node->kind == NODE_NAME ? name_resolve(binder, node, true) : NULL;
+    return column && (column->index == COLUMN_TIME || column->is_rowtime);
+}
+
+static bool is_constant(const struct node *node)
+{
+    if (node->kind == NODE_LITERAL) {
+        return true;
+    }
+    if (node->kind != NODE_CALL || node->arguments.count == 0 || node->over) {
+        return false;
+    }
+    for (size_t i = 0; i < node->arguments.count; i++) {
+        if (!is_constant(node->arguments.list[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum term term_of(const struct binder *binder, const struct node *node)
+{
+    static const char *const keep_order[] = {
+        "FLOOR",        "CEIL",           "CEILING", "STEP", "SPAN", "CAST",
+        "TO_TIMESTAMP", "UNIX_TIMESTAMP", "+",       "-",    "*",    "/"};
+    if (is_rowtime(binder, node)) {
+        return TERM_TIMED;
+    }
+    if (is_call(node, "MONOTONIC") && node->arguments.count == 1) {
+        return TERM_RISING;
+    }
+    if (node->kind != NODE_CALL || node->arguments.count == 0) {
+        return TERM_KEY;
+    }
+    bool keeps = false;
+    for (size_t i = 0; i < sizeof(keep_order) / sizeof(keep_order[0]); i++) {
+        keeps |= is_call(node, keep_order[i]);
+    }
+    for (size_t i = 1; keeps && i < node->arguments.count; i++) {
+        keeps = is_constant(node->arguments.list[i]) && !is_call(node->arguments.list[i], "NEGATE");
+    }
+    if (is_call(node, "CAST") && (node->type.kind == TYPE_TIME || type_has_bytes(node->type))) {
+        return TERM_KEY; /* midnight comes again */
+    }
+    return keeps ? term_of(binder, node->arguments.list[0]) : TERM_KEY;
+}

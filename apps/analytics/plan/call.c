@@ -1,0 +1,514 @@
+/* Operators and functions: which code computes them, and with which types. */
+#include <stdio.h>
+
+#include "apps/analytics/plan/call.h"
+#include "base/check.h"
+
+static struct expression *make(struct call *call, struct type type, expression_fn *run)
+{
+    return expression_call(call->arena, type, run, call->arguments, call->count);
+}
+
+struct expression *scalar_new(struct binder *binder, const struct node *node, struct type type,
+                              scalar_fn *run, struct expression *const *arguments, size_t count)
+{
+    struct expression *e =
+        expression_call(&binder->planner->plan->arena, type, run_scalar, arguments, count);
+    if (e) {
+        e->scalar = run;
+        e->line = node->place.line;
+        e->column = node->place.column;
+    }
+    return e;
+}
+
+struct expression *call_scalar(struct call *call, struct type type, scalar_fn *run)
+{
+    return scalar_new(call->binder, call->node, type, run, call->arguments, call->count);
+}
+
+struct expression *call_refuse(struct call *call, const char *hint, const char *text)
+{
+    plan_error(call->binder->planner, call->node->place, hint, "%s", text);
+    return NULL;
+}
+
+/* All arguments; false: one had an error. */
+static bool bind_arguments(struct call *call, size_t from)
+{
+    const struct nodes *nodes = &call->node->arguments;
+    if (nodes->count > ARGUMENTS_MAX) {
+        (void)call_refuse(call, NULL, "there are too many arguments");
+        return false;
+    }
+    for (; from < nodes->count; from++) {
+        call->arguments[from] = bind_node(call->binder, nodes->list[from]);
+        if (!call->arguments[from]) {
+            return false;
+        }
+    }
+    call->count = nodes->count;
+    return true;
+}
+
+struct expression *call_as(struct call *call, size_t i, struct type type, const char *what)
+{
+    call->arguments[i] =
+        convert_to(call->binder, call->node->arguments.list[i], call->arguments[i], type, what);
+    return call->arguments[i];
+}
+
+/* ---- comparisons and logic ---- */
+
+/* A literal takes the type of the other side: "time" > '2026-03-01'. */
+static bool adopt(struct call *call)
+{
+    for (size_t i = 0; i < 2; i++) {
+        struct type other = call->arguments[!i]->type;
+        union cell value;
+        if (call->node->arguments.list[i]->kind == NODE_LITERAL &&
+            type_is_text(call->arguments[i]->type) && type_is_time(other) &&
+            constant_of(call->arguments[i], &value)) {
+            int64_t ms;
+            if (!time_parse(other.kind, value.text, &ms)) {
+                return false;
+            }
+            call->arguments[i] =
+                expression_constant(call->arena, other, (union cell){.integer = ms});
+        }
+    }
+    return call->arguments[0] && call->arguments[1];
+}
+
+static struct expression *compare(struct call *call, int64_t parameter)
+{
+    struct type common;
+    struct type left = call->arguments[0]->type, right = call->arguments[1]->type;
+    if (!type_common(left, right, &common) && adopt(call)) {
+        left = call->arguments[0]->type;
+        right = call->arguments[1]->type;
+    }
+    if (!type_common(left, right, &common)) {
+        char a[TYPE_TEXT_BYTES], b[TYPE_TEXT_BYTES], hint[128];
+        type_print(left, a);
+        type_print(right, b);
+        (void)snprintf(hint, sizeof(hint), "convert one side: CAST(… AS %s)",
+                       type_is_text(left) ? b : a);
+        plan_error(call->binder->planner, call->node->place, hint, "%s and %s cannot be compared",
+                   a, b);
+        return NULL;
+    }
+    if (!call_as(call, 0, common, "this side") || !call_as(call, 1, common, "this side")) {
+        return NULL;
+    }
+    struct expression *e =
+        make(call, type_of(TYPE_BOOLEAN), parameter < 0 ? run_distinct : run_compare);
+    if (e) {
+        e->parameter = parameter;
+    }
+    return e;
+}
+
+static struct expression *logic(struct call *call, expression_fn *run)
+{
+    for (size_t i = 0; i < call->count; i++) {
+        call->arguments[i] = bind_boolean(call->binder, call->node->arguments.list[i], "this side");
+        if (!call->arguments[i]) {
+            return NULL;
+        }
+    }
+    return make(call, type_of(TYPE_BOOLEAN), run);
+}
+
+/* ---- arithmetic ---- */
+
+static struct expression *arithmetic_types(struct call *call, const char *sign)
+{
+    char a[TYPE_TEXT_BYTES], b[TYPE_TEXT_BYTES];
+    type_print(call->arguments[0]->type, a);
+    type_print(call->arguments[1]->type, b);
+    bool has_text =
+        type_is_text(call->arguments[0]->type) || type_is_text(call->arguments[1]->type);
+    plan_error(call->binder->planner, call->node->place,
+               has_text && sign[0] == '+' ? "text is joined with ||"
+               : has_text                 ? "convert it: CAST(… AS DOUBLE)"
+                                          : NULL,
+               "%s %s %s has no meaning", a, sign, b);
+    return NULL;
+}
+
+/* Times and intervals; anything else is left to numbers. */
+static struct expression *time_arithmetic(struct call *call, const char *sign, expression_fn *run)
+{
+    struct type left = call->arguments[0]->type, right = call->arguments[1]->type;
+    struct type moment = type_of(TYPE_TIMESTAMP), span = type_of(TYPE_INTERVAL);
+    bool is_sum = sign[0] == '+' || sign[0] == '-';
+    if (is_sum && type_is_time(left) && right.kind == TYPE_INTERVAL) {
+        return make(call, left.kind == TYPE_TIME ? left : moment, run);
+    }
+    if (sign[0] == '+' && type_is_time(right) && left.kind == TYPE_INTERVAL) {
+        return make(call, right.kind == TYPE_TIME ? right : moment, run);
+    }
+    if (sign[0] == '-' && type_is_time(left) && type_is_time(right)) {
+        return make(call, span, run);
+    }
+    if (is_sum && left.kind == TYPE_INTERVAL && right.kind == TYPE_INTERVAL) {
+        return make(call, left, run);
+    }
+    bool scales = !is_sum && left.kind == TYPE_INTERVAL && type_is_number(right);
+    bool turned = sign[0] == '*' && right.kind == TYPE_INTERVAL && type_is_number(left);
+    if (scales || turned) {
+        size_t number = turned ? 0 : 1;
+        struct type type = turned ? right : left;
+        return call_as(call, number, type_of(TYPE_BIGINT), "the factor") ? make(call, type, run)
+                                                                         : NULL;
+    }
+    return arithmetic_types(call, sign);
+}
+
+static struct expression *arithmetic(struct call *call, const char *sign, expression_fn *run)
+{
+    CHECK(call->arguments[0] && call->arguments[1]);
+    struct type left = call->arguments[0]->type, right = call->arguments[1]->type, type;
+    if (left.kind == TYPE_NULL || right.kind == TYPE_NULL) {
+        type = left.kind == TYPE_NULL ? right : left;
+        return expression_convert(
+            call->arena, expression_constant(call->arena, type_of(TYPE_NULL), (union cell){0}),
+            type);
+    }
+    if (!type_is_number(left) || !type_is_number(right)) {
+        return time_arithmetic(call, sign, run);
+    }
+    (void)type_common(left, right, &type);
+    bool has_decimal = type.kind == TYPE_DECIMAL;
+    if (has_decimal && sign[0] == '/') {
+        type = type_of(TYPE_DOUBLE);
+    } else if (has_decimal && sign[0] == '*') {
+        enum { SCALE_MAX = 9 };
+        unsigned scale = (unsigned)left.scale + right.scale;
+        type.precision = DECIMAL_DIGITS_MAX;
+        type.scale = (uint8_t)(scale < SCALE_MAX ? scale : SCALE_MAX);
+        return make(call, type, run);
+    } else if (has_decimal) {
+        type.precision = DECIMAL_DIGITS_MAX;
+    } else if (type_is_integer(type)) {
+        type = type_of(TYPE_BIGINT); /* what does not fit its column is found there */
+    }
+    return call_as(call, 0, type, "this side") && call_as(call, 1, type, "this side")
+               ? make(call, type, run)
+               : NULL;
+}
+
+/* ---- CASE and its like ---- */
+
+static struct expression *choice(struct call *call, expression_fn *run)
+{
+    const struct nodes *nodes = &call->node->arguments;
+    struct expression **all =
+        plan_take(call->binder->planner, (nodes->count + 1) * sizeof(struct expression *));
+    struct type type = {0};
+    bool is_case = run == run_case;
+    for (size_t i = 0; all && i < nodes->count; i++) {
+        bool is_when = is_case && i % 2 == 0 && i + 1 < nodes->count;
+        all[i] = is_when ? bind_boolean(call->binder, nodes->list[i], "the condition")
+                         : bind_node(call->binder, nodes->list[i]);
+        if (!all[i]) {
+            return NULL;
+        }
+        if (!is_when && !type_common(type, all[i]->type, &type)) {
+            char a[TYPE_TEXT_BYTES], b[TYPE_TEXT_BYTES];
+            type_print(type, a);
+            type_print(all[i]->type, b);
+            plan_error(call->binder->planner, nodes->list[i]->place,
+                       "convert one of them with CAST", "the results are %s and %s", a, b);
+            return NULL;
+        }
+    }
+    for (size_t i = 0; all && i < nodes->count; i++) {
+        if (!is_case || i % 2 == 1 || i + 1 == nodes->count) {
+            all[i] = expression_convert(call->arena, all[i], type);
+        }
+    }
+    return all ? expression_call(call->arena, type, run, all, nodes->count) : NULL;
+}
+
+/* NULLIF(a, b): CASE WHEN a = b THEN NULL ELSE a END */
+static struct expression *null_if(struct call *call)
+{
+    struct expression *value = call->arguments[0];
+    struct expression *equal = compare(call, COMPARE_EQUAL);
+    struct expression *null = expression_constant(call->arena, type_of(TYPE_NULL), (union cell){0});
+    struct expression *parts[] = {equal, expression_convert(call->arena, null, value->type), value};
+    return equal ? expression_call(call->arena, value->type, run_case, parts, 3) : NULL;
+}
+
+/* ---- by name ---- */
+
+static struct type parameter_type(char letter)
+{
+    switch (letter) {
+    case 't':
+        return type_of(TYPE_VARCHAR);
+    case 'i':
+        return type_of(TYPE_BIGINT);
+    case 'd':
+        return type_of(TYPE_DOUBLE);
+    case 'm':
+        return type_of(TYPE_TIMESTAMP);
+    case 'o':
+        return type_of(TYPE_BOOLEAN);
+    default:
+        return type_of(TYPE_INTERVAL);
+    }
+}
+
+static bool parameter_takes(char letter, struct type type)
+{
+    switch (letter) {
+    case 't':
+        return type_has_bytes(type) || type.kind == TYPE_NULL;
+    case 'i':
+        return type_is_integer(type) || type.kind == TYPE_NULL;
+    case 'd':
+        return type_is_number(type) || type.kind == TYPE_NULL;
+    case 'm':
+        return type.kind == TYPE_TIMESTAMP || type.kind == TYPE_DATE || type.kind == TYPE_NULL;
+    default:
+        return type.kind == TYPE_INTERVAL || type.kind == TYPE_NULL;
+    }
+}
+
+static bool fits(const struct call *call, const struct function *function)
+{
+    size_t i = 0;
+    bool may_lack = false;
+    for (const char *p = function->parameters; *p; p++) {
+        if (*p == '?') {
+            may_lack = true;
+        } else if (i == call->count) {
+            return may_lack;
+        } else if (!parameter_takes(*p, call->arguments[i++]->type)) {
+            return false;
+        }
+    }
+    return i == call->count;
+}
+
+/* Text joins with anything that has a text. */
+static void texts(struct call *call)
+{
+    for (size_t i = 0; is_call(call->node, "||") && i < call->count; i++) {
+        call->arguments[i] =
+            expression_convert(call->arena, call->arguments[i], type_of(TYPE_VARCHAR));
+    }
+}
+
+static struct expression *by_name(struct call *call)
+{
+    const struct function *first = function_find(call->node->name, NULL), *found = first;
+    CHECK(first); /* whoever calls us has found it */
+    texts(call);
+    while (found && !fits(call, found)) {
+        found = function_find(call->node->name, found);
+    }
+    if (!found) {
+        char given[160] = "";
+        for (size_t i = 0, at = 0; i < call->count && at < 120; i++) {
+            char type[TYPE_TEXT_BYTES];
+            type_print(call->arguments[i]->type, type);
+            at += (size_t)snprintf(given + at, sizeof(given) - at, "%s%s", i > 0 ? ", " : "", type);
+        }
+        char hint[256];
+        (void)snprintf(hint, sizeof(hint), "write %s", first->usage);
+        plan_error(call->binder->planner, call->node->place, hint, "%.*s does not take (%s)",
+                   NAME_ARGUMENTS(call->node->name), given);
+        return NULL;
+    }
+    size_t i = 0;
+    for (const char *p = found->parameters; *p && i < call->count; p++) {
+        if (*p != '?') {
+            call->arguments[i] =
+                expression_convert(call->arena, call->arguments[i], parameter_type(*p));
+            i++;
+        }
+    }
+    return call_scalar(call,
+                       parameter_type(found->result == '=' ? found->parameters[0] : found->result),
+                       found->run);
+}
+
+/* CREATE FUNCTION: its expression stands in place of the call. */
+static struct expression *own_function(struct call *call, const struct statement *function)
+{
+    struct parameter *parameters = NULL;
+    const struct definition *definition = function->columns;
+    for (size_t i = 0; i < call->count || definition; i++, definition = definition->next) {
+        if (!definition || i == call->count) {
+            return call_refuse(call, NULL, "this function has another number of arguments");
+        }
+        struct parameter *parameter = plan_take(call->binder->planner, sizeof(*parameter));
+        if (!parameter || !call_as(call, i, definition->type, "this argument")) {
+            return NULL;
+        }
+        *parameter = (struct parameter){parameters, definition->name, call->arguments[i]};
+        parameters = parameter;
+    }
+    struct relation none = {0};
+    struct binder inside = {
+        .planner = call->binder->planner, .relation = &none, .parameters = parameters};
+    return bind_as(&inside, function->body, function->type, "the function's result");
+}
+
+static struct expression *unknown(struct call *call)
+{
+    static const struct {
+        const char *name, *hint;
+    } meant[] = {
+        {"ROWTIME_TO_TIMESTAMP", "ROWTIME is a TIMESTAMP already"},
+        {"SESSION",
+         "a window that begins with a key's first row is WINDOWED BY STAGGER (PARTITION BY … RANGE INTERVAL …)"},
+        {"TUMBLE", "GROUP BY …, STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"},
+        {"HOP", "use a sliding window: OVER (PARTITION BY … RANGE INTERVAL '1' MINUTE PRECEDING)"},
+        {"JSON_VALUE", "give the input a column with a MAPPING '$.path'"},
+        {"NOW", "CURRENT_ROW_TIMESTAMP is the time of the row"},
+        {"IF", "CASE WHEN … THEN … ELSE … END"},
+        {"CONCAT", "text is joined with ||"},
+        {"LENGTH", "CHAR_LENGTH(text)"},
+        {"ROW_NUMBER", "GROUP_RANK numbers the rows of a window"},
+    };
+    enum { NAMES_MAX = 128 };
+    struct bytes names[NAMES_MAX];
+    char hint[256] = "";
+    for (size_t i = 0; i < sizeof(meant) / sizeof(meant[0]); i++) {
+        if (is_call(call->node, meant[i].name)) {
+            (void)snprintf(hint, sizeof(hint), "%s", meant[i].hint);
+        }
+    }
+    struct bytes near = name_nearest(call->node->name, names, function_names(names, NAMES_MAX));
+    if (hint[0] == '\0' && near.size > 0) {
+        (void)snprintf(hint, sizeof(hint), "did you mean %.*s?", NAME_ARGUMENTS(near));
+    }
+    plan_error(call->binder->planner, call->node->place, hint, "there is no function %.*s",
+               NAME_ARGUMENTS(call->node->name));
+    return NULL;
+}
+
+/* ---- the table of operators ---- */
+
+static struct expression *operation(struct call *call, bool *out_is_one)
+{
+    static const struct {
+        const char *sign;
+        expression_fn *run;
+    } numbers[] = {{"+", run_add}, {"-", run_subtract}, {"*", run_multiply}, {"/", run_divide}};
+    static const char *const comparisons[] = {"=", "<>", "<", "<=", ">", ">="};
+    *out_is_one = true;
+    for (size_t i = 0; i < 4; i++) {
+        if (is_call(call->node, numbers[i].sign)) {
+            return arithmetic(call, numbers[i].sign, numbers[i].run);
+        }
+    }
+    for (int i = 0; i < 6; i++) {
+        if (is_call(call->node, comparisons[i])) {
+            return compare(call, i);
+        }
+    }
+    if (is_call(call->node, "IS DISTINCT")) {
+        return compare(call, -1);
+    }
+    if (is_call(call->node, "IS NULL")) {
+        return make(call, type_of(TYPE_BOOLEAN), run_is_null);
+    }
+    if (is_call(call->node, "IS TRUE") || is_call(call->node, "IS FALSE")) {
+        return call_with(make(call, type_of(TYPE_BOOLEAN), run_is), is_call(call->node, "IS TRUE"));
+    }
+    if (is_call(call->node, "NEGATE")) {
+        struct type type = call->arguments[0]->type;
+        bool has_sign = type_is_number(type) || type.kind == TYPE_INTERVAL;
+        return has_sign ? make(call, type, run_negate)
+                        : call_refuse(call, NULL, "only numbers have a sign");
+    }
+    *out_is_one = false;
+    return NULL;
+}
+
+static struct expression *special(struct call *call, bool *out_is_one)
+{
+    static const struct {
+        const char *name;
+        size_t least;
+    } names[] = {{"FLOOR", 1}, {"CEIL", 1}, {"CEILING", 1}, {"STEP", 1},     {"EXTRACT", 1},
+                 {"SPAN", 1},  {"CAST", 1}, {"NULLIF", 2},  {"MONOTONIC", 1}};
+    size_t i = 0;
+    while (i < sizeof(names) / sizeof(names[0]) && !is_call(call->node, names[i].name)) {
+        i++;
+    }
+    *out_is_one = i < sizeof(names) / sizeof(names[0]);
+    if (!*out_is_one) {
+        return NULL;
+    }
+    if (call->count < names[i].least) {
+        return call_refuse(call, NULL, "an argument is missing");
+    }
+    switch (i) {
+    case 0:
+        return call_floor(call, false);
+    case 1:
+    case 2:
+        return call_floor(call, true);
+    case 3:
+        return call_step(call);
+    case 4:
+        return call_extract(call);
+    case 5:
+        return call_span(call);
+    case 6:
+        return call_as(call, 0, call->node->type, "this");
+    case 7:
+        return null_if(call);
+    default:
+        return call->arguments[0];
+    }
+}
+
+struct expression *bind_call(struct binder *binder, const struct node *node)
+{
+    struct call call = {.binder = binder, .node = node, .arena = &binder->planner->plan->arena};
+    enum aggregate_kind kind;
+    bool is_one;
+    if (node->over) {
+        return bind_sliding(binder, node);
+    }
+    if (aggregate_kind_of(node->name, &kind)) {
+        return bind_aggregate(binder, node);
+    }
+    if (is_call(node, "CASE") || is_call(node, "COALESCE")) {
+        return choice(&call, is_call(node, "CASE") ? run_case : run_coalesce);
+    }
+    if (is_call(node, "AND") || is_call(node, "OR") || is_call(node, "NOT")) {
+        call.count = node->arguments.count;
+        return logic(&call, is_call(node, "AND")  ? run_and
+                            : is_call(node, "OR") ? run_or
+                                                  : run_not);
+    }
+    const struct statement *own = binder->planner->statements;
+    while (own && (own->kind != STATEMENT_FUNCTION || !bytes_equal(own->name, node->name))) {
+        own = own->next;
+    }
+    if (!own && !function_find(node->name, NULL) && node->arguments.count > ARGUMENTS_MAX) {
+        return unknown(&call);
+    }
+    if (!bind_arguments(&call, 0)) {
+        return NULL;
+    }
+    struct expression *e = operation(&call, &is_one);
+    if (!is_one) {
+        e = special(&call, &is_one);
+    }
+    if (is_one) {
+        return e;
+    }
+    return own                               ? own_function(&call, own)
+           : function_find(node->name, NULL) ? by_name(&call)
+                                             : unknown(&call);
+}

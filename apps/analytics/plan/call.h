@@ -1,0 +1,26 @@
+/* A function or operator that is being bound. Private to apps/analytics/plan. */
+#pragma once
+
+#include "apps/analytics/plan/internal.h"
+
+struct call {
+    struct binder *binder;
+    const struct node *node;
+    struct arena *arena;
+    struct expression *arguments[ARGUMENTS_MAX];
+    size_t count;
+};
+
+/* NULL, with an error at the call. `hint` may be NULL. */
+struct expression *call_refuse(struct call *call, const char *hint, const char *text);
+struct expression *call_scalar(struct call *call, struct type type, scalar_fn *run);
+/* Converts an argument in its place. */
+struct expression *call_as(struct call *call, size_t i, struct type type, const char *what);
+struct expression *call_with(struct expression *e, int64_t parameter);
+
+/* FLOOR and CEIL, of numbers and TO a unit of time. */
+struct expression *call_floor(struct call *call, bool is_ceil);
+struct expression *call_step(struct call *call);
+struct expression *call_extract(struct call *call);
+/* (a - b) MINUTE: an interval that CAST counts in minutes. */
+struct expression *call_span(struct call *call);

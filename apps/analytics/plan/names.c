@@ -1,0 +1,190 @@
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "apps/analytics/plan/internal.h"
+
+void plan_error(struct planner *planner, struct place place, const char *hint, const char *format,
+                ...)
+{
+    char text[256];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    planner->failed = true;
+    sql_error_add(planner->errors, place, hint, "%s", text);
+}
+
+struct plan_stream *plan_stream_find(const struct plan *plan, struct bytes name)
+{
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        if (bytes_equal(plan->streams[i].name, name)) {
+            return &plan->streams[i];
+        }
+    }
+    /* error_stream, as people write it without quotes */
+    bool is_errors = bytes_equal(name, bytes_of_string("ERROR_STREAM"));
+    return is_errors ? plan_stream_find(plan, bytes_of_string("error_stream")) : NULL;
+}
+
+struct plan_table *plan_table_find(const struct plan *plan, struct bytes name)
+{
+    for (size_t i = 0; i < plan->table_count; i++) {
+        if (bytes_equal(plan->tables[i].name, name)) {
+            return &plan->tables[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- columns ---- */
+
+static bool differs_in_case(struct bytes a, struct bytes b)
+{
+    for (size_t i = 0; i < a.size && i < b.size; i++) {
+        if ((a.data[i] | 0x20) != (b.data[i] | 0x20)) {
+            return false;
+        }
+    }
+    return a.size == b.size;
+}
+
+static bool is_named(const struct visible *column, const struct node *node)
+{
+    bool is_same = bytes_equal(column->name, node->name) ||
+                   (column->any_case && !node->quoted && differs_in_case(column->name, node->name));
+    if (!is_same) {
+        return false;
+    }
+    if (node->record.size > 0) { /* t.r.c */
+        return bytes_equal(column->source, node->qualifier) &&
+               bytes_equal(column->record, node->record);
+    }
+    return node->qualifier.size == 0 || bytes_equal(column->source, node->qualifier) ||
+           (column->record.size > 0 && bytes_equal(column->record, node->qualifier));
+}
+
+enum { HINT_BYTES = 256 };
+
+/* The nearest of these names, else some of them. */
+static void write_hint(struct bytes name, const struct bytes *names, size_t count,
+                       char hint[HINT_BYTES])
+{
+    struct bytes near = name_nearest(name, names, count);
+    if (near.size > 0 && differs_in_case(near, name)) {
+        (void)snprintf(hint, HINT_BYTES,
+                       "there is \"%.*s\": names in quotes keep their case, others "
+                       "become upper case",
+                       NAME_ARGUMENTS(near));
+    } else if (near.size > 0) {
+        (void)snprintf(hint, HINT_BYTES, "did you mean \"%.*s\"?", NAME_ARGUMENTS(near));
+    } else {
+        size_t at = (size_t)snprintf(hint, HINT_BYTES, "there are");
+        for (size_t i = 0; i < count && at < 180; i++) {
+            at += (size_t)snprintf(hint + at, HINT_BYTES - at, "%s \"%.*s\"", i > 0 ? "," : "",
+                                   (int)(names[i].size > 40 ? 40 : names[i].size),
+                                   (const char *)names[i].data);
+        }
+    }
+}
+
+static void report_unknown(const struct binder *binder, const struct node *node)
+{
+    enum { NAMES_MAX = 1024 };
+    const struct relation *relation = binder->relation;
+    struct bytes names[NAMES_MAX];
+    size_t count = 0;
+    bool has_source = node->qualifier.size == 0;
+    for (size_t i = 0; i < relation->count && count < NAMES_MAX; i++) {
+        bool is_there =
+            node->qualifier.size == 0 || bytes_equal(relation->columns[i].source, node->qualifier);
+        has_source |= is_there;
+        if (is_there && !relation->columns[i].is_hidden) {
+            names[count++] = relation->columns[i].name;
+        }
+    }
+    char hint[HINT_BYTES] = "";
+    if (!has_source) {
+        (void)snprintf(
+            hint, sizeof(hint), "FROM has \"%.*s\"",
+            NAME_ARGUMENTS(relation->count ? relation->columns[0].source : bytes_of("", 0)));
+        plan_error(binder->planner, node->place, relation->count ? hint : NULL,
+                   "FROM has no stream \"%.*s\"", NAME_ARGUMENTS(node->qualifier));
+        return;
+    }
+    write_hint(node->name, names, count, hint);
+    plan_error(binder->planner, node->place, count ? hint : NULL, "there is no column \"%.*s\"",
+               NAME_ARGUMENTS(node->name));
+}
+
+const struct visible *name_resolve(const struct binder *binder, const struct node *node,
+                                   bool is_quiet)
+{
+    const struct relation *relation = binder->relation;
+    const struct visible *found = NULL;
+    for (size_t i = 0; i < relation->count; i++) {
+        const struct visible *column = &relation->columns[i];
+        if (!is_named(column, node)) {
+            continue;
+        }
+        if (found && found->index != column->index && !column->is_hidden) {
+            if (!is_quiet) {
+                plan_error(binder->planner, node->place, "write which: stream.column",
+                           "several streams have a column \"%.*s\"", NAME_ARGUMENTS(node->name));
+            }
+            return NULL;
+        }
+        found = found ? found : column;
+    }
+    if (!found && !is_quiet) {
+        report_unknown(binder, node);
+    }
+    return found;
+}
+
+/* ---- trees ---- */
+
+static bool same_window(const struct binder *binder, const struct window *a, const struct window *b)
+{
+    if (a == b || !a || !b) {
+        return a == b;
+    }
+    if (a->is_reference || b->is_reference) {
+        return a->is_reference && b->is_reference && bytes_equal(a->name, b->name);
+    }
+    if (a->is_rows != b->is_rows || a->extent != b->extent ||
+        a->partition.count != b->partition.count) {
+        return false;
+    }
+    for (size_t i = 0; i < a->partition.count; i++) {
+        if (!node_same(binder, a->partition.list[i], b->partition.list[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool node_same(const struct binder *binder, const struct node *a, const struct node *b)
+{
+    if (a->kind != b->kind || a->unit != b->unit || a->distinct != b->distinct ||
+        a->arguments.count != b->arguments.count || a->type.kind != b->type.kind) {
+        return false;
+    }
+    if (a->kind == NODE_NAME) {
+        const struct visible *left = name_resolve(binder, a, true),
+                             *right = name_resolve(binder, b, true);
+        return left && right && left->index == right->index;
+    }
+    if (a->kind == NODE_LITERAL) {
+        return a->type.scale == b->type.scale && cell_compare(a->type, a->value, b->value) == 0;
+    }
+    if (!bytes_equal(a->name, b->name) || !same_window(binder, a->over, b->over)) {
+        return false;
+    }
+    for (size_t i = 0; i < a->arguments.count; i++) {
+        if (!node_same(binder, a->arguments.list[i], b->arguments.list[i])) {
+            return false;
+        }
+    }
+    return a->kind != NODE_QUERY;
+}

@@ -1,0 +1,540 @@
+/* The statements of an application: what exists, what reads what, in which order it is made. */
+#include "apps/analytics/plan/plan.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "apps/analytics/plan/internal.h"
+#include "apps/analytics/scratch/scratch.h"
+
+/* ---- what there is in the end ---- */
+
+static bool is_same_thing(const struct statement *a, const struct statement *b)
+{
+    enum statement_kind kind = b->kind == STATEMENT_DROP ? b->dropped : b->kind;
+    if (a->kind == STATEMENT_SELECT || a->kind != kind || !bytes_equal(a->name, b->name)) {
+        return false;
+    }
+    /* a stream may go out to several streams of the cluster */
+    return kind != STATEMENT_OUTPUT || b->kind == STATEMENT_DROP ||
+           bytes_equal(a->target, b->target);
+}
+
+/* Applies OR REPLACE and DROP. */
+static struct statement *settle(struct planner *planner, struct statement *all)
+{
+    struct statement *first = NULL, **end = &first;
+    while (all) {
+        struct statement *now = all, **old = &first;
+        all = all->next;
+        now->next = NULL;
+        while (*old && !is_same_thing(*old, now)) {
+            old = &(*old)->next;
+        }
+        if (*old && !now->replace && now->kind != STATEMENT_DROP) {
+            plan_error(planner, now->name_place, "CREATE OR REPLACE …", "\"%.*s\" exists already",
+                       NAME_ARGUMENTS(now->name));
+        } else if (!*old && now->kind == STATEMENT_DROP) {
+            plan_error(planner, now->name_place, NULL, "there is no \"%.*s\"",
+                       NAME_ARGUMENTS(now->name));
+        }
+        if (*old) {
+            end = end == &(*old)->next ? old : end;
+            *old = (*old)->next;
+        }
+        if (now->kind != STATEMENT_DROP) {
+            *end = now;
+            end = &now->next;
+        }
+    }
+    return first;
+}
+
+/* ---- streams, inputs, tables, outputs ---- */
+
+static struct record_column *columns_of(struct planner *planner,
+                                        const struct definition *definitions, size_t *out_count)
+{
+    size_t count = 0;
+    for (const struct definition *d = definitions; d; d = d->next) {
+        count++;
+    }
+    struct record_column *columns = plan_take(planner, (count + 1) * sizeof(*columns));
+    if (count > PROJECT_COLUMNS) {
+        plan_error(planner, definitions->place, NULL, "at most %d columns", PROJECT_COLUMNS);
+        return NULL;
+    }
+    size_t i = 0;
+    for (const struct definition *d = definitions; columns && d; d = d->next, i++) {
+        columns[i] = (struct record_column){d->name, d->type, d->not_null, d->mapping};
+        for (size_t k = 0; k < i; k++) {
+            if (bytes_equal(columns[k].name, d->name)) {
+                plan_error(planner, d->place, NULL, "column \"%.*s\" is there twice",
+                           NAME_ARGUMENTS(d->name));
+            }
+        }
+    }
+    *out_count = count;
+    return columns;
+}
+
+static struct type *types_of(struct planner *planner, const struct record_column *columns,
+                             size_t count, size_t hidden)
+{
+    struct type *types = plan_take(planner, (COLUMN_FIRST + count + hidden) * sizeof(*types));
+    if (!types) {
+        return NULL;
+    }
+    types[COLUMN_TIME] = type_of(TYPE_TIMESTAMP);
+    types[COLUMN_KEY] = type_of(TYPE_VARCHAR);
+    for (size_t i = 0; i < count + hidden; i++) {
+        types[COLUMN_FIRST + i] = i < count ? columns[i].type : type_of(TYPE_VARCHAR);
+    }
+    return types;
+}
+
+static struct plan_stream *add_stream(struct planner *planner, struct bytes name,
+                                      enum stream_kind kind, struct place place,
+                                      const struct definition *definitions)
+{
+    struct plan *plan = planner->plan;
+    if (plan->stream_count == PLAN_STREAMS_MAX || plan_stream_find(plan, name) ||
+        plan_table_find(plan, name)) {
+        plan_error(planner, place, NULL,
+                   plan->stream_count == PLAN_STREAMS_MAX ? "there are too many streams"
+                                                          : "two things have this name");
+        return NULL;
+    }
+    struct plan_stream *stream = &plan->streams[plan->stream_count];
+    size_t hidden = kind == STREAM_INPUT ? 2 : 0;
+    *stream = (struct plan_stream){.name = name, .kind = kind, .place = place};
+    stream->columns = columns_of(planner, definitions, &stream->count);
+    stream->types =
+        stream->columns ? types_of(planner, stream->columns, stream->count, hidden) : NULL;
+    stream->width = COLUMN_FIRST + stream->count + hidden;
+    stream->op = stream_op_new(&plan->arena, SIZE_MAX);
+    if (!stream->types || !plan_add(planner, stream->op, false)) {
+        return NULL;
+    }
+    plan->stream_count++;
+    return stream;
+}
+
+static void add_input(struct planner *planner, const struct statement *given)
+{
+    struct plan *plan = planner->plan;
+    struct statement own = *given, *s = &own;
+    if (plan->input_count == PLAN_INPUTS_MAX) {
+        plan_error(planner, s->place, NULL, "at most %d inputs", PLAN_INPUTS_MAX);
+        return;
+    }
+    bool is_found = !s->columns && planner->given &&
+                    planner->given->describe(planner->given->context, s, &plan->arena);
+    if (!s->columns) {
+        plan_error(planner, s->name_place, "weir sql discover STREAM prints them",
+                   "input \"%.*s\" has no columns", NAME_ARGUMENTS(s->name));
+        return;
+    }
+    struct plan_stream *stream =
+        add_stream(planner, s->name, STREAM_INPUT, s->name_place, s->columns);
+    if (!stream) {
+        return;
+    }
+    if (plan->input_count > 0 && s->order != plan->order) {
+        plan_error(planner, s->name_place, "write it behind each input, or behind none",
+                   "only some inputs are read %s",
+                   s->order == ORDER_BY_SHARD || plan->order == ORDER_BY_SHARD ? "BY SHARD"
+                                                                               : "IN ORDER");
+    }
+    plan->order = s->order;
+    stream->any_case = is_found;
+    struct record_reader *reader = record_reader_new(&plan->arena, &s->format, stream->columns,
+                                                     stream->count, s->name_place, planner->errors);
+    planner->failed |= !reader;
+    plan->inputs[plan->input_count++] =
+        (struct plan_input){.stream = (size_t)(stream - plan->streams),
+                            .source = s->target,
+                            .source_place = s->target_place,
+                            .format = s->format,
+                            .start = s->start,
+                            .reader = reader};
+}
+
+const struct plan_stream *plan_discover(struct planner *planner, struct bytes name,
+                                        struct place place)
+{
+    struct statement input = {.kind = STATEMENT_INPUT,
+                              .place = place,
+                              .name_place = place,
+                              .target_place = place,
+                              .name = name,
+                              .target = name};
+    if (!planner->given ||
+        !planner->given->describe(planner->given->context, &input, &planner->plan->arena) ||
+        !input.columns) {
+        return NULL;
+    }
+    add_input(planner, &input);
+    struct plan_stream *stream = plan_stream_find(planner->plan, name);
+    if (stream) {
+        stream->any_case = true;
+    }
+    return stream;
+}
+
+static void add_table(struct planner *planner, const struct statement *s)
+{
+    struct plan *plan = planner->plan;
+    if (plan->table_count == PLAN_INPUTS_MAX || !s->columns || plan_stream_find(plan, s->name)) {
+        plan_error(planner, s->name_place, NULL,
+                   !s->columns ? "a reference table needs its columns"
+                               : "there are too many tables, or two things have this name");
+        return;
+    }
+    struct plan_table *table = &plan->tables[plan->table_count];
+    *table = (struct plan_table){
+        .name = s->name, .file = s->target, .place = s->target_place, .format = s->format};
+    table->columns = columns_of(planner, s->columns, &table->count);
+    table->types = table->columns ? types_of(planner, table->columns, table->count, 0) : NULL;
+    table->rows = table->types
+                      ? reference_new(&plan->arena, table->types, COLUMN_FIRST + table->count)
+                      : NULL;
+    table->reader = table->rows ? record_reader_new(&plan->arena, &s->format, table->columns,
+                                                    table->count, s->name_place, planner->errors)
+                                : NULL;
+    planner->failed |= !table->reader;
+    plan->table_count += table->rows != NULL;
+}
+
+static size_t column_place(struct planner *planner, const struct plan_stream *stream,
+                           const struct node *node)
+{
+    struct bytes names[PROJECT_COLUMNS];
+    for (size_t i = 0; i < stream->count; i++) {
+        names[i] = stream->columns[i].name;
+        if (bytes_equal(names[i], node->name)) {
+            return i;
+        }
+    }
+    struct bytes near = name_nearest(node->name, names, stream->count);
+    char hint[160];
+    (void)snprintf(hint, sizeof(hint), "did you mean \"%.*s\"?", NAME_ARGUMENTS(near));
+    plan_error(planner, node->place, near.size > 0 ? hint : NULL,
+               "stream \"%.*s\" has no column \"%.*s\"", NAME_ARGUMENTS(stream->name),
+               NAME_ARGUMENTS(node->name));
+    return 0;
+}
+
+static size_t *places_of(struct planner *planner, const struct plan_stream *stream,
+                         const struct nodes *names)
+{
+    size_t *places = plan_take(planner, (names->count + 1) * sizeof(*places));
+    for (size_t i = 0; places && i < names->count; i++) {
+        places[i] = column_place(planner, stream, names->list[i]);
+    }
+    return places;
+}
+
+static void add_output(struct planner *planner, const struct statement *s)
+{
+    struct plan *plan = planner->plan;
+    const struct plan_stream *stream = plan_stream_find(plan, s->name);
+    if (!stream || plan->output_count == PLAN_INPUTS_MAX) {
+        plan_error(planner, s->name_place, NULL,
+                   stream ? "there are too many outputs" : "there is no stream \"%.*s\"",
+                   NAME_ARGUMENTS(s->name));
+        return;
+    }
+    plan->outputs[plan->output_count++] =
+        (struct plan_output){.stream = (size_t)(stream - plan->streams),
+                             .target = s->target,
+                             .target_place = s->target_place,
+                             .format = s->format,
+                             .key = places_of(planner, stream, &s->names),
+                             .key_count = s->names.count};
+}
+
+/* As Kinesis Data Analytics has it. */
+static void add_error_stream(struct planner *planner)
+{
+    static const struct {
+        const char *name;
+        enum type_kind kind;
+        uint32_t length;
+    } columns[] = {{"ERROR_TIME", TYPE_TIMESTAMP, 0},   {"ERROR_LEVEL", TYPE_VARCHAR, 10},
+                   {"ERROR_NAME", TYPE_VARCHAR, 32},    {"MESSAGE", TYPE_VARCHAR, 4096},
+                   {"DATA_ROWTIME", TYPE_TIMESTAMP, 0}, {"DATA_ROW", TYPE_VARCHAR, 49152},
+                   {"PUMP_NAME", TYPE_VARCHAR, 128}};
+    struct definition definitions[sizeof(columns) / sizeof(columns[0])];
+    size_t count = sizeof(columns) / sizeof(columns[0]);
+    for (size_t i = 0; i < count; i++) {
+        definitions[i] =
+            (struct definition){.next = i + 1 < count ? &definitions[i + 1] : NULL,
+                                .name = bytes_of_string(columns[i].name),
+                                .type = {.kind = columns[i].kind, .length = columns[i].length}};
+    }
+    (void)add_stream(planner, bytes_of_string("error_stream"), STREAM_ERRORS,
+                     (struct place){1, 1, 0, 1}, definitions);
+}
+
+/* ---- pumps ---- */
+
+static bool select_reads(const struct select *select, struct bytes name);
+
+static bool node_reads(const struct node *node, struct bytes name)
+{
+    for (size_t i = 0; node && i < node->arguments.count; i++) {
+        const struct node *argument = node->arguments.list[i];
+        if (argument->kind == NODE_QUERY && select_reads(argument->query, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool source_reads(const struct source *source, struct bytes name)
+{
+    return source && ((!source->query && !source->call && bytes_equal(source->name, name)) ||
+                      (source->query && select_reads(source->query, name)) ||
+                      node_reads(source->call, name) || source_reads(source->left, name) ||
+                      source_reads(source->right, name));
+}
+
+static bool select_reads(const struct select *select, struct bytes name)
+{
+    for (; select; select = select->union_all) {
+        if (source_reads(select->from, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *pump_name(struct planner *planner, const struct statement *s)
+{
+    struct bytes name = arena_copy(&planner->plan->arena, s->name);
+    return name.data ? (const char *)name.data : "";
+}
+
+static void plan_pump(struct planner *planner, const struct statement *s)
+{
+    struct plan *plan = planner->plan;
+    struct plan_stream *stream = plan_stream_find(plan, s->target);
+    if (!stream || stream->kind != STREAM_INNER) {
+        plan_error(planner, s->target_place,
+                   stream ? "make it with CREATE STREAM" : "CREATE STREAM … comes first",
+                   stream ? "\"%.*s\" is no stream that a pump can fill"
+                          : "there is no stream \"%.*s\"",
+                   NAME_ARGUMENTS(s->target));
+        return;
+    }
+    struct relation rows;
+    struct target target = {stream, NULL, stream->count};
+    if (s->names.count > 0) {
+        target.places = places_of(planner, stream, &s->names);
+        target.count = s->names.count;
+    }
+    planner->pump = pump_name(planner, s);
+    planner->line = s->place.line;
+    bool before = planner->failed;
+    planner->failed = false; /* one pump's errors do not hide another's */
+    if (plan_query(planner, s->select, &target, &rows)) {
+        stream->own_time |= rows.own_time;
+        stream->writers++;
+        plan->needs_order |= stream->writers > 1;
+        (void)relation_connect(planner, &rows, stream->op, 0);
+    } else {
+        planner->failed = true;
+    }
+    planner->failed |= before;
+}
+
+struct pumps {
+    struct planner *planner;
+    const struct statement *list;
+    uint8_t *states; /* of each statement, by its number: 1 on the way, 2 done */
+};
+
+/* Pumps that fill what this one reads come first. */
+static void visit(struct pumps *pumps, const struct statement *pump, size_t number)
+{
+    if (pumps->states[number] == 2) {
+        return;
+    }
+    if (pumps->states[number] == 1) {
+        plan_error(pumps->planner, pump->name_place, NULL,
+                   "pump \"%.*s\" reads what it fills, by way of others",
+                   NAME_ARGUMENTS(pump->name));
+        return;
+    }
+    pumps->states[number] = 1;
+    size_t other = 0;
+    for (const struct statement *s = pumps->list; s; s = s->next, other++) {
+        if (s->kind == STATEMENT_PUMP && select_reads(pump->select, s->target)) {
+            visit(pumps, s, other);
+        }
+    }
+    pumps->states[number] = 2;
+    if (pump->kind == STATEMENT_PUMP) {
+        plan_pump(pumps->planner, pump);
+    }
+}
+
+/* ---- SELECT by itself ---- */
+
+static void plan_select(struct planner *planner, const struct statement *s)
+{
+    struct plan *plan = planner->plan;
+    struct relation rows;
+    planner->pump = "";
+    planner->line = s->place.line;
+    if (plan->select != SIZE_MAX || plan->stream_count == PLAN_STREAMS_MAX) {
+        plan_error(planner, s->place, "put the others into pumps",
+                   "only one SELECT can stand by itself");
+        return;
+    }
+    if (planner->failed || !plan_query(planner, s->select, NULL, &rows)) {
+        planner->failed = true;
+        return;
+    }
+    struct plan_stream *stream = &plan->streams[plan->stream_count];
+    *stream = (struct plan_stream){.name = bytes_of_string("SELECT"),
+                                   .kind = STREAM_INNER,
+                                   .width = rows.width,
+                                   .types = rows.types,
+                                   .count = rows.width - COLUMN_FIRST,
+                                   .writers = 1};
+    stream->columns = plan_take(planner, (stream->count + 1) * sizeof(struct record_column));
+    stream->op = stream_op_new(&plan->arena, SIZE_MAX);
+    for (size_t i = 0; stream->columns && i < stream->count; i++) {
+        stream->columns[i] =
+            (struct record_column){.name = rows.columns[i].name, .type = rows.columns[i].type};
+    }
+    if (stream->columns && plan_add(planner, stream->op, false) &&
+        relation_connect(planner, &rows, stream->op, 0)) {
+        plan->select = plan->stream_count++;
+    }
+}
+
+/* ---- the whole ---- */
+
+/* Rows of these go to whoever runs the application. */
+static void export_streams(struct plan *plan)
+{
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        struct plan_stream *stream = &plan->streams[i];
+        bool is_wanted = stream->kind == STREAM_ERRORS || i == plan->select;
+        for (size_t k = 0; k < plan->output_count; k++) {
+            is_wanted |= plan->outputs[k].stream == i;
+        }
+        bool is_end =
+            plan->output_count == 0 && plan->select == SIZE_MAX && stream->kind == STREAM_INNER;
+        if (is_wanted || (is_end && !stream->is_read)) {
+            stream_op_export(stream->op, i);
+        }
+    }
+}
+
+/* Any operator may write to the error stream, which so has state when one of them has. */
+static void find_state(struct planner *planner)
+{
+    struct plan *plan = planner->plan;
+    const struct op *first = NULL;
+    for (size_t i = 0; !first && i < plan->operator_count; i++) {
+        first = plan->operators[i]->kind->takes_any_order ? NULL : plan->operators[i];
+    }
+    plan->has_state = first != NULL;
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        plan->streams[i].op->has_state = plan->has_state && plan->streams[i].kind == STREAM_ERRORS;
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        operator_find_state(plan->operators[i]);
+    }
+    if (first && plan->order == ORDER_BY_SHARD) {
+        plan_error(planner, plan->streams[plan->inputs[0].stream].place, "leave BY SHARD out",
+                   "this is read BY SHARD, but the %s of line %u needs all rows in one order",
+                   first->kind->name, first->line);
+    }
+}
+
+static void build(struct planner *planner)
+{
+    struct plan *plan = planner->plan;
+    void (*const makers[])(struct planner *,
+                           const struct statement *) = {[STATEMENT_INPUT] = add_input,
+                                                        [STATEMENT_TABLE] = add_table,
+                                                        [STATEMENT_OUTPUT] = add_output};
+    add_error_stream(planner);
+    size_t count = 0;
+    for (const struct statement *s = planner->statements; s; s = s->next, count++) {
+        if (s->kind == STATEMENT_STREAM) {
+            (void)add_stream(planner, s->name, STREAM_INNER, s->name_place, s->columns);
+        } else if (s->kind == STATEMENT_INPUT || s->kind == STATEMENT_TABLE) {
+            makers[s->kind](planner, s);
+        }
+    }
+    struct pumps pumps = {planner, planner->statements, plan_take(planner, count + 1)};
+    size_t number = 0;
+    for (const struct statement *s = planner->statements; pumps.states && s;
+         s = s->next, number++) {
+        if (s->kind == STATEMENT_PUMP) {
+            visit(&pumps, s, number);
+        } else if (s->kind == STATEMENT_OUTPUT) {
+            add_output(planner, s);
+        }
+    }
+    for (const struct statement *s = planner->statements; s; s = s->next) {
+        if (s->kind == STATEMENT_SELECT) {
+            plan_select(planner, s);
+        }
+    }
+    export_streams(plan);
+    if (!planner->failed && planner->errors->count == 0) {
+        find_state(planner);
+    }
+}
+
+struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)
+{
+    struct plan *plan = calloc(1, sizeof(*plan));
+    if (!plan) {
+        return NULL;
+    }
+    struct planner planner = {.plan = plan, .given = given, .errors = errors, .pump = ""};
+    struct bytes kept = arena_copy(&plan->arena, code); /* names and literals lie in it */
+    plan->select = SIZE_MAX;
+    plan->streams = plan_take(&planner, PLAN_STREAMS_MAX * sizeof(struct plan_stream));
+    plan->inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_input));
+    plan->outputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_output));
+    plan->tables = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_table));
+    plan->operators = plan_take(&planner, PLAN_OPERATORS_MAX * sizeof(struct op *));
+    if (!planner.failed && kept.data) {
+        planner.statements = settle(&planner, sql_parse(kept, &plan->arena, errors));
+    }
+    if (!planner.failed && errors->count == 0) {
+        build(&planner);
+    }
+    if (planner.failed || plan->arena.failed || errors->count > 0) {
+        plan_free(plan);
+        return NULL;
+    }
+    return plan;
+}
+
+void plan_free(struct plan *plan)
+{
+    if (!plan) {
+        return;
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (plan->operators[i]) {
+            operator_release(plan->operators[i]);
+        }
+    }
+    for (size_t i = 0; i < plan->table_count; i++) {
+        reference_release(plan->tables[i].rows);
+    }
+    scratch_free(plan->flow.scratch);
+    arena_release(&plan->arena);
+    free(plan);
+}

@@ -1,0 +1,42 @@
+/* A SELECT while it is planned. Private to apps/analytics/plan. */
+#pragma once
+
+#include "apps/analytics/plan/internal.h"
+
+/* A column of the result. */
+struct result {
+    const struct node *node;
+    struct bytes name, record; /* r.COLUMN1 */
+    struct expression *value;
+};
+
+struct query {
+    struct planner *planner;
+    const struct select *select;
+    const struct target *target;
+    struct relation rows; /* of FROM */
+    struct binder binder;
+    struct grouping grouping;
+    struct sliding sliding;
+    struct expression *where, *having;
+    struct result *results;
+    size_t result_count;
+    const struct node *time; /* … AS ROWTIME */
+    const struct node *order_nodes[GROUP_KEYS_MAX];
+    struct expression *order_values[GROUP_KEYS_MAX];
+    struct op *grouped; /* groups or slides before the projection; NULL: nothing does */
+    struct op *last;    /* behind the projection */
+};
+
+/* One more column of the result; {NULL, 0} as its name: it gets one. */
+bool query_add(struct query *query, const struct node *node, struct bytes name,
+               struct bytes record);
+
+/* Functions that make several columns of a text. False: an error was added. */
+bool record_item(struct query *query, const struct item *item, bool *out_is_one);
+
+/* ORDER BY's terms, before the operators are made: there may be aggregates that only it has. */
+bool query_bind_order(struct query *query);
+
+/* The projection and what comes behind it; `out` gets the names of the columns. */
+bool query_result(struct query *query, struct relation *out);

@@ -1,0 +1,264 @@
+/* What a SELECT gives: computed columns, sorted and without repetitions. */
+#include "apps/analytics/plan/query.h"
+
+/* The partition key of results: what the rows are grouped or partitioned by, else that of the record. */
+static struct expression *key_of(struct query *query)
+{
+    struct arena *arena = &query->planner->plan->arena;
+    struct type text = type_of(TYPE_VARCHAR);
+    struct expression *key = NULL;
+    const struct slide_window *window = query->sliding.windows;
+    for (size_t i = 0; query->sliding.count > 0 && i < window->key_count; i++) {
+        struct expression *part = expression_convert(arena, window->keys[i], text);
+        struct expression *bar =
+            expression_constant(arena, text, (union cell){.text = bytes_of("|", 1)});
+        struct expression *joined[] = {key, bar};
+        const struct function *join = function_find(bytes_of_string("||"), NULL);
+        if (key) {
+            key = scalar_new(&query->binder, query->results[0].node, text, join->run, joined, 2);
+            joined[0] = key;
+            joined[1] = part;
+            part = scalar_new(&query->binder, query->results[0].node, text, join->run, joined, 2);
+        }
+        key = part;
+    }
+    return key ? key : expression_column(arena, text, COLUMN_KEY);
+}
+
+/* ---- ORDER BY ---- */
+
+/* An alias or the number of a column stands for its expression. */
+static const struct node *ordered_node(const struct query *query, const struct node *node)
+{
+    bool is_number = node->kind == NODE_LITERAL && node->type.kind == TYPE_INTEGER;
+    if (is_number && node->value.integer >= 1 &&
+        node->value.integer <= (int64_t)query->result_count) {
+        return query->results[node->value.integer - 1].node;
+    }
+    if (node->kind != NODE_NAME || node->qualifier.size > 0) {
+        return node;
+    }
+    for (const struct item *item = query->select->items; item; item = item->next) {
+        if (bytes_equal(item->alias, node->name) && item->value != node) {
+            return item->value;
+        }
+    }
+    return node;
+}
+
+/* Which rows are sorted together. */
+static bool first_term(struct query *query, const struct node *node, struct expression *value,
+                       struct terms *out)
+{
+    struct planner *planner = query->planner;
+    struct arena *arena = &planner->plan->arena;
+    struct binder rows = query->binder;
+    rows.grouping = NULL;
+    rows.sliding = NULL;
+    rows.in_term = true;
+    out->count = 1;
+    out->list = plan_take(planner, sizeof(struct expression *));
+    out->probes = plan_take(planner, sizeof(struct expression *));
+    out->kinds = plan_take(planner, sizeof(enum term));
+    if (planner->failed) {
+        return false;
+    }
+    enum term kind = query->select->within_ms > 0 ? TERM_RISING : term_of(&rows, node);
+    if (kind == TERM_KEY) {
+        plan_error(planner, node->place, "ORDER BY FLOOR(s.ROWTIME TO SECOND), …",
+                   "ORDER BY must begin with a term that rises with ROWTIME");
+        return false;
+    }
+    out->keeps_time =
+        kind == TERM_TIMED && (is_rowtime(&rows, node) || query->grouping.terms.count > 0);
+    out->kinds[0] = out->keeps_time ? TERM_TIMED : kind;
+    out->list[0] = value;
+    out->probes[0] = out->keeps_time
+                         ? expression_column(arena, type_of(TYPE_TIMESTAMP), COLUMN_TIME)
+                     : kind == TERM_TIMED ? bind_node(&rows, node)
+                                          : value;
+    return out->probes[0] != NULL;
+}
+
+bool query_bind_order(struct query *query)
+{
+    size_t count = 0;
+    for (const struct order *order = query->select->order; order; order = order->next, count++) {
+        if (count == GROUP_KEYS_MAX) {
+            plan_error(query->planner, order->value->place, NULL, "at most %d terms in ORDER BY",
+                       GROUP_KEYS_MAX);
+            return false;
+        }
+        query->order_nodes[count] = ordered_node(query, order->value);
+        query->order_values[count] = bind_node(&query->binder, query->order_nodes[count]);
+        if (!query->order_values[count]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The terms are computed as further columns, behind those of the result. */
+static bool plan_order(struct query *query, struct expression **columns, struct type *types,
+                       size_t width, size_t *out_count)
+{
+    struct planner *planner = query->planner;
+    struct terms *first = plan_take(planner, sizeof(*first));
+    struct sort_term *terms = plan_take(planner, GROUP_KEYS_MAX * sizeof(*terms));
+    size_t count = 0;
+    if (!first || !terms ||
+        !first_term(query, query->order_nodes[0], query->order_values[0], first)) {
+        return false;
+    }
+    for (const struct order *order = query->select->order; order; order = order->next, count++) {
+        struct expression *value = query->order_values[count];
+        columns[width + count] = value;
+        types[width + count] = value->type;
+        terms[count].value = expression_column(&planner->plan->arena, value->type, width + count);
+        terms[count].descending = order->descending;
+    }
+    *out_count = count;
+    struct op *op = sort_new(&planner->plan->arena, types, width, first, terms, count,
+                             query->select->within_ms);
+    bool is_added = plan_add(planner, op, query->rows.own_time || query->time);
+    query->last = op;
+    return is_added;
+}
+
+/* ---- the result ---- */
+
+static struct expression *null_of(struct planner *planner, struct type type)
+{
+    struct arena *arena = &planner->plan->arena;
+    return expression_convert(
+        arena, expression_constant(arena, type_of(TYPE_NULL), (union cell){0}), type);
+}
+
+/* Of the rows that grouping or sliding windows give. */
+static const struct type *types_behind(struct query *query, size_t *out_width)
+{
+    const struct grouping *g = &query->grouping;
+    bool is_grouped = query->binder.grouping != NULL;
+    size_t first = is_grouped ? COLUMN_FIRST + g->terms.count : query->rows.width;
+    const struct aggregate *aggregates = is_grouped ? g->aggregates : query->sliding.aggregates;
+    size_t count = is_grouped ? g->count : query->sliding.count;
+    struct type *types = plan_take(query->planner, (first + count) * sizeof(*types));
+    *out_width = first + count;
+    for (size_t i = 0; types && i < first + count; i++) {
+        types[i] = i >= first                        ? aggregates[i - first].type
+                   : !is_grouped || i < COLUMN_FIRST ? query->rows.types[i]
+                                                     : g->terms.list[i - COLUMN_FIRST]->type;
+    }
+    return types;
+}
+
+/* All columns of the target, those that the SELECT does not fill as NULL. */
+static bool compute(struct query *query, struct expression **columns, struct type *types,
+                    size_t width, bool retimed)
+{
+    struct planner *planner = query->planner;
+    const struct target *target = query->target;
+    struct type time = type_of(TYPE_TIMESTAMP);
+    columns[COLUMN_TIME] = retimed ? bind_as(&query->binder, query->time, time, "ROWTIME")
+                                   : expression_column(&planner->plan->arena, time, COLUMN_TIME);
+    columns[COLUMN_KEY] = key_of(query);
+    for (size_t i = 0; i < query->result_count; i++) {
+        size_t place = target && target->places ? target->places[i] : i;
+        columns[COLUMN_FIRST + place] = query->results[i].value;
+    }
+    for (size_t i = 0; i < width; i++) {
+        if (!columns[i] && target && i >= COLUMN_FIRST) {
+            columns[i] = null_of(planner, target->stream->columns[i - COLUMN_FIRST].type);
+        }
+        if (!columns[i]) {
+            return false;
+        }
+        types[i] = columns[i]->type;
+    }
+    return true;
+}
+
+/* Puts the projection between what gives its rows and `next`, which sorts what it gives. */
+static bool project(struct query *query, struct expression **columns, size_t count, bool retimed,
+                    size_t place, struct op *next)
+{
+    struct planner *planner = query->planner;
+    struct op *op = project_new(&planner->plan->arena, columns, count, retimed);
+    planner->plan->operators[place] = op;
+    if (!op) {
+        return false;
+    }
+    op->flow = &planner->plan->flow;
+    op->pump = planner->pump;
+    op->line = planner->line;
+    op->own_time = query->rows.own_time;
+    op->where = query->having ? query->having : query->where;
+    op->next = next;
+    query->last = next ? query->last : op;
+    if (!query->grouped) {
+        return relation_connect(planner, &query->rows, op, 0);
+    }
+    query->grouped->next = op;
+    op->types = types_behind(query, &op->width);
+    op->shown = NULL;
+    return op->types != NULL;
+}
+
+static bool result_rows(struct query *query, struct relation *out)
+{
+    struct planner *planner = query->planner;
+    size_t count = query->target ? query->target->stream->count : query->result_count;
+    size_t width = COLUMN_FIRST + count, room = width + GROUP_KEYS_MAX, terms = 0;
+    struct expression **columns = plan_take(planner, room * sizeof(struct expression *));
+    struct type *types = plan_take(planner, room * sizeof(struct type));
+    bool is_set = query->time && query->select->within_ms == 0;
+    bool retimed = is_set && (query->binder.grouping || !is_rowtime(&query->binder, query->time));
+    if (planner->failed || planner->plan->operator_count == PLAN_OPERATORS_MAX ||
+        !compute(query, columns, types, width, retimed)) {
+        return false;
+    }
+    size_t place = planner->plan->operator_count++; /* it comes before what sorts its rows */
+    if (query->select->order && !plan_order(query, columns, types, width, &terms)) {
+        return false;
+    }
+    if (!project(query, columns, width + terms, retimed, place, query->last)) {
+        return false;
+    }
+    out->own_time = query->rows.own_time || retimed || query->select->within_ms > 0;
+    if (query->select->distinct) {
+        struct op *distinct = distinct_new(&planner->plan->arena, types, width);
+        if (!plan_add(planner, distinct, out->own_time)) {
+            return false;
+        }
+        query->last->next = distinct;
+        query->last = distinct;
+    }
+    out->feed = query->last;
+    out->types = types;
+    out->width = width;
+    return true;
+}
+
+/* What the SELECT is called from outside. */
+bool query_result(struct query *query, struct relation *out)
+{
+    if (!result_rows(query, out)) {
+        return false;
+    }
+    out->columns = plan_take(query->planner, (query->result_count + 1) * sizeof(struct visible));
+    if (!out->columns) {
+        return false;
+    }
+    for (size_t i = 0; i < query->result_count; i++) {
+        out->columns[out->count++] = (struct visible){.name = query->results[i].name,
+                                                      .record = query->results[i].record,
+                                                      .type = out->types[COLUMN_FIRST + i],
+                                                      .index = COLUMN_FIRST + i};
+    }
+    out->columns[out->count++] = (struct visible){.name = bytes_of_string("ROWTIME"),
+                                                  .type = type_of(TYPE_TIMESTAMP),
+                                                  .index = COLUMN_TIME,
+                                                  .is_hidden = true,
+                                                  .is_rowtime = true};
+    return true;
+}

@@ -1,0 +1,264 @@
+/* Aggregates: behind GROUP BY, and over sliding windows. */
+#include "apps/analytics/plan/internal.h"
+
+bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out)
+{
+    static const struct {
+        const char *name;
+        enum aggregate_kind kind;
+    } names[] = {{"COUNT", AGGREGATE_COUNT},
+                 {"SUM", AGGREGATE_SUM},
+                 {"AVG", AGGREGATE_AVG},
+                 {"MIN", AGGREGATE_MIN},
+                 {"MAX", AGGREGATE_MAX},
+                 {"VAR_POP", AGGREGATE_VAR_POP},
+                 {"VAR_SAMP", AGGREGATE_VAR_SAMP},
+                 {"STDDEV_POP", AGGREGATE_STDDEV_POP},
+                 {"STDDEV_SAMP", AGGREGATE_STDDEV_SAMP},
+                 {"STDDEV", AGGREGATE_STDDEV_SAMP},
+                 {"FIRST_VALUE", AGGREGATE_FIRST},
+                 {"LAST_VALUE", AGGREGATE_LAST},
+                 {"NTH_VALUE", AGGREGATE_NTH},
+                 {"LAG", AGGREGATE_LAG},
+                 {"EXP_AVG", AGGREGATE_EXP_AVG}};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (bytes_equal(name, bytes_of_string(names[i].name))) {
+            *out = names[i].kind;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_summing(enum aggregate_kind kind)
+{
+    return kind == AGGREGATE_SUM || kind == AGGREGATE_AVG || kind == AGGREGATE_EXP_AVG ||
+           (kind >= AGGREGATE_VAR_POP && kind <= AGGREGATE_STDDEV_SAMP);
+}
+
+static struct type result_type(enum aggregate_kind kind, struct type argument)
+{
+    if (kind == AGGREGATE_COUNT || kind == AGGREGATE_COUNT_ALL) {
+        return type_of(TYPE_BIGINT);
+    }
+    if (!is_summing(kind)) {
+        return argument;
+    }
+    if (kind != AGGREGATE_SUM) {
+        return type_of(TYPE_DOUBLE);
+    }
+    if (argument.kind == TYPE_DECIMAL) {
+        argument.precision = DECIMAL_DIGITS_MAX;
+        return argument;
+    }
+    return type_is_integer(argument) ? type_of(TYPE_BIGINT) : argument;
+}
+
+/* The second argument of NTH_VALUE, LAG and EXP_AVG. */
+static bool take_parameter(struct binder *binder, const struct node *node, struct aggregate *out)
+{
+    union cell value;
+    bool is_average = out->kind == AGGREGATE_EXP_AVG;
+    out->parameter = 1;
+    if (node->arguments.count > 1) {
+        struct expression *e = bind_node(binder, node->arguments.list[1]);
+        bool is_good = e && constant_of(e, &value) &&
+                       value.integer >= (out->kind != AGGREGATE_LAG) &&
+                       (is_average ? e->type.kind == TYPE_INTERVAL : type_is_integer(e->type));
+        if (!is_good) {
+            plan_error(binder->planner, node->arguments.list[1]->place, NULL,
+                       is_average ? "EXP_AVG needs the half-life as an INTERVAL"
+                                  : "this must be a constant number of rows");
+            return false;
+        }
+        out->parameter = value.integer;
+    } else if (out->kind != AGGREGATE_LAG) {
+        plan_error(binder->planner, node->place, NULL, "the second argument is missing");
+        return false;
+    }
+    if (out->kind == AGGREGATE_LAG && node->arguments.count > 2) {
+        out->otherwise =
+            bind_as(binder, node->arguments.list[2], out->argument->type, "the default");
+        return out->otherwise != NULL;
+    }
+    return true;
+}
+
+/* `binder` sees the rows that are aggregated. */
+static bool describe(struct binder *binder, const struct node *node, struct aggregate *out)
+{
+    (void)aggregate_kind_of(node->name, &out->kind);
+    if (node->arguments.count == 0) {
+        plan_error(binder->planner, node->place, NULL, "%.*s needs an argument",
+                   NAME_ARGUMENTS(node->name));
+        return false;
+    }
+    if (node->arguments.list[0]->kind == NODE_STAR) {
+        bool is_count = out->kind == AGGREGATE_COUNT && !node->distinct;
+        out->kind = AGGREGATE_COUNT_ALL;
+        out->type = type_of(TYPE_BIGINT);
+        if (!is_count) {
+            plan_error(binder->planner, node->place, NULL, "only COUNT takes *");
+        }
+        return is_count;
+    }
+    out->argument = bind_node(binder, node->arguments.list[0]);
+    out->distinct = node->distinct && out->kind != AGGREGATE_MIN && out->kind != AGGREGATE_MAX;
+    out->ignores_nulls = node->ignores_nulls;
+    if (!out->argument) {
+        return false;
+    }
+    struct type type = out->argument->type;
+    if (is_summing(out->kind) && !type_is_number(type)) {
+        char text[TYPE_TEXT_BYTES];
+        type_print(type, text);
+        plan_error(binder->planner, node->arguments.list[0]->place,
+                   type_is_text(type) ? "convert it: CAST(… AS DOUBLE)" : NULL,
+                   "%.*s needs numbers, and this is %s", NAME_ARGUMENTS(node->name), text);
+        return false;
+    }
+    bool wants_double =
+        is_summing(out->kind) && out->kind != AGGREGATE_SUM && out->kind != AGGREGATE_AVG;
+    if (wants_double) {
+        out->argument =
+            expression_convert(&binder->planner->plan->arena, out->argument, type_of(TYPE_DOUBLE));
+    }
+    out->type = out->argument ? result_type(out->kind, out->argument->type) : type;
+    return out->argument && (out->kind < AGGREGATE_NTH || take_parameter(binder, node, out));
+}
+
+/* The same call twice is computed once. SIZE_MAX: it is new. */
+static size_t same_call(const struct binder *rows, struct node *const *calls, size_t count,
+                        const struct node *node)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (node_same(rows, calls[i], node)) {
+            return i;
+        }
+    }
+    return SIZE_MAX;
+}
+
+struct expression *bind_aggregate(struct binder *binder, const struct node *node)
+{
+    struct grouping *grouping = binder->grouping;
+    if (!grouping) {
+        plan_error(
+            binder->planner, node->place,
+            "GROUP BY STEP(s.ROWTIME BY INTERVAL '1' MINUTE), or OVER (RANGE INTERVAL '1' MINUTE PRECEDING)",
+            "%.*s needs a window", NAME_ARGUMENTS(node->name));
+        return NULL;
+    }
+    struct binder rows = *binder;
+    rows.grouping = NULL;
+    rows.sliding = NULL;
+    size_t i = same_call(&rows, grouping->calls, grouping->count, node);
+    if (i == SIZE_MAX) {
+        i = grouping->count;
+        if (i == CALLS_MAX) {
+            plan_error(binder->planner, node->place, NULL, "at most %d aggregates in a SELECT",
+                       CALLS_MAX);
+            return NULL;
+        }
+        if (!describe(&rows, node, &grouping->aggregates[i])) {
+            return NULL;
+        }
+        if (grouping->aggregates[i].kind >= AGGREGATE_NTH) {
+            plan_error(binder->planner, node->place, "write it OVER a window",
+                       "%.*s is for sliding windows", NAME_ARGUMENTS(node->name));
+            return NULL;
+        }
+        grouping->calls[grouping->count++] = (struct node *)(uintptr_t)node;
+    }
+    return expression_column(&binder->planner->plan->arena, grouping->aggregates[i].type,
+                             COLUMN_FIRST + grouping->terms.count + i);
+}
+
+/* ---- sliding ---- */
+
+static const struct window *window_named(struct binder *binder, const struct window *window)
+{
+    if (!window->is_reference) {
+        return window;
+    }
+    for (const struct window *named = binder->sliding->named; named; named = named->next) {
+        if (bytes_equal(named->name, window->name)) {
+            return named;
+        }
+    }
+    plan_error(binder->planner, window->place,
+               "WINDOW name AS (PARTITION BY … RANGE INTERVAL … PRECEDING)",
+               "there is no window \"%.*s\"", NAME_ARGUMENTS(window->name));
+    return NULL;
+}
+
+/* Its number; SIZE_MAX: an error. */
+static size_t window_number(struct binder *rows, struct sliding *sliding,
+                            const struct window *window)
+{
+    for (size_t i = 0; i < sliding->window_count; i++) {
+        if (sliding->sources[i] == window) {
+            return i;
+        }
+    }
+    struct slide_window *slide = &sliding->windows[sliding->window_count];
+    if (window->partition.count > GROUP_KEYS_MAX) {
+        plan_error(rows->planner, window->place, NULL, "at most %d columns in PARTITION BY",
+                   GROUP_KEYS_MAX);
+        return SIZE_MAX;
+    }
+    *slide = (struct slide_window){
+        .is_rows = window->is_rows, .extent = window->extent, .key_count = window->partition.count};
+    slide->keys = plan_take(rows->planner, (slide->key_count + 1) * sizeof(struct expression *));
+    for (size_t i = 0; slide->keys && i < slide->key_count; i++) {
+        slide->keys[i] = bind_node(rows, window->partition.list[i]);
+        if (!slide->keys[i]) {
+            return SIZE_MAX;
+        }
+    }
+    struct plan *plan = rows->planner->plan;
+    plan->has_unbounded |= window->is_rows && window->extent > 0;
+    plan->window_ms =
+        !window->is_rows && window->extent > plan->window_ms ? window->extent : plan->window_ms;
+    sliding->sources[sliding->window_count] = window;
+    return slide->keys ? sliding->window_count++ : SIZE_MAX;
+}
+
+struct expression *bind_sliding(struct binder *binder, const struct node *node)
+{
+    struct sliding *sliding = binder->sliding;
+    enum aggregate_kind kind;
+    if (!sliding || binder->grouping || !aggregate_kind_of(node->name, &kind)) {
+        plan_error(binder->planner, node->place,
+                   binder->grouping ? "put the grouped rows into a stream, and the window behind it"
+                                    : NULL,
+                   binder->grouping ? "OVER and GROUP BY do not go together in one SELECT"
+                                    : "OVER cannot stand here");
+        return NULL;
+    }
+    struct binder rows = *binder;
+    rows.sliding = NULL;
+    size_t i = same_call(&rows, sliding->calls, sliding->count, node);
+    if (i == SIZE_MAX) {
+        const struct window *window = window_named(binder, node->over);
+        size_t number = window ? window_number(&rows, sliding, window) : SIZE_MAX;
+        i = sliding->count;
+        if (i == CALLS_MAX) {
+            plan_error(binder->planner, node->place, NULL, "at most %d aggregates in a SELECT",
+                       CALLS_MAX);
+            return NULL;
+        }
+        if (number == SIZE_MAX || !describe(&rows, node, &sliding->aggregates[i])) {
+            return NULL;
+        }
+        if (sliding->aggregates[i].distinct) {
+            plan_error(binder->planner, node->place, "use GROUP BY",
+                       "DISTINCT over a sliding window is not supported");
+            return NULL;
+        }
+        sliding->aggregates[i].window = number;
+        sliding->calls[sliding->count++] = (struct node *)(uintptr_t)node;
+    }
+    return expression_column(&binder->planner->plan->arena, sliding->aggregates[i].type,
+                             binder->relation->width + i);
+}

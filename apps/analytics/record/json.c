@@ -1,0 +1,345 @@
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "apps/analytics/record/internal.h"
+
+struct scan {
+    struct record_reader *reader;
+    const struct record_sink *sink;
+    struct json_reader json;
+    const uint8_t *begin;
+    const struct member *list; /* that is unfolded, and where it lies */
+    struct bytes elements;
+    struct record_error error; /* name NULL: none yet */
+};
+
+static void malformed(struct scan *scan)
+{
+    if (!scan->error.name) {
+        scan->error.name = "MALFORMED_RECORD";
+        (void)snprintf(scan->error.text, sizeof(scan->error.text), "no JSON from byte %zu on",
+                       (size_t)(scan->json.at - scan->begin) + 1);
+    }
+}
+
+/* ---- values ---- */
+
+static double number_of(const struct json_decimal *number, struct bytes text)
+{
+    if (number->digits < UINT64_C(1) << 53 && number->exponent >= -18 && number->exponent <= 18) {
+        double digits = (double)number->digits;
+        double value = number->exponent < 0 ? digits / (double)power_of_ten(-number->exponent)
+                                            : digits * (double)power_of_ten(number->exponent);
+        return number->negative ? -value : value;
+    }
+    char copy[512];
+    size_t size = text.size < sizeof(copy) ? text.size : sizeof(copy) - 1;
+    memcpy(copy, text.data, size);
+    copy[size] = '\0';
+    return strtod(copy, NULL);
+}
+
+static bool take_number(struct scan *scan, const struct record_column *column, union cell *out)
+{
+    struct json_decimal number;
+    const uint8_t *from = scan->json.at;
+    if (json_read_number(&scan->json, &number) != STATUS_OK) {
+        malformed(scan);
+        return false;
+    }
+    struct bytes text = bytes_of(from, (size_t)(scan->json.at - from));
+    if (type_is_double(column->type)) {
+        out->number = number_of(&number, text);
+        return true;
+    }
+    if (type_is_integer(column->type) && number.exponent == 0 && number.digits <= INT32_MAX) {
+        int64_t value = (int64_t)number.digits;
+        out->integer = number.negative ? -value : value;
+        if (column->type.kind >= TYPE_INTEGER) {
+            return true;
+        }
+    }
+    if (column->type.kind == TYPE_BOOLEAN) {
+        out->integer = number.digits != 0;
+        return true;
+    }
+    if (type_is_time(column->type) || type_is_binary(column->type)) {
+        return coercion(column, text, &scan->error);
+    }
+    if (type_is_integer(column->type)) { /* 123.4 does not fit, 12.0 does */
+        struct json_decimal rest = number;
+        int64_t whole = json_integer(&number, 0);
+        int64_t milli = number.exponent < 0 && number.exponent >= -15
+                            ? json_integer(&rest, -number.exponent)
+                            : 0;
+        if (number.exponent < -15 ||
+            (number.exponent < 0 && milli % power_of_ten(-number.exponent) != 0)) {
+            return coercion(column, text, &scan->error);
+        }
+        if (whole != INT64_MAX && whole != INT64_MIN) { /* else it may be cut: its text says */
+            return cell_convert(type_of(TYPE_BIGINT), (union cell){.integer = whole}, column->type,
+                                scan->sink->arena, out) == CONVERT_OK ||
+                   coercion(column, text, &scan->error);
+        }
+    }
+    return cell_from_text(column, text, scan->sink->arena, out, &scan->error);
+}
+
+/* true, false, or a container as its source text. */
+static bool take_other(struct scan *scan, const struct record_column *column, uint8_t first,
+                       union cell *out)
+{
+    const uint8_t *from = scan->json.at;
+    if (json_skip(&scan->json) != STATUS_OK) {
+        malformed(scan);
+        return false;
+    }
+    struct bytes text = bytes_of(from, (size_t)(scan->json.at - from));
+    if (type_is_text(column->type)) {
+        return cell_from_text(column, text, scan->sink->arena, out, &scan->error);
+    }
+    if (first == '{' || first == '[' || type_is_time(column->type)) {
+        return coercion(column, text, &scan->error);
+    }
+    if (type_is_binary(column->type)) {
+        out->text = bytes_of(first == 't' ? "\1" : "\0", 1);
+    } else if (type_is_double(column->type)) {
+        out->number = first == 't';
+    } else {
+        out->integer = (first == 't') * power_of_ten(column->type.scale);
+    }
+    return true;
+}
+
+static bool take_value(struct scan *scan, size_t i)
+{
+    const struct record_column *column = &scan->reader->columns[i];
+    struct column *to = &scan->sink->batch->columns[scan->sink->first + i];
+    size_t row = scan->sink->batch->count;
+    uint8_t first = json_peek(&scan->json);
+    if (first == 'n') {
+        bool is_null = json_take_word(&scan->json, "null");
+        if (!is_null) {
+            malformed(scan);
+        }
+        return is_null;
+    }
+    to->nulls[row] = 0;
+    if (first == '"') {
+        struct bytes text = {0};
+        if (json_read_string(&scan->json, &text) != STATUS_OK) {
+            malformed(scan);
+            return false;
+        }
+        if (type_is_text(column->type) && text.size <= column->type.length) {
+            to->cells[row].text = text;
+            return true;
+        }
+        return cell_from_text(column, text, scan->sink->arena, &to->cells[row], &scan->error);
+    }
+    if (first == '-' || (first >= '0' && first <= '9')) {
+        return take_number(scan, column, &to->cells[row]);
+    }
+    return take_other(scan, column, first, &to->cells[row]);
+}
+
+/* For all columns that are mapped to it. */
+static bool take_values(struct scan *scan, size_t column)
+{
+    struct json_reader before = scan->json;
+    bool is_good = take_value(scan, column);
+    while ((column = scan->reader->twins[column]) != SIZE_MAX) {
+        scan->json = before;
+        is_good &= take_value(scan, column);
+    }
+    return is_good;
+}
+
+/* ---- objects ---- */
+
+static bool take_object(struct scan *scan, const struct member *members);
+
+/* A value that fails its column does not end the record: what is behind it must be read. */
+static bool take_member(struct scan *scan, const struct member *member)
+{
+    struct json_reader before = scan->json;
+    if (member->column != SIZE_MAX && !take_values(scan, member->column) &&
+        scan->error.name[0] == 'M') {
+        return false;
+    }
+    if (!member->members && !member->is_list) {
+        return true;
+    }
+    scan->json = before;
+    uint8_t first = json_peek(&scan->json);
+    if (member->is_list) {
+        const uint8_t *from = scan->json.at;
+        if (member->whole != SIZE_MAX) {
+            (void)take_values(scan, member->whole);
+            scan->json = before;
+        }
+        if (json_skip(&scan->json) != STATUS_OK) {
+            malformed(scan);
+            return false;
+        }
+        if (first == '[' && member->members) {
+            scan->list = member;
+            scan->elements = bytes_of(from, (size_t)(scan->json.at - from));
+        }
+        return true;
+    }
+    if (first != '{') {
+        bool is_skipped = json_skip(&scan->json) == STATUS_OK;
+        if (!is_skipped) {
+            malformed(scan);
+        }
+        return is_skipped;
+    }
+    return take_object(scan, member->members);
+}
+
+/* Whether the member that is expected next stands there. */
+static bool take_guess(struct json_reader *json, const struct member *guess)
+{
+    bool is_there = (size_t)(json->end - json->at) > guess->quoted.size &&
+                    memcmp(json->at, guess->quoted.data, guess->quoted.size) == 0;
+    json->at += is_there ? guess->quoted.size : 0;
+    return is_there;
+}
+
+static bool take_object(struct scan *scan, const struct member *members)
+{
+    const struct member *guess = members; /* records have their members in the same order */
+    if (!json_take(&scan->json, '{')) {
+        malformed(scan);
+        return false;
+    }
+    if (json_take(&scan->json, '}')) {
+        return true;
+    }
+    do {
+        struct bytes name = {0};
+        const struct member *member = guess;
+        if (guess && take_guess(&scan->json, guess)) {
+            name = guess->name;
+        } else if (json_read_name(&scan->json, &name) != STATUS_OK) {
+            malformed(scan);
+            return false;
+        }
+        if (!member || (name.data != member->name.data && !bytes_equal(member->name, name))) {
+            for (member = members; member && !bytes_equal(member->name, name);) {
+                member = member->next;
+            }
+        }
+        guess = member ? member->next : guess;
+        if (member ? !take_member(scan, member) : json_skip(&scan->json) != STATUS_OK) {
+            malformed(scan);
+            return false;
+        }
+    } while (json_take(&scan->json, ','));
+    if (!json_take(&scan->json, '}')) {
+        malformed(scan);
+        return false;
+    }
+    return true;
+}
+
+/* ---- rows ---- */
+
+static void end_row(struct scan *scan)
+{
+    bool is_good = !scan->error.name && nulls_are_allowed(scan->reader, scan->sink, &scan->error);
+    if (is_good) {
+        scan->sink->row(scan->sink->context);
+    } else {
+        scan->sink->error(scan->sink->context, &scan->error);
+    }
+    scan->error.name = NULL;
+}
+
+/* The row that was given last, again: columns outside the list are repeated. */
+static void repeat(struct scan *scan, const union cell *cells, const uint8_t *nulls)
+{
+    size_t row = scan->sink->batch->count;
+    for (size_t i = 0; i < scan->reader->count; i++) {
+        struct column *to = &scan->sink->batch->columns[scan->sink->first + i];
+        to->cells[row] = cells[i];
+        to->nulls[row] = nulls[i];
+    }
+}
+
+/* A row for each element; for an empty list one with NULLs. */
+static void unfold(struct scan *scan)
+{
+    size_t count = scan->reader->count, row = scan->sink->batch->count;
+    union cell *cells = arena_take(scan->sink->arena, count * sizeof(*cells));
+    uint8_t *nulls = arena_take(scan->sink->arena, count + 1);
+    const struct member *list = scan->list;
+    if (!cells || !nulls) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct column *column = &scan->sink->batch->columns[scan->sink->first + i];
+        cells[i] = column->cells[row];
+        nulls[i] = column->nulls[row];
+    }
+    scan->json.at = scan->elements.data;
+    scan->json.end = scan->elements.data + scan->elements.size;
+    (void)json_take(&scan->json, '[');
+    if (json_peek(&scan->json) == ']') {
+        end_row(scan);
+        return;
+    }
+    do {
+        repeat(scan, cells, nulls);
+        if (json_peek(&scan->json) == '{') {
+            (void)take_object(scan, list->members);
+        } else if (json_skip(&scan->json) != STATUS_OK) {
+            return;
+        }
+        end_row(scan);
+    } while (json_take(&scan->json, ','));
+}
+
+/* Several objects one after another are several rows. */
+void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
+{
+    struct scan scan = {
+        .reader = reader,
+        .sink = sink,
+        .json = {record.data, record.data + record.size, sink->arena, 0, JSON_DEPTH_MAX},
+        .begin = record.data,
+    };
+    do {
+        for (size_t i = 0; i < reader->count; i++) {
+            sink->batch->columns[sink->first + i].nulls[sink->batch->count] = 1;
+        }
+        scan.list = NULL;
+        bool is_whole;
+        if (reader->root.is_list ||
+            json_peek(&scan.json) != '{') { /* "$" itself is the value, or a list */
+            is_whole = take_member(&scan, &reader->root);
+            is_whole &= is_whole && (reader->root.column != SIZE_MAX || scan.list);
+        } else {
+            struct json_reader before = scan.json;
+            is_whole = take_object(&scan, reader->root.members);
+            if (is_whole && reader->root.column != SIZE_MAX) {
+                scan.json = before;
+                is_whole = take_values(&scan, reader->root.column);
+            }
+        }
+        if (!is_whole) {
+            malformed(&scan);
+            end_row(&scan);
+            return;
+        }
+        const uint8_t *behind = scan.json.at;
+        if (scan.list) {
+            unfold(&scan);
+        } else {
+            end_row(&scan);
+        }
+        scan.json.at = behind;
+        scan.json.end = record.data + record.size;
+    } while (json_peek(&scan.json) != 0);
+}

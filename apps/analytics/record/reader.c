@@ -1,0 +1,228 @@
+#include <stdio.h>
+
+#include "apps/analytics/record/internal.h"
+#include "base/text.h"
+
+bool coercion(const struct record_column *column, struct bytes value, struct record_error *error)
+{
+    char type[TYPE_TEXT_BYTES];
+    type_print(column->type, type);
+    error->name = "COERCION";
+    (void)snprintf(error->text, sizeof(error->text),
+                   "column \"%.*s\" is %s, which cannot hold %.*s%s", NAME_ARGUMENTS(column->name),
+                   type, (int)(value.size > 60 ? 60 : value.size), (const char *)value.data,
+                   value.size > 60 ? "…" : "");
+    return false;
+}
+
+/* X'3F' */
+static bool binary_of(struct bytes text, struct arena *arena, union cell *out)
+{
+    if (text.size < 3 || (text.data[0] | 0x20) != 'x' || text.data[1] != '\'' ||
+        text.data[text.size - 1] != '\'' || text.size % 2 == 0) {
+        return false;
+    }
+    size_t size = (text.size - 3) / 2;
+    uint8_t *bytes = arena_take_bytes(arena, size);
+    for (size_t i = 0; bytes && i < size * 2; i++) {
+        uint8_t c = text.data[2 + i] | 0x20;
+        int digit = c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= '0' && c <= '9' ? c - '0' : -1;
+        if (digit < 0) {
+            return false;
+        }
+        bytes[i / 2] = (uint8_t)(i % 2 == 0 ? digit << 4 : bytes[i / 2] | digit);
+    }
+    out->text = bytes_of(bytes, size);
+    return bytes != NULL;
+}
+
+bool cell_from_text(const struct record_column *column, struct bytes text, struct arena *arena,
+                    union cell *out, struct record_error *error)
+{
+    if (type_is_binary(column->type)) {
+        return binary_of(text, arena, out) || coercion(column, text, error);
+    }
+    if (column->type.kind == TYPE_BOOLEAN) { /* true in any case of letters; all else is false */
+        static const char word[] = "true";
+        out->integer = text.size == 4;
+        for (size_t i = 0; out->integer && i < 4; i++) {
+            out->integer = (text.data[i] | 0x20) == (uint8_t)word[i];
+        }
+        return true;
+    }
+    enum convert result =
+        cell_convert(type_of(TYPE_VARCHAR), (union cell){.text = text}, column->type, arena, out);
+    return result == CONVERT_OK || coercion(column, text, error);
+}
+
+bool nulls_are_allowed(const struct record_reader *reader, const struct record_sink *sink,
+                       struct record_error *error)
+{
+    for (size_t i = 0; i < reader->count; i++) {
+        const struct column *column = &sink->batch->columns[sink->first + i];
+        if (reader->columns[i].not_null && column->nulls[sink->batch->count]) {
+            error->name = "COERCION";
+            (void)snprintf(error->text, sizeof(error->text),
+                           "column \"%.*s\" is NOT NULL, but has no value",
+                           NAME_ARGUMENTS(reader->columns[i].name));
+            return false;
+        }
+    }
+    return true;
+}
+
+void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
+{
+    record = record.data ? utf8_unmarked(record) : bytes_of("", 0);
+    if (reader->format.kind == RECORD_CSV) {
+        csv_record(reader, record, sink);
+    } else {
+        json_record(reader, record, sink);
+    }
+}
+
+/* ---- paths ---- */
+
+struct path {
+    struct bytes rest;
+    struct place place;
+    struct sql_errors *errors;
+};
+
+static struct member *path_fail(struct path *path, const char *text)
+{
+    sql_error_add(path->errors, path->place, "write it as '$.price', '$.a.b' or '$.list[0:].x'",
+                  "%s", text);
+    return NULL;
+}
+
+static struct member *member_of(struct arena *arena, struct member *parent, struct bytes name)
+{
+    struct member **end = &parent->members;
+    for (; *end; end = &(*end)->next) {
+        if (bytes_equal((*end)->name, name)) {
+            return *end;
+        }
+    }
+    *end = arena_take(arena, sizeof(**end));
+    if (*end) {
+        (*end)->name = name;
+        (*end)->quoted = arena_format(arena, "\"%.*s\":", (int)name.size, (const char *)name.data);
+        (*end)->column = (*end)->whole = SIZE_MAX;
+    }
+    return *end;
+}
+
+/* ".name", "['name']" or "[\"name\"]" */
+static struct bytes path_name(struct path *path)
+{
+    const uint8_t *from = path->rest.data;
+    size_t size = path->rest.size, at = 1;
+    bool is_bracket = from[0] == '[';
+    if (is_bracket) {
+        uint8_t quote = size > 1 ? from[1] : 0;
+        const uint8_t *end = size > 2 ? memchr(from + 2, quote, size - 2) : NULL;
+        if ((quote != '\'' && quote != '"') || !end || end + 1 == from + size || end[1] != ']') {
+            return bytes_of(NULL, 0);
+        }
+        path->rest = bytes_of(end + 2, size - (size_t)(end + 2 - from));
+        return bytes_of(from + 2, (size_t)(end - from - 2));
+    }
+    while (at < size && from[at] != '.' && from[at] != '[') {
+        at++;
+    }
+    path->rest = bytes_of(from + at, size - at);
+    return bytes_of(from + 1, at - 1);
+}
+
+/* The member that "$.a.b" names, made on the way. */
+static struct member *walk(struct arena *arena, struct member *from, struct path *path,
+                           bool *out_in_list)
+{
+    struct member *at = from;
+    while (at && path->rest.size > 0) {
+        static const char list[] = "[0:]";
+        size_t length = sizeof(list) - 1;
+        if (path->rest.size >= length && memcmp(path->rest.data, list, length) == 0) {
+            if (*out_in_list || (at->members && !at->is_list)) {
+                return path_fail(path, "only one list of a record can be unfolded");
+            }
+            *out_in_list = at->is_list = true;
+            path->rest = bytes_of(path->rest.data + length, path->rest.size - length);
+            continue;
+        }
+        struct bytes name = path->rest.data[0] == '.' || path->rest.data[0] == '['
+                                ? path_name(path)
+                                : bytes_of(NULL, 0);
+        if (name.size == 0) {
+            return path_fail(path, "this path of a column means nothing");
+        }
+        if (at->is_list && !*out_in_list) {
+            return path_fail(path, "a list's members are named behind [0:]");
+        }
+        at = member_of(arena, at, name);
+    }
+    return at;
+}
+
+static bool map_column(struct arena *arena, struct record_reader *reader, size_t i,
+                       struct path *path)
+{
+    const struct record_column *column = &reader->columns[i];
+    struct member *at = &reader->root;
+    bool in_list = false;
+    struct bytes row_path = reader->format.row_path;
+    if (row_path.size > 1) {
+        path->rest = bytes_of(row_path.data + 1, row_path.size - 1);
+        at = walk(arena, at, path, &in_list);
+    }
+    path->rest = column->path.size > 0 ? bytes_of(column->path.data + 1, column->path.size - 1)
+                                       : bytes_of(NULL, 0);
+    bool is_path = column->path.size == 0 || column->path.data[0] == '$';
+    bool has_row_list = in_list;
+    if (!is_path) {
+        (void)path_fail(path, "a path begins with $");
+        return false;
+    }
+    if (at && column->path.size == 0) {
+        at = member_of(arena, at, column->name);
+    } else if (at) {
+        at = walk(arena, at, path, &in_list);
+    }
+    if (!at) {
+        return false;
+    }
+    if (at->is_list && in_list && !has_row_list) { /* "$.list[0:]" alone: its text */
+        reader->twins[i] = at->whole;
+        at->whole = i;
+        return true;
+    }
+    reader->twins[i] = at->column;
+    at->column = i;
+    if (in_list) {
+        reader->unfolded[reader->unfolded_count++] = i;
+    }
+    return true;
+}
+
+struct record_reader *record_reader_new(struct arena *arena, const struct record_format *format,
+                                        const struct record_column *columns, size_t count,
+                                        struct place place, struct sql_errors *errors)
+{
+    struct record_reader *reader = arena_take(arena, sizeof(*reader));
+    if (!reader) {
+        return NULL;
+    }
+    *reader = (struct record_reader){.format = *format, .columns = columns, .count = count};
+    reader->root.column = reader->root.whole = SIZE_MAX;
+    reader->unfolded = arena_take(arena, (count + 1) * sizeof(size_t));
+    reader->twins = arena_take(arena, (count + 1) * sizeof(size_t));
+    struct path path = {.place = place, .errors = errors};
+    for (size_t i = 0;
+         reader->unfolded && reader->twins && format->kind == RECORD_JSON && i < count; i++) {
+        if (!map_column(arena, reader, i, &path)) {
+            return NULL;
+        }
+    }
+    return reader->unfolded && reader->twins ? reader : NULL;
+}

@@ -1,0 +1,231 @@
+#include "apps/analytics/task/errors.h"
+#include "base/array.h"
+
+#include <stdlib.h>
+
+enum { MESSAGE_BYTES = 512, DATA_BYTES = 24576 };
+
+/* Columns of the stream, behind time and key. */
+enum {
+    ERROR_TIME = COLUMN_FIRST,
+    ERROR_LEVEL,
+    ERROR_NAME,
+    MESSAGE,
+    DATA_ROWTIME,
+    DATA_ROW,
+    PUMP_NAME,
+    WIDTH
+};
+
+struct entry {
+    struct entry *next;
+    int64_t time;
+    size_t number;
+    const char *name, *pump;
+    struct bytes message, data; /* data in hexadecimal */
+};
+
+struct errors {
+    struct op *stream;
+    struct batch *batch;
+    struct arena texts;
+    struct entry *first;
+    size_t count;
+    struct error_tally own, *tally;
+};
+
+struct errors *errors_new(struct arena *arena, struct plan *plan)
+{
+    struct errors *errors = arena_take(arena, sizeof(*errors));
+    struct batch *batch = batch_new(arena, WIDTH);
+    for (size_t i = 0; errors && i < plan->stream_count; i++) {
+        if (plan->streams[i].kind == STREAM_ERRORS) {
+            errors->stream = plan->streams[i].op;
+        }
+    }
+    if (errors) {
+        errors->batch = batch;
+        errors->tally = &errors->own;
+    }
+    return batch ? errors : NULL;
+}
+
+void errors_release(struct errors *errors)
+{
+    arena_release(&errors->texts);
+}
+
+void errors_use_tally(struct errors *errors, struct error_tally *tally)
+{
+    errors->tally = tally;
+}
+
+static struct bytes hex(struct arena *arena, struct bytes data)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    size_t size = data.size > DATA_BYTES ? DATA_BYTES : data.size;
+    uint8_t *out = arena_take_bytes(arena, size * 2 + 1);
+    for (size_t i = 0; out && i < size; i++) {
+        out[2 * i] = (uint8_t)digits[data.data[i] >> 4];
+        out[2 * i + 1] = (uint8_t)digits[data.data[i] & 15];
+    }
+    return bytes_of(out, out ? size * 2 : 0);
+}
+
+static void push(struct errors *errors, int64_t time, const char *name, struct bytes message,
+                 struct bytes data, const char *pump)
+{
+    struct entry *entry = arena_take(&errors->texts, sizeof(*entry));
+    if (entry) {
+        *entry = (struct entry){errors->first, time, errors->count++, name, pump, message, data};
+        errors->first = entry;
+    }
+}
+
+/* The second before is over: its row with the number of those that were left out. */
+static void close_second(struct errors *errors, struct error_kind *kind)
+{
+    if (kind->count > ERRORS_A_SECOND) {
+        uint64_t more = kind->count - ERRORS_A_SECOND;
+        struct bytes message =
+            arena_format(&errors->texts, "%llu more within this second", (unsigned long long)more);
+        push(errors, kind->second * MS_SECOND + MS_SECOND - 1, kind->name, message,
+             bytes_of(NULL, 0), "");
+    }
+    kind->count = 0;
+}
+
+/* Whether one more of the name is shown. */
+static bool is_shown(struct errors *errors, const char *name, int64_t time)
+{
+    struct error_kind *kind = errors->tally->kinds;
+    int64_t second = floor_to(time, MS_SECOND) / MS_SECOND;
+    while (kind < errors->tally->kinds + ERROR_KINDS - 1 && kind->name &&
+           strcmp(kind->name, name) != 0) {
+        kind++;
+    }
+    if (kind->second != second) {
+        close_second(errors, kind);
+    }
+    kind->name = name;
+    kind->second = second;
+    return ++kind->count <= ERRORS_A_SECOND;
+}
+
+void errors_add_record(struct errors *errors, const struct record_error *error, int64_t time,
+                       struct bytes record)
+{
+    if (is_shown(errors, error->name, time)) {
+        push(errors, time, error->name, arena_copy(&errors->texts, bytes_of_string(error->text)),
+             hex(&errors->texts, record), "");
+    }
+}
+
+/* The values of the row, with commas between them. */
+static struct bytes row_text(struct arena *arena, const struct flow_fault *fault)
+{
+    struct buf text = {0};
+    bool is_known = fault->at->types && fault->at->width == fault->batch->width;
+    const char *comma = "";
+    for (size_t i = COLUMN_FIRST; is_known && i < fault->batch->width && text.size < DATA_BYTES;
+         i++) {
+        if (fault->at->shown && !fault->at->shown[i]) {
+            continue;
+        }
+        char room[CELL_TEXT_BYTES];
+        const struct column *column = &fault->batch->columns[i];
+        struct bytes value = column->nulls[fault->row]
+                                 ? bytes_of(NULL, 0)
+                                 : cell_text(fault->at->types[i], column->cells[fault->row], room);
+        status_ignore(buf_append(&text, comma, strlen(comma)),
+                      "the row is shown as far as memory allows");
+        status_ignore(buf_append(&text, value.data, value.size), "the same");
+        comma = ",";
+    }
+    struct bytes out = hex(arena, buf_bytes(&text));
+    buf_release(&text);
+    return out;
+}
+
+void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
+{
+    static const char *const texts[] = {
+        [FAULT_DIVIDE_BY_ZERO] = "division by zero",
+        [FAULT_OVERFLOW] = "the result does not fit its type",
+        [FAULT_INVALID_ARGUMENT] = "this value has no meaning here",
+        [FAULT_LATE_ROW] = "the row's time is before that of the row before",
+    };
+    const char *name = fault_name(fault->fault);
+    int64_t time = batch_time(fault->batch, fault->row);
+    if (!is_shown(errors, name, time)) {
+        return;
+    }
+    uint32_t line = fault->where ? fault->where->line : fault->at->line;
+    uint32_t column = fault->where ? fault->where->column : 1;
+    struct bytes message =
+        arena_format(&errors->texts, "line %u, column %u: %s", line, column, texts[fault->fault]);
+    push(errors, time, name, message, row_text(&errors->texts, fault), fault->at->pump);
+}
+
+/* ---- out ---- */
+
+static int compare(const void *left, const void *right)
+{
+    const struct entry *a = *(struct entry *const *)left, *b = *(struct entry *const *)right;
+    int order = (a->time > b->time) - (a->time < b->time);
+    return order ? order : (a->number > b->number) - (a->number < b->number);
+}
+
+static void put_text(struct column *column, size_t row, struct bytes text)
+{
+    column->cells[row].text = text;
+    column->nulls[row] = text.data == NULL;
+}
+
+static void put(struct errors *errors, const struct entry *entry)
+{
+    struct batch *batch = errors->batch;
+    size_t row = batch->count++;
+    const size_t times[] = {COLUMN_TIME, ERROR_TIME, DATA_ROWTIME};
+    for (int i = 0; i < 3; i++) {
+        batch->columns[times[i]].cells[row].integer = entry->time;
+    }
+    put_text(&batch->columns[COLUMN_KEY], row, bytes_of_string(entry->name));
+    put_text(&batch->columns[ERROR_LEVEL], row, bytes_of_string("ERROR"));
+    put_text(&batch->columns[ERROR_NAME], row, bytes_of_string(entry->name));
+    put_text(&batch->columns[MESSAGE], row, entry->message);
+    put_text(&batch->columns[DATA_ROW], row, entry->data);
+    put_text(&batch->columns[PUMP_NAME], row, bytes_of_string(entry->pump));
+    if (batch->count == BATCH_ROWS) {
+        operator_push(errors->stream, 0, batch);
+        batch->count = 0;
+    }
+}
+
+bool errors_flush(struct errors *errors)
+{
+    size_t count = errors->count;
+    if (count == 0) {
+        return false;
+    }
+    /* What reads the stream may fail in turn: that comes with the next flush. */
+    struct arena texts = errors->texts;
+    struct entry *entry = errors->first;
+    errors->texts = (struct arena){0};
+    errors->first = NULL;
+    errors->count = 0;
+    struct entry **sorted = arena_take(&texts, count * sizeof(struct entry *));
+    for (size_t i = 0; sorted && i < count; i++, entry = entry->next) {
+        sorted[i] = entry;
+    }
+    if (sorted) {
+        array_sort(sorted, count, sizeof(*sorted), compare);
+        for (size_t i = 0; i < count; i++) {
+            put(errors, sorted[i]);
+        }
+        operator_push(errors->stream, 0, errors->batch);
+        errors->batch->count = 0;
+    }
+    arena_release(&texts);
+    return true;
+}

@@ -1,0 +1,284 @@
+#include "apps/analytics/task/task.h"
+
+#include <stdlib.h>
+
+#include "apps/analytics/scratch/scratch.h"
+
+struct feed { /* of an input */
+    struct task *task;
+    size_t number;
+    struct batch *batch;
+    struct arena texts;
+    struct task_record record; /* that is being read */
+};
+
+struct task {
+    struct plan *plan;
+    struct arena arena;
+    struct feed *feeds;
+    struct errors *errors;
+    int64_t now;
+    bool is_by_shard;
+    struct task_counts counts;
+    void (*output)(void *context, size_t stream, const struct batch *rows);
+    void *context;
+};
+
+/* ---- what operators say ---- */
+
+static void on_output(void *context, size_t stream, const struct batch *rows)
+{
+    struct task *task = context;
+    task->output(task->context, stream, rows);
+}
+
+static void on_fault(void *context, const struct flow_fault *fault)
+{
+    struct task *task = context;
+    if (fault->fault == FAULT_MEMORY) {
+        flow_fail(&task->plan->flow, "out of memory");
+        return;
+    }
+    task->counts.errors++;
+    errors_add_fault(task->errors, fault);
+}
+
+struct task *task_new(struct plan *plan, const struct task_limits *limits,
+                      void (*output)(void *context, size_t stream, const struct batch *rows),
+                      void *context)
+{
+    struct task *task = calloc(1, sizeof(*task));
+    if (!task) {
+        return NULL;
+    }
+    task->plan = plan;
+    task->now = INT64_MIN;
+    task->output = output;
+    task->context = context;
+    task->feeds = arena_take(&task->arena, (plan->input_count + 1) * sizeof(struct feed));
+    task->errors = errors_new(&task->arena, plan);
+    for (size_t i = 0; task->feeds && i < plan->input_count; i++) {
+        const struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
+        task->feeds[i] = (struct feed){task, i, batch_new(&task->arena, stream->width), {0}, {0}};
+    }
+    if (limits->scratch) {
+        plan->flow.scratch = scratch_new(limits->scratch, limits->scratch_max);
+    }
+    if (task->arena.failed || (limits->scratch && !plan->flow.scratch)) {
+        task_free(task);
+        return NULL;
+    }
+    plan->flow.limit = limits->memory;
+    plan->flow.output = on_output;
+    plan->flow.fault = on_fault;
+    plan->flow.context = task;
+    return task;
+}
+
+void task_free(struct task *task)
+{
+    if (task) {
+        for (size_t i = 0; task->feeds && i < task->plan->input_count; i++) {
+            arena_release(&task->feeds[i].texts);
+        }
+        if (task->errors) {
+            errors_release(task->errors);
+        }
+        arena_release(&task->arena);
+        free(task);
+    }
+}
+
+/* By shard, also those of what reads the error stream: they are not the next shard's. */
+static void flush_errors(struct task *task)
+{
+    while (errors_flush(task->errors) && task->is_by_shard) {
+    }
+}
+
+/* ---- time ---- */
+
+static void tell_time(struct task *task, int64_t now)
+{
+    for (size_t i = 0; i < task->plan->operator_count; i++) {
+        operator_time(task->plan->operators[i], now);
+    }
+}
+
+static int64_t next_time(const struct task *task)
+{
+    int64_t next = TIME_NEVER;
+    for (size_t i = 0; i < task->plan->operator_count; i++) {
+        int64_t own = operator_next_time(task->plan->operators[i]);
+        next = own < next ? own : next;
+    }
+    return next;
+}
+
+/* Where ways meet, everything happens in the order of its time: each window's end by itself. */
+static void advance(struct task *task, int64_t now)
+{
+    if (task->plan->needs_order) {
+        for (int64_t next = next_time(task);
+             next <= now && next != TIME_NEVER && !task->plan->flow.failed;
+             next = next_time(task)) {
+            tell_time(task, next);
+            flush_errors(task);
+        }
+    }
+    tell_time(task, now);
+}
+
+/* ---- records ---- */
+
+static void flush(struct feed *feed)
+{
+    if (feed->batch->count > 0) {
+        const struct plan *plan = feed->task->plan;
+        operator_push(plan->streams[plan->inputs[feed->number].stream].op, 0, feed->batch);
+        feed->batch->count = 0;
+    }
+}
+
+static void on_row(void *context)
+{
+    struct feed *feed = context;
+    struct batch *batch = feed->batch;
+    size_t row = batch->count, hidden = batch->width - 2;
+    const struct task_record *record = &feed->record;
+    const struct bytes texts[] = {record->key, record->sequence_number, record->shard};
+    const size_t places[] = {COLUMN_KEY, hidden, hidden + 1};
+    batch->columns[COLUMN_TIME].cells[row].integer = record->time_ms;
+    batch->origins[row] = record->origin;
+    for (int i = 0; i < 3; i++) {
+        batch->columns[places[i]].cells[row].text = texts[i];
+        batch->columns[places[i]].nulls[row] = texts[i].data == NULL;
+    }
+    if (feed->task->plan->needs_order || ++batch->count == BATCH_ROWS) {
+        batch->count = feed->task->plan->needs_order ? 1 : BATCH_ROWS;
+        flush(feed);
+    }
+}
+
+static void on_error(void *context, const struct record_error *error)
+{
+    struct feed *feed = context;
+    feed->task->counts.errors++;
+    errors_add_record(feed->task->errors, error, feed->record.time_ms, feed->record.data);
+}
+
+void task_put(struct task *task, size_t input, const struct task_record *record)
+{
+    struct feed *feed = &task->feeds[input];
+    if (task->plan->flow.failed) {
+        return;
+    }
+    if (task->plan->needs_order && record->time_ms > task->now) {
+        advance(task, record->time_ms);
+    }
+    task->now = record->time_ms;
+    task->counts.records++;
+    feed->record = *record;
+    struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row, on_error, feed};
+    record_read(task->plan->inputs[input].reader, record->data, &sink);
+    if (task->plan->needs_order) { /* their place among other rows must not depend on rounds */
+        flush_errors(task);
+    }
+}
+
+void task_settle(struct task *task, int64_t now_ms)
+{
+    for (size_t i = 0; i < task->plan->input_count; i++) {
+        flush(&task->feeds[i]);
+        if (task->feeds[i].texts.chunks) {
+            arena_release(&task->feeds[i].texts);
+        }
+    }
+    if (now_ms != INT64_MIN) {
+        advance(task, now_ms);
+    }
+    flush_errors(task);
+}
+
+void task_turn(struct task *task, struct error_tally *tally)
+{
+    task->is_by_shard = !task->plan->has_state;
+    task_settle(task, INT64_MIN);
+    if (task->is_by_shard) {
+        errors_use_tally(task->errors, tally);
+    }
+}
+
+void task_finish(struct task *task)
+{
+    task_settle(task, task->now);
+    if (task->plan->needs_order) {
+        advance(task, TIME_NEVER - 1);
+    }
+    for (size_t i = 0; i < task->plan->operator_count; i++) {
+        operator_finish(task->plan->operators[i]);
+    }
+    flush_errors(task);
+}
+
+/* ---- reference tables ---- */
+
+struct filling {
+    struct task *task;
+    struct reference *rows;
+    struct batch *batch;
+    struct bytes record;
+};
+
+static void on_table_row(void *context)
+{
+    struct filling *filling = context;
+    filling->batch->columns[COLUMN_TIME].nulls[0] = filling->batch->columns[COLUMN_KEY].nulls[0] =
+        1;
+    filling->batch->count = 1;
+    if (!reference_add(filling->rows, filling->batch)) {
+        flow_fail(&filling->task->plan->flow, "out of memory");
+    }
+    filling->batch->count = 0;
+}
+
+static void on_table_error(void *context, const struct record_error *error)
+{
+    struct filling *filling = context;
+    filling->task->counts.errors++;
+    errors_add_record(filling->task->errors, error, 0, filling->record);
+}
+
+void task_put_table(struct task *task, size_t number, struct bytes record)
+{
+    struct plan_table *table = &task->plan->tables[number];
+    struct arena texts = {0};
+    struct filling filling = {task, table->rows, batch_new(&texts, COLUMN_FIRST + table->count),
+                              record};
+    struct flow *flow = &task->plan->flow;
+    if (filling.batch) {
+        struct record_sink sink = {filling.batch, COLUMN_FIRST,   &texts,
+                                   on_table_row,  on_table_error, &filling};
+        record_read(table->reader, record, &sink);
+    }
+    arena_release(&texts);
+    if (flow->limit != 0 && reference_bytes(table->rows) > flow->limit) {
+        flow_fail(flow, "reference table \"%.*s\" needs more than %zu MiB",
+                  NAME_ARGUMENTS(table->name), flow->limit >> 20);
+    }
+}
+
+const char *task_failure(const struct task *task)
+{
+    return task->plan->flow.failed ? task->plan->flow.reason : NULL;
+}
+
+struct task_counts task_counts(const struct task *task)
+{
+    return task->counts;
+}
+
+int64_t task_time(const struct task *task)
+{
+    return task->now;
+}

@@ -1,0 +1,72 @@
+/* Runs an application: records in, rows out, in an order that nothing but the records decides.
+ *
+ * The core is pure and belongs to one thread. `replay` and live queries run the same code. */
+#pragma once
+
+#include "apps/analytics/plan/plan.h"
+#include "apps/analytics/task/errors.h"
+
+enum { TASK_MEMORY_DEFAULT = 256 * 1024 * 1024 };
+#define TASK_SCRATCH_DEFAULT (UINT64_C(16) << 30)
+
+/* A record of a stream. All is borrowed until task_settle(). */
+struct task_record {
+    int64_t time_ms; /* when it arrived; must not go back, but behind task_turn() */
+    uint32_t origin; /* its place among the records of that time, from 1; 0: nobody asks */
+    struct bytes key, data;
+    struct bytes sequence_number, shard;
+};
+
+struct task_counts {
+    uint64_t records, errors;
+};
+
+/* What an application's windows may take. */
+struct task_limits {
+    size_t memory;        /* bytes; 0: no limit */
+    const char *scratch;  /* a folder for what does not fit; NULL: then it fails */
+    uint64_t scratch_max; /* bytes there */
+};
+
+struct task;
+
+/* `output` gets the rows of the streams that the plan exports; they are borrowed for the call. Rows of
+ * one stream come in the order of their times. NULL: out of memory. */
+struct task *task_new(struct plan *plan, const struct task_limits *limits,
+                      void (*output)(void *context, size_t stream, const struct batch *rows),
+                      void *context);
+void task_free(struct task *task); /* the plan stays; NULL is fine */
+
+void task_put(struct task *task, size_t input, const struct task_record *record);
+
+/* A record of a reference table, before all others. Errors go to the error stream. */
+void task_put_table(struct task *task, size_t number, struct bytes record);
+
+/* All records before `now_ms` are there: handles them, and ends the windows that end until then. */
+void task_settle(struct task *task, int64_t now_ms);
+
+/* Gives the rows of all records so far, since those of another shard follow. Without state, time may
+ * then go back, and errors are counted in `tally`, which is that shard's own and borrowed. */
+void task_turn(struct task *task, struct error_tally *tally);
+
+/* There will be no more: ends every window. */
+void task_finish(struct task *task);
+
+/* NULL: it is well. Else it cannot go on, and this says why. */
+const char *task_failure(const struct task *task);
+struct task_counts task_counts(const struct task *task);
+int64_t task_time(const struct task *task); /* of the last record; INT64_MIN: there was none */
+
+/* ---- replay ---- */
+
+/* Runs the lines of a replay file and writes a line for each row of the exported streams. */
+struct replay;
+/* `write` gets whole lines, borrowed for the call; false ends the replay. */
+struct replay *replay_new(struct plan *plan, const struct task_limits *limits,
+                          bool (*write)(void *context, struct bytes lines), void *context);
+void replay_free(struct replay *replay);
+
+/* Whole lines. What they give is written, by its times. False: replay_error() says why; "": `write` did. */
+bool replay_lines(struct replay *replay, struct bytes lines);
+bool replay_end(struct replay *replay);
+const char *replay_error(const struct replay *replay);

@@ -1,0 +1,31 @@
+/* Words, numbers and signs of SQL text. Private to apps/analytics/text. */
+#pragma once
+
+#include "apps/analytics/text/text.h"
+
+enum token_kind {
+    TOKEN_END,
+    TOKEN_NAME,   /* `text` in upper case */
+    TOKEN_QUOTED, /* "a name", without its quotes */
+    TOKEN_NUMBER,
+    TOKEN_TEXT, /* 'text', without its quotes */
+    TOKEN_SIGN,
+};
+
+struct token {
+    enum token_kind kind;
+    struct place place;
+    struct bytes text;
+};
+
+struct lexer {
+    struct bytes code;
+    struct arena *arena;
+    struct sql_errors *errors;
+    size_t at;
+    uint32_t line, column;
+    bool failed;
+};
+
+/* TOKEN_END at the end and after an error, which it has added. */
+struct token lexer_next(struct lexer *lexer);

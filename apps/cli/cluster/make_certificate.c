@@ -1,0 +1,201 @@
+#include "apps/cli/cluster/make_certificate.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <openssl/evp.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+
+#include "base/cleanup.h"
+
+enum { PATH_BYTES = 1024, SERIAL_BYTES = 16, AUTHORITY_DAYS = 3650, VERSION_3 = 2 };
+
+struct authority {
+    X509 *certificate;
+    EVP_PKEY *key;
+};
+
+static void close_file(FILE **file)
+{
+    if (*file != NULL) {
+        (void)fclose(*file);
+    }
+}
+
+static void free_certificate(X509 **certificate)
+{
+    X509_free(*certificate);
+}
+
+static void free_key(EVP_PKEY **key)
+{
+    EVP_PKEY_free(*key);
+}
+
+static FILE *open_new(const char *dir, const char *name, const char *end, char path[PATH_BYTES])
+{
+    (void)snprintf(path, PATH_BYTES, "%s/%s.%s", dir, name, end);
+    (void)unlink(path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return fd < 0 ? NULL : fdopen(fd, "w");
+}
+
+static enum status write_pair(const char *dir, const char *name, X509 *certificate, EVP_PKEY *key,
+                              struct error *error)
+{
+    char path[PATH_BYTES];
+    AUTO(close_file) FILE *key_file = open_new(dir, name, "key", path);
+    if (key_file == NULL || PEM_write_PrivateKey(key_file, key, NULL, NULL, 0, NULL, NULL) != 1 ||
+        fflush(key_file) != 0) {
+        return error_set(error, STATUS_IO, "%s: cannot be written: %s", path, strerror(errno));
+    }
+    AUTO(close_file) FILE *file = open_new(dir, name, "crt", path);
+    if (file == NULL || PEM_write_X509(file, certificate) != 1 || fflush(file) != 0) {
+        return error_set(error, STATUS_IO, "%s: cannot be written: %s", path, strerror(errno));
+    }
+    return STATUS_OK;
+}
+
+static X509 *read_certificate(const char *dir, const char *name)
+{
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof(path), "%s/%s.crt", dir, name);
+    AUTO(close_file) FILE *file = fopen(path, "re");
+    return file == NULL ? NULL : PEM_read_X509(file, NULL, NULL, NULL);
+}
+
+static bool add_extension(X509 *certificate, X509 *issuer, int nid, const char *value)
+{
+    X509V3_CTX context;
+    X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &context, nid, value);
+    bool good = extension != NULL && X509_add_ext(certificate, extension, -1) == 1;
+    X509_EXTENSION_free(extension);
+    return good;
+}
+
+/* With all but its extensions and signature; NULL: out of memory or randomness. */
+static X509 *begin(const char *name, EVP_PKEY *key, uint32_t days)
+{
+    X509 *certificate = X509_new();
+    uint8_t serial[SERIAL_BYTES] = {0};
+    BIGNUM *number = NULL;
+    X509_NAME *subject = certificate == NULL ? NULL : X509_get_subject_name(certificate);
+    bool good = subject != NULL && RAND_bytes(serial, sizeof(serial)) == 1;
+    serial[0] &= 0x7f;
+    number = good ? BN_bin2bn(serial, sizeof(serial), NULL) : NULL;
+    good = number != NULL && X509_set_version(certificate, VERSION_3) == 1 &&
+           BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate)) != NULL &&
+           X509_gmtime_adj(X509_getm_notBefore(certificate), -3600) != NULL &&
+           X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL) != NULL &&
+           X509_set_pubkey(certificate, key) == 1 &&
+           X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const uint8_t *)name, -1, -1,
+                                      0) == 1;
+    BN_free(number);
+    if (!good) {
+        X509_free(certificate);
+        return NULL;
+    }
+    return certificate;
+}
+
+/* ---- the authority ---- */
+
+static enum status make_authority(struct authority *authority, const char *dir, const char *cluster,
+                                  struct error *error)
+{
+    char name[64];
+    (void)snprintf(name, sizeof(name), "weir %s", cluster);
+    authority->key = EVP_EC_gen("P-256");
+    authority->certificate =
+        authority->key == NULL ? NULL : begin(name, authority->key, AUTHORITY_DAYS);
+    X509 *own = authority->certificate;
+    if (own == NULL || X509_set_issuer_name(own, X509_get_subject_name(own)) != 1 ||
+        !add_extension(own, own, NID_basic_constraints, "critical,CA:TRUE") ||
+        !add_extension(own, own, NID_key_usage, "critical,keyCertSign,cRLSign") ||
+        !add_extension(own, own, NID_subject_key_identifier, "hash") ||
+        X509_sign(own, authority->key, EVP_sha256()) == 0) {
+        return error_set(error, STATUS_NO_MEMORY, "the authority's certificate cannot be made");
+    }
+    return write_pair(dir, "ca", own, authority->key, error);
+}
+
+enum status authority_open(const char *dir, const char *cluster, struct authority **out,
+                           struct error *error)
+{
+    char path[PATH_BYTES];
+    struct authority *authority = calloc(1, sizeof(*authority));
+    if (authority == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    (void)snprintf(path, sizeof(path), "%s/ca.key", dir);
+    enum status status = STATUS_OK;
+    AUTO(close_file) FILE *file = fopen(path, "re");
+    if (file == NULL && errno == ENOENT) {
+        status = make_authority(authority, dir, cluster, error);
+    } else {
+        authority->key = file == NULL ? NULL : PEM_read_PrivateKey(file, NULL, NULL, NULL);
+        authority->certificate = read_certificate(dir, "ca");
+        if (authority->key == NULL || authority->certificate == NULL) {
+            status =
+                error_set(error, STATUS_INVALID, "%s: cannot be read, or ca.crt beside it", path);
+        }
+    }
+    if (status != STATUS_OK) {
+        authority_close(authority);
+        return status;
+    }
+    *out = authority;
+    return STATUS_OK;
+}
+
+void authority_close(struct authority *authority)
+{
+    if (authority != NULL) {
+        X509_free(authority->certificate);
+        EVP_PKEY_free(authority->key);
+        free(authority);
+    }
+}
+
+/* ---- certificates ---- */
+
+/* One that is there, is of this authority, and holds for long enough. */
+static bool is_good(const struct authority *authority, const char *dir,
+                    const struct certificate_wish *wish)
+{
+    AUTO(free_certificate) X509 *known = read_certificate(dir, wish->name);
+    int days = 0, seconds = 0;
+    return known != NULL && X509_verify(known, authority->key) == 1 &&
+           ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(known)) == 1 &&
+           days >= (int)wish->days / 4;
+}
+
+enum status authority_issue(const struct authority *authority, const char *dir,
+                            const struct certificate_wish *wish, bool *out_made,
+                            struct error *error)
+{
+    if (is_good(authority, dir, wish)) {
+        *out_made = false;
+        return STATUS_OK;
+    }
+    AUTO(free_key) EVP_PKEY *key = EVP_EC_gen("P-256");
+    AUTO(free_certificate) X509 *made = key == NULL ? NULL : begin(wish->name, key, wish->days);
+    X509 *issuer = authority->certificate;
+    if (made == NULL || X509_set_issuer_name(made, X509_get_subject_name(issuer)) != 1 ||
+        !add_extension(made, issuer, NID_basic_constraints, "critical,CA:FALSE") ||
+        !add_extension(made, issuer, NID_key_usage, "critical,digitalSignature") ||
+        !add_extension(made, issuer, NID_ext_key_usage, "serverAuth,clientAuth") ||
+        !add_extension(made, issuer, NID_subject_alt_name, wish->alternatives) ||
+        X509_sign(made, authority->key, EVP_sha256()) == 0) {
+        return error_set(error, STATUS_INVALID, "a certificate cannot be made for %s", wish->name);
+    }
+    *out_made = true;
+    return write_pair(dir, wish->name, made, key, error);
+}

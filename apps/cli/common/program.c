@@ -1,0 +1,435 @@
+#include "apps/cli/common/program.h"
+
+#include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "apps/cli/common/place.h"
+#include "apps/cli/common/usage.h"
+#include "base/clock.h"
+#include "base/descriptors.h"
+#include "base/nearest.h"
+
+enum { DEFAULT_TIMEOUT_MS = 30000 };
+
+static int exit_code_of(enum weir_status status)
+{
+    switch ((unsigned)status) {
+    case WEIR_OK:
+        return EXIT_CODE_OK;
+    case WEIR_INVALID:
+    case WEIR_TOO_LARGE:
+        return EXIT_CODE_USAGE;
+    case WEIR_NOT_FOUND:
+        return EXIT_CODE_NOT_FOUND;
+    case WEIR_UNAVAILABLE:
+    case WEIR_TIMEOUT:
+    case WEIR_NO_QUORUM:
+    case WEIR_UNCERTAIN:
+        return EXIT_CODE_UNAVAILABLE;
+    case WEIR_EXISTS:
+        return EXIT_CODE_EXISTS;
+    case WEIR_DENIED:
+    case WEIR_WRONG_CLUSTER:
+    case WEIR_WRONG_IDENTITY:
+        return EXIT_CODE_DENIED;
+    default:
+        return EXIT_CODE_FAILED;
+    }
+}
+
+uint32_t program_left_ms(const struct program *program)
+{
+    uint64_t now_ms = clock_steady_ms();
+    if (program->until_ms == 0) {
+        return program->timeout_ms;
+    }
+    return program->until_ms > now_ms ? (uint32_t)(program->until_ms - now_ms) : 0;
+}
+
+static bool progress_is_shown;
+
+void program_progress_end(void)
+{
+    if (progress_is_shown) {
+        (void)fputs("\r\033[K", stderr);
+        progress_is_shown = false;
+    }
+}
+
+void program_progress(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    program_progress_end();
+    (void)vfprintf(stderr, format, arguments);
+    progress_is_shown = true;
+    va_end(arguments);
+}
+
+int program_fail(const struct program *program, enum weir_status status, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    program_progress_end();
+    (void)fflush(stdout);
+    (void)fprintf(stderr, "%s: ", program->name);
+    (void)vfprintf(stderr, format, arguments);
+    (void)fputc('\n', stderr);
+    va_end(arguments);
+    return exit_code_of(status);
+}
+
+int program_error(const struct program *program, const struct weir_error *error)
+{
+    const char *text = error->text[0] != '\0' ? error->text : weir_status_text(error->status);
+    return program_fail(program, error->status, "%s", text);
+}
+
+/* Whoever reads our output has all it wanted: "weirctl shard list big | head". */
+static bool reader_is_gone(void)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+    return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
+}
+
+static int check_output(const struct program *program)
+{
+    if ((fflush(stdout) != 0 || ferror(stdout) != 0) && !reader_is_gone()) {
+        return program_fail(program, WEIR_IO, "standard output cannot be written");
+    }
+    return EXIT_CODE_OK;
+}
+
+int program_print_json(const struct program *program, struct json *json)
+{
+    json_line_end(json);
+    bool failed = json->failed;
+    if (!failed) {
+        (void)fwrite(json->out.data, 1, json->out.size, stdout);
+    }
+    json_release(json);
+    return failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory") : check_output(program);
+}
+
+int program_print_table(const struct program *program, struct table *table)
+{
+    bool failed = table->failed;
+    if (!failed) {
+        table_print(table, stdout);
+    }
+    table_release(table);
+    return failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory") : check_output(program);
+}
+
+int program_print_either(const struct program *program, struct json *json, struct table *table)
+{
+    if (program->json) {
+        table_release(table);
+        return program_print_json(program, json);
+    }
+    json_release(json);
+    return program_print_table(program, table);
+}
+
+int program_changed(const struct program *program, const char *stream, bool settled)
+{
+    if (!program->json) {
+        return EXIT_CODE_OK;
+    }
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_string(&json, "stream", stream);
+    json_bool(&json, "settled", settled);
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
+/* Every option that any command takes, and the field of struct program that it fills. */
+static const struct option {
+    const char *name;
+    bool is_flag;
+    size_t field, more; /* `more`: of the word behind its value; 0: there is none */
+} known_options[] = {
+#define FLAG(name, field)                              \
+    {                                                  \
+        name, true, offsetof(struct program, field), 0 \
+    }
+#define VALUE(name, field)                              \
+    {                                                   \
+        name, false, offsetof(struct program, field), 0 \
+    }
+#define PLACE(name, field)                                                                   \
+    {                                                                                        \
+        name, false, offsetof(struct program, field), offsetof(struct program, field##_what) \
+    }
+    PLACE("--from", from),
+    PLACE("--to", to),
+    VALUE("--since", since),
+    VALUE("--match", match),
+    VALUE("--format", format),
+    FLAG("--help", want_help),
+    FLAG("-h", want_help),
+    FLAG("--version", want_version),
+    FLAG("--json", json),
+    FLAG("--follow", follow),
+    FLAG("--quiet", quiet),
+    FLAG("--no-wait", no_wait),
+    FLAG("--aggregate", aggregate),
+    FLAG("--deaggregate", deaggregate),
+    VALUE("--compression", compression),
+    VALUE("--aggregate-bytes", aggregate_bytes),
+    VALUE("--gather", gather),
+    VALUE("--producers", producers),
+    VALUE("--consumers", consumers),
+    VALUE("--record-bytes", record_bytes),
+    VALUE("--rate", rate),
+    VALUE("--duration", duration),
+    VALUE("--keys", keys),
+    FLAG("--allow-fewer-zones", allow_fewer_zones),
+    FLAG("--all", all),
+    FLAG("--key-random", key_random),
+    VALUE("--key-field", key_field),
+    VALUE("--key-file", connection.key_file),
+    VALUE("--key", key),
+    VALUE("--cert", connection.cert_file),
+    VALUE("--ca", connection.ca_file),
+    VALUE("--bootstrap", connection.bootstrap),
+    VALUE("--timeout", timeout),
+    VALUE("--give-up", give_up),
+    VALUE("--shards", shards),
+    VALUE("--shard", shard),
+    VALUE("--retention", retention),
+    VALUE("--delimiter", delimiter),
+    VALUE("--ack-log", ack_log),
+    VALUE("--count", count),
+    VALUE("--at", at),
+    VALUE("--name", key_name),
+    VALUE("--worker", worker),
+    VALUE("--records-max", records_max),
+    VALUE("--answer-within", answer_within),
+    FLAG("--push", push),
+    FLAG("--force", force),
+    FLAG("--accept-loss", accept_loss),
+    FLAG("--insist", insist),
+    VALUE("--survivor", survivor),
+    VALUE("--stream", stream),
+    FLAG("--once", once),
+    FLAG("--export", export_lines),
+    VALUE("--interval", interval),
+    VALUE("--out", out),
+    VALUE("--write-bytes", limits.write_bytes),
+    VALUE("--write-records", limits.write_records),
+    VALUE("--read-bytes", limits.read_bytes),
+    VALUE("--read-calls", limits.read_calls),
+    VALUE("--iterator-calls", limits.iterator_calls),
+    VALUE("--subscription-bytes", limits.subscription_bytes),
+    VALUE("--alias", alias),
+    VALUE("--description", description),
+    VALUE("--days", days),
+    VALUE("--memory", memory),
+    VALUE("--disk", disk),
+    VALUE("--app", app),
+    VALUE("--policy", policy),
+    VALUE("--endpoint", endpoint),
+    FLAG("--no-policy", no_policy),
+    VALUE("--target", delivery.target),
+    VALUE("--bucket", delivery.bucket),
+    VALUE("--prefix", delivery.prefix),
+    VALUE("--error-prefix", delivery.error_prefix),
+    VALUE("--size", delivery.size),
+    VALUE("--time-zone", delivery.time_zone),
+    VALUE("--split", delivery.split),
+    VALUE("--partition", delivery.partition),
+    VALUE("--s3", delivery.s3),
+    VALUE("--http", delivery.http),
+    VALUE("--folder", delivery.folder),
+    VALUE("--region", delivery.region),
+    VALUE("--authority", delivery.authority),
+    FLAG("--path-style", delivery.path_style),
+    VALUE("--columns", delivery.columns),
+    VALUE("--index", delivery.table),
+    VALUE("--table", delivery.table),
+    VALUE("--columns-as", delivery.columns_as),
+    VALUE("--rotate", delivery.rotate),
+    VALUE("--retry", delivery.retry),
+    VALUE("--table-columns", delivery.table_columns),
+    VALUE("--copy-options", delivery.copy_options),
+    VALUE("--through", delivery.through),
+    VALUE("--unpack", delivery.unpack),
+    VALUE("--backup", delivery.backup),
+    VALUE("--backup-bucket", delivery.backup_bucket),
+    VALUE("--backup-prefix", delivery.backup_prefix),
+    FLAG("--backup-all", delivery.backup_all),
+    FLAG("--no-ids", delivery.no_ids),
+    FLAG("--hec-events", delivery.envelopes),
+    VALUE("--search", delivery.search),
+    VALUE("--splunk", delivery.splunk),
+    VALUE("--postgres", delivery.postgres),
+    VALUE("--redshift", delivery.redshift),
+    VALUE("--function", delivery.function),
+    VALUE("--user", delivery.user),
+    VALUE("-c", query),
+    FLAG("--until-now", until_now),
+#undef FLAG
+#undef VALUE
+#undef PLACE
+};
+
+NODISCARD static enum status parse(struct program *p, int argc, char **argv, struct error *error)
+{
+    enum { OPTIONS = sizeof(known_options) / sizeof(known_options[0]) };
+    struct arg_option all[OPTIONS];
+    for (size_t i = 0; i < OPTIONS; i++) {
+        void *field = (char *)p + known_options[i].field;
+        all[i] = known_options[i].is_flag ? args_flag(known_options[i].name, field)
+                                          : args_value(known_options[i].name, field);
+        if (known_options[i].more != 0) {
+            all[i].wants_more = place_wants_more;
+            all[i].more = (const char **)(void *)((char *)p + known_options[i].more);
+        }
+    }
+    return args_parse(argc, (const char *const *)argv, all, OPTIONS, &p->args, error);
+}
+
+static int usage(const struct program *program, const char *what)
+{
+    (void)fprintf(stderr, "%s: %s\nRun '%s --help' for more.\n", program->name, what,
+                  program->name);
+    return EXIT_CODE_USAGE;
+}
+
+/* What is missing is named as whoever typed the command may give it. */
+enum weir_status program_connect(const struct program *program, struct weir_client **out,
+                                 struct weir_error *error)
+{
+    const struct weir_options *given = &program->connection;
+    struct weir_options options = {0};
+    const struct {
+        const char *option, *variable, *given, **value;
+    } all[] = {
+        {"--bootstrap", "WEIR_BOOTSTRAP", given->bootstrap, &options.bootstrap},
+        {"--ca", "WEIR_CA", given->ca_file, &options.ca_file},
+        {"--cert", "WEIR_CERT", given->cert_file, &options.cert_file},
+        {"--key-file", "WEIR_KEY", given->key_file, &options.key_file},
+    };
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        const char *value = all[i].given != NULL ? all[i].given : getenv(all[i].variable);
+        if (value == NULL || value[0] == '\0') {
+            (void)snprintf(error->text, sizeof(error->text),
+                           "%s is not given, and %s is not set in the environment (for a local "
+                           "cluster: eval \"$(weir-local env --dir DIR)\")",
+                           all[i].option, all[i].variable);
+            return error->status = WEIR_INVALID;
+        }
+        *all[i].value = value;
+    }
+    return weir_client_open(&options, out, error);
+}
+
+/* Of streams whose names are nearly what was typed. */
+static void suggest_stream(const struct program *program, const char *typed)
+{
+    struct weir_error error;
+    struct weir_stream_list *list;
+    if (weir_stream_list(program->client, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return;
+    }
+    struct nearest near = nearest_to(typed, strlen(typed));
+    for (size_t i = 0; i < list->count; i++) {
+        nearest_offer(&near, list->streams[i].name);
+    }
+    if (nearest_is_likely(&near) && near.distance > 0) {
+        (void)fprintf(stderr, "%s: did you mean '%s'?\n", program->name, near.word);
+    }
+    weir_stream_list_free(list);
+}
+
+static int run(struct program *program, const struct command *command)
+{
+    size_t own = usage_name_words(command);
+    const char *stray = usage_stray_option(command, &program->args);
+    bool has_words = program->args.word_count == own + command->words;
+    if (!has_words || stray != NULL) {
+        if (has_words) {
+            (void)fprintf(stderr, "%s: %s takes no %s\n", program->name, command->name, stray);
+        }
+        usage_print("usage: ", program->name, command, stderr);
+        (void)fprintf(stderr, "Run '%s --help' for more.\n", program->name);
+        return EXIT_CODE_USAGE;
+    }
+    struct weir_error error = {0};
+    bool is_alone = command->run == run_key_session || command->run == run_certificates ||
+                    command->run == run_iam_test || command->run == run_sql_check ||
+                    command->run == run_sql_explain || command->run == run_sql_replay;
+    if (!is_alone && program_connect(program, &program->client, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = command->run(program, program->args.words + own);
+    if (code == EXIT_CODE_NOT_FOUND && strncmp(command->rest, "STREAM", 6) == 0) {
+        suggest_stream(program, program->args.words[own]);
+    }
+    if (program->client != NULL) {
+        weir_client_close(program->client);
+    }
+    return code == EXIT_CODE_OK ? check_output(program) : code;
+}
+
+/* The command that consume-exec is to run, from "--" on, is not ours to read. */
+static int take_rest(struct program *program, int argc, char **argv)
+{
+    bool is_exec = false;
+    for (int i = 1; i < argc; i++) {
+        if (is_exec && strcmp(argv[i], "--") == 0) {
+            program->rest = argv + i + 1;
+            return i;
+        }
+        is_exec |= strcmp(argv[i], "consume-exec") == 0;
+    }
+    return argc;
+}
+
+int program_main(const char *name, const char *const *help, const struct command *commands,
+                 size_t count, int argc, char **argv)
+{
+    struct program program = {.name = name, .timeout_ms = DEFAULT_TIMEOUT_MS};
+    struct error error;
+    descriptors_keep_standard();
+    argc = take_rest(&program, argc, argv);
+    enum status status = parse(&program, argc, argv, &error);
+    if (status == STATUS_OK && program.timeout != NULL) {
+        status = args_duration(program.timeout, "--timeout", &program.timeout_ms, &error);
+        program.until_ms = clock_steady_ms() + program.timeout_ms;
+    }
+    if (status != STATUS_OK) {
+        return usage(&program, error.text);
+    }
+    if (program.args.word_count == 1 && strcmp(program.args.words[0], "help") == 0) {
+        program.want_help = true;
+        program.args.word_count = 0;
+    }
+    if (program.want_version ||
+        (program.args.word_count == 1 && strcmp(program.args.words[0], "version") == 0)) {
+        (void)printf("%s %s\n", name, WEIR_VERSION);
+        return check_output(&program);
+    }
+    const struct command_set set = {name, commands, count, help};
+    if (program.want_help && program.args.word_count == 0) {
+        for (; *help != NULL; help++) {
+            (void)fputs(*help, stdout);
+        }
+        return check_output(&program);
+    }
+    if (program.want_help && usage_help(&set, &program.args, stdout)) {
+        return check_output(&program);
+    }
+    const struct command *command = usage_find(&set, &program.args);
+    if (command == NULL) {
+        usage_unknown(&set, &program.args, stderr);
+        return EXIT_CODE_USAGE;
+    }
+    return run(&program, command);
+}

@@ -1,0 +1,143 @@
+/* What the programs weir and weirctl share: options that both have, the connection, exit codes,
+ * errors. */
+#pragma once
+
+#include <weir/weir.h>
+
+#include "apps/cli/common/args.h"
+#include "apps/cli/common/commands.def"
+#include "apps/cli/common/table.h"
+#include "base/json.h"
+
+enum exit_code {
+    EXIT_CODE_OK = 0,
+    EXIT_CODE_FAILED = 1,
+    EXIT_CODE_USAGE = 2,
+    EXIT_CODE_NOT_FOUND = 3,
+    EXIT_CODE_UNAVAILABLE = 4,
+    EXIT_CODE_EXISTS = 5,
+    EXIT_CODE_DENIED = 6,
+};
+
+/* For the ends of both --help texts. */
+#define PROGRAM_COMMON_HELP                                                              \
+    "Options of all commands:\n"                                                         \
+    "  --timeout TIME     how long to look for somebody who answers, and to wait\n"      \
+    "                     for what takes long: 500ms, 30s, 5m (default 30s, and for\n"   \
+    "                     replicas that move as long as it takes)\n"                     \
+    "  --bootstrap LIST   controllers, host:port,host:port; any one that answers is\n"   \
+    "                     enough (environment: WEIR_BOOTSTRAP)\n"                        \
+    "  --ca FILE          PEM file of the cluster's certificate authority (WEIR_CA)\n"   \
+    "  --cert FILE        PEM file of our certificate (WEIR_CERT)\n"                     \
+    "  --key-file FILE    PEM file of its key (WEIR_KEY)\n"                              \
+    "  -h, --help         this text\n"                                                   \
+    "  --version          the program's version\n"                                       \
+    "\n"                                                                                 \
+    "Exit codes:\n"                                                                      \
+    "  0  done\n"                                                                        \
+    "  1  failed; the reason is on standard error\n"                                     \
+    "  2  bad usage or options\n"                                                        \
+    "  3  no such stream or shard\n"                                                     \
+    "  4  no process that could answer was reached in time, or the outcome is unknown\n" \
+    "  5  it exists already\n"                                                           \
+    "  6  the certificate's role does not allow it\n"
+
+/* The command line of either program. */
+struct program {
+    const char *name;
+    struct args args;
+    struct weir_options connection;
+    uint32_t timeout_ms;
+    uint64_t until_ms; /* --timeout was given: all of the command ends then (program_left_ms()) */
+    struct weir_client *client;
+    /* Options; each command says which of them it takes by using them. */
+    char *const *rest; /* of consume-exec: what stands behind "--"; NULL: nothing */
+    const char *worker, *records_max, *answer_within;
+    bool push;
+    bool force;                        /* of app delete */
+    bool accept_loss, insist;          /* of shard force-recover */
+    const char *survivor;              /* ditto */
+    const char *stream;                /* of app reset, which takes --shard, too */
+    const char *interval, *out;        /* of top; of debug bundle */
+    const char *memory, *disk, *query; /* of sql */
+    bool until_now;                    /* ditto */
+    bool once;
+    bool want_help, want_version, json, follow, aggregate, deaggregate, key_random,
+        allow_fewer_zones, all, no_wait, quiet;
+    const char *app, *policy;     /* of iam allow; of key create */
+    const char *endpoint;         /* of iam explain */
+    bool no_policy, export_lines; /* of key create */
+    const char *timeout, *give_up, *shards, *retention, *key, *key_field, *delimiter, *ack_log,
+        *from, *from_what, *to, *to_what, *since, *match, *format, *shard, *count, *key_name, *at,
+        *alias, *description, *days, *compression, *gather, *aggregate_bytes, *producers,
+        *consumers, *record_bytes, *rate, *duration, *keys;
+    struct program_delivery {
+        const char *target, *bucket, *prefix, *error_prefix, *size, *time_zone, *split, *partition,
+            *columns;
+        const char *table, *rotate, *retry, *table_columns, *copy_options, *through, *unpack,
+            *columns_as;
+        const char *backup, *backup_bucket, *backup_prefix;
+        bool backup_all, no_ids, envelopes;
+        const char *s3, *folder, *http, *region, *authority; /* of a target */
+        const char *search, *splunk, *postgres, *redshift, *function, *user;
+        bool path_style;
+    } delivery;
+    struct {
+        const char *write_bytes, *write_records, *read_bytes, *read_calls, *iterator_calls,
+            *subscription_bytes;
+    } limits;
+};
+
+struct command {
+    const char *name; /* "stream create", or one word */
+    size_t words;     /* that must follow */
+    const char *rest; /* the words, and every option that it takes: others are refused */
+    int (*run)(struct program *program, const char *const *words);
+};
+
+/* `words`: those behind the command's name. Returns the exit code. */
+#define DECLARE_COMMAND(run, name, count, rest) \
+    int run_##run(struct program *program, const char *const *words);
+WEIR_COMMANDS(DECLARE_COMMAND)
+WEIRCTL_COMMANDS(DECLARE_COMMAND)
+#undef DECLARE_COMMAND
+
+/* A row of a program's table, from apps/cli/common/commands.def. */
+#define COMMAND(run, name, count, rest) {name, count, rest, run_##run},
+
+/* Parses, connects and runs: the exit code. `help` in parts, NULL behind the last. */
+int program_main(const char *name, const char *const *help, const struct command *commands,
+                 size_t count, int argc, char **argv);
+
+/* One more connection. What the command line does not say comes from the environment. */
+WEIR_NODISCARD enum weir_status program_connect(const struct program *program,
+                                                struct weir_client **out, struct weir_error *error);
+
+/* What a command may wait for its next step: of --timeout what is left, 0 when it is over; without
+ * it, the default each time. */
+uint32_t program_left_ms(const struct program *program);
+
+/* Prints "weir: TEXT" to standard error; returns the exit code for `status`. */
+int program_fail(const struct program *program, enum weir_status status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+int program_error(const struct program *program, const struct weir_error *error);
+
+/* A line on standard error that the next one, a failure or program_progress_end() takes away again.
+ * One thread at a time. */
+void program_progress(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void program_progress_end(void);
+
+/* Prints what was written, with a line end; releases it. The exit code. */
+int program_print_json(const struct program *program, struct json *json);
+int program_print_table(const struct program *program, struct table *table);
+/* The first with --json, else the second; releases both. */
+int program_print_either(const struct program *program, struct json *json, struct table *table);
+
+/* A stream was changed: tells programs so (--json), people are told of failures only. `settled`: it
+ * was waited for. */
+int program_changed(const struct program *program, const char *stream, bool settled);
+
+/* How records travel: --compression, --aggregate, --aggregate-bytes, --gather. INVALID with a
+ * sentence. */
+NODISCARD enum status take_encoding(const struct program *program,
+                                    struct weir_producer_options *out, struct error *error);

@@ -1,0 +1,30 @@
+#include "apps/cli/common/text.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+void text_time(uint64_t unix_ms, char out[TEXT_TIME_BYTES])
+{
+    time_t seconds = (time_t)(unix_ms / 1000);
+    struct tm parts;
+    if (gmtime_r(&seconds, &parts) == NULL) {
+        (void)snprintf(out, TEXT_TIME_BYTES, "%" PRIu64 " ms", unix_ms);
+        return;
+    }
+    char day[24];
+    (void)strftime(day, sizeof(day), "%Y-%m-%dT%H:%M:%S", &parts);
+    (void)snprintf(out, TEXT_TIME_BYTES, "%s.%03uZ", day, (unsigned)(unix_ms % 1000));
+}
+
+void text_size(uint64_t bytes, char out[TEXT_SIZE_BYTES])
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    double value = (double)bytes;
+    size_t unit = 0;
+    while (value >= 1024 && unit + 1 < sizeof(units) / sizeof(units[0])) {
+        value /= 1024;
+        unit++;
+    }
+    (void)snprintf(out, TEXT_SIZE_BYTES, unit == 0 ? "%.0f %s" : "%.1f %s", value, units[unit]);
+}

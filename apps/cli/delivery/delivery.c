@@ -1,0 +1,427 @@
+/* The commands about deliveries: streams that are written into folders and stores. */
+#include "apps/cli/delivery/delivery.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "apps/cli/common/place.h"
+#include "apps/cli/common/program.h"
+#include "apps/cli/common/text.h"
+#include "base/cleanup.h"
+#include "base/config.h"
+#include "lib/delivery/spec/expression.h"
+#include "lib/delivery/spec/report.h"
+
+/* ---- options ---- */
+
+/* --partition user=.user.id,day=.ts|strftime("%d"): a comma in quotes or brackets is the path's. */
+static enum status take_keys(const char *text, struct spec *out, struct error *error)
+{
+    out->key_count = 0;
+    while (*text != '\0') {
+        const char *equals = strchr(text, '=');
+        size_t name = equals == NULL ? 0 : (size_t)(equals - text);
+        size_t length = equals == NULL ? 0 : expression_length(equals + 1);
+        if (name == 0 || name >= SPEC_NAME_BYTES || length >= SPEC_PATH_BYTES ||
+            out->key_count == SPEC_KEYS_MAX) {
+            return error_set(error, STATUS_INVALID,
+                             "--partition is KEY=PATH,KEY=PATH, such as user=.user.id");
+        }
+        struct spec_key *key = &out->keys[out->key_count++];
+        memset(key, 0, sizeof(*key));
+        memcpy(key->name, text, name);
+        memcpy(key->path, equals + 1, length);
+        text = equals + 1 + length;
+        text += *text == ',';
+    }
+    return STATUS_OK;
+}
+
+static enum status take_text(const char *option, const char *name, char *out, size_t size,
+                             struct error *error)
+{
+    if (option != NULL && strlen(option) >= size) {
+        return error_set(error, STATUS_INVALID, "%s is longer than %zu bytes", name, size - 1);
+    }
+    if (option != NULL) {
+        memset(out, 0, size);
+        (void)snprintf(out, size, "%s", option);
+    }
+    return STATUS_OK;
+}
+
+static enum status take_from(const struct program *program, struct spec *out, struct error *error)
+{
+    struct read_place place;
+    if (program->from == NULL) {
+        return STATUS_OK;
+    }
+    enum status status = place_read(program->from, program->from_what, &place, error);
+    if (status != STATUS_OK || place.sequence_number != NULL) {
+        return status != STATUS_OK
+                   ? status
+                   : error_set(error, STATUS_INVALID, "--from is trim-horizon, latest or a time");
+    }
+    out->from = place.from == WEIR_LATEST         ? SPEC_LATEST
+                : place.from == WEIR_AT_TIMESTAMP ? SPEC_AT_TIMESTAMP
+                                                  : SPEC_TRIM_HORIZON;
+    out->from_ms = place.timestamp_ms;
+    return STATUS_OK;
+}
+
+/* `json` and `none`, or the text between records. */
+static enum status take_split(const struct program *program, struct spec *out, struct error *error)
+{
+    const char *split = program->delivery.split;
+    if (split == NULL) {
+        return STATUS_OK;
+    }
+    out->split = strcmp(split, "json") == 0   ? SPEC_SPLIT_JSON
+                 : strcmp(split, "none") == 0 ? SPEC_SPLIT_NONE
+                                              : SPEC_SPLIT_DELIMITER;
+    return out->split == SPEC_SPLIT_DELIMITER
+               ? take_text(split, "--split", out->splitter, sizeof(out->splitter), error)
+               : STATUS_OK;
+}
+
+static enum status take_numbers(const struct program *program, struct spec *out,
+                                struct error *error)
+{
+    const struct program_delivery *given = &program->delivery;
+    struct error why;
+    if (given->size != NULL &&
+        config_value_parse(CONFIG_BYTES, given->size, &out->size, &why) != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "--size: %s", why.text);
+    }
+    if (program->interval != NULL && config_value_parse(CONFIG_DURATION, program->interval,
+                                                        &out->interval_ms, &why) != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "--interval: %s", why.text);
+    }
+    if (given->retry != NULL &&
+        config_value_parse(CONFIG_DURATION, given->retry, &out->retry_ms, &why) != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "--retry: %s", why.text);
+    }
+    return STATUS_OK;
+}
+
+/* The place of a word in a list that ends with NULL. */
+static enum status take_word(const char *word, const char *name, const char *const *words, int *out,
+                             struct error *error)
+{
+    for (int i = 0; word != NULL && words[i] != NULL; i++) {
+        if (strcmp(word, words[i]) == 0) {
+            *out = i;
+            return STATUS_OK;
+        }
+    }
+    return word == NULL ? STATUS_OK
+                        : error_set(error, STATUS_INVALID, "%s is no value of %s", word, name);
+}
+
+/* What only some kinds of targets look at. */
+static enum status take_special(const struct program *program, struct spec *out,
+                                struct error *error)
+{
+    static const char *const rotations[] = {"never", "hourly", "daily", "weekly", "monthly", NULL};
+    static const char *const packed[] = {"nothing", "gzip", "cloudwatch-logs", NULL};
+    const struct program_delivery *given = &program->delivery;
+    static const char *const files[] = {"parquet", "orc", NULL};
+    int rotation = (int)out->rotation, unpack = (int)out->unpack, file = (int)out->file;
+    enum status status = take_word(given->rotate, "--rotate", rotations, &rotation, error);
+    status =
+        status == STATUS_OK ? take_word(given->unpack, "--unpack", packed, &unpack, error) : status;
+    status = status == STATUS_OK ? take_word(given->columns_as, "--columns-as", files, &file, error)
+                                 : status;
+    out->file = (enum spec_file)file;
+    if (status == STATUS_OK && out->file != SPEC_PARQUET && out->columns[0] == '\0') {
+        status = error_set(error, STATUS_INVALID, "--columns-as needs --columns");
+    }
+    out->rotation = (enum spec_rotation)rotation;
+    out->unpack = (enum spec_unpack)unpack;
+    out->no_ids |= given->no_ids;
+    out->envelopes |= given->envelopes;
+    out->backup_all |= given->backup_all;
+    return status;
+}
+
+static enum status take_options(const struct program *program, struct spec *out,
+                                struct error *error)
+{
+    const struct program_delivery *given = &program->delivery;
+    const struct {
+        const char *value, *name;
+        char *out;
+        size_t size;
+    } texts[] = {
+        {program->stream, "--stream", out->source, sizeof(out->source)},
+        {given->target, "--target", out->target, sizeof(out->target)},
+        {given->bucket, "--bucket", out->bucket, sizeof(out->bucket)},
+        {given->prefix, "--prefix", out->prefix, sizeof(out->prefix)},
+        {given->error_prefix, "--error-prefix", out->error_prefix, sizeof(out->error_prefix)},
+        {given->columns, "--columns", out->columns, sizeof(out->columns)},
+        {given->table, "--table", out->table, sizeof(out->table)},
+        {given->table_columns, "--table-columns", out->table_columns, sizeof(out->table_columns)},
+        {given->copy_options, "--copy-options", out->copy_options, sizeof(out->copy_options)},
+        {given->through, "--through", out->function, sizeof(out->function)},
+        {given->backup, "--backup", out->backup, sizeof(out->backup)},
+        {given->backup_bucket, "--backup-bucket", out->backup_bucket, sizeof(out->backup_bucket)},
+        {given->backup_prefix, "--backup-prefix", out->backup_prefix, sizeof(out->backup_prefix)},
+        {given->time_zone, "--time-zone", out->time_zone, sizeof(out->time_zone)},
+    };
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]) && status == STATUS_OK; i++) {
+        status = take_text(texts[i].value, texts[i].name, texts[i].out, texts[i].size, error);
+    }
+    if (status == STATUS_OK && program->compression != NULL &&
+        format_parse(bytes_of_string(program->compression), &out->format) != STATUS_OK) {
+        status = error_set(error, STATUS_INVALID,
+                           "--compression is none, gzip, zstd, zip, snappy or hadoop-snappy");
+    }
+    if (status == STATUS_OK && program->delimiter != NULL) {
+        out->delimit =
+            strcmp(program->delimiter, "none") == 0 ? SPEC_DELIMIT_NEVER : SPEC_DELIMIT_MISSING;
+        status = out->delimit == SPEC_DELIMIT_NEVER
+                     ? STATUS_OK
+                     : take_text(program->delimiter, "--delimiter", out->delimiter,
+                                 sizeof(out->delimiter), error);
+    }
+    if (given->columns != NULL && program->compression == NULL) {
+        out->format = FORMAT_SNAPPY; /* as most programs write such files */
+    }
+    status = status == STATUS_OK ? take_from(program, out, error) : status;
+    status = status == STATUS_OK ? take_split(program, out, error) : status;
+    status = status == STATUS_OK ? take_numbers(program, out, error) : status;
+    status = status == STATUS_OK ? take_special(program, out, error) : status;
+    if (status == STATUS_OK && given->partition != NULL) {
+        status = take_keys(given->partition, out, error);
+    }
+    if (status == STATUS_OK && out->error_prefix[0] == '\0') {
+        (void)snprintf(out->error_prefix, sizeof(out->error_prefix), "errors/");
+    }
+    return status == STATUS_OK ? spec_check(out, error) : status;
+}
+
+/* ---- changes ---- */
+
+int delivery_change(struct program *program, const struct weir_define_options *options)
+{
+    struct weir_definitions *list = NULL;
+    struct weir_error error;
+    if (weir_define(program->client, options, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = EXIT_CODE_OK;
+    if (program->json && list->count == 1) {
+        const struct weir_definition *row = &list->definitions[0];
+        struct json json = {0};
+        json_object_begin(&json, NULL);
+        json_string(&json, "name", row->name);
+        json_number(&json, "version", row->version);
+        json_number(&json, "run", row->run);
+        json_bool(&json, "paused", row->paused);
+        json_object_end(&json);
+        code = program_print_json(program, &json);
+    }
+    weir_definitions_free(list);
+    return code;
+}
+
+/* A typing error is told now, and not by a worker later. *out says what it is. */
+static int find_target(struct program *program, const char *name, struct target *out)
+{
+    struct weir_error error;
+    struct error why;
+    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                            .definition = {.kind = TARGET_KIND, .name = name}};
+    struct weir_definitions *list = NULL;
+    if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    enum status status = target_parse(
+        bytes_of(list->definitions[0].body, list->definitions[0].body_size), out, &why);
+    weir_definitions_free(list);
+    return status == STATUS_OK ? EXIT_CODE_OK
+                               : program_fail(program, (enum weir_status)status, "%s", why.text);
+}
+
+/* What the target's kind needs, and what would do nothing with it. NULL: all is well. */
+static const char *misfit(const struct spec *spec, enum target_type type)
+{
+    bool named = type == TARGET_SEARCH || target_is_database(type);
+    bool plain = type == TARGET_HTTP || type == TARGET_SEARCH || type == TARGET_SPLUNK;
+    return type == TARGET_FUNCTION
+               ? "a function takes no deliveries: --through lets records pass it"
+           : named && spec->table[0] == '\0'
+               ? "the target needs --index or --table, where records are to go"
+           : !target_has_objects(type) && spec->key_count > 0
+               ? "--partition sorts records into objects, and this target keeps none"
+           : plain && spec->columns[0] != '\0'
+               ? "--columns are for files and tables, and this target has none"
+           : type == TARGET_REDSHIFT && spec->backup[0] == '\0'
+               ? "Redshift reads files: --backup is the S3 store where they are written"
+               : NULL;
+}
+
+/* The bucket of a store has to be said; a folder needs none. */
+static int check_store(struct program *program, const char *name, const struct target *target,
+                       const char *bucket, const char *option)
+{
+    return target->type == TARGET_S3 && bucket[0] == '\0'
+               ? program_fail(program, WEIR_INVALID, "target %s is a store: %s says where in it",
+                              name, option)
+               : EXIT_CODE_OK;
+}
+
+static int check_backup(struct program *program, const struct spec *spec)
+{
+    static struct target target;
+    if (spec->backup[0] == '\0') {
+        return EXIT_CODE_OK;
+    }
+    int code = find_target(program, spec->backup, &target);
+    if (code == EXIT_CODE_OK && !target_has_objects(target.type)) {
+        return program_fail(program, WEIR_INVALID,
+                            "--backup is a folder or an S3 store, and %s is not", spec->backup);
+    }
+    return code == EXIT_CODE_OK
+               ? check_store(program, spec->backup, &target, spec->backup_bucket, "--backup-bucket")
+               : code;
+}
+
+static int check_names(struct program *program, struct spec *spec)
+{
+    static struct target target, function;
+    struct weir_error error;
+    int code = find_target(program, spec->target, &target);
+    const char *wrong = code == EXIT_CODE_OK ? misfit(spec, target.type) : NULL;
+    if (wrong != NULL) {
+        return program_fail(program, WEIR_INVALID, "%s", wrong);
+    }
+    code = code == EXIT_CODE_OK
+               ? check_store(program, spec->target, &target, spec->bucket, "--bucket")
+               : code;
+    code = code == EXIT_CODE_OK ? check_backup(program, spec) : code;
+    if (code == EXIT_CODE_OK && spec->function[0] != '\0') {
+        code = find_target(program, spec->function, &function);
+        if (code == EXIT_CODE_OK && function.type != TARGET_FUNCTION) {
+            return program_fail(program, WEIR_INVALID, "%s is no function", spec->function);
+        }
+    }
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    struct weir_stream *stream = NULL;
+    if (weir_stream_describe(program->client, spec->source, false, program->timeout_ms, &stream,
+                             &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    weir_stream_free(stream);
+    return EXIT_CODE_OK;
+}
+
+static int define(struct program *program, const char *name, struct spec *spec,
+                  enum weir_define what, uint32_t version)
+{
+    struct error why = {0};
+    if (take_options(program, spec, &why) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s", why.text);
+    }
+    int code = check_names(program, spec);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    struct json body = {.compact = true};
+    spec_write(spec, &body);
+    const struct weir_define_options options = {
+        .what = what,
+        .expected_version = version,
+        .definition = {
+            .kind = SPEC_KIND, .name = name, .body = body.out.data, .body_size = body.out.size}};
+    code = body.failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
+                       : delivery_change(program, &options);
+    json_release(&body);
+    return code;
+}
+
+int run_delivery_create(struct program *program, const char *const *words)
+{
+    struct spec spec;
+    spec_init(&spec);
+    return define(program, words[0], &spec, WEIR_DEFINE_CREATE, 0);
+}
+
+int run_delivery_update(struct program *program, const char *const *words)
+{
+    struct weir_definitions *list = NULL;
+    struct weir_error error;
+    struct error why = {0};
+    struct spec spec;
+    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                            .definition = {.kind = SPEC_KIND, .name = words[0]}};
+    if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    const struct weir_definition *row = &list->definitions[0];
+    uint32_t version = row->version;
+    enum status status = spec_parse(bytes_of(row->body, row->body_size), &spec, &why);
+    weir_definitions_free(list);
+    if (status == STATUS_OK && spec.has_api) {
+        return program_fail(program, WEIR_INVALID,
+                            "%s is a delivery stream of the Firehose interface: change it by "
+                            "UpdateDestination",
+                            words[0]);
+    }
+    return status == STATUS_OK ? define(program, words[0], &spec, WEIR_DEFINE_UPDATE, version)
+                               : program_fail(program, (enum weir_status)status, "%s", why.text);
+}
+
+static int switch_delivery(struct program *program, const char *name, bool paused)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_PAUSE,
+        .definition = {.kind = SPEC_KIND, .name = name, .paused = paused}};
+    return delivery_change(program, &options);
+}
+
+int run_delivery_pause(struct program *program, const char *const *words)
+{
+    return switch_delivery(program, words[0], true);
+}
+
+int run_delivery_resume(struct program *program, const char *const *words)
+{
+    return switch_delivery(program, words[0], false);
+}
+
+int run_delivery_rewind(struct program *program, const char *const *words)
+{
+    static const enum weir_from from[] = {WEIR_TRIM_HORIZON, WEIR_LATEST, WEIR_AT_TIMESTAMP};
+    char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
+    struct spec where;
+    struct error why = {0};
+    spec_init(&where);
+    if (program->from == NULL || take_from(program, &where, &why) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s",
+                            program->from == NULL ? "delivery rewind needs --from WHERE"
+                                                  : why.text);
+    }
+    (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%.128s", words[0]);
+    const struct weir_define_options options = {.what = WEIR_DEFINE_REWIND,
+                                                .definition = {.kind = SPEC_KIND, .name = words[0]},
+                                                .application = application,
+                                                .from = from[where.from],
+                                                .timestamp_ms = where.from_ms};
+    return delivery_change(program, &options);
+}
+
+int run_delivery_delete(struct program *program, const char *const *words)
+{
+    char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
+    (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%.128s", words[0]);
+    const struct weir_define_options options = {.what = WEIR_DEFINE_DELETE,
+                                                .definition = {.kind = SPEC_KIND, .name = words[0]},
+                                                .application = application};
+    return delivery_change(program, &options);
+}

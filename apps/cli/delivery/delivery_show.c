@@ -1,0 +1,167 @@
+/* What deliveries do, by their definitions and the reports of their workers. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/cli/common/text.h"
+#include "apps/cli/delivery/delivery.h"
+#include "lib/delivery/spec/report.h"
+
+/* Of all workers that deliver a part of it. */
+struct view {
+    struct spec spec;
+    struct report sum;
+    size_t workers;
+    const char *state;
+};
+
+static void add_report(const struct weir_report *from, struct view *to)
+{
+    struct report one;
+    if (report_parse(bytes_of(from->body, from->body_size), &one) != STATUS_OK) {
+        return; /* of a newer worker */
+    }
+    to->workers++;
+    to->sum.shards += one.shards;
+    to->sum.records += one.records;
+    to->sum.bytes += one.bytes;
+    to->sum.objects += one.objects;
+    to->sum.object_bytes += one.object_bytes;
+    to->sum.behind_records += one.behind_records;
+    to->sum.behind_bytes += one.behind_bytes;
+    to->sum.behind_ms = one.behind_ms > to->sum.behind_ms ? one.behind_ms : to->sum.behind_ms;
+    if (one.trouble[0] != '\0') {
+        memcpy(to->sum.trouble, one.trouble, sizeof(to->sum.trouble));
+    }
+}
+
+static void view_of(const struct weir_definitions *list, const struct weir_definition *row,
+                    struct view *out)
+{
+    struct error why;
+    memset(out, 0, sizeof(*out));
+    status_ignore(spec_parse(bytes_of(row->body, row->body_size), &out->spec, &why),
+                  "of a newer weirctl: what was read is shown");
+    for (size_t i = 0; i < list->report_count; i++) {
+        if (list->reports[i].definition == row->id) {
+            add_report(&list->reports[i], out);
+        }
+    }
+    out->state = row->paused                   ? "paused"
+                 : out->workers == 0           ? "no worker"
+                 : out->sum.trouble[0] != '\0' ? "waiting"
+                 : out->sum.behind_records > 0 ? "delivering"
+                                               : "idle";
+}
+
+static void write_view(const struct weir_definition *row, const struct view *view,
+                       struct json *json)
+{
+    json_object_begin(json, NULL);
+    json_string(json, "name", row->name);
+    json_string(json, "state", view->state);
+    json_number(json, "version", row->version);
+    json_number(json, "run", row->run);
+    json_number(json, "workers", view->workers);
+    json_key(json, bytes_of_string("definition"));
+    spec_write(&view->spec, json);
+    json_key(json, bytes_of_string("report"));
+    report_write(&view->sum, json);
+    json_object_end(json);
+}
+
+static int print_list(const struct program *program, const struct weir_definitions *list)
+{
+    static const char *const headings[] = {"NAME",     "STREAM",   "TARGET",  "STATE",
+                                           ">RECORDS", ">OBJECTS", ">BEHIND", "TROUBLE"};
+    struct json json = {0};
+    struct table table;
+    struct view view;
+    table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
+    json_object_begin(&json, NULL);
+    json_array_begin(&json, "deliveries");
+    for (size_t i = 0; i < list->count; i++) {
+        view_of(list, &list->definitions[i], &view);
+        bool good = strcmp(view.state, "delivering") == 0 || strcmp(view.state, "idle") == 0;
+        write_view(&list->definitions[i], &view, &json);
+        table_add(&table, TABLE_PLAIN, "%s", list->definitions[i].name);
+        table_add(&table, TABLE_PLAIN, "%s", view.spec.source);
+        table_add(&table, TABLE_PLAIN, "%s", view.spec.target);
+        table_add(&table, good ? TABLE_GOOD : TABLE_BAD, "%s", view.state);
+        table_add(&table, TABLE_PLAIN, "%llu", (unsigned long long)view.sum.records);
+        table_add(&table, TABLE_PLAIN, "%llu", (unsigned long long)view.sum.objects);
+        table_add(&table, TABLE_PLAIN, "%llu", (unsigned long long)view.sum.behind_records);
+        table_add(&table, TABLE_PLAIN, "%s", view.sum.trouble);
+    }
+    json_array_end(&json);
+    json_object_end(&json);
+    return program_print_either(program, &json, &table);
+}
+
+int run_delivery_list(struct program *program, const char *const *words)
+{
+    (void)words;
+    const struct weir_define_options options = {.what = WEIR_DEFINE_LIST,
+                                                .definition = {.kind = SPEC_KIND},
+                                                .bodies = true,
+                                                .want_reports = true};
+    struct weir_definitions *list = NULL;
+    struct weir_error error;
+    if (weir_define(program->client, &options, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = print_list(program, list);
+    weir_definitions_free(list);
+    return code;
+}
+
+static void print_view(const struct weir_definition *row, const struct view *view)
+{
+    const struct spec *spec = &view->spec;
+    const struct report *sum = &view->sum;
+    char size[TEXT_SIZE_BYTES], behind[TEXT_SIZE_BYTES], mean[TEXT_SIZE_BYTES];
+    text_size(spec->size, size);
+    text_size(sum->behind_bytes, behind);
+    text_size(sum->objects == 0 ? 0 : sum->object_bytes / sum->objects, mean);
+    (void)printf("%s: %s\n", row->name, view->state);
+    (void)printf("  stream      %s\n  target      %s%s%s\n  prefix      %s\n", spec->source,
+                 spec->target, spec->bucket[0] != '\0' ? ", bucket " : "", spec->bucket,
+                 spec->prefix);
+    (void)printf("  an object   %s, or after %.1f s; %s\n", size, (double)spec->interval_ms / 1000,
+                 format_name(spec->format));
+    (void)printf("  version     %u, run %u\n  workers     %zu, with %llu shards\n", row->version,
+                 row->run, view->workers, (unsigned long long)sum->shards);
+    (void)printf("  delivered   %llu records in %llu objects of %s on average\n",
+                 (unsigned long long)sum->records, (unsigned long long)sum->objects, mean);
+    (void)printf("  behind      %llu records, %s\n", (unsigned long long)sum->behind_records,
+                 behind);
+    if (sum->trouble[0] != '\0') {
+        (void)printf("  trouble     %s\n", sum->trouble);
+    }
+    if (sum->objects > 0 && sum->object_bytes / sum->objects < 1024 * 1024) {
+        (void)printf("Small objects are slow to read: a longer --interval makes larger ones.\n");
+    }
+}
+
+int run_delivery_describe(struct program *program, const char *const *words)
+{
+    const struct weir_define_options options = {.what = WEIR_DEFINE_GET,
+                                                .definition = {.kind = SPEC_KIND, .name = words[0]},
+                                                .want_reports = true};
+    struct weir_definitions *list = NULL;
+    struct weir_error error;
+    struct view view;
+    if (weir_define(program->client, &options, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = EXIT_CODE_OK;
+    view_of(list, &list->definitions[0], &view);
+    if (program->json) {
+        struct json json = {0};
+        write_view(&list->definitions[0], &view, &json);
+        code = program_print_json(program, &json);
+    } else {
+        print_view(&list->definitions[0], &view);
+    }
+    weir_definitions_free(list);
+    return code;
+}

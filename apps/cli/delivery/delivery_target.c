@@ -1,0 +1,247 @@
+/* Targets: the folders and stores that deliveries write to. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "apps/cli/delivery/delivery.h"
+
+static enum status read_authority(const char *path, struct target *out, struct error *error)
+{
+    FILE *file = path == NULL ? NULL : fopen(path, "rbe");
+    if (file == NULL) {
+        return path == NULL ? STATUS_OK
+                            : error_set(error, STATUS_NOT_FOUND, "%s cannot be read", path);
+    }
+    size_t size = fread(out->authority, 1, sizeof(out->authority), file);
+    (void)fclose(file);
+    if (size == sizeof(out->authority)) {
+        return error_set(error, STATUS_TOO_LARGE, "%s is no certificate of an authority", path);
+    }
+    out->authority[size] = '\0';
+    return STATUS_OK;
+}
+
+static enum status take_text(const char *value, const char *name, char *out, size_t size,
+                             struct error *error)
+{
+    int length = snprintf(out, size, "%s", value == NULL ? "" : value);
+    return length >= 0 && (size_t)length < size
+               ? STATUS_OK
+               : error_set(error, STATUS_INVALID, "%s is too long", name);
+}
+
+/* Who signs requests, and for where. */
+static enum status take_keys(const char *region, struct target *out, struct error *error)
+{
+    const char *key = getenv("AWS_ACCESS_KEY_ID"), *secret = getenv("AWS_SECRET_ACCESS_KEY");
+    if (key == NULL || secret == NULL || key[0] == '\0' || secret[0] == '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment are the "
+                         "target's credentials");
+    }
+    const struct {
+        const char *value, *name;
+        char *out;
+        size_t size;
+    } texts[] = {
+        {region, "--region", out->region, sizeof(out->region)},
+        {key, "AWS_ACCESS_KEY_ID", out->access_key, sizeof(out->access_key)},
+        {secret, "AWS_SECRET_ACCESS_KEY", out->secret, sizeof(out->secret)},
+        {getenv("AWS_SESSION_TOKEN"), "AWS_SESSION_TOKEN", out->session_token,
+         sizeof(out->session_token)},
+    };
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]) && status == STATUS_OK; i++) {
+        status = take_text(texts[i].value, texts[i].name, texts[i].out, texts[i].size, error);
+    }
+    return status;
+}
+
+static enum status take_store(const struct program *program, struct target *out,
+                              struct error *error)
+{
+    const char *region = program->delivery.region;
+    out->type = TARGET_S3;
+    out->path_style = program->delivery.path_style;
+    enum status status = take_text(program->delivery.s3, "--s3", out->url, sizeof(out->url), error);
+    status =
+        status == STATUS_OK ? take_keys(region != NULL ? region : "us-east-1", out, error) : status;
+    return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
+}
+
+/* Who we are to it: in the environment, so that no list of processes shows it. */
+static const char *secret_of(enum target_type type)
+{
+    const char *own = getenv("WEIR_ENDPOINT_KEY");
+    return own != NULL || !target_is_database(type) ? own : getenv("PGPASSWORD");
+}
+
+/* scheme://user:password@host/: as people have it, taken apart. */
+static enum status take_login(struct target *out, struct error *error)
+{
+    char *host = strstr(out->url, "://");
+    char *at = host == NULL ? NULL : strpbrk(host + 3, "@/?#");
+    if (at == NULL || *at != '@') {
+        return STATUS_OK;
+    }
+    host += 3;
+    *at = '\0';
+    char *password = strchr(host, ':');
+    if (strchr(host, '%') != NULL) {
+        return error_set(error, STATUS_INVALID,
+                         "give a name or password with special characters by --user and "
+                         "WEIR_ENDPOINT_KEY");
+    }
+    if (password != NULL) {
+        *password++ = '\0';
+    }
+    enum status status =
+        take_text(host, "the user's name", out->access_key, sizeof(out->access_key), error);
+    if (status == STATUS_OK && password != NULL) {
+        status = take_text(password, "the password", out->secret, sizeof(out->secret), error);
+    }
+    memmove(host, at + 1, strlen(at + 1) + 1);
+    return status;
+}
+
+/* What takes records, and not objects. */
+static enum status take_endpoint(const struct program *program, enum target_type type,
+                                 const char *url, struct target *out, struct error *error)
+{
+    const char *user = program->delivery.user, *secret = secret_of(type);
+    out->type = type;
+    enum status status = take_text(url, "the address", out->url, sizeof(out->url), error);
+    status = status == STATUS_OK ? take_login(out, error) : status;
+    if (status == STATUS_OK && user != NULL) {
+        status = take_text(user, "--user", out->access_key, sizeof(out->access_key), error);
+    }
+    if (status == STATUS_OK && secret != NULL) {
+        status = take_text(secret, "WEIR_ENDPOINT_KEY", out->secret, sizeof(out->secret), error);
+    }
+    if (status == STATUS_OK && type == TARGET_SEARCH && program->delivery.region != NULL) {
+        status = take_keys(program->delivery.region, out, error);
+    }
+    return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
+}
+
+static enum status take_target(const struct program *program, struct target *out,
+                               struct error *error)
+{
+    const struct program_delivery *given = &program->delivery;
+    const struct {
+        const char *url;
+        enum target_type type;
+    } all[] = {{given->folder, TARGET_FOLDER},     {given->s3, TARGET_S3},
+               {given->http, TARGET_HTTP},         {given->search, TARGET_SEARCH},
+               {given->splunk, TARGET_SPLUNK},     {given->postgres, TARGET_POSTGRES},
+               {given->redshift, TARGET_REDSHIFT}, {given->function, TARGET_FUNCTION}};
+    size_t count = 0, which = 0;
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        count += all[i].url != NULL;
+        which = all[i].url != NULL ? i : which;
+    }
+    if (count != 1) {
+        return error_set(error, STATUS_INVALID,
+                         "a target is one of --folder, --s3, --search, --splunk, --postgres, "
+                         "--redshift, --http and --function");
+    }
+    enum target_type type = all[which].type;
+    enum status status =
+        type == TARGET_FOLDER
+            ? take_text(given->folder, "--folder", out->path, sizeof(out->path), error)
+        : type == TARGET_S3 ? take_store(program, out, error)
+                            : take_endpoint(program, type, all[which].url, out, error);
+    return status == STATUS_OK ? target_check(out, error) : status;
+}
+
+static int define(struct program *program, const char *name, enum weir_define what)
+{
+    static struct target target;
+    struct error why = {0};
+    memset(&target, 0, sizeof(target));
+    if (take_target(program, &target, &why) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s", why.text);
+    }
+    struct json body = {.compact = true};
+    target_write(&target, &body);
+    const struct weir_secret secrets[] = {
+        {TARGET_SECRET, target.secret, strlen(target.secret)},
+        {TARGET_SESSION_TOKEN, target.session_token, strlen(target.session_token)}};
+    const struct weir_define_options options = {
+        .what = what,
+        .definition = {.kind = TARGET_KIND,
+                       .name = name,
+                       .body = body.out.data,
+                       .body_size = body.out.size,
+                       .secrets = secrets,
+                       .secret_count = target.secret[0] == '\0'          ? 0
+                                       : target.session_token[0] != '\0' ? 2
+                                                                         : 1}};
+    int code = body.failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
+                           : delivery_change(program, &options);
+    json_release(&body);
+    explicit_bzero(&target, sizeof(target));
+    return code;
+}
+
+int run_delivery_target_create(struct program *program, const char *const *words)
+{
+    return define(program, words[0], WEIR_DEFINE_CREATE);
+}
+
+int run_delivery_target_update(struct program *program, const char *const *words)
+{
+    return define(program, words[0], WEIR_DEFINE_UPDATE);
+}
+
+int run_delivery_target_delete(struct program *program, const char *const *words)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_DELETE, .definition = {.kind = TARGET_KIND, .name = words[0]}};
+    return delivery_change(program, &options);
+}
+
+static int print_targets(const struct program *program, const struct weir_definitions *list)
+{
+    static const char *const headings[] = {"NAME", "WHERE", "REGION", "USER"};
+    struct json json = {0};
+    struct table table;
+    struct error why;
+    table_init(&table, headings, 4);
+    json_object_begin(&json, NULL);
+    json_array_begin(&json, "targets");
+    for (size_t i = 0; i < list->count; i++) {
+        const struct weir_definition *row = &list->definitions[i];
+        static struct target target;
+        status_ignore(target_parse(bytes_of(row->body, row->body_size), &target, &why),
+                      "of a newer weirctl: what was read is shown");
+        json_object_begin(&json, NULL);
+        json_string(&json, "name", row->name);
+        json_key(&json, bytes_of_string("target"));
+        target_write(&target, &json);
+        json_object_end(&json);
+        table_add(&table, TABLE_PLAIN, "%s", row->name);
+        table_add(&table, TABLE_PLAIN, "%s",
+                  target.type == TARGET_FOLDER ? target.path : target.url);
+        table_add(&table, TABLE_PLAIN, "%s", target.region);
+        table_add(&table, TABLE_PLAIN, "%s", target.access_key);
+    }
+    json_array_end(&json);
+    json_object_end(&json);
+    return program_print_either(program, &json, &table);
+}
+
+int run_delivery_target_list(struct program *program, const char *const *words)
+{
+    (void)words;
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_LIST, .definition = {.kind = TARGET_KIND}, .bodies = true};
+    struct weir_definitions *list = NULL;
+    struct weir_error error;
+    if (weir_define(program->client, &options, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = print_targets(program, list);
+    weir_definitions_free(list);
+    return code;
+}

@@ -1,0 +1,251 @@
+/* What helps when a delivery is in trouble: a try of its target, and a way back for records that
+ * could not be processed or delivered. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "apps/cli/common/place.h"
+#include "apps/cli/delivery/delivery.h"
+#include "base/clock.h"
+#include "lib/delivery/spec/report.h"
+
+/* ---- test ---- */
+
+enum { POLL_MS = 250, WORKER_WAIT_MS = 15000, HEARD_MS = 8000, WORKERS_TRIED = 3, UNHEARD = -1 };
+
+/* Prints what the workers have found out; how many say that it works, and how many that it does not.
+ */
+static void print_results(const struct program *program, const struct weir_definitions *list,
+                          size_t *out_good, size_t *out_bad)
+{
+    for (size_t i = 0; i < list->report_count; i++) {
+        const struct weir_report *report = &list->reports[i];
+        bool good = report->body_size == 2 && memcmp(report->body, "ok", 2) == 0;
+        *out_good += good;
+        *out_bad += !good;
+        if (!program->quiet) {
+            (void)printf("%s: %.*s\n", report->worker, (int)report->body_size,
+                         (const char *)report->body);
+        }
+    }
+}
+
+static int wait_for_results(struct program *program, const char *name)
+{
+    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                            .definition = {.kind = SPEC_TEST_KIND, .name = name},
+                                            .want_reports = true};
+    struct weir_error error = {0};
+    for (uint32_t past = 0; past < program->timeout_ms; past += POLL_MS) {
+        struct weir_definitions *list = NULL;
+        size_t good = 0, bad = 0;
+        clock_sleep_ms(POLL_MS);
+        if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+            return program_error(program, &error);
+        }
+        print_results(program, list, &good, &bad);
+        weir_definitions_free(list);
+        if (good + bad > 0) {
+            return bad == 0 ? EXIT_CODE_OK : EXIT_CODE_FAILED;
+        }
+    }
+    return program_fail(program, WEIR_UNAVAILABLE,
+                        "no worker has answered: is weir-delivery running?");
+}
+
+/* Workers notice a definition of this kind, write and remove a small object, and report. */
+int run_delivery_test(struct program *program, const char *const *words)
+{
+    const struct weir_define_options make = {
+        .what = WEIR_DEFINE_CREATE, .definition = {.kind = SPEC_TEST_KIND, .name = words[0]}};
+    const struct weir_define_options there = {.what = WEIR_DEFINE_GET,
+                                              .definition = {.kind = SPEC_KIND, .name = words[0]}};
+    struct weir_define_options end = make;
+    struct weir_error error;
+    end.what = WEIR_DEFINE_DELETE;
+    if (weir_define(program->client, &there, program->timeout_ms, NULL, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    status_ignore(
+        (enum status)weir_define(program->client, &end, program->timeout_ms, NULL, &error),
+        "there may be one of a test that died");
+    if (weir_define(program->client, &make, program->timeout_ms, NULL, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = wait_for_results(program, words[0]);
+    status_ignore(
+        (enum status)weir_define(program->client, &end, program->timeout_ms, NULL, &error),
+        "the next test removes it");
+    return code;
+}
+
+/* ---- redrive ---- */
+
+/* UINT64_MAX: it is gone. */
+static uint64_t silent_ms(const struct weir_definitions *members, const char *worker)
+{
+    uint64_t least = UINT64_MAX;
+    for (size_t i = 0; i < members->report_count; i++) {
+        const struct weir_report *member = &members->reports[i];
+        if (member->body_size == strlen(worker) &&
+            memcmp(member->body, worker, member->body_size) == 0 && member->age_ms < least) {
+            least = member->age_ms;
+        }
+    }
+    return least;
+}
+
+/* Of those that say they deliver it the one that was heard last: others may be dead. out->worker is
+ * empty when there is none. */
+static enum weir_status find_worker(struct program *program, const char *name,
+                                    struct redrive_order *out, struct weir_error *error)
+{
+    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                            .definition = {.kind = SPEC_KIND, .name = name},
+                                            .want_reports = true};
+    const struct weir_define_options all = {
+        .what = WEIR_DEFINE_LIST,
+        .definition = {.kind = SPEC_KIND, .id = MEMBERS_DEFINITION},
+        .want_reports = true};
+    struct weir_definitions *list = NULL, *members = NULL;
+    enum weir_status status = weir_define(program->client, &get, program->timeout_ms, &list, error);
+    status = status == WEIR_OK
+                 ? weir_define(program->client, &all, program->timeout_ms, &members, error)
+                 : status;
+    uint64_t least = UINT64_MAX;
+    for (size_t i = 0; status == WEIR_OK && i < list->report_count; i++) {
+        struct report report;
+        if (report_parse(bytes_of(list->reports[i].body, list->reports[i].body_size), &report) ==
+                STATUS_OK &&
+            silent_ms(members, report.worker) < least) {
+            least = silent_ms(members, report.worker);
+            memcpy(out->worker, report.worker, sizeof(out->worker));
+        }
+    }
+    weir_definitions_free(list);
+    weir_definitions_free(members);
+    return status;
+}
+
+/* Of a worker that delivers it: it can reach the errors, and has the credentials. One that has only
+ * started is waited for. False: told. */
+static bool choose_worker(struct program *program, const char *name, struct redrive_order *out)
+{
+    struct weir_error error;
+    for (uint32_t past = 0; past < WORKER_WAIT_MS && out->worker[0] == '\0'; past += POLL_MS) {
+        clock_sleep_ms(past == 0 ? 0 : POLL_MS);
+        if (find_worker(program, name, out, &error) != WEIR_OK) {
+            (void)program_error(program, &error);
+            return false;
+        }
+    }
+    if (out->worker[0] == '\0') {
+        (void)program_fail(program, WEIR_UNAVAILABLE,
+                           "no worker delivers %s: is it paused, or is no weir-delivery running?",
+                           name);
+    }
+    return out->worker[0] != '\0';
+}
+
+static int print_redriven(const struct program *program, const struct redrive_report *report)
+{
+    if (report->trouble[0] != '\0') {
+        return program_fail(program, WEIR_UNAVAILABLE,
+                            "%llu records of %llu objects are in the stream again, and then: %s",
+                            (unsigned long long)report->records,
+                            (unsigned long long)report->objects, report->trouble);
+    }
+    if (!program->quiet) {
+        (void)printf("%llu records of %llu objects are in the stream again\n",
+                     (unsigned long long)report->records, (unsigned long long)report->objects);
+    }
+    return EXIT_CODE_OK;
+}
+
+/* As long as the worker says how it goes. UNHEARD: it has said nothing, and may be dead. */
+static int wait_until_redriven(struct program *program, const char *name)
+{
+    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                            .definition = {.kind = SPEC_REDRIVE_KIND, .name = name},
+                                            .want_reports = true};
+    struct weir_error error = {0};
+    struct redrive_report report = {0};
+    bool heard = false;
+    for (uint32_t silent = 0; silent < program->timeout_ms; silent += POLL_MS) {
+        if (!heard && silent >= HEARD_MS) {
+            return UNHEARD;
+        }
+        struct weir_definitions *list = NULL;
+        clock_sleep_ms(POLL_MS);
+        if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+            return program_error(program, &error);
+        }
+        bool told =
+            list->report_count == 1 &&
+            redrive_report_parse(bytes_of(list->reports[0].body, list->reports[0].body_size),
+                                 &report) == STATUS_OK;
+        silent = told && list->reports[0].age_ms < program->timeout_ms ? 0 : silent;
+        weir_definitions_free(list);
+        heard = heard || told;
+        if (told && report.done) {
+            return print_redriven(program, &report);
+        }
+    }
+    return program_fail(program, WEIR_UNAVAILABLE,
+                        "the worker says nothing any more; objects that were done are marked, so "
+                        "that another redrive goes on with the others");
+}
+
+/* Has one worker do it. */
+static int redrive_once(struct program *program, const char *name, struct redrive_order *order)
+{
+    struct json body = {.compact = true};
+    struct weir_error error;
+    order->worker[0] = '\0';
+    if (!choose_worker(program, name, order)) {
+        return EXIT_CODE_FAILED;
+    }
+    redrive_order_write(order, &body);
+    const struct weir_define_options make = {.what = WEIR_DEFINE_CREATE,
+                                             .definition = {.kind = SPEC_REDRIVE_KIND,
+                                                            .name = name,
+                                                            .body = body.out.data,
+                                                            .body_size = body.out.size}};
+    const struct weir_define_options end = {
+        .what = WEIR_DEFINE_DELETE, .definition = {.kind = SPEC_REDRIVE_KIND, .name = name}};
+    status_ignore(
+        (enum status)weir_define(program->client, &end, program->timeout_ms, NULL, &error),
+        "there may be one of a redrive that was cut off");
+    enum weir_status made = weir_define(program->client, &make, program->timeout_ms, NULL, &error);
+    json_release(&body);
+    if (made != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = wait_until_redriven(program, name);
+    status_ignore(
+        (enum status)weir_define(program->client, &end, program->timeout_ms, NULL, &error),
+        "the next redrive removes it");
+    return code;
+}
+
+int run_delivery_redrive(struct program *program, const char *const *words)
+{
+    struct redrive_order order = {0};
+    if (program->since != NULL) {
+        struct read_place place;
+        struct error why;
+        if (place_read(program->since, program->from_what, &place, &why) != STATUS_OK ||
+            place.from != WEIR_AT_TIMESTAMP) {
+            return program_fail(program, WEIR_INVALID,
+                                "--since is a time, such as 1h or 2026-02-01");
+        }
+        order.since_ms = place.timestamp_ms;
+    }
+    int code = UNHEARD;
+    for (int i = 0; i < WORKERS_TRIED && code == UNHEARD; i++) {
+        code = redrive_once(program, words[0], &order);
+    }
+    return code != UNHEARD ? code
+                           : program_fail(program, WEIR_UNAVAILABLE,
+                                          "no worker that delivers %s has begun it", words[0]);
+}

@@ -1,0 +1,218 @@
+/* weirctl iam: rights in plain words, on top of the operations of IAM. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <weir/rights.h>
+
+#include "apps/cli/iam/iam.h"
+#include "lib/iam/rights/rights.h"
+
+/* ---- asking ---- */
+
+void form_add(struct form_text *form, const char *name, const char *value)
+{
+    static const char plain[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~";
+    char code[4];
+    form->failed = buf_append(&form->text, "&", form->text.size > 0) != STATUS_OK ||
+                   buf_append(&form->text, name, strlen(name)) != STATUS_OK ||
+                   buf_append(&form->text, "=", 1) != STATUS_OK || form->failed;
+    for (; *value != '\0'; value++) {
+        bool is_plain = strchr(plain, *value) != NULL;
+        int size = is_plain ? 1 : snprintf(code, sizeof(code), "%%%02X", (unsigned char)*value);
+        form->failed =
+            buf_append(&form->text, is_plain ? value : code, (size_t)size) != STATUS_OK ||
+            form->failed;
+    }
+}
+
+int iam_ask(struct program *program, struct form_text *form, struct arena *arena,
+            const struct node **out)
+{
+    struct weir_error error;
+    struct error inner;
+    struct weir_rights_answer *answer = NULL;
+    const struct node *root = NULL;
+    int code = EXIT_CODE_OK;
+    if (form->failed || buf_append(&form->text, "", 1) != STATUS_OK) {
+        code = program_fail(program, WEIR_NO_MEMORY, "out of memory");
+    } else if (weir_rights(program->client, (const char *)form->text.data, program->timeout_ms,
+                           &answer, &error) != WEIR_OK) {
+        code = program_error(program, &error);
+    } else {
+        struct bytes text = arena_copy(arena, bytes_of_string(answer->json));
+        if (arena->failed || node_parse(arena, text, 32, &root, &inner) != STATUS_OK) {
+            code = program_fail(program, WEIR_INTERNAL, "the answer cannot be read");
+        } else if (answer->http != 200) {
+            const struct node *said = node_get(root, "Message");
+            enum weir_status status = answer->http == 404   ? WEIR_NOT_FOUND
+                                      : answer->http == 403 ? WEIR_DENIED
+                                      : answer->http == 503 ? WEIR_UNAVAILABLE
+                                                            : WEIR_INVALID;
+            code = program_fail(program, status, "%.*s", said == NULL ? 0 : (int)said->text.size,
+                                said == NULL ? "" : (const char *)said->text.data);
+        } else if (program->json) {
+            (void)printf("%s\n", answer->json);
+        }
+    }
+    weir_rights_answer_free(answer);
+    buf_release(&form->text);
+    *out = root;
+    return code;
+}
+
+const char *iam_member(struct arena *arena, const struct node *of, const char *name)
+{
+    const struct node *node = node_get(of, name);
+    if (node == NULL) {
+        return "";
+    }
+    struct bytes text = arena_copy(arena, node->kind == NODE_STRING ? node->text : node->source);
+    return text.data == NULL ? "" : (const char *)text.data;
+}
+
+/* ---- who, and which policy ---- */
+
+/* "ann", "group/readers", "role/loader"; "certificates" is the group of that name. */
+struct who iam_who(const char *text)
+{
+    if (strncmp(text, "group/", 6) == 0) {
+        return (struct who){"Group", "GroupName", text + 6};
+    }
+    if (strncmp(text, "role/", 5) == 0) {
+        return (struct who){"Role", "RoleName", text + 5};
+    }
+    if (strcmp(text, RIGHTS_CERTIFICATES) == 0) {
+        return (struct who){"Group", "GroupName", text};
+    }
+    return (struct who){"User", "UserName", strncmp(text, "user/", 5) == 0 ? text + 5 : text};
+}
+
+void form_begin(struct form_text *form, const char *before, const struct who *who,
+                const char *after)
+{
+    char action[64];
+    (void)snprintf(action, sizeof(action), "%s%s%s", before, who->kind, after);
+    form_add(form, "Action", action);
+    form_add(form, who->parameter, who->name);
+}
+
+/* The ARN of a policy that is given by its name; empty: there is none of that name. */
+static int find_policy(struct program *program, struct arena *arena, const char *name,
+                       char out[704])
+{
+    (void)snprintf(out, 704, "%.700s", name);
+    if (strncmp(name, "arn:", 4) == 0) {
+        return EXIT_CODE_OK;
+    }
+    (void)snprintf(out, 704, RIGHTS_BUILTIN_ARN "%.600s", name);
+    if (rights_builtin(out) != NULL) {
+        return EXIT_CODE_OK;
+    }
+    struct form_text form = {0};
+    const struct node *root;
+    bool json = program->json;
+    form_add(&form, "Action", "ListPolicies");
+    form_add(&form, "Scope", "Local");
+    form_add(&form, "MaxItems", "1000");
+    program->json = false;
+    int code = iam_ask(program, &form, arena, &root);
+    program->json = json;
+    NODE_FOR_EACH(policy, code == EXIT_CODE_OK ? node_get(root, "Policies") : NULL)
+    {
+        const struct node *arn = node_get(policy, "Arn");
+        if (arn != NULL &&
+            bytes_equal(node_get(policy, "PolicyName")->text, bytes_of_string(name))) {
+            (void)snprintf(out, 704, "%.*s", (int)arn->text.size, (const char *)arn->text.data);
+            return EXIT_CODE_OK;
+        }
+    }
+    out[0] = '\0';
+    return code;
+}
+
+static int attach_or_detach(struct program *program, const char *const *words, const char *verb)
+{
+    struct arena arena = {0};
+    struct form_text form = {0};
+    const struct node *root;
+    struct who who = iam_who(words[0]);
+    char arn[704];
+    bool attaches = strcmp(verb, "Attach") == 0;
+    int code = find_policy(program, &arena, words[1], arn);
+    if (code == EXIT_CODE_OK && arn[0] == '\0' && attaches) {
+        code = program_fail(program, WEIR_NOT_FOUND, "there is no policy %s", words[1]);
+    } else if (code == EXIT_CODE_OK) {
+        /* Else it is one within the user, group or role, as `iam allow` writes them. */
+        form_begin(&form, arn[0] != '\0' ? verb : "Delete", &who, "Policy");
+        form_add(&form, arn[0] != '\0' ? "PolicyArn" : "PolicyName",
+                 arn[0] != '\0' ? arn : words[1]);
+        code = iam_ask(program, &form, &arena, &root);
+    }
+    arena_release(&arena);
+    return code;
+}
+
+int run_iam_attach(struct program *program, const char *const *words)
+{
+    return attach_or_detach(program, words, "Attach");
+}
+
+int run_iam_detach(struct program *program, const char *const *words)
+{
+    return attach_or_detach(program, words, "Detach");
+}
+
+int run_iam_certificates(struct program *program, const char *const *words)
+{
+    struct arena arena = {0};
+    struct form_text form = {0};
+    const struct node *root;
+    bool on = strcmp(words[1], "on") == 0;
+    if (!on && strcmp(words[1], "off") != 0) {
+        return program_fail(program, WEIR_INVALID, "iam certificates: on or off, not '%s'",
+                            words[1]);
+    }
+    form_add(&form, "Action", "UpdateUser");
+    form_add(&form, "UserName", words[0]);
+    form_add(&form, "Certificates", on ? "true" : "false");
+    int code = iam_ask(program, &form, &arena, &root);
+    arena_release(&arena);
+    return code;
+}
+
+int run_iam_revoke_sessions(struct program *program, const char *const *words)
+{
+    struct arena arena = {0};
+    struct form_text form = {0};
+    const struct node *root;
+    form_add(&form, "Action", "UpdateRole");
+    form_add(&form, "RoleName", iam_who(words[0]).name);
+    form_add(&form, "RevokeSessions", "true");
+    int code = iam_ask(program, &form, &arena, &root);
+    arena_release(&arena);
+    return code;
+}
+
+int iam_make_user(struct program *program, const char *name)
+{
+    const char *words[] = {name, program->policy};
+    struct arena arena = {0};
+    struct form_text form = {0};
+    const struct node *root;
+    bool json = program->json;
+    if (program->policy == NULL && !program->no_policy) {
+        return EXIT_CODE_OK;
+    }
+    form_add(&form, "Action", "CreateUser");
+    form_add(&form, "UserName", name);
+    program->json = false;
+    int code = iam_ask(program, &form, &arena, &root);
+    if (code == EXIT_CODE_OK && program->policy != NULL) {
+        code = run_iam_attach(program, words);
+    }
+    program->json = json;
+    arena_release(&arena);
+    return code;
+}

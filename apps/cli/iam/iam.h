@@ -1,0 +1,35 @@
+/* What the commands about rights share. */
+#pragma once
+
+#include "apps/cli/common/program.h"
+#include "lib/iam/tree.h"
+
+/* "Action=GetUser&UserName=ann", as it grows. */
+struct form_text {
+    struct buf text;
+    bool failed;
+};
+void form_add(struct form_text *form, const char *name, const char *value);
+
+struct who {
+    const char *kind, *parameter, *name; /* "User", "UserName", "ann" */
+};
+struct who iam_who(const char *text);
+/* The operation BEFORE + kind + AFTER on that user, group or role. */
+void form_begin(struct form_text *form, const char *before, const struct who *who,
+                const char *after);
+
+/* The user whose first key is made, when --policy or --no-policy says what it is to have: without
+ * them the controllers make it, with WeirFullAccess. */
+int iam_make_user(struct program *program, const char *name);
+
+/* "-" is standard input. IO, NO_MEMORY, with a sentence. */
+NODISCARD enum status iam_read_file(const char *path, struct buf *out, struct error *error);
+
+/* Sends the form and releases it. The exit code; what went wrong is told. With --json the answer is
+ * printed. *out is the answer's tree, in the arena. */
+int iam_ask(struct program *program, struct form_text *form, struct arena *arena,
+            const struct node **out);
+
+/* A member's text; of a document, which may be an object, its JSON. "": there is none. */
+const char *iam_member(struct arena *arena, const struct node *of, const char *name);

@@ -1,0 +1,47 @@
+/* weirctl iam test: policies tried on cases, without a cluster. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/cli/common/input.h"
+#include "apps/cli/iam/iam.h"
+#include "lib/iam/cases.h"
+
+enum { FILE_MAX = 256 * 1024 * 1024 };
+
+enum status iam_read_file(const char *path, struct buf *out, struct error *error)
+{
+    enum status status = input_read(path, FILE_MAX, out);
+    if (status == STATUS_NOT_FOUND) {
+        return error_set(error, STATUS_IO, "%s cannot be read: %s", path, strerror(errno));
+    }
+    if (status == STATUS_IO || out->size == FILE_MAX) {
+        return error_set(error, STATUS_IO, "%s cannot be read, or is longer than 256 MiB", path);
+    }
+    return status == STATUS_OK ? status : error_set(error, status, "%s: out of memory", path);
+}
+
+int run_iam_test(struct program *program, const char *const *words)
+{
+    struct buf file = {0}, lines = {0};
+    struct iam_tally tally = {0};
+    struct error error;
+    enum status status = iam_read_file(words[0], &file, &error);
+    if (status == STATUS_OK) {
+        status = iam_run_cases(buf_bytes(&file), &lines, &tally, &error);
+    }
+    int code = EXIT_CODE_OK;
+    if (lines.size > 0) {
+        (void)fwrite(lines.data, 1, lines.size, stdout);
+    }
+    if (status != STATUS_OK) {
+        code = program_fail(program, status == STATUS_INVALID ? WEIR_INVALID : WEIR_IO, "%s",
+                            error.text);
+    } else if (tally.wrong > 0) {
+        code = program_fail(program, WEIR_INTERNAL, "%u of %u cases are not as expected",
+                            tally.wrong, tally.cases);
+    }
+    buf_release(&file);
+    buf_release(&lines);
+    return code;
+}

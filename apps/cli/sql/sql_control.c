@@ -1,0 +1,398 @@
+/* weirctl sql: applications that keep running in the cluster. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "apps/cli/common/text.h"
+#include "apps/cli/sql/applications.h"
+#include "apps/cli/sql/sql.h"
+#include "base/clock.h"
+
+/* ---- what workers need ---- */
+
+static bool have_slots(struct program *program, struct weir_error *error)
+{
+    const struct weir_create_options options = {.shards = DEFINITION_SLOTS,
+                                                .retention_hours = 8760,
+                                                .allow_fewer_zones = true,
+                                                .timeout_ms = program->timeout_ms};
+    enum weir_status status =
+        weir_stream_create(program->client, DEFINITION_STREAM, &options, error);
+    return status == WEIR_EXISTS || status == WEIR_OK;
+}
+
+/* ---- definitions ---- */
+
+static int define(struct program *program, const struct weir_define_options *options,
+                  struct weir_definitions **out)
+{
+    struct weir_error error = {0};
+    enum weir_status status =
+        weir_define(program->client, options, program->timeout_ms, out, &error);
+    return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
+}
+
+/* *out_pairs: of a shard that it reads and one that it writes. False: an error was printed. */
+static bool check_streams(struct program *program, const char *path, const struct plan *plan,
+                          uint64_t *out_pairs)
+{
+    uint64_t read = 0, written = 0;
+    struct weir_error error;
+    const char *wrong =
+        plan->select != SIZE_MAX  ? "a SELECT by itself has nobody who sees its rows: write a pump"
+        : plan->output_count == 0 ? "there is no CREATE OUTPUT: its rows would go nowhere"
+        : plan->input_count == 0  ? "it reads no stream"
+                                  : NULL;
+    if (wrong) {
+        (void)program_fail(program, WEIR_INVALID, "%s: %s", path, wrong);
+        return false;
+    }
+    for (size_t i = 0; i < plan->input_count + plan->output_count; i++) {
+        const struct bytes from = i < plan->input_count
+                                      ? plan->inputs[i].source
+                                      : plan->outputs[i - plan->input_count].target;
+        char name[WEIR_STREAM_NAME_BYTES];
+        struct weir_stream *stream = NULL;
+        (void)snprintf(name, sizeof(name), "%.*s", (int)from.size, (const char *)from.data);
+        if (weir_stream_describe(program->client, name, false, program->timeout_ms, &stream,
+                                 &error) != WEIR_OK) {
+            (void)program_error(program, &error);
+            return false;
+        }
+        for (uint32_t k = 0; k < stream->shard_count; k++) {
+            *(i < plan->input_count ? &read : &written) += stream->shards[k].takes_records;
+        }
+        weir_stream_free(stream);
+    }
+    *out_pairs = read * written;
+    return true;
+}
+
+/* The cluster's time, at which what begins now begins. */
+static int read_time(struct program *program, int64_t *out)
+{
+    const struct weir_app_request request = {.action = WEIR_APP_LIST};
+    struct weir_apps *apps = NULL;
+    struct weir_error error = {0};
+    enum weir_status status =
+        weir_app(program->client, &request, program->timeout_ms, &apps, &error);
+    *out = status == WEIR_OK ? (int64_t)apps->time_ms : 0;
+    weir_apps_free(apps);
+    return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
+}
+
+/* The two ways have other marks and do not know each other's rows: an application that goes on keeps
+ * its way. False: an error was printed. */
+static bool choose_way(struct program *program, const struct definition_body *old,
+                       const struct plan *plan, uint64_t pairs, bool *out_by_shard)
+{
+    enum { PAIRS_MAX = 4096 }; /* each is a question at the start, and has batches of its own */
+    if (old->sql.size == 0 || program->from) {
+        *out_by_shard = plan->order == ORDER_BY_SHARD ||
+                        (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
+        return true;
+    }
+    struct sql_errors errors = {0};
+    struct plan *before = plan_new(old->sql, NULL, &errors);
+    *out_by_shard = old->by_shard || (before && before->order == ORDER_BY_SHARD);
+    plan_free(before);
+    bool differs = plan->order == (*out_by_shard ? ORDER_IN_ORDER : ORDER_BY_SHARD);
+    if (differs) {
+        (void)program_fail(program, WEIR_INVALID,
+                           "the application reads %s and cannot go on %s, for rows could come "
+                           "twice: begin anew with --from latest or --from trim-horizon",
+                           *out_by_shard ? "by shard" : "in one order",
+                           *out_by_shard ? "IN ORDER" : "BY SHARD");
+    }
+    return !differs;
+}
+
+/* The file with its tables, as a body that begins or goes on as `old` does. */
+static int make_body(struct program *program, const char *path, const struct definition_body *old,
+                     struct json *out)
+{
+    AUTO(buf_release) struct buf code = {0};
+    AUTO(arena_release) struct arena arena = {0};
+    struct sql_errors errors = {0};
+    int exit_code = sql_read_file(program, path, &code);
+    if (exit_code != EXIT_CODE_OK) {
+        return exit_code;
+    }
+    struct plan *plan = plan_new(buf_bytes(&code), NULL, &errors);
+    if (!plan) {
+        return sql_report(path, buf_bytes(&code), &errors);
+    }
+    struct definition_body body = {.sql = buf_bytes(&code),
+                                   .begin = old->begin,
+                                   .since_ms = old->since_ms,
+                                   .table_count = plan->table_count};
+    bool is_latest = program->from && strcmp(program->from, "latest") == 0;
+    body.from = !program->from ? DEFINITION_FROM_TEXT
+                : is_latest    ? DEFINITION_FROM_NOW
+                               : DEFINITION_FROM_TRIM_HORIZON;
+    uint64_t pairs = 0;
+    bool is_good = check_streams(program, path, plan, &pairs) &&
+                   choose_way(program, old, plan, pairs, &body.by_shard);
+    for (size_t i = 0; is_good && i < plan->table_count; i++) {
+        is_good = sql_read_table(path, plan->tables[i].file, &arena, &body.tables[i]);
+        if (!is_good) {
+            (void)program_fail(program, WEIR_NOT_FOUND, "%.*s cannot be read",
+                               NAME_ARGUMENTS(body.tables[i]));
+        }
+    }
+    definition_write(&body, out);
+    if (is_good && out->out.size > DEFINITION_BYTES_MAX) {
+        (void)program_fail(program, WEIR_TOO_LARGE, "%s and its tables have more than %d KiB", path,
+                           DEFINITION_BYTES_MAX >> 10);
+        is_good = false;
+    }
+    plan_free(plan);
+    return is_good ? EXIT_CODE_OK : EXIT_CODE_FAILED;
+}
+
+static int check_from(const struct program *program)
+{
+    bool is_good = !program->from || strcmp(program->from, "latest") == 0 ||
+                   strcmp(program->from, "trim-horizon") == 0;
+    return is_good ? EXIT_CODE_OK
+                   : program_fail(program, WEIR_INVALID,
+                                  "--from is trim-horizon or latest, not '%.60s'", program->from);
+}
+
+/* The id that the controllers give decides the slot. Where that is full, the next id is tried. */
+static int create_with_room(struct program *program, const struct weir_definition *definition)
+{
+    const struct weir_define_options create = {.what = WEIR_DEFINE_CREATE,
+                                               .definition = *definition};
+    const struct weir_define_options list = {.what = WEIR_DEFINE_LIST,
+                                             .definition = {.kind = DEFINITION_KIND}};
+    const char *const name[] = {definition->name};
+    for (;;) {
+        struct weir_definitions *made = NULL, *all = NULL;
+        int exit_code = define(program, &create, &made);
+        exit_code = exit_code == EXIT_CODE_OK ? define(program, &list, &all) : exit_code;
+        bool is_done = exit_code != EXIT_CODE_OK || position_has_room(all, made->definitions[0].id);
+        bool is_full = !is_done && all->count > APPLICATIONS_MAX;
+        weir_definitions_free(made);
+        weir_definitions_free(all);
+        exit_code = is_done ? exit_code : run_sql_delete(program, name);
+        if (is_done || exit_code != EXIT_CODE_OK) {
+            return exit_code;
+        }
+        if (is_full) {
+            return program_fail(program, WEIR_LIMIT,
+                                "a cluster has at most %d SQL applications: delete one first",
+                                APPLICATIONS_MAX);
+        }
+    }
+}
+
+int run_sql_create(struct program *program, const char *const *words)
+{
+    AUTO(json_release) struct json body = {.compact = true};
+    struct weir_error error = {0};
+    int exit_code = check_from(program);
+    struct definition_body fresh = {.begin = 1};
+    exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &fresh.since_ms) : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK ? make_body(program, words[1], &fresh, &body) : exit_code;
+    if (exit_code != EXIT_CODE_OK) {
+        return exit_code;
+    }
+    if (!have_slots(program, &error)) {
+        return program_error(program, &error);
+    }
+    const struct weir_definition definition = {.kind = DEFINITION_KIND,
+                                               .name = words[0],
+                                               .body = body.out.data,
+                                               .body_size = body.out.size};
+    return create_with_room(program, &definition);
+}
+
+/* The newest body; the caller's to free. */
+static int get_body(struct program *program, const char *name, struct weir_definitions **out,
+                    struct arena *arena, struct definition_body *body)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_GET,
+        .definition = {.kind = DEFINITION_KIND, .name = name},
+        .want_reports = true};
+    int exit_code = define(program, &options, out);
+    if (exit_code != EXIT_CODE_OK) {
+        return exit_code;
+    }
+    const struct weir_definition *found = &(*out)->definitions[0];
+    return definition_read(bytes_of(found->body, found->body_size), arena, body) == STATUS_OK
+               ? EXIT_CODE_OK
+               : program_fail(program, WEIR_UNSUPPORTED, "'%s' was written by a newer weirctl",
+                              name);
+}
+
+static int change(struct program *program, const char *name, const struct json *body,
+                  uint32_t version)
+{
+    const struct weir_define_options options = {.what = WEIR_DEFINE_UPDATE,
+                                                .expected_version = version,
+                                                .definition = {.kind = DEFINITION_KIND,
+                                                               .name = name,
+                                                               .body = body->out.data,
+                                                               .body_size = body->out.size}};
+    return define(program, &options, NULL);
+}
+
+/* So that records which are put from now on are read by the new text. */
+static void wait_for_worker(struct program *program, const char *name)
+{
+    enum { POLL_MS = 100, WAIT_MS = 10000 };
+    for (uint32_t past = 0; past < WAIT_MS; past += POLL_MS) {
+        struct applications list;
+        struct weir_error error;
+        if (applications_take(program, program->timeout_ms, &list, &error) != WEIR_OK) {
+            break;
+        }
+        bool waits = false;
+        for (size_t i = 0; i < list.count; i++) {
+            waits = waits || (strcmp(list.rows[i].name, name) == 0 &&
+                              strcmp(list.rows[i].state, "STARTING") == 0);
+        }
+        applications_release(&list);
+        if (!waits) {
+            return;
+        }
+        clock_sleep_ms(POLL_MS);
+    }
+    (void)fprintf(stderr, "%s: no worker has taken the new text yet: is a weir-analyst running?\n",
+                  program->name);
+}
+
+/* It goes on where it was: only --from begins anew. */
+int run_sql_update(struct program *program, const char *const *words)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    AUTO(json_release) struct json text = {.compact = true};
+    struct weir_definitions *old = NULL;
+    struct definition_body body = {0};
+    int exit_code = check_from(program);
+    exit_code =
+        exit_code == EXIT_CODE_OK ? get_body(program, words[0], &old, &arena, &body) : exit_code;
+    if (exit_code == EXIT_CODE_OK && program->from) {
+        body.begin++;
+        exit_code = read_time(program, &body.since_ms);
+    }
+    if (exit_code == EXIT_CODE_OK) {
+        exit_code = make_body(program, words[1], &body, &text);
+    }
+    if (exit_code == EXIT_CODE_OK) {
+        exit_code = change(program, words[0], &text, old->definitions[0].version);
+    }
+    if (exit_code == EXIT_CODE_OK) {
+        wait_for_worker(program, words[0]);
+    }
+    weir_definitions_free(old);
+    return exit_code;
+}
+
+static int set_paused(struct program *program, const char *name, bool paused)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_PAUSE,
+        .definition = {.kind = DEFINITION_KIND, .name = name, .paused = paused}};
+    return define(program, &options, NULL);
+}
+
+int run_sql_stop(struct program *program, const char *const *words)
+{
+    return set_paused(program, words[0], true);
+}
+
+int run_sql_start(struct program *program, const char *const *words)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    AUTO(json_release) struct json text = {.compact = true};
+    struct weir_definitions *old = NULL;
+    struct definition_body body = {0};
+    int exit_code = check_from(program);
+    if (exit_code == EXIT_CODE_OK && program->from) {
+        exit_code = get_body(program, words[0], &old, &arena, &body);
+        exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &body.since_ms) : exit_code;
+        if (exit_code == EXIT_CODE_OK) {
+            body.begin++;
+            body.from = strcmp(program->from, "latest") == 0 ? DEFINITION_FROM_NOW
+                                                             : DEFINITION_FROM_TRIM_HORIZON;
+            definition_write(&body, &text);
+            exit_code = change(program, words[0], &text, old->definitions[0].version);
+        }
+        weir_definitions_free(old);
+    }
+    return exit_code == EXIT_CODE_OK ? set_paused(program, words[0], false) : exit_code;
+}
+
+int run_sql_delete(struct program *program, const char *const *words)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_DELETE, .definition = {.kind = DEFINITION_KIND, .name = words[0]}};
+    return define(program, &options, NULL);
+}
+
+/* ---- what they do ---- */
+
+int run_sql_list(struct program *program, const char *const *words)
+{
+    static const char *const headings[] = {"NAME",      "STATE",   ">VERSION", ">RECORDS",
+                                           ">ROWS PUT", ">ERRORS", ">BEHIND",  "TROUBLE"};
+    struct applications list;
+    struct weir_error error = {0};
+    struct json json = {0};
+    struct table table;
+    (void)words;
+    if (applications_take(program, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    if (program->json) {
+        json_object_begin(&json, NULL);
+        applications_write(&list, &json);
+        json_object_end(&json);
+        applications_release(&list);
+        return program_print_json(program, &json);
+    }
+    table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
+    for (size_t i = 0; i < list.count; i++) {
+        const struct application *row = &list.rows[i];
+        table_add(&table, TABLE_PLAIN, "%s", row->name);
+        table_add(&table, strcmp(row->state, "BLOCKED") == 0 ? TABLE_BAD : TABLE_GOOD, "%s",
+                  row->state);
+        table_add(&table, TABLE_PLAIN, "%u", row->version);
+        table_add(&table, TABLE_PLAIN, "%" PRIu64, row->report.records);
+        table_add(&table, TABLE_PLAIN, "%" PRIu64, row->report.put);
+        table_add(&table, TABLE_PLAIN, "%" PRIu64, row->report.errors);
+        table_add(&table, TABLE_PLAIN, "%" PRIu64 " s", row->behind_s);
+        table_add(&table, TABLE_PLAIN, "%s", row->report.trouble);
+    }
+    applications_release(&list);
+    return program_print_table(program, &table);
+}
+
+int run_sql_describe(struct program *program, const char *const *words)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct weir_definitions *list = NULL;
+    struct definition_body body = {0};
+    struct json json = {0};
+    int exit_code = get_body(program, words[0], &list, &arena, &body);
+    if (exit_code == EXIT_CODE_OK) {
+        const struct application view = application_of(list, &list->definitions[0]);
+        if (program->json) {
+            application_write(&view, &json);
+            exit_code = program_print_json(program, &json);
+        } else {
+            (void)printf("-- %s, version %u: %s%s%s\n-- %" PRIu64 " records read, %" PRIu64
+                         " rows put, %" PRIu64 " errors, %" PRIu64 " s behind\n%.*s",
+                         words[0], list->definitions[0].version, view.state,
+                         view.report.trouble[0] ? ", " : "", view.report.trouble,
+                         view.report.records, view.report.put, view.report.errors, view.behind_s,
+                         (int)body.sql.size, (const char *)body.sql.data);
+        }
+    }
+    weir_definitions_free(list);
+    return exit_code;
+}

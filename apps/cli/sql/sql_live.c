@@ -1,0 +1,241 @@
+/* weir sql: queries on the streams of a cluster. */
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "apps/cli/common/place.h"
+#include "apps/cli/common/text.h"
+#include "apps/cli/sql/sql.h"
+
+enum { SAMPLE_RECORDS = 200, TABLE_BYTES = 1 << 20 };
+
+static volatile sig_atomic_t is_stopped;
+
+static void on_signal(int number)
+{
+    (void)number;
+    is_stopped = 1;
+}
+
+/* The first one ends the query, which puts what it has; a second one the process. */
+static void take_signals(void)
+{
+    struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
+    (void)sigemptyset(&action.sa_mask);
+    is_stopped = 0;
+    (void)sigaction(SIGINT, &action, NULL);
+    (void)sigaction(SIGTERM, &action, NULL);
+}
+
+/* ---- what the streams are ---- */
+
+static bool sample_into(struct program *program, const char *name, struct statement *input,
+                        struct arena *arena)
+{
+    struct weir_error error;
+    struct sample *sample = sample_new(arena);
+    struct record_column *columns;
+    if (!sample || live_sample(program->client, name, SAMPLE_RECORDS, program->timeout_ms, sample,
+                               &error) != WEIR_OK) {
+        return false;
+    }
+    size_t count = sample_columns(sample, &input->format, &columns);
+    struct definition **end = &input->columns;
+    for (size_t i = 0; i < count; i++) {
+        *end = arena_take(arena, sizeof(**end));
+        if (!*end) {
+            return false;
+        }
+        **end = (struct definition){.place = input->name_place,
+                                    .name = columns[i].name,
+                                    .type = columns[i].type,
+                                    .mapping = columns[i].path};
+        end = &(*end)->next;
+    }
+    return true;
+}
+
+/* FROM orders means the stream 'orders', though the name has become upper case. */
+static bool describe(void *context, struct statement *input, struct arena *arena)
+{
+    struct program *program = context;
+    struct weir_stream_list *list = NULL;
+    struct weir_error error;
+    if (weir_stream_list(program->client, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return false;
+    }
+    const char *found = NULL;
+    for (size_t i = 0; i < list->count; i++) {
+        const char *name = list->streams[i].name;
+        bool is_like = strlen(name) == input->target.size &&
+                       strncasecmp(name, (const char *)input->target.data, input->target.size) == 0;
+        bool is_same = is_like && memcmp(name, input->target.data, input->target.size) == 0;
+        found = is_same || (is_like && !found) ? name : found;
+    }
+    bool is_described = false;
+    if (found) {
+        input->target = arena_copy(arena, bytes_of_string(found));
+        is_described = input->target.data &&
+                       sample_into(program, (const char *)input->target.data, input, arena);
+    }
+    weir_stream_list_free(list);
+    return is_described;
+}
+
+struct plan_given sql_given(struct program *program)
+{
+    return (struct plan_given){describe, program};
+}
+
+int run_sql_discover(struct program *program, const char *const *words)
+{
+    struct arena arena = {0};
+    struct weir_error error;
+    struct buf text = {0};
+    struct sample *sample = sample_new(&arena);
+    int exit_code = EXIT_CODE_OK;
+    if (!sample || live_sample(program->client, words[0], SAMPLE_RECORDS, program->timeout_ms,
+                               sample, &error) != WEIR_OK) {
+        exit_code = sample ? program_error(program, &error)
+                           : program_fail(program, WEIR_NO_MEMORY, "out of memory");
+    } else {
+        sample_print(sample, bytes_of_string(words[0]), bytes_of_string(words[0]), &text);
+        (void)fwrite(text.data, 1, text.size, stdout);
+    }
+    buf_release(&text);
+    arena_release(&arena);
+    return exit_code;
+}
+
+/* ---- reference tables ---- */
+
+bool sql_read_table(const char *path, struct bytes name, struct arena *arena, struct bytes *out)
+{
+    const char *slash = strrchr(path, '/');
+    bool is_absolute = name.size > 0 && name.data[0] == '/';
+    int folder = slash && !is_absolute ? (int)(slash - path) + 1 : 0;
+    struct bytes full =
+        arena_format(arena, "%.*s%.*s", folder, path, (int)name.size, (const char *)name.data);
+    FILE *file = full.data ? fopen((const char *)full.data, "rb") : NULL;
+    struct buf text = {0};
+    size_t size = 1;
+    while (file && size > 0 && buf_reserve(&text, TABLE_BYTES) == STATUS_OK) {
+        size = fread(text.data + text.size, 1, TABLE_BYTES, file);
+        text.size += size;
+    }
+    bool is_read = file && size == 0 && !ferror(file);
+    if (file) {
+        (void)fclose(file);
+    }
+    *out = is_read ? arena_copy(arena, buf_bytes(&text)) : full;
+    buf_release(&text);
+    return is_read && out->data;
+}
+
+/* ---- running ---- */
+
+struct running {
+    struct show *show;
+    uint64_t most;
+};
+
+static void on_rows(void *context, size_t stream, const struct batch *rows)
+{
+    struct running *running = context;
+    show_rows(running->show, stream, rows);
+}
+
+static bool is_over(void *context)
+{
+    struct running *running = context;
+    return !show_flush(running->show) || is_stopped || show_count(running->show) >= running->most;
+}
+
+static int take_options(struct program *program, struct live_options *out)
+{
+    out->has_from = program->from != NULL || program->until_now;
+    struct read_place place;
+    struct error why;
+    if (place_read(program->from != NULL ? program->from : "trim-horizon", program->from_what,
+                   &place, &why) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "--from: %s", why.text);
+    }
+    if (place.sequence_number != NULL) {
+        return program_fail(program, WEIR_INVALID, "--from is trim-horizon, latest or a time");
+    }
+    out->from.from = place.from;
+    out->from.timestamp_ms = place.timestamp_ms;
+    return sql_limits(program, &out->limits);
+}
+
+static int run_plan(struct program *program, const char *path, struct plan *plan)
+{
+    struct arena arena = {0};
+    struct bytes tables[PLAN_INPUTS_MAX];
+    struct running running = {.most = UINT64_MAX};
+    struct live_options options = {.client = program->client,
+                                   .plan = plan,
+                                   .by_shard = plan->order == ORDER_BY_SHARD,
+                                   .until_now = program->until_now,
+                                   .timeout_ms = program->timeout_ms,
+                                   .tables = tables,
+                                   .rows = on_rows,
+                                   .is_over = is_over,
+                                   .context = &running};
+    struct live_counts counts = {0};
+    struct weir_error error;
+    struct error wrong;
+    if (program->count && args_number(program->count, "--count", 1, UINT64_MAX - 1, &running.most,
+                                      &wrong) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s", wrong.text);
+    }
+    running.show = show_new(program, plan, running.most);
+    int exit_code = running.show ? take_options(program, &options)
+                                 : program_fail(program, WEIR_NO_MEMORY, "out of memory");
+    for (size_t i = 0; exit_code == EXIT_CODE_OK && i < plan->table_count; i++) {
+        if (!sql_read_table(path, plan->tables[i].file, &arena, &tables[i])) {
+            exit_code = program_fail(program, WEIR_NOT_FOUND, "%.*s: %s", NAME_ARGUMENTS(tables[i]),
+                                     strerror(errno));
+        }
+    }
+    if (exit_code == EXIT_CODE_OK) {
+        take_signals();
+        exit_code = live_run(&options, &counts, &error) == WEIR_OK ? EXIT_CODE_OK
+                                                                   : program_error(program, &error);
+        (void)show_flush(running.show);
+        if (!program->quiet) {
+            (void)fprintf(stderr,
+                          "%" PRIu64 " records read, %" PRIu64 " rows, %" PRIu64 " put, %" PRIu64
+                          " errors\n",
+                          counts.records, show_count(running.show), counts.put, counts.errors);
+        }
+    }
+    show_free(running.show);
+    arena_release(&arena);
+    return exit_code;
+}
+
+int sql_run(struct program *program, const char *path, struct bytes code)
+{
+    struct sql_errors errors = {0};
+    struct plan_given given = sql_given(program);
+    struct plan *plan = plan_new(code, &given, &errors);
+    if (!plan) {
+        return sql_report(path, code, &errors);
+    }
+    int exit_code = plan->input_count > 0
+                        ? run_plan(program, path, plan)
+                        : program_fail(program, WEIR_INVALID, "%s reads no stream", path);
+    plan_free(plan);
+    return exit_code;
+}
+
+int run_sql_file(struct program *program, const char *const *words)
+{
+    AUTO(buf_release) struct buf code = {0};
+    int exit_code = sql_read_file(program, words[0], &code);
+    return exit_code == EXIT_CODE_OK ? sql_run(program, words[0], buf_bytes(&code)) : exit_code;
+}

@@ -1,0 +1,129 @@
+/* weir sql without a file: what is created stays until the prompt ends; a SELECT shows its rows until
+ * Ctrl-C. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "apps/cli/sql/sql.h"
+
+static const char help[] =
+    "CREATE … and DROP … end with a ';' and stay until the prompt ends. SELECT STREAM … shows rows\n"
+    "until Ctrl-C.\n"
+    "  \\d  what there is    \\q  the end\n";
+
+/* Whether a statement ends here: a ';' that is in no text, name or comment. */
+static bool is_ended(struct bytes text)
+{
+    uint8_t quote = 0;
+    bool ended = false;
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        if (quote == 0 && c == '-' && i + 1 < text.size && text.data[i + 1] == '-') {
+            quote = '\n';
+        } else if (quote == 0 && (c == '\'' || c == '"')) {
+            quote = c;
+            ended = false;
+        } else if (quote != 0) {
+            quote = c == quote ? 0 : quote;
+        } else if (c != ' ' && c != '\n' && c != '\r' && c != '\t') {
+            ended = c == ';';
+        }
+    }
+    return ended && quote == 0;
+}
+
+static bool is_select(struct bytes text)
+{
+    while (text.size > 0 && strchr(" \t\r\n", text.data[0])) {
+        text = bytes_of(text.data + 1, text.size - 1);
+    }
+    return text.size > 6 && strncasecmp((const char *)text.data, "SELECT", 6) == 0;
+}
+
+static bool append(struct buf *to, struct bytes text)
+{
+    return buf_append(to, text.data, text.size) == STATUS_OK;
+}
+
+/* Definitions that are good are kept; a SELECT runs with them. */
+static void take_statement(struct program *program, struct buf *kept, struct bytes text)
+{
+    AUTO(buf_release) struct buf whole = {0};
+    if (!append(&whole, buf_bytes(kept)) || !append(&whole, text)) {
+        (void)program_fail(program, WEIR_NO_MEMORY, "out of memory");
+        return;
+    }
+    if (is_select(text)) {
+        (void)sql_run(program, "sql", buf_bytes(&whole));
+        return;
+    }
+    struct sql_errors errors = {0};
+    struct plan_given given = sql_given(program);
+    struct plan *plan = plan_new(buf_bytes(&whole), &given, &errors);
+    if (!plan) {
+        (void)sql_report("sql", buf_bytes(&whole), &errors);
+        return;
+    }
+    plan_free(plan);
+    struct buf old = *kept;
+    *kept = whole;
+    whole = old;
+}
+
+static void list_streams(struct program *program, struct bytes kept)
+{
+    struct weir_stream_list *list = NULL;
+    struct weir_error error;
+    if (weir_stream_list(program->client, program->timeout_ms, &list, &error) != WEIR_OK) {
+        (void)program_error(program, &error);
+        return;
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        (void)printf("stream %s\n", list->streams[i].name);
+    }
+    weir_stream_list_free(list);
+    (void)fwrite(kept.data, 1, kept.size, stdout);
+}
+
+int run_sql(struct program *program, const char *const *words)
+{
+    (void)words;
+    if (program->query) {
+        return sql_run(program, "query", bytes_of_string(program->query));
+    }
+    AUTO(buf_release) struct buf kept = {0};
+    AUTO(buf_release) struct buf text = {0};
+    AUTO(free_pointer) char *line = NULL;
+    size_t room = 0;
+    bool is_terminal = isatty(STDIN_FILENO) != 0;
+    if (is_terminal) {
+        (void)fputs(help, stdout);
+    }
+    for (;;) {
+        if (is_terminal) {
+            (void)fputs(text.size > 0 ? "  > " : "sql> ", stdout);
+            (void)fflush(stdout);
+        }
+        ssize_t size = getline(&line, &room, stdin);
+        if (size <= 0 || strncmp(line, "\\q", 2) == 0) {
+            break;
+        }
+        if (line[0] == '\\') {
+            if (line[1] == 'd') {
+                list_streams(program, buf_bytes(&kept));
+            } else {
+                (void)fputs(help, stdout);
+            }
+        } else if (!append(&text, bytes_of(line, (size_t)size))) {
+            return program_fail(program, WEIR_NO_MEMORY, "out of memory");
+        } else if (is_ended(buf_bytes(&text))) {
+            take_statement(program, &kept, buf_bytes(&text));
+            text.size = 0;
+        }
+    }
+    if (text.size > 0) { /* the last ';' may lack */
+        take_statement(program, &kept, buf_bytes(&text));
+    }
+    return EXIT_CODE_OK;
+}

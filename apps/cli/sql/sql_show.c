@@ -1,0 +1,213 @@
+/* Rows of a running query: a table that moves on a terminal, JSON for programs. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "apps/cli/sql/sql.h"
+
+enum { WIDTH_MAX = 32, ROWS_PER_HEADING = 40, OUT_BYTES = 1 << 20 };
+
+struct show {
+    const struct plan *plan;
+    struct arena arena;
+    struct record_writer **writers;
+    struct json out;
+    uint64_t count, most; /* rows given, and wanted */
+    bool is_cut;          /* nobody reads what is printed */
+    size_t stream;        /* whose heading stands above */
+    unsigned since_heading;
+    bool as_json, has_several, is_terminal, is_quiet;
+};
+
+struct show *show_new(const struct program *program, const struct plan *plan, uint64_t most)
+{
+    struct show *show = calloc(1, sizeof(*show));
+    if (!show) {
+        return NULL;
+    }
+    const struct record_format json = {.kind = RECORD_JSON};
+    show->plan = plan;
+    show->most = most;
+    show->stream = SIZE_MAX;
+    show->is_terminal = isatty(STDOUT_FILENO) != 0;
+    show->as_json = program->json || !show->is_terminal;
+    show->is_quiet = program->quiet;
+    show->has_several = plan->select == SIZE_MAX;
+    show->out.compact = true;
+    show->writers =
+        arena_take(&show->arena, (plan->stream_count + 1) * sizeof(struct record_writer *));
+    for (size_t i = 0; show->writers && i < plan->stream_count; i++) {
+        show->writers[i] = record_writer_new(&show->arena, &json, plan->streams[i].columns,
+                                             plan->streams[i].count);
+    }
+    if (show->arena.failed) {
+        show_free(show);
+        return NULL;
+    }
+    return show;
+}
+
+void show_free(struct show *show)
+{
+    if (show) {
+        arena_release(&show->arena);
+        json_release(&show->out);
+        free(show);
+    }
+}
+
+static void put(struct show *show, const char *text, size_t size)
+{
+    show->out.failed |= buf_append(&show->out.out, text, size) != STATUS_OK;
+}
+
+static void put_line_end(struct show *show)
+{
+    put(show, "\n", 1);
+}
+
+/* ---- JSON ---- */
+
+static void show_json(struct show *show, size_t stream, const struct batch *rows, size_t row)
+{
+    char time[TIME_TEXT_BYTES];
+    (void)time_print(TYPE_TIMESTAMP, batch_time(rows, row), time);
+    show->out.needs_comma = false;
+    json_object_begin(&show->out, NULL);
+    if (show->has_several) {
+        json_text(&show->out, "stream", show->plan->streams[stream].name);
+    }
+    json_string(&show->out, "rowtime", time);
+    json_key(&show->out, bytes_of_string("row"));
+    record_write(show->writers[stream], rows, row, COLUMN_FIRST, &show->out);
+    json_object_end(&show->out);
+    put_line_end(show);
+}
+
+/* ---- tables ---- */
+
+static size_t width_of(const struct record_column *column)
+{
+    size_t width = type_is_number(column->type)          ? 12
+                   : column->type.kind == TYPE_TIMESTAMP ? 23
+                   : type_is_text(column->type)          ? column->type.length
+                                                         : 10;
+    width = width < column->name.size ? column->name.size : width;
+    return width < WIDTH_MAX ? width : WIDTH_MAX;
+}
+
+/* Numbers to the right. Control characters would move the cursor. */
+static void put_cell(struct show *show, const struct record_column *column, struct bytes text,
+                     bool is_last)
+{
+    size_t width = width_of(column), length = 0, cut = text.size;
+    for (size_t i = 0; i < text.size; i++) {
+        length += (text.data[i] & 0xc0) != 0x80;
+        if (length > width) {
+            cut = i;
+            length = width;
+            break;
+        }
+    }
+    bool is_right = type_is_number(column->type);
+    for (size_t i = length; is_right && i < width; i++) {
+        put(show, " ", 1);
+    }
+    for (size_t i = 0; i < cut; i++) {
+        char c = (char)text.data[i];
+        put(show, text.data[i] < 0x20 || text.data[i] == 0x7f ? " " : &c, 1);
+    }
+    for (size_t i = length; !is_right && !is_last && i < width; i++) {
+        put(show, " ", 1);
+    }
+    put(show, "  ", is_last ? 0 : 2);
+}
+
+static void show_heading(struct show *show, size_t stream)
+{
+    const struct plan_stream *of = &show->plan->streams[stream];
+    const struct record_column time = {.name = bytes_of_string("ROWTIME"),
+                                       .type = type_of(TYPE_TIMESTAMP)};
+    if (show->has_several) {
+        put_line_end(show);
+        put(show, (const char *)of->name.data, of->name.size);
+        put_line_end(show);
+    }
+    put(show, "\033[1m", 4);
+    put_cell(show, &time, time.name, false);
+    for (size_t i = 0; i < of->count; i++) {
+        put_cell(show, &of->columns[i], of->columns[i].name, i + 1 == of->count);
+    }
+    put(show, "\033[0m\n", 5);
+    show->stream = stream;
+    show->since_heading = 0;
+}
+
+static void show_table(struct show *show, size_t stream, const struct batch *rows, size_t row)
+{
+    const struct plan_stream *of = &show->plan->streams[stream];
+    const struct record_column time = {.type = type_of(TYPE_TIMESTAMP)};
+    char room[CELL_TEXT_BYTES];
+    if (stream != show->stream || show->since_heading == ROWS_PER_HEADING) {
+        show_heading(show, stream);
+    }
+    show->since_heading++;
+    put_cell(show, &time, cell_text(time.type, rows->columns[COLUMN_TIME].cells[row], room), false);
+    for (size_t i = 0; i < of->count; i++) {
+        const struct column *column = &rows->columns[COLUMN_FIRST + i];
+        struct bytes text = column->nulls[row]
+                                ? bytes_of_string("-")
+                                : cell_text(of->columns[i].type, column->cells[row], room);
+        put_cell(show, &of->columns[i], text, i + 1 == of->count);
+    }
+    put_line_end(show);
+}
+
+/* ---- both ---- */
+
+/* Name and message of a row of the error stream, to standard error. */
+static void show_error(const struct batch *rows, size_t row)
+{
+    char time[TIME_TEXT_BYTES];
+    struct bytes name = rows->columns[COLUMN_FIRST + 2].cells[row].text;
+    struct bytes text = rows->columns[COLUMN_FIRST + 3].cells[row].text;
+    (void)time_print(TYPE_TIMESTAMP, batch_time(rows, row), time);
+    (void)fprintf(stderr, "%s %.*s: %.*s\n", time, NAME_ARGUMENTS(name), (int)text.size,
+                  (const char *)text.data);
+}
+
+void show_rows(struct show *show, size_t stream, const struct batch *rows)
+{
+    bool is_errors = show->plan->streams[stream].kind == STREAM_ERRORS;
+    for (size_t row = 0; row < rows->count; row++) {
+        if (is_errors && !show->is_quiet) {
+            show_error(rows, row);
+        }
+        if (is_errors || show->count == show->most) {
+            continue;
+        }
+        show->count++;
+        if (show->as_json) {
+            show_json(show, stream, rows, row);
+        } else {
+            show_table(show, stream, rows, row);
+        }
+    }
+    if (show->out.out.size > OUT_BYTES) { /* one window may give more than there is memory */
+        show->is_cut |= !show_flush(show);
+    }
+}
+
+bool show_flush(struct show *show)
+{
+    bool is_written =
+        fwrite(show->out.out.data, 1, show->out.out.size, stdout) == show->out.out.size &&
+        fflush(stdout) == 0 && !show->out.failed && !show->is_cut;
+    show->out.out.size = 0;
+    return is_written;
+}
+
+uint64_t show_count(const struct show *show)
+{
+    return show->count;
+}

@@ -1,0 +1,32 @@
+# weir-delivery: streams into folders and object stores. Everything but its server is a library of its own, and tested
+# alone.
+weir_require(CURL libcurl>=7.85)
+weir_require(ZLIB zlib)
+weir_require(ISAL libisal>=2.30)
+weir_require(SNAPPY snappy>=1.1)
+weir_require(PQ libpq)
+# libjq 1.6 has no module for pkg-config.
+find_path(JQ_INCLUDE jq.h)
+find_library(JQ_LIBRARY jq)
+if(NOT JQ_INCLUDE OR NOT JQ_LIBRARY)
+    message(FATAL_ERROR "libjq is missing. scripts/setup installs everything that a build needs.")
+endif()
+weir_library(delivery_window SOURCES window/window.c LINK base)
+weir_library(delivery_format SOURCES format/format.c format/deflate.c format/blocks.c
+    LINK delivery_spec base PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::SNAPPY)
+weir_library(delivery_parquet SOURCES parquet/parquet.c parquet/pages.c parquet/thrift.c parquet/words.c
+    LINK delivery_format delivery_name base PkgConfig::SNAPPY m)
+weir_protobuf_c(delivery_orc_layout orc/layout.proto)
+weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.c orc/pack.c orc/runs.c
+    LINK delivery_orc_layout delivery_parquet delivery_format base)
+weir_library(delivery_record SOURCES record/record.c record/bundle.c record/convert.c record/failure.c record/unpack.c
+    LINK delivery_spec delivery_orc PkgConfig::ZLIB)
+weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec base ${JQ_LIBRARY})
+weir_library(delivery_sink SOURCES sink/sink.c sink/folder.c sink/s3.c sink/md5.c sink/guard.c sink/exchange.c sink/parcel.c
+    sink/endpoint.c sink/search.c sink/splunk.c sink/function.c sink/sql.c sink/rows.c
+    LINK delivery_record weir_client aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
+weir_library(delivery_server SOURCES server/config.c server/keeper.c server/delivery.c server/lane.c server/object.c server/send.c server/pass.c
+    server/retry.c server/members.c server/memory.c server/redrive.c
+    LINK delivery_window delivery_record delivery_evaluate delivery_sink weir_client process)
+target_compile_definitions(delivery_server PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
+weir_program(weir-delivery SOURCES server/main.c LINK delivery_server PkgConfig::UV)

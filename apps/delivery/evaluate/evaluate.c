@@ -1,0 +1,286 @@
+#include "apps/delivery/evaluate/evaluate.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "apps/delivery/evaluate/talk.h"
+#include "base/cleanup.h"
+
+enum { LOOK_MS = 100, LOSSES_MAX = 2 };
+
+struct evaluator {
+    struct buf program;
+    size_t expressions;
+    pid_t pid; /* 0: there is no process */
+    int socket;
+    const atomic_bool *stop; /* of the request under way; NULL: none */
+};
+
+/* ---- the program ---- */
+
+/* [[first(A)],[first(B)]]: each on lines of its own, since it may end with a comment. */
+static enum status write_program(const struct spec *spec, struct buf *out, size_t *out_count)
+{
+    enum status status = buf_append(out, "[", 1);
+    *out_count = 0;
+    for (size_t i = 0; i < spec->key_count && status == STATUS_OK; i++) {
+        const struct spec_key *key = &spec->keys[i];
+        const char *const parts[] = {*out_count == 0 ? "[first(\n" : ",[first(\n", key->path,
+                                     "\n)]"};
+        for (size_t j = 0; key->is_expression && j < 3 && status == STATUS_OK; j++) {
+            status = buf_append(out, parts[j], strlen(parts[j]));
+        }
+        *out_count += key->is_expression;
+    }
+    return status == STATUS_OK ? buf_append(out, "]", 1) : status;
+}
+
+bool evaluator_fits(const struct evaluator *e, const struct spec *spec)
+{
+    AUTO(buf_release) struct buf program = {0};
+    size_t count = 0;
+    return write_program(spec, &program, &count) == STATUS_OK &&
+           bytes_equal(buf_bytes(&program), buf_bytes(&e->program));
+}
+
+/* ---- the process ---- */
+
+/* Its standard input is our socket; the rest goes nowhere. */
+static int spawn(int socket, pid_t *out)
+{
+    static char name[] = "weir-delivery", option[] = EVALUATOR_OPTION;
+    char *words[] = {name, option, NULL}, *none[] = {NULL};
+    posix_spawn_file_actions_t actions;
+    int result = posix_spawn_file_actions_init(&actions);
+    if (result != 0) {
+        return result;
+    }
+    result = posix_spawn_file_actions_adddup2(&actions, socket, STDIN_FILENO);
+    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO && result == 0; fd++) {
+        result = posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", 1 /* O_WRONLY */, 0);
+    }
+    result = result == 0 ? posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1)
+                         : result;
+    result = result == 0 ? posix_spawn(out, "/proc/self/exe", &actions, NULL, words, none) : result;
+    (void)posix_spawn_file_actions_destroy(&actions);
+    return result;
+}
+
+/* Why it has ended. */
+static const char *end(struct evaluator *e)
+{
+    int state = 0;
+    if (e->pid == 0) {
+        return "";
+    }
+    (void)close(e->socket);
+    (void)kill(e->pid, SIGKILL); /* which changes nothing when it has ended by itself */
+    while (waitpid(e->pid, &state, 0) < 0 && errno == EINTR) {
+    }
+    e->pid = 0;
+    return WIFSIGNALED(state) && WTERMSIG(state) == SIGPROF
+               ? "The expression has computed for 5 seconds"
+               : "The expression needs more than 256 MiB, or jq has failed";
+}
+
+/* False: it has ended, or we are to stop. */
+static bool wait_for(const struct evaluator *e, short events)
+{
+    struct pollfd one = {.fd = e->socket, .events = events};
+    for (;;) {
+        int ready = poll(&one, 1, LOOK_MS);
+        if (ready > 0) {
+            return true;
+        }
+        if ((ready < 0 && errno != EINTR) || (e->stop != NULL && atomic_load(e->stop))) {
+            return false;
+        }
+    }
+}
+
+static bool send_all(const struct evaluator *e, struct bytes from)
+{
+    while (from.size > 0) {
+        ssize_t done = wait_for(e, POLLOUT)
+                           ? send(e->socket, from.data, from.size, MSG_NOSIGNAL | MSG_DONTWAIT)
+                           : -1;
+        if (done < 0) {
+            return false;
+        }
+        from = bytes_of(from.data + done, from.size - (size_t)done);
+    }
+    return true;
+}
+
+static bool receive_all(const struct evaluator *e, void *to, size_t size)
+{
+    uint8_t *at = to;
+    while (size > 0) {
+        ssize_t got = wait_for(e, POLLIN) ? recv(e->socket, at, size, 0) : 0;
+        if (got <= 0) {
+            return false;
+        }
+        at += got;
+        size -= (size_t)got;
+    }
+    return true;
+}
+
+static bool receive_text(const struct evaluator *e, struct arena *arena, struct bytes *out)
+{
+    uint8_t number[4];
+    if (!receive_all(e, number, sizeof(number)) || get_u32(number) > TALK_TEXT_MAX) {
+        return false;
+    }
+    uint8_t *text = arena_take_bytes(arena, (size_t)get_u32(number) + 1);
+    if (text == NULL || !receive_all(e, text, get_u32(number))) {
+        return false;
+    }
+    text[get_u32(number)] = '\0';
+    *out = bytes_of(text, get_u32(number));
+    return true;
+}
+
+static enum status start(struct evaluator *e, struct error *error)
+{
+    AUTO(buf_release) struct buf program = {0};
+    AUTO(arena_release) struct arena arena = {0};
+    int both[2];
+    uint8_t answer = 0;
+    struct bytes why = {0};
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, both) != 0) {
+        return error_set(error, STATUS_UNAVAILABLE, "no socket can be had: %s", strerror(errno));
+    }
+    int result = spawn(both[1], &e->pid);
+    (void)close(both[1]);
+    if (result != 0) {
+        (void)close(both[0]);
+        e->pid = 0;
+        return error_set(error, STATUS_UNAVAILABLE, "no process can be started: %s",
+                         strerror(result));
+    }
+    e->socket = both[0];
+    enum status status = talk_add(&program, buf_bytes(&e->program));
+    if (status == STATUS_OK && send_all(e, buf_bytes(&program)) && receive_all(e, &answer, 1) &&
+        receive_text(e, &arena, &why) && answer == TALK_DONE) {
+        return STATUS_OK;
+    }
+    const char *ended = end(e);
+    return status != STATUS_OK ? error_set(error, status, "out of memory")
+           : e->stop != NULL && atomic_load(e->stop)
+               ? error_set(error, STATUS_CANCELLED, "cancelled")
+               : error_set(error, answer == TALK_REFUSED ? STATUS_INVALID : STATUS_UNAVAILABLE,
+                           "partition keys: %s",
+                           answer == TALK_REFUSED ? (const char *)why.data : ended);
+}
+
+enum status evaluator_new(const struct spec *spec, struct evaluator **out, struct error *error)
+{
+    struct evaluator *e = calloc(1, sizeof(*e));
+    enum status status =
+        e == NULL ? STATUS_NO_MEMORY : write_program(spec, &e->program, &e->expressions);
+    status = status == STATUS_OK ? start(e, error) : error_set(error, status, "out of memory");
+    if (status == STATUS_OK) {
+        *out = e;
+    } else {
+        evaluator_free(e);
+    }
+    return status;
+}
+
+void evaluator_free(struct evaluator *e)
+{
+    if (e != NULL) {
+        (void)end(e);
+        buf_release(&e->program);
+        free(e);
+    }
+}
+
+/* ---- records ---- */
+
+static bool receive_one(const struct evaluator *e, struct arena *arena, struct evaluated *out)
+{
+    uint8_t answer = 0;
+    struct bytes why;
+    if (!receive_all(e, &answer, 1)) {
+        return false;
+    }
+    if (answer == TALK_REFUSED) {
+        bool good = receive_text(e, arena, &why);
+        out->why = good ? (const char *)why.data : NULL;
+        return good;
+    }
+    for (size_t i = 0; i < e->expressions; i++) {
+        if (!receive_text(e, arena, &out->values[i])) {
+            return false;
+        }
+        if (out->values[i].size == 0) {
+            out->why = "partitionKeys values must not be null or empty";
+        }
+    }
+    return true;
+}
+
+static enum status write_request(const struct bytes *records, size_t count, struct buf *out)
+{
+    uint8_t number[4];
+    put_u32(number, (uint32_t)count);
+    enum status status = buf_append(out, number, sizeof(number));
+    for (size_t i = 0; i < count && status == STATUS_OK; i++) {
+        status = talk_add(out, records[i]);
+    }
+    return status;
+}
+
+/* How many were answered before the process ended, if it did. */
+static enum status ask(struct evaluator *e, const struct bytes *records, size_t count,
+                       struct arena *arena, struct evaluated *out, size_t *out_done)
+{
+    AUTO(buf_release) struct buf request = {0};
+    enum status status = write_request(records, count, &request);
+    *out_done = 0;
+    if (status == STATUS_OK && send_all(e, buf_bytes(&request))) {
+        while (*out_done < count && receive_one(e, arena, &out[*out_done])) {
+            (*out_done)++;
+        }
+    }
+    return arena->failed ? STATUS_NO_MEMORY : status;
+}
+
+enum status evaluator_run(struct evaluator *e, const struct bytes *records, size_t count,
+                          const atomic_bool *stop, struct arena *arena, struct evaluated *out,
+                          struct error *error)
+{
+    size_t at = 0, done = 0;
+    e->stop = stop;
+    for (int losses = 0; at < count;) {
+        enum status status = e->pid == 0 ? start(e, error) : STATUS_OK;
+        if (status != STATUS_OK) {
+            return status;
+        }
+        status = ask(e, records + at, count - at, arena, out + at, &done);
+        at += done;
+        if (status != STATUS_OK || atomic_load(stop)) {
+            (void)end(e);
+            return error_set(error, status == STATUS_OK ? STATUS_CANCELLED : status, "%s",
+                             status_text(status));
+        }
+        if (at < count) {
+            const char *why = end(e);
+            losses++;
+            for (size_t i = at; i < (losses == LOSSES_MAX ? count : at + 1); i++) {
+                out[i] = (struct evaluated){.why = why};
+            }
+            at = losses == LOSSES_MAX ? count : at + 1;
+        }
+    }
+    return STATUS_OK;
+}

@@ -1,0 +1,35 @@
+/* Evaluates a definition's partition keys that are expressions of jq, by libjq, in a process of its
+ * own: it has no environment and opens no files, and is ended when a record takes it 5 s of a
+ * processor or 256 MiB. One thread at a time. Blocks. */
+#pragma once
+
+#include <stdatomic.h>
+
+#include "base/arena.h"
+#include "lib/delivery/spec/spec.h"
+
+struct evaluator;
+
+/* OK: jq understands all of them. INVALID with its sentence; UNAVAILABLE: no process can be had;
+ * NO_MEMORY. */
+NODISCARD enum status evaluator_new(const struct spec *spec, struct evaluator **out,
+                                    struct error *error);
+void evaluator_free(struct evaluator *evaluator); /* NULL is fine */
+/* Whether it is for these expressions. */
+bool evaluator_fits(const struct evaluator *evaluator, const struct spec *spec);
+
+/* Of one record, in the arena. */
+struct evaluated {
+    const char *why;                    /* NULL: all keys have values */
+    struct bytes values[SPEC_KEYS_MAX]; /* of the definition's keys; paths are left out */
+};
+
+/* As evaluator_new(); CANCELLED when *stop becomes true. A record that the process does not survive
+ * fails alone; where that happens twice, so do all that are left. */
+NODISCARD enum status evaluator_run(struct evaluator *evaluator, const struct bytes *records,
+                                    size_t count, const atomic_bool *stop, struct arena *arena,
+                                    struct evaluated *out, struct error *error);
+
+/* The process itself: `weir-delivery --evaluate` is started with a socket as its standard input. */
+int evaluator_main(void);
+#define EVALUATOR_OPTION "--evaluate"

@@ -1,0 +1,227 @@
+/* The process that evaluates. What a user wrote may break it: then it ends, and nothing else does. */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <jq.h>
+
+#include "apps/delivery/evaluate/evaluate.h"
+#include "apps/delivery/evaluate/talk.h"
+#include "base/cleanup.h"
+
+enum { MEMORY = 256 * 1024 * 1024, SECONDS = 5, WHY_BYTES = 200 };
+
+enum status talk_add(struct buf *to, struct bytes text)
+{
+    uint8_t size[4];
+    put_u32(size, (uint32_t)text.size);
+    enum status status = buf_append(to, size, sizeof(size));
+    return status == STATUS_OK ? buf_append(to, text.data, text.size) : status;
+}
+
+static bool read_all(void *to, size_t size)
+{
+    uint8_t *at = to;
+    while (size > 0) {
+        ssize_t got = read(STDIN_FILENO, at, size);
+        if (got <= 0) {
+            return false;
+        }
+        at += got;
+        size -= (size_t)got;
+    }
+    return true;
+}
+
+static bool write_all(const struct buf *from)
+{
+    for (size_t at = 0; at < from->size;) {
+        ssize_t done = write(STDIN_FILENO, from->data + at, from->size - at);
+        if (done <= 0) {
+            return false;
+        }
+        at += (size_t)done;
+    }
+    return true;
+}
+
+static bool read_number(uint32_t *out)
+{
+    uint8_t number[4];
+    bool good = read_all(number, sizeof(number));
+    *out = good ? get_u32(number) : 0;
+    return good;
+}
+
+/* With a zero behind it. */
+static bool read_text(struct buf *out)
+{
+    uint32_t size = 0;
+    out->size = 0;
+    if (!read_number(&size) || size > TALK_TEXT_MAX || buf_reserve(out, size + 1) != STATUS_OK ||
+        !read_all(out->data, size)) {
+        return false;
+    }
+    out->size = size;
+    out->data[size] = '\0';
+    return true;
+}
+
+/* SIGPROF ends the process when it has computed for so long; 0: it may go on. */
+static void limit_time(time_t seconds)
+{
+    const struct itimerval timer = {.it_value = {.tv_sec = seconds}};
+    (void)setitimer(ITIMER_PROF, &timer, NULL);
+}
+
+static void limit_all(void)
+{
+    const struct rlimit memory = {MEMORY, MEMORY}, files = {STDERR_FILENO + 1, STDERR_FILENO + 1},
+                        none = {0, 0};
+    (void)setrlimit(RLIMIT_DATA, &memory);
+    (void)setrlimit(RLIMIT_NOFILE, &files);
+    (void)setrlimit(RLIMIT_CORE, &none);
+}
+
+/* ---- answers ---- */
+
+static enum status refuse(const char *why, struct buf *out)
+{
+    static const uint8_t answer = TALK_REFUSED;
+    size_t length = strnlen(why, WHY_BYTES);
+    enum status status = buf_append(out, &answer, 1);
+    return status == STATUS_OK ? talk_add(out, bytes_of(why, length)) : status;
+}
+
+/* A text, number or bool as a text; of anything else "". Takes the value. */
+static enum status add_value(jv value, struct buf *out)
+{
+    jv_kind kind = jv_get_kind(value);
+    bool plain = kind == JV_KIND_NUMBER || kind == JV_KIND_TRUE || kind == JV_KIND_FALSE;
+    jv text = plain ? jv_dump_string(value, 0) : value;
+    bool good = plain || kind == JV_KIND_STRING;
+    enum status status = talk_add(
+        out, good ? bytes_of(jv_string_value(text), (size_t)jv_string_length_bytes(jv_copy(text)))
+                  : bytes_of("", 0));
+    jv_free(text);
+    return status;
+}
+
+/* [[value of the first expression], [of the second], ...]: an inner one is empty when there is none. */
+static enum status add_values(jv values, struct buf *out)
+{
+    static const uint8_t answer = TALK_DONE;
+    enum status status = buf_append(out, &answer, 1);
+    int count = jv_array_length(jv_copy(values));
+    for (int i = 0; i < count && status == STATUS_OK; i++) {
+        jv one = jv_array_get(jv_copy(values), i);
+        bool has = jv_array_length(jv_copy(one)) > 0;
+        status = add_value(has ? jv_array_get(jv_copy(one), 0) : jv_null(), out);
+        jv_free(one);
+    }
+    jv_free(values);
+    return status;
+}
+
+static enum status add_refusal(jv refusal, const char *otherwise, struct buf *out)
+{
+    jv why = jv_invalid_get_msg(refusal);
+    enum status status =
+        refuse(jv_get_kind(why) == JV_KIND_STRING ? jv_string_value(why) : otherwise, out);
+    jv_free(why);
+    return status;
+}
+
+static enum status evaluate(jq_state *jq, struct bytes record, struct buf *out)
+{
+    out->size = 0;
+    jv value = jv_parse_sized((const char *)record.data, (int)record.size);
+    if (!jv_is_valid(value)) {
+        jv_free(value);
+        return refuse("Non JSON record provided", out);
+    }
+    jq_start(jq, value, 0);
+    jv result = jq_next(jq);
+    return jv_get_kind(result) == JV_KIND_ARRAY ? add_values(result, out)
+                                                : add_refusal(result, "there is no value", out);
+}
+
+/* ---- its life ---- */
+
+/* The first message, without what jq says of lines and shells. */
+static void keep_message(void *context, jv message)
+{
+    static const char *const ends[] = {"\n", " (Unix", " at <top-level>"};
+    struct buf *why = context;
+    if (why->size == 0 && jv_get_kind(message) == JV_KIND_STRING) {
+        const char *text = jv_string_value(message);
+        size_t length = strlen(text);
+        for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
+            const char *at = strstr(text, ends[i]);
+            length = at != NULL && (size_t)(at - text) < length ? (size_t)(at - text) : length;
+        }
+        if (buf_append(why, text, length + 1) == STATUS_OK) {
+            why->data[length] = '\0';
+        }
+    }
+    jv_free(message);
+}
+
+static bool begin(jq_state *jq, struct buf *text, struct buf *out)
+{
+    AUTO(buf_release) struct buf why = {0};
+    static const uint8_t done = TALK_DONE;
+    if (!read_text(text)) {
+        return false;
+    }
+    jq_set_error_cb(jq, keep_message, &why);
+    limit_time(SECONDS);
+    bool good = jq_compile(jq, (const char *)text->data) != 0;
+    limit_time(0);
+    jq_set_error_cb(jq, NULL, NULL);
+    enum status status = good            ? buf_append(out, &done, 1)
+                         : why.size == 0 ? refuse("jq does not understand it", out)
+                                         : refuse((const char *)why.data, out);
+    status = good && status == STATUS_OK ? talk_add(out, bytes_of("", 0)) : status;
+    return status == STATUS_OK && write_all(out) && good;
+}
+
+/* A request is read as a whole before any of it is answered, so that neither side waits to write. */
+static bool serve(jq_state *jq, struct buf *text, struct buf *out)
+{
+    AUTO(buf_release) struct buf all = {0};
+    uint32_t count = 0;
+    if (!read_number(&count)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (!read_text(text) || talk_add(&all, buf_bytes(text)) != STATUS_OK) {
+            return false;
+        }
+    }
+    struct reader records = reader_of(buf_bytes(&all));
+    for (uint32_t i = 0; i < count; i++) {
+        struct bytes record = reader_take(&records, reader_u32(&records));
+        limit_time(SECONDS);
+        enum status status = evaluate(jq, record, out);
+        limit_time(0);
+        if (status != STATUS_OK || !write_all(out)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+int evaluator_main(void)
+{
+    struct buf text = {0}, out = {0};
+    limit_all();
+    jq_state *jq = jq_init();
+    bool good = jq != NULL && begin(jq, &text, &out);
+    while (good) {
+        good = serve(jq, &text, &out);
+    }
+    return EXIT_SUCCESS; /* the system frees it all */
+}

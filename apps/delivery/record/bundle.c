@@ -1,0 +1,218 @@
+#include "apps/delivery/record/bundle.h"
+
+#include <malloc.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/array.h"
+#include "base/check.h"
+#include "base/minmax.h"
+
+enum { FIRST_CAPACITY = 4, SPARE_MAX = 1024 * 1024, LARGE_BYTES = 8 * 1024 * 1024 };
+
+/* FNV-1a over the lengths and bytes. */
+static uint64_t hash_of(const char *error_type, const struct bytes *values, size_t count)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    for (const char *at = error_type; at != NULL && *at != '\0'; at++) {
+        hash = (hash ^ (uint8_t)*at) * UINT64_C(0x100000001b3);
+    }
+    for (size_t i = 0; i < count; i++) {
+        hash = (hash ^ values[i].size) * UINT64_C(0x100000001b3);
+        for (size_t j = 0; j < values[i].size; j++) {
+            hash = (hash ^ values[i].data[j]) * UINT64_C(0x100000001b3);
+        }
+    }
+    return hash;
+}
+
+static bool is_same(const struct group *group, const char *error_type, const struct bytes *values,
+                    size_t count)
+{
+    bool same = (group->error_type == NULL) == (error_type == NULL) &&
+                (error_type == NULL || strcmp(group->error_type, error_type) == 0);
+    for (size_t i = 0; same && i < count; i++) {
+        same = bytes_equal(group->values[i], values[i]);
+    }
+    return same;
+}
+
+static size_t place_of(const struct bundle *b, uint64_t hash)
+{
+    return (hash ^ hash >> 32) & (b->table_size - 1);
+}
+
+static bool grow(struct bundle *b)
+{
+    size_t capacity = b->capacity == 0 ? FIRST_CAPACITY : 2 * b->capacity;
+    struct group *groups = realloc(b->groups, capacity * sizeof(*groups));
+    b->groups = groups != NULL ? groups : b->groups;
+    uint32_t *table = groups != NULL ? calloc(4 * capacity, sizeof(*table)) : NULL;
+    if (table == NULL) {
+        return false;
+    }
+    free(b->table);
+    b->table = table;
+    b->table_size = 4 * capacity;
+    b->bytes += (capacity - b->capacity) * (sizeof(*groups) + 4 * sizeof(*table));
+    b->capacity = capacity;
+    for (size_t i = 0; i < b->count; i++) {
+        size_t at = place_of(b, b->groups[i].hash);
+        while (table[at] != 0) {
+            at = (at + 1) & (b->table_size - 1);
+        }
+        table[at] = (uint32_t)i + 1;
+    }
+    return true;
+}
+
+/* `id` is all values behind their lengths; the group's values point into it. */
+static bool fill_id(struct group *group, const struct bytes *values, size_t count)
+{
+    size_t size = group->error_type != NULL ? strlen(group->error_type) : 0;
+    for (size_t i = 0; i < count; i++) {
+        size += 4 + values[i].size;
+    }
+    uint8_t *id = malloc(size + 1), *at = id;
+    if (id == NULL) {
+        return false;
+    }
+    if (group->error_type != NULL) {
+        memcpy(at, group->error_type, strlen(group->error_type));
+    }
+    for (size_t i = 0; i < count; i++) {
+        put_u32(at, (uint32_t)values[i].size);
+        if (values[i].size > 0) {
+            memcpy(at + 4, values[i].data, values[i].size);
+        }
+        group->values[i] = bytes_of(at + 4, values[i].size);
+        at += 4 + values[i].size;
+    }
+    group->id = bytes_of(id, size);
+    return true;
+}
+
+struct group *bundle_group(struct bundle *b, const char *error_type, const struct bytes *values,
+                           size_t value_count, uint64_t arrival_ms)
+{
+    CHECK(error_type == NULL || value_count == 0);
+    uint64_t hash = hash_of(error_type, values, value_count);
+    if (b->count == b->capacity && !grow(b)) {
+        return NULL;
+    }
+    size_t at = place_of(b, hash);
+    for (; b->table[at] != 0; at = (at + 1) & (b->table_size - 1)) {
+        struct group *group = &b->groups[b->table[at] - 1];
+        if (group->hash == hash && is_same(group, error_type, values, value_count)) {
+            return group;
+        }
+    }
+    struct group *group = &b->groups[b->count];
+    *group = (struct group){.hash = hash, .error_type = error_type, .first_ms = arrival_ms};
+    if (!fill_id(group, values, value_count)) {
+        return NULL;
+    }
+    b->table[at] = (uint32_t)++b->count;
+    return group;
+}
+
+/* With its room to grow. Most of that is pages that nobody has touched, when it is much. */
+static uint64_t memory_of(const struct group *group)
+{
+    size_t spare = group->data.capacity - group->data.size;
+    return max_u64(group->data.size + min_u64(spare, SPARE_MAX), group->touched) +
+           group->capacity * sizeof(*group->items);
+}
+
+/* A large page costs much less for its size. The whole allocation is advised: a mapping that is
+ * split in two cannot grow without a copy. */
+static void prefer_large_pages(struct buf *data)
+{
+    size_t before = (uintptr_t)data->data % (size_t)sysconf(_SC_PAGESIZE);
+    (void)madvise(data->data - before, before + malloc_usable_size(data->data), MADV_HUGEPAGE);
+}
+
+enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
+                       struct bytes behind, const struct item *item)
+{
+    if (data.size >= 1U << 25) {
+        return STATUS_TOO_LARGE;
+    }
+    CHECK(behind.size < 1U << 7);
+    if (b->inherited.capacity > 0) {
+        CHECK(group->data.capacity == 0);
+        group->data = b->inherited;
+        group->touched = group->data.size;
+        group->data.size = 0;
+        b->inherited = (struct buf){0};
+    }
+    uint64_t before = memory_of(group);
+    size_t capacity = group->data.capacity;
+    enum status status = buf_reserve(&group->data, data.size + behind.size);
+    if (group->data.capacity > capacity && group->data.capacity >= LARGE_BYTES) {
+        prefer_large_pages(&group->data);
+    }
+    if (status == STATUS_OK && !ARRAY_ROOM(group->items, group->records, group->capacity)) {
+        status = STATUS_NO_MEMORY;
+    }
+    if (status == STATUS_OK && data.size + behind.size > 0) {
+        status = buf_append(&group->data, data.data, data.size);
+        status = status == STATUS_OK ? buf_append(&group->data, behind.data, behind.size) : status;
+    }
+    if (status == STATUS_OK) {
+        struct item *to = &group->items[group->records++];
+        *to = *item;
+        to->size = (uint32_t)data.size & ((1U << 25) - 1);
+        to->behind = (uint32_t)behind.size & 0x7f;
+    }
+    b->bytes += memory_of(group) - before;
+    return status;
+}
+
+struct bundle bundle_heir(struct bundle *b)
+{
+    struct bundle heir = {0};
+    if (b->count == 1 && b->groups[0].data.size >= LARGE_BYTES) {
+        heir.inherited = b->groups[0].data;
+        heir.bytes = heir.inherited.size = max_u64(heir.inherited.size, b->groups[0].touched);
+        b->groups[0].data = (struct buf){0};
+    }
+    return heir;
+}
+
+void bundle_release(struct bundle *b)
+{
+    buf_release(&b->inherited);
+    for (size_t i = 0; i < b->count; i++) {
+        free((void *)(uintptr_t)b->groups[i].id.data);
+        free(b->groups[i].items);
+        buf_release(&b->groups[i].data);
+    }
+    free(b->groups);
+    free(b->table);
+    *b = (struct bundle){0};
+}
+
+struct group_reader group_reader_at(const struct group *group, size_t first)
+{
+    struct group_reader reader = {.group = group};
+    while (reader.at < first && reader.at < group->records) {
+        const struct item *item = &group->items[reader.at++];
+        reader.offset += item->size + item->behind;
+    }
+    return reader;
+}
+
+const struct item *group_next(struct group_reader *reader, struct bytes *out_data)
+{
+    const struct group *group = reader->group;
+    if (reader->at == group->records) {
+        return NULL;
+    }
+    const struct item *item = &group->items[reader->at++];
+    *out_data = bytes_of(group->data.data + reader->offset, item->size);
+    reader->offset += item->size + item->behind;
+    return item;
+}

@@ -1,0 +1,69 @@
+/* What a window gathers: the records of each object, in order, by what tells the objects apart. One
+ * thread at a time.
+ *
+ * Records lie one behind another as an object has them, and beside them where each begins and what
+ * it is: so that a window can go to any kind of target, whatever the target was when it began. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "lib/delivery/name/prefix.h"
+#include "lib/delivery/spec/spec.h"
+
+/* Groups that are neither: all records as they came, for the backup; and those that a function is
+ * to see first. */
+#define GROUP_SOURCE  "source"
+#define GROUP_PASSING "passing"
+
+/* A record of a group. Several may have one place, when a record was taken apart. */
+struct item {
+    uint64_t index;      /* recovery generation << 48 | offset in its shard */
+    uint64_t arrival_ms; /* Unix */
+    uint32_t sub_sequence;
+    uint32_t size : 25;  /* of its data */
+    uint32_t behind : 7; /* of the delimiter that follows */
+};
+
+/* Records that go into one object. */
+struct group {
+    struct bytes id; /* the key's values one after another, or the kind of error; ours */
+    uint64_t hash;
+    const char *error_type;             /* "processing-failed", GROUP_...; NULL: none */
+    struct bytes values[SPEC_KEYS_MAX]; /* in `id` */
+    struct buf data;
+    size_t touched; /* of `data`, by a bundle before */
+    struct item *items;
+    size_t records, capacity;
+    uint64_t first_ms;
+};
+
+/* A zeroed struct is empty. */
+struct bundle {
+    struct group *groups;
+    size_t count, capacity;
+    uint32_t *table; /* index + 1, by hash */
+    size_t table_size;
+    uint64_t bytes;       /* of memory that it takes; never falls */
+    struct buf inherited; /* for the first group that gets a record */
+};
+
+/* The group of these values, made when it is not there. NULL: out of memory. */
+struct group *bundle_group(struct bundle *bundle, const char *error_type,
+                           const struct bytes *values, size_t value_count, uint64_t arrival_ms);
+/* `item` says all but the sizes. NO_MEMORY; TOO_LARGE: 32 MiB. */
+NODISCARD enum status bundle_add(struct bundle *bundle, struct group *group, struct bytes data,
+                                 struct bytes behind, const struct item *item);
+void bundle_release(struct bundle *bundle);
+/* An empty bundle, which has taken over the memory of this one's records if they are one large group:
+ * fresh pages cost more than what is copied into them. This one is only fit to be released. */
+struct bundle bundle_heir(struct bundle *bundle);
+
+/* The records of a group, one after another. */
+struct group_reader {
+    const struct group *group;
+    size_t at, offset;
+};
+/* From the record `first` on. */
+struct group_reader group_reader_at(const struct group *group, size_t first);
+/* NULL: there is no further one. */
+const struct item *group_next(struct group_reader *reader, struct bytes *out_data);

@@ -1,0 +1,215 @@
+#include "apps/delivery/record/record.h"
+
+#include <string.h>
+
+#include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/unpack.h"
+#include "base/cleanup.h"
+#include "base/json_reader.h"
+#include "lib/delivery/spec/path.h"
+
+/* A record on its way, and what is known of it. */
+struct arrival {
+    const struct spec *spec;
+    const struct item *item;
+    const struct record_keys *keys;
+    struct bundle *bundle;
+};
+
+enum status record_fail(struct bytes data, const struct item *item, const char *code,
+                        const char *text, const char *function, struct bundle *bundle)
+{
+    struct group *group = bundle_group(bundle, FAILED_PROCESSING, NULL, 0, item->arrival_ms);
+    struct buf line = {0};
+    const struct failure failure = {.type = FAILED_PROCESSING,
+                                    .code = code,
+                                    .text = text,
+                                    .record = data,
+                                    .attempts = 1,
+                                    .arrival_ms = item->arrival_ms,
+                                    .ended_ms = item->arrival_ms,
+                                    .function = function};
+    enum status status = group == NULL ? STATUS_NO_MEMORY : failure_write(&failure, &line);
+    if (status == STATUS_OK) {
+        status = bundle_add(bundle, group, buf_bytes(&line), (struct bytes){0}, item);
+    }
+    buf_release(&line);
+    return status;
+}
+
+static enum status fail(const struct arrival *a, struct bytes data, const char *code,
+                        const char *text)
+{
+    return record_fail(data, a->item, code, text, NULL, a->bundle);
+}
+
+static struct bytes delimiter_behind(const struct spec *spec, struct bytes data)
+{
+    struct bytes delimiter = bytes_of_string(spec->delimiter);
+    bool there = data.size >= delimiter.size && memcmp(data.data + data.size - delimiter.size,
+                                                       delimiter.data, delimiter.size) == 0;
+    bool wanted =
+        spec->delimit == SPEC_DELIMIT_ALWAYS || (spec->delimit == SPEC_DELIMIT_MISSING && !there);
+    return wanted ? delimiter : bytes_of("", 0);
+}
+
+/* ---- partition keys ---- */
+
+static enum status find_given(const struct record_keys *keys, const char *name, struct bytes *out)
+{
+    for (size_t i = 0; keys != NULL && i < keys->count; i++) {
+        if (strcmp(keys->keys[i].name, name) == 0 && keys->keys[i].value.size > 0) {
+            *out = keys->keys[i].value;
+            return STATUS_OK;
+        }
+    }
+    return STATUS_NOT_FOUND;
+}
+
+static enum status add_one(const struct arrival *a, struct bytes data)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    const struct spec *spec = a->spec;
+    struct bytes values[SPEC_KEYS_MAX];
+    if ((spec->function[0] != '\0' || spec->has_expressions) && a->keys == NULL) {
+        struct group *passing =
+            bundle_group(a->bundle, GROUP_PASSING, NULL, 0, a->item->arrival_ms);
+        return passing == NULL ? STATUS_NO_MEMORY
+                               : bundle_add(a->bundle, passing, data, (struct bytes){0}, a->item);
+    }
+    for (size_t i = 0; i < spec->key_count; i++) {
+        const struct spec_key *key = &spec->keys[i];
+        bool is_given = key->path[0] == '\0' || key->is_expression;
+        enum status status = is_given ? find_given(a->keys, key->name, &values[i])
+                                      : path_find(key->path, data, &arena, &values[i]);
+        if (status == STATUS_NO_MEMORY) {
+            return status;
+        }
+        if (status != STATUS_OK) {
+            return fail(a, data, "DynamicPartitioning.MetadataExtractionFailed",
+                        status == STATUS_NOT_FOUND
+                            ? "partitionKeys values must not be null or empty"
+                            : "Non JSON record provided");
+        }
+    }
+    struct group *group =
+        bundle_group(a->bundle, NULL, values, spec->key_count, a->item->arrival_ms);
+    return group == NULL
+               ? STATUS_NO_MEMORY
+               : bundle_add(a->bundle, group, data, delimiter_behind(spec, data), a->item);
+}
+
+/* ---- taken apart ---- */
+
+/* One JSON value after another; what is between them is dropped. */
+static enum status split_json(const struct arrival *a, struct bytes data)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    struct json_reader json = {.at = data.data,
+                               .end = data.data + data.size,
+                               .arena = &arena,
+                               .depth_max = JSON_DEPTH_MAX};
+    while (json_peek(&json) != 0 || json.at < json.end) {
+        const uint8_t *from = json.at;
+        if (*from != '{' || json_skip(&json) != STATUS_OK) {
+            return fail(a, bytes_of(from, (size_t)(json.end - from)),
+                        "RecordDeAggregation.ParseError", "The record is not JSON");
+        }
+        enum status status = add_one(a, bytes_of(from, (size_t)(json.at - from)));
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    return STATUS_OK;
+}
+
+static enum status split_delimiter(const struct arrival *a, struct bytes data)
+{
+    const char *splitter = a->spec->splitter;
+    size_t length = strlen(splitter);
+    enum status status = STATUS_OK;
+    while (data.size > 0 && status == STATUS_OK) {
+        const uint8_t *end = memmem(data.data, data.size, splitter, length);
+        size_t size = end == NULL ? data.size : (size_t)(end - data.data);
+        if (size > 0) {
+            status = add_one(a, bytes_of(data.data, size));
+        }
+        size_t taken = end == NULL ? size : size + length;
+        data = bytes_of(data.data + taken, data.size - taken);
+    }
+    return status;
+}
+
+static enum status split(const struct arrival *a, struct bytes data)
+{
+    switch (a->spec->split) {
+    case SPEC_SPLIT_JSON:
+        return split_json(a, data);
+    case SPEC_SPLIT_DELIMITER:
+        return split_delimiter(a, data);
+    case SPEC_SPLIT_NONE:
+    default:
+        return add_one(a, data);
+    }
+}
+
+/* ---- unpacked ---- */
+
+static enum status add_messages(const struct arrival *a, struct bytes packed, struct bytes text)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    struct log_events events = {.json = {.at = text.data,
+                                         .end = text.data + text.size,
+                                         .arena = &arena,
+                                         .depth_max = JSON_DEPTH_MAX}};
+    struct bytes message;
+    enum status status = log_events_next(&events, &message);
+    while (status == STATUS_OK) {
+        status = split(a, message);
+        status = status == STATUS_OK ? log_events_next(&events, &message) : status;
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_OK
+           : status == STATUS_INVALID ? fail(a, packed, "CloudWatchLogProcessing.ParseError",
+                                             "The record has no log events of CloudWatch Logs")
+                                      : status;
+}
+
+static enum status unpack(const struct arrival *a, struct bytes data)
+{
+    AUTO(buf_release) struct buf text = {0};
+    enum status status = unpack_gzip(data, &text);
+    if (status == STATUS_INVALID || status == STATUS_TOO_LARGE) {
+        return fail(a, data, "Decompression.Failed",
+                    status == STATUS_INVALID ? "The record is not gzip"
+                                             : "The record becomes larger than 20 MiB");
+    }
+    if (status == STATUS_OK) {
+        status = a->spec->unpack == SPEC_UNPACK_LOGS ? add_messages(a, data, buf_bytes(&text))
+                                                     : split(a, buf_bytes(&text));
+    }
+    return status;
+}
+
+enum status record_add(const struct spec *spec, struct bytes data, const struct item *item,
+                       struct bundle *bundle)
+{
+    const struct arrival a = {.spec = spec, .item = item, .bundle = bundle};
+    enum status status = STATUS_OK;
+    if (spec->backup_all) {
+        struct group *source = bundle_group(bundle, GROUP_SOURCE, NULL, 0, item->arrival_ms);
+        status = source == NULL
+                     ? STATUS_NO_MEMORY
+                     : bundle_add(bundle, source, data, delimiter_behind(spec, data), item);
+    }
+    if (status == STATUS_OK) {
+        status = spec->unpack == SPEC_UNPACK_NOTHING ? split(&a, data) : unpack(&a, data);
+    }
+    return status;
+}
+
+enum status record_add_passed(const struct spec *spec, struct bytes data, const struct item *item,
+                              const struct record_keys *keys, struct bundle *bundle)
+{
+    const struct arrival a = {.spec = spec, .item = item, .keys = keys, .bundle = bundle};
+    return add_one(&a, data);
+}

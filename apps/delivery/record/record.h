@@ -1,0 +1,27 @@
+/* From a record to the objects that it goes into: unpacked, taken apart, sorted by its partition
+ * keys, with its delimiter. What cannot be is kept beside an error's reason, as Firehose does. The
+ * same record always gives the same bytes. */
+#pragma once
+
+#include "apps/delivery/record/bundle.h"
+
+/* Partition keys that a function has given to a record, or expressions have made of it. */
+struct record_keys {
+    struct prefix_key keys[SPEC_KEYS_MAX];
+    size_t count;
+};
+
+/* A record as it comes. When the definition has a function or expressions, it waits for them among
+ * GROUP_PASSING.
+ * `item` says where it comes from. NO_MEMORY: part of it may be in. */
+NODISCARD enum status record_add(const struct spec *spec, struct bytes data,
+                                 const struct item *item, struct bundle *bundle);
+
+/* What the function has made of a record, and the keys that it gave to it. Ditto. */
+NODISCARD enum status record_add_passed(const struct spec *spec, struct bytes data,
+                                        const struct item *item, const struct record_keys *keys,
+                                        struct bundle *bundle);
+
+/* Keeps it among the errors of this type (failure.h); `function` may be NULL. NO_MEMORY. */
+NODISCARD enum status record_fail(struct bytes data, const struct item *item, const char *code,
+                                  const char *text, const char *function, struct bundle *bundle);

@@ -1,0 +1,101 @@
+#include "apps/delivery/record/unpack.h"
+
+#include <zlib.h>
+
+enum { PIECE = 64 * 1024, ANY_HEADER = 32 };
+
+/* One gzip stream after another, as tools glue them together. */
+static enum status inflate_all(z_stream *z, struct buf *out)
+{
+    for (;;) {
+        if (out->size > UNPACKED_MAX) {
+            return STATUS_TOO_LARGE;
+        }
+        if (buf_reserve(out, PIECE) != STATUS_OK) {
+            return STATUS_NO_MEMORY;
+        }
+        z->next_out = out->data + out->size;
+        z->avail_out = PIECE;
+        int code = inflate(z, Z_NO_FLUSH);
+        out->size += PIECE - z->avail_out;
+        if (code == Z_MEM_ERROR) {
+            return STATUS_NO_MEMORY;
+        }
+        if (code == Z_STREAM_END) {
+            if (z->avail_in == 0) {
+                return out->size > UNPACKED_MAX ? STATUS_TOO_LARGE : STATUS_OK;
+            }
+            code = inflateReset(z);
+        }
+        if (code != Z_OK) {
+            return STATUS_INVALID;
+        }
+    }
+}
+
+enum status unpack_gzip(struct bytes packed, struct buf *out)
+{
+    z_stream z = {.next_in = (Bytef *)(uintptr_t)packed.data, .avail_in = (uInt)packed.size};
+    out->size = 0;
+    if (inflateInit2(&z, MAX_WBITS + ANY_HEADER) != Z_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    enum status status = inflate_all(&z, out);
+    (void)inflateEnd(&z);
+    return status;
+}
+
+/* Stands behind the name of the member, in front of its value. */
+static enum status enter(struct json_reader *json, const char *member)
+{
+    bool more = json_take(json, '{') && !json_take(json, '}');
+    while (more) {
+        struct bytes name;
+        enum status status = json_read_name(json, &name);
+        if (status != STATUS_OK || bytes_equal(name, bytes_of_string(member))) {
+            return status;
+        }
+        status = json_skip(json);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        more = json_take(json, ',');
+    }
+    return STATUS_INVALID;
+}
+
+/* The rest of the object around `at`. */
+static enum status leave(struct json_reader *json)
+{
+    while (json_take(json, ',')) {
+        struct bytes name;
+        enum status status = json_read_name(json, &name);
+        status = status == STATUS_OK ? json_skip(json) : status;
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    return json_take(json, '}') ? STATUS_OK : STATUS_INVALID;
+}
+
+enum status log_events_next(struct log_events *events, struct bytes *out_message)
+{
+    struct json_reader *json = &events->json;
+    if (!events->begun) {
+        enum status status = enter(json, "logEvents");
+        if (status != STATUS_OK || !json_take(json, '[')) {
+            return status == STATUS_OK ? STATUS_INVALID : status;
+        }
+        events->begun = true;
+        if (json_take(json, ']')) {
+            return STATUS_NOT_FOUND;
+        }
+    } else if (!json_take(json, ',')) {
+        return json_take(json, ']') ? STATUS_NOT_FOUND : STATUS_INVALID;
+    }
+    enum status status = enter(json, "message");
+    if (status == STATUS_OK) {
+        status = json_peek(json) == '"' ? json_read_string(json, out_message) : STATUS_INVALID;
+    }
+    return status == STATUS_OK ? leave(json) : status;
+}

@@ -1,0 +1,45 @@
+#include "apps/delivery/server/config.h"
+
+#include <stddef.h>
+
+#include "apps/delivery/sink/guard.h"
+#include "lib/process/daemon.h"
+
+enum { MEMORY_MIN = 16 * 1024 * 1024 };
+
+#define KEY(name, type, field, fallback, help)                            \
+    {                                                                     \
+        name, type, offsetof(struct worker_config, field), fallback, help \
+    }
+
+static const struct config_key keys[] = {
+    DAEMON_CONFIG_KEYS,
+    KEY("memory", CONFIG_BYTES, memory, "512MiB",
+        "what all deliveries together may gather before objects are written earlier than defined"),
+    KEY("allow", CONFIG_STRING, allow, "",
+        "addresses and networks, 10.0.0.0/8,::1, that deliveries may connect to beside all that "
+        "are not of this machine or its link"),
+    PROCESS_CONFIG_KEYS,
+};
+
+static const struct config_spec spec = {
+    .program = "weir-delivery",
+    .summary = "Delivers streams into object stores, each record once.",
+    .version = WEIR_VERSION,
+    .keys = keys,
+    .key_count = sizeof(keys) / sizeof(keys[0]),
+};
+
+static enum status check(const void *config, struct error *error)
+{
+    const struct worker_config *c = config;
+    struct guard guard;
+    if (c->memory < MEMORY_MIN) {
+        return error_set(error, STATUS_INVALID, "memory is at least 16MiB");
+    }
+    enum status status = guard_parse(c->allow, &guard, error);
+    return status == STATUS_OK ? process_config_check(0, c->log_level, c->log_format, error)
+                               : status;
+}
+
+struct process_config worker_program = {.spec = &spec, .check = check};

@@ -1,0 +1,368 @@
+/* One definition at work: its plans, its target, its consumer and the callbacks. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "apps/delivery/server/worker.h"
+#include "base/cleanup.h"
+#include "base/trace.h"
+
+enum {
+    CALL_MS = 5000,
+    OPEN_AGAIN_MS = 2000,
+    SETTLE_MS = 20000, /* of the 30 s that a hand-over has */
+    PREFETCH_BYTES = 2 * 1024 * 1024,
+    TELL_AGAIN_MS = 8000, /* the controllers forget it after 15 s */
+};
+
+/* ---- plans and places ---- */
+
+struct plan *plan_keep(struct plan *plan)
+{
+    if (plan != NULL) {
+        atomic_fetch_add(&plan->references, 1);
+    }
+    return plan;
+}
+
+void plan_drop(struct plan *plan)
+{
+    if (plan != NULL && atomic_fetch_sub(&plan->references, 1) == 1) {
+        zone_free(plan->zone);
+        columns_release(&plan->columns);
+        free(plan);
+    }
+}
+
+struct place *place_keep(struct place *place)
+{
+    if (place != NULL) {
+        atomic_fetch_add(&place->references, 1);
+    }
+    return place;
+}
+
+void place_drop(struct place *place)
+{
+    if (place != NULL && atomic_fetch_sub(&place->references, 1) == 1) {
+        explicit_bzero(&place->target, sizeof(place->target));
+        free(place);
+    }
+}
+
+struct place *place_find(struct worker *worker, bool is_own, const char *name)
+{
+    struct place *found = NULL;
+    (void)pthread_mutex_lock(&worker->lock);
+    LIST_FOR_EACH (node, &worker->places) {
+        struct place *place = CONTAINER_OF(node, struct place, node);
+        if (place->is_own == is_own && strcmp(place->name, name) == 0) {
+            found = place_keep(place);
+            break;
+        }
+    }
+    (void)pthread_mutex_unlock(&worker->lock);
+    return found;
+}
+
+static enum status load_zone(const char *name, struct zone **out, struct error *error)
+{
+    char path[ZONE_NAME_BYTES + 32];
+    AUTO(free_pointer) uint8_t *data = malloc(ZONE_FILE_MAX);
+    if (data == NULL || strcmp(name, "UTC") == 0) {
+        *out = data == NULL ? NULL : zone_utc();
+        return *out != NULL ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    (void)snprintf(path, sizeof(path), "/usr/share/zoneinfo/%s", name);
+    FILE *file = fopen(path, "rbe");
+    if (file == NULL) {
+        return error_set(error, STATUS_NOT_FOUND,
+                         "this system knows no time zone %s (Debian's package tzdata has them)",
+                         name);
+    }
+    size_t size = fread(data, 1, ZONE_FILE_MAX, file);
+    (void)fclose(file);
+    enum status status = zone_parse(name, bytes_of(data, size), out);
+    return status == STATUS_OK ? status : error_set(error, status, "%s is damaged", path);
+}
+
+static struct plan *plan_make(const struct weir_definition *from, struct error *error)
+{
+    struct plan *plan = calloc(1, sizeof(*plan));
+    if (plan == NULL) {
+        (void)error_set(error, STATUS_NO_MEMORY, "out of memory");
+        return NULL;
+    }
+    atomic_init(&plan->references, 1);
+    plan->version = from->version;
+    enum status status = spec_parse(bytes_of(from->body, from->body_size), &plan->spec, error);
+    if (status == STATUS_OK) {
+        status = load_zone(plan->spec.time_zone, &plan->zone, error);
+    }
+    if (status == STATUS_OK && plan->spec.columns[0] != '\0') {
+        status = columns_parse(plan->spec.columns, &plan->columns, error);
+    }
+    if (status == STATUS_OK && plan->spec.has_expressions) { /* else its records were all errors */
+        struct evaluator *trial = NULL;
+        status = evaluator_new(&plan->spec, &trial, error);
+        evaluator_free(trial);
+    }
+    if (status != STATUS_OK) {
+        plan_drop(plan);
+        return NULL;
+    }
+    return plan;
+}
+
+struct plan *plan_fetch(struct worker *worker, const char *name, uint32_t version,
+                        uint32_t *out_run, struct error *error)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_GET,
+        .definition = {.kind = SPEC_KIND, .name = name, .version = version}};
+    struct weir_definitions *list = NULL;
+    struct weir_error why = {0};
+    if (weir_define(worker->client, &options, CALL_MS, &list, &why) != WEIR_OK) {
+        (void)error_set(error, (enum status)why.status, "%s", why.text);
+        return NULL;
+    }
+    struct plan *plan = list->count == 1 ? plan_make(&list->definitions[0], error) : NULL;
+    if (plan != NULL) {
+        *out_run = list->definitions[0].run;
+    }
+    weir_definitions_free(list);
+    return plan;
+}
+
+/* ---- callbacks ---- */
+
+static void say(struct delivery *delivery, const char *text)
+{
+    (void)pthread_mutex_lock(&delivery->lock);
+    if (text[0] != '\0' && strcmp(delivery->trouble, text) != 0) {
+        trace(TRACE_WARNING, "delivery", "%s: %s", delivery->name, text);
+    }
+    (void)snprintf(delivery->trouble, sizeof(delivery->trouble), "%s", text);
+    (void)pthread_mutex_unlock(&delivery->lock);
+}
+
+/* The definition is read anew: whoever was told to begin again names its objects by the new run. */
+static enum weir_processed on_initialised(struct weir_lease *lease,
+                                          const struct weir_lease_start *start, void *context)
+{
+    struct delivery *delivery = context;
+    struct window_note note = {0};
+    struct plan *pending = NULL;
+    struct error error = {0};
+    uint32_t run = 0, old_run = 0;
+    struct plan *plan = plan_fetch(delivery->worker, delivery->name, 0, &run, &error);
+    if (plan != NULL && start->pending && !start->pending_end) {
+        struct bytes text = bytes_of(start->pending_note, start->pending_note_size);
+        if (window_note_read(text, &note) != STATUS_OK) {
+            (void)error_set(&error, STATUS_UNSUPPORTED,
+                            "%s was prepared by a newer weir-delivery: upgrade this one",
+                            weir_lease_shard(lease));
+        } else {
+            pending = plan_fetch(delivery->worker, delivery->name, note.version, &old_run, &error);
+        }
+        if (pending == NULL) {
+            plan_drop(plan);
+            plan = NULL;
+        }
+    }
+    if (plan == NULL) {
+        say(delivery, error.text);
+        return WEIR_FAILED;
+    }
+    struct lane *lane = lane_new(delivery, lease, start, run, plan, pending, &note);
+    weir_lease_set_data(lease, lane);
+    return lane != NULL ? WEIR_PROCESSED : WEIR_FAILED;
+}
+
+static enum weir_processed on_records(struct weir_lease *lease, const struct weir_delivery *records,
+                                      void *context)
+{
+    struct delivery *delivery = context;
+    if (records->skipped) {
+        say(delivery, "records had passed their retention before they were delivered");
+    }
+    if (records->lost) {
+        say(delivery, "a forced recovery of the shard has lost records");
+    }
+    lane_take(weir_lease_data(lease), records);
+    return WEIR_PROCESSED;
+}
+
+static enum weir_processed on_ended(struct weir_lease *lease, void *context)
+{
+    (void)context;
+    lane_input(weir_lease_data(lease), &(struct window_input){.type = WINDOW_ENDED});
+    return WEIR_PROCESSED;
+}
+
+static void on_shutdown(struct weir_lease *lease, enum weir_shutdown why, void *context)
+{
+    (void)why;
+    (void)context;
+    lane_input(weir_lease_data(lease), &(struct window_input){.type = WINDOW_STOP});
+    lane_settle(weir_lease_data(lease), SETTLE_MS);
+}
+
+static void on_lost(struct weir_lease *lease, void *context)
+{
+    (void)context;
+    if (weir_lease_data(lease) != NULL) {
+        lane_input(weir_lease_data(lease), &(struct window_input){.type = WINDOW_LOST});
+    }
+}
+
+static void on_closed(struct weir_lease *lease, void *context)
+{
+    (void)context;
+    if (weir_lease_data(lease) != NULL) {
+        lane_free(weir_lease_data(lease));
+        weir_lease_set_data(lease, NULL);
+    }
+}
+
+static void on_trouble(const struct weir_lease *lease, const struct weir_error *error,
+                       void *context)
+{
+    (void)lease;
+    say(context, error->text);
+}
+
+/* ---- the delivery ---- */
+
+struct delivery *delivery_new(struct worker *worker, const char *name, uint64_t id)
+{
+    struct delivery *delivery = calloc(1, sizeof(*delivery));
+    if (delivery != NULL) {
+        delivery->worker = worker;
+        delivery->id = id;
+        (void)snprintf(delivery->name, sizeof(delivery->name), "%s", name);
+        (void)pthread_mutex_init(&delivery->lock, NULL);
+        list_init(&delivery->lanes);
+        list_init(&delivery->node);
+        atomic_fetch_add(&worker->deliveries, 1);
+    }
+    return delivery;
+}
+
+void delivery_open(struct delivery *delivery, uint64_t now_ms)
+{
+    static const enum weir_from from[] = {[SPEC_TRIM_HORIZON] = WEIR_TRIM_HORIZON,
+                                          [SPEC_LATEST] = WEIR_LATEST,
+                                          [SPEC_AT_TIMESTAMP] = WEIR_AT_TIMESTAMP};
+    if (delivery->consumer != NULL || now_ms < delivery->retry_ms || delivery->plan == NULL) {
+        return;
+    }
+    const struct spec *spec = &delivery->plan->spec;
+    char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
+    const char *streams[] = {spec->source};
+    (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%s", delivery->name);
+    const struct weir_consumer_options options = {.application = application,
+                                                  .worker = delivery->worker->name,
+                                                  .streams = streams,
+                                                  .stream_count = 1,
+                                                  .from = from[spec->from],
+                                                  .timestamp_ms = spec->from_ms,
+                                                  .push = true,
+                                                  .prefetch_bytes = PREFETCH_BYTES,
+                                                  .checkpoint_self = true};
+    const struct weir_processor processor = {.context = delivery,
+                                             .initialised = on_initialised,
+                                             .records = on_records,
+                                             .ended = on_ended,
+                                             .shutdown = on_shutdown,
+                                             .lost = on_lost,
+                                             .closed = on_closed,
+                                             .trouble = on_trouble};
+    struct weir_error error = {0};
+    if (weir_consumer_open(delivery->worker->client, &options, &processor, CALL_MS,
+                           &delivery->consumer, &error) == WEIR_OK) {
+        say(delivery, "");
+    } else {
+        delivery->consumer = NULL;
+        delivery->retry_ms = now_ms + OPEN_AGAIN_MS;
+        say(delivery, error.text);
+    }
+}
+
+void delivery_update(struct delivery *delivery, struct plan *plan, uint32_t run)
+{
+    (void)pthread_mutex_lock(&delivery->lock);
+    plan_drop(delivery->plan);
+    delivery->plan = plan;
+    delivery->run = run;
+    LIST_FOR_EACH (node, &delivery->lanes) {
+        lane_update(CONTAINER_OF(node, struct lane, node), plan, run);
+    }
+    (void)pthread_mutex_unlock(&delivery->lock);
+}
+
+static void *end(void *context)
+{
+    struct delivery *delivery = context;
+    weir_consumer_close(delivery->consumer);
+    atomic_fetch_sub(&delivery->worker->deliveries, 1);
+    plan_drop(delivery->plan);
+    (void)pthread_mutex_destroy(&delivery->lock);
+    free(delivery);
+    return NULL;
+}
+
+void delivery_end(struct delivery *delivery)
+{
+    pthread_t thread;
+    list_remove(&delivery->node);
+    if (delivery->consumer != NULL) {
+        weir_consumer_stop(delivery->consumer, 0);
+    }
+    if (pthread_create(&thread, NULL, end, delivery) == 0) {
+        (void)pthread_detach(thread);
+    } else {
+        (void)end(delivery);
+    }
+}
+
+/* ---- what it reports ---- */
+
+static void add_lane(struct lane *lane, struct report *sum)
+{
+    (void)pthread_mutex_lock(&lane->lock);
+    sum->shards++;
+    sum->behind_records += lane->behind_records + lane->window.open.records +
+                           (lane->window.under_way == WINDOW_WAIT ? 0 : lane->window.sent.records);
+    sum->behind_bytes += lane->behind_bytes + lane->window.open.bytes +
+                         (lane->window.under_way == WINDOW_WAIT ? 0 : lane->window.sent.bytes);
+    sum->behind_ms = lane->behind_ms > sum->behind_ms ? lane->behind_ms : sum->behind_ms;
+    if (lane->trouble[0] != '\0') {
+        memcpy(sum->trouble, lane->trouble, sizeof(sum->trouble));
+    }
+    (void)pthread_mutex_unlock(&lane->lock);
+}
+
+bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *out)
+{
+    struct report sum = {.records = atomic_load(&delivery->records),
+                         .bytes = atomic_load(&delivery->bytes),
+                         .objects = atomic_load(&delivery->objects),
+                         .object_bytes = atomic_load(&delivery->object_bytes)};
+    (void)pthread_mutex_lock(&delivery->lock);
+    memcpy(sum.trouble, delivery->trouble, sizeof(sum.trouble));
+    LIST_FOR_EACH (node, &delivery->lanes) {
+        add_lane(CONTAINER_OF(node, struct lane, node), &sum);
+    }
+    (void)pthread_mutex_unlock(&delivery->lock);
+    memcpy(sum.worker, delivery->worker->self, sizeof(sum.worker));
+    if (memcmp(&sum, &delivery->told, offsetof(struct report, trouble)) == 0 &&
+        strcmp(sum.trouble, delivery->told.trouble) == 0 &&
+        now_ms - delivery->told_ms < TELL_AGAIN_MS) {
+        return false;
+    }
+    delivery->told = sum;
+    delivery->told_ms = now_ms;
+    report_write(&sum, out);
+    return !out->failed;
+}

@@ -1,0 +1,123 @@
+/* What a group of records becomes: a name and a body. */
+#include <string.h>
+
+#include "apps/delivery/format/format.h"
+#include "apps/delivery/record/convert.h"
+#include "apps/delivery/record/failure.h"
+#include "apps/delivery/server/worker.h"
+#include "lib/delivery/name/name.h"
+
+static void name_facts(const struct plan *plan, const struct group *group, struct prefix_key *keys,
+                       struct prefix_facts *out)
+{
+    bool is_source = group->error_type != NULL && strcmp(group->error_type, GROUP_SOURCE) == 0;
+    *out = (struct prefix_facts){.zone = plan->zone,
+                                 .first_ms = group->first_ms,
+                                 .error_type = is_source ? NULL : group->error_type,
+                                 .keys = keys,
+                                 .key_count = group->error_type == NULL ? plan->spec.key_count : 0};
+    for (size_t i = 0; i < out->key_count; i++) {
+        keys[i] = (struct prefix_key){.name = plan->spec.keys[i].name, .value = group->values[i]};
+    }
+}
+
+/* Which of the definition's prefixes, formats and extensions it has. */
+struct dress {
+    const char *prefix, *extension;
+    enum format_kind format;
+    bool converts;
+};
+
+static struct dress dress_of(const struct spec *spec, const struct group *group)
+{
+    bool errors = group->error_type != NULL, converts = !errors && spec->columns[0] != '\0';
+    if (errors && strcmp(group->error_type, GROUP_SOURCE) == 0) {
+        return (struct dress){.prefix = spec->backup_prefix,
+                              .extension = format_extension(spec->backup_format),
+                              .format = spec->backup_format};
+    }
+    if (errors) {
+        return (struct dress){.prefix = spec->error_prefix, .extension = ""};
+    }
+    return (struct dress){.prefix = spec->prefix,
+                          .extension = spec->extension[0] != '\0' ? spec->extension
+                                       : converts                 ? convert_extension(spec)
+                                                                  : format_extension(spec->format),
+                          .format = spec->format,
+                          .converts = converts};
+}
+
+static enum status write_name(const char *delivery, const struct plan *plan,
+                              struct name_origin origin, const struct group *group, struct buf *out)
+{
+    struct prefix_key keys[SPEC_KEYS_MAX];
+    struct prefix_facts facts;
+    const struct dress dress = dress_of(&plan->spec, group);
+    const struct name_options options = {.delivery = delivery,
+                                         .prefix = dress.prefix,
+                                         .extension = dress.extension,
+                                         .version = plan->version,
+                                         .is_key = plan->spec.names_are_keys &&
+                                                   group->error_type == NULL};
+    origin.group = group->id;
+    name_facts(plan, group, keys, &facts);
+    return name_write(&options, &origin, &facts, out);
+}
+
+/* A key's value makes a name that no store takes: the records are errors. */
+static enum status refuse_all(const struct group *group, struct buf *failed)
+{
+    struct group_reader in = group_reader_at(group, 0);
+    struct bytes record;
+    const struct item *item;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
+        const struct failure failure = {
+            .type = FAILED_PROCESSING,
+            .code = "DynamicPartitioning.KeyTooLong",
+            .text = "With the values of its partition keys an object's name has more than 1024 "
+                    "bytes, or more than 240 between two slashes",
+            .record = record,
+            .attempts = 1,
+            .arrival_ms = item->arrival_ms,
+            .ended_ms = item->arrival_ms};
+        status = failure_write(&failure, failed);
+    }
+    return status;
+}
+
+enum status object_make(const char *delivery, const struct plan *plan,
+                        const struct name_origin *origin, const struct group *group,
+                        struct made_object *out)
+{
+    const struct spec *spec = &plan->spec;
+    const struct dress dress = dress_of(spec, group);
+    out->name.size = out->packed.size = out->failed.size = 0;
+    enum status status = write_name(delivery, plan, *origin, group, &out->name);
+    out->encoding = NULL;
+    out->body = (struct bytes){0};
+    if (status == STATUS_TOO_LARGE && group->error_type == NULL) {
+        return refuse_all(group, &out->failed);
+    }
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (dress.converts) {
+        status = convert(spec, &plan->columns, group, &out->packed, &out->failed);
+        out->body = buf_bytes(&out->packed);
+    } else if (dress.format == FORMAT_PLAIN) {
+        out->body = buf_bytes(&group->data);
+    } else {
+        status = format_pack(dress.format, buf_bytes(&group->data), &out->packed);
+        out->body = buf_bytes(&out->packed);
+        out->encoding = format_encoding(dress.format);
+    }
+    return status;
+}
+
+void made_object_release(struct made_object *object)
+{
+    buf_release(&object->name);
+    buf_release(&object->packed);
+    buf_release(&object->failed);
+}

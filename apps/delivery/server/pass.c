@@ -1,0 +1,211 @@
+/* Records pass through the definition's function, request by request, and through the expressions that
+ * are partition keys, before they are sorted into objects. Who delivers a window again asks again. */
+#include <string.h>
+
+#include "apps/delivery/server/worker.h"
+#include "base/cleanup.h"
+
+struct passing {
+    struct lane *lane;
+    struct sink *sink;
+    const struct window_span *span;
+    struct group group; /* a copy: adding to the bundle moves the groups */
+};
+
+static enum status fail(const struct passing *p, struct bytes record, const struct item *item,
+                        const char *code, const char *text)
+{
+    const struct spec *spec = &p->lane->sent_plan->spec;
+    return record_fail(record, item, code, text, spec->function[0] == '\0' ? NULL : spec->function,
+                       &p->lane->sent);
+}
+
+/* What the function says of one record. Dropped ones are gone: that is what it wants. */
+static enum status take_verdict(const struct passing *p, struct bytes record,
+                                const struct item *item, const struct verdict *verdict)
+{
+    switch (verdict->kind) {
+    case VERDICT_OK:
+        if (verdict->no_keys != NULL) {
+            return fail(p, verdict->data, item, "DynamicPartitioning.MetadataExtractionFailed",
+                        verdict->no_keys);
+        }
+        return record_add_passed(&p->lane->sent_plan->spec, verdict->data, item, &verdict->keys,
+                                 &p->lane->sent);
+    case VERDICT_DROPPED:
+        return STATUS_OK;
+    case VERDICT_FAILED:
+        return fail(p, record, item, "Lambda.ProcessingFailedStatus",
+                    "The function says that it could not process the record");
+    case VERDICT_MISSING:
+    default:
+        return fail(p, record, item, "Lambda.MissingRecordId",
+                    "The function's answer does not have the record's id, or is malformed");
+    }
+}
+
+static enum status take_answer(const struct passing *p, size_t first,
+                               const struct verdicts *verdicts)
+{
+    struct group_reader in = group_reader_at(&p->group, first);
+    struct bytes record;
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < verdicts->count && status == STATUS_OK; i++) {
+        const struct item *item = group_next(&in, &record);
+        status = take_verdict(p, record, item, &verdicts->list[i]);
+    }
+    return status;
+}
+
+/* It has failed as often as the definition allows. */
+static enum status give_up(const struct passing *p, size_t first, size_t count, const char *why)
+{
+    struct group_reader in = group_reader_at(&p->group, first);
+    struct bytes record;
+    enum status status = STATUS_OK;
+    while (count-- > 0 && status == STATUS_OK) {
+        const struct item *item = group_next(&in, &record);
+        status = fail(p, record, item, "Lambda.FunctionError", why);
+    }
+    return status;
+}
+
+static enum status ask(const struct passing *p, size_t first, uint64_t attempts,
+                       struct verdicts *out, struct error *error)
+{
+    const struct lane *lane = p->lane;
+    struct place *place = place_of(p->lane, PLACE_FUNCTION, error);
+    const struct parcel parcel = {.delivery = lane->delivery->name,
+                                  .spec = &lane->sent_plan->spec,
+                                  .columns = &lane->sent_plan->columns,
+                                  .group = &p->group,
+                                  .first = first,
+                                  .attempts = attempts,
+                                  .origin = lane_origin(lane, p->span),
+                                  .shard_created_s = lane->shard_created_s,
+                                  .shard = weir_lease_shard_number(lane->lease)};
+    enum status status =
+        place == NULL ? STATUS_NOT_FOUND : sink_ask(p->sink, &place->target, &parcel, out, error);
+    place_drop(place);
+    return status;
+}
+
+/* ---- expressions ---- */
+
+enum { RECORDS_MAX = 5000, BYTES_MAX = 1024 * 1024 };
+
+/* Without a function they come as they are. */
+static enum status take_records(const struct passing *p, size_t first, struct verdicts *out)
+{
+    struct group_reader in = group_reader_at(&p->group, first);
+    struct bytes record;
+    size_t bytes = 0;
+    out->list = calloc(RECORDS_MAX, sizeof(*out->list));
+    while (out->list != NULL && out->count < RECORDS_MAX && bytes < BYTES_MAX &&
+           group_next(&in, &record) != NULL) {
+        out->list[out->count++] = (struct verdict){.kind = VERDICT_OK, .data = record};
+        bytes += record.size;
+    }
+    return out->list == NULL ? STATUS_NO_MEMORY : STATUS_OK;
+}
+
+static void add_keys(const struct spec *spec, const struct evaluated *from, struct verdict *to)
+{
+    size_t value = 0;
+    to->no_keys = from->why;
+    for (size_t i = 0; i < spec->key_count; i++) {
+        if (!spec->keys[i].is_expression) {
+            continue;
+        }
+        if (to->keys.count == SPEC_KEYS_MAX) {
+            to->no_keys = "The function has given too many partition keys";
+            return;
+        }
+        to->keys.keys[to->keys.count++] =
+            (struct prefix_key){.name = spec->keys[i].name, .value = from->values[value]};
+        value++;
+    }
+}
+
+static enum status evaluate(const struct passing *p, struct verdicts *verdicts, struct error *error)
+{
+    struct lane *lane = p->lane;
+    const struct spec *spec = &lane->sent_plan->spec;
+    AUTO(free_pointer) struct bytes *records = calloc(verdicts->count + 1, sizeof(*records));
+    AUTO(free_pointer) struct evaluated *keys = calloc(verdicts->count + 1, sizeof(*keys));
+    if (records == NULL || keys == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    if (lane->evaluator != NULL && !evaluator_fits(lane->evaluator, spec)) {
+        evaluator_free(lane->evaluator);
+        lane->evaluator = NULL;
+    }
+    enum status status =
+        lane->evaluator == NULL ? evaluator_new(spec, &lane->evaluator, error) : STATUS_OK;
+    size_t count = 0;
+    for (size_t i = 0; i < verdicts->count; i++) {
+        if (verdicts->list[i].kind == VERDICT_OK) {
+            records[count++] = verdicts->list[i].data;
+        }
+    }
+    status = status == STATUS_OK ? evaluator_run(lane->evaluator, records, count, &lane->stop,
+                                                 &verdicts->arena, keys, error)
+                                 : status;
+    for (size_t i = 0, at = 0; i < verdicts->count && status == STATUS_OK; i++) {
+        if (verdicts->list[i].kind == VERDICT_OK) {
+            add_keys(spec, &keys[at++], &verdicts->list[i]);
+        }
+    }
+    return status;
+}
+
+/* ---- all of them ---- */
+
+/* False: the shard is somebody else's. */
+static bool pass_group(const struct passing *p)
+{
+    const struct spec *spec = &p->lane->sent_plan->spec;
+    struct retry retry = {0};
+    size_t first = 0;
+    while (first < p->group.records && !atomic_load(&p->lane->stop)) {
+        AUTO(verdicts_release) struct verdicts verdicts = {0};
+        struct error error = {0};
+        enum status status = spec->function[0] == '\0'
+                                 ? take_records(p, first, &verdicts)
+                                 : ask(p, first, retry.attempts + 1, &verdicts, &error);
+        bool answered = status == STATUS_OK;
+        if (answered && spec->has_expressions) {
+            status = evaluate(p, &verdicts, &error);
+        }
+        bool over = !answered && status != STATUS_OK && spec->function_tries != 0 &&
+                    verdicts.count > 0 && retry.attempts + 1 >= spec->function_tries &&
+                    !atomic_load(&p->lane->stop);
+        if (status != STATUS_OK && !over) {
+            retry_wait(&retry, p->lane, p->sink, error.text);
+            continue;
+        }
+        status =
+            over ? give_up(p, first, verdicts.count, error.text) : take_answer(p, first, &verdicts);
+        /* Part of them may be in: the window is begun anew from the checkpoint. */
+        CHECK(status == STATUS_OK);
+        first += verdicts.count;
+        retry_done(&retry, p->lane);
+    }
+    return first == p->group.records;
+}
+
+bool pass_window(struct lane *lane, struct sink *sink, const struct window_span *span)
+{
+    uint64_t before = lane->sent.bytes;
+    for (size_t i = 0; i < lane->sent.count; i++) {
+        const struct group *group = &lane->sent.groups[i];
+        if (group->error_type != NULL && strcmp(group->error_type, GROUP_PASSING) == 0) {
+            const struct passing passing = {
+                .lane = lane, .sink = sink, .span = span, .group = *group};
+            bool done = pass_group(&passing);
+            memory_take(lane->delivery, lane->sent.bytes - before);
+            return done;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,249 @@
+/* The inside of weir-delivery:
+ *
+ *     keeper.c    looks at the definitions, and reports        one thread
+ *     delivery.c  one definition: its consumer, its plans      callbacks on libweir's threads
+ *     lane.c      one shard of it: gathers, writes, commits    a thread each
+ *     send.c      a window on its way to its target            the lane's thread, and helpers
+ *
+ * Locks are taken in the order delivery, lane, worker. */
+#pragma once
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include <weir/weir.h>
+
+#include "apps/delivery/evaluate/evaluate.h"
+#include "apps/delivery/record/bundle.h"
+#include "apps/delivery/sink/sink.h"
+#include "apps/delivery/window/window.h"
+#include "base/list.h"
+#include "lib/delivery/name/name.h"
+#include "lib/delivery/spec/columns.h"
+#include "lib/delivery/spec/report.h"
+
+enum { WORKER_ID_BYTES = 33 };
+
+/* Processes like this one, by their ids. */
+enum { MEMBERS_MAX = 256 };
+struct members {
+    char ids[MEMBERS_MAX][WORKER_ID_BYTES];
+    size_t count;
+};
+
+/* All deliveries' memory, and what they count together. */
+struct worker {
+    struct weir_client *client;
+    const char *name; /* NULL: libweir makes one */
+    struct guard guard;
+    uint64_t memory;
+    atomic_ullong gathered; /* bytes in open and sent windows */
+    atomic_ullong records, bytes, objects, object_bytes, failures, early_cuts, again;
+    atomic_uint deliveries, lanes;
+
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    struct list all;              /* struct delivery; the keeper's */
+    struct list places;           /* struct place; `lock` */
+    atomic_ullong places_changed; /* rises when a target is another one: what waits tries again */
+    struct list trials;           /* struct trial: what was tried for somebody */
+    struct list redrives;         /* that were asked for; the keeper's */
+    bool quit;
+    uint64_t revision;
+    char self[WORKER_ID_BYTES]; /* of this process, which no other has */
+    struct members members;
+};
+
+/* A version of a definition, for as long as a window needs it. */
+struct plan {
+    atomic_uint references;
+    uint32_t version;
+    struct spec spec;
+    struct zone *zone;
+    struct columns columns; /* when the definition has any */
+};
+struct plan *plan_keep(struct plan *plan);
+void plan_drop(struct plan *plan); /* NULL is fine */
+
+/* Counted, too: a store's address and keys, as of now. */
+struct place {
+    struct list node; /* worker.places */
+    atomic_uint references;
+    char name[SPEC_NAME_BYTES];
+    bool is_own;                     /* of the kind TARGET_OWN_KIND */
+    uint64_t definition, changed_ms; /* of the target, as the controllers number it */
+    uint64_t role_changed_ms;        /* and the target whose keys it has; 0: none */
+    struct target target;
+};
+struct place *place_keep(struct place *place);
+void place_drop(struct place *place);
+/* Kept for the caller. NULL: there is none. */
+struct place *place_find(struct worker *worker, bool is_own, const char *name);
+
+/* `weirctl delivery test`: an object was written and removed, or not. */
+struct trial {
+    struct list node;
+    uint64_t definition;
+    char text[ERROR_TEXT_BYTES]; /* "ok", or why not */
+};
+
+enum { TROUBLE_BYTES = REPORT_TROUBLE_BYTES };
+
+struct delivery {
+    struct list node; /* worker.all */
+    struct worker *worker;
+    char name[SPEC_NAME_BYTES];
+    uint64_t id;
+    struct weir_consumer
+        *consumer;     /* the keeper's; NULL: others deliver, or it could not be opened */
+    uint64_t retry_ms; /* then, when to try again */
+    uint64_t shards, shards_at_ms; /* of its stream, as of then; 0: not known */
+    struct report told;            /* and when, to the controllers */
+    uint64_t told_ms;
+
+    pthread_mutex_t lock;
+    uint32_t run;
+    struct plan *plan; /* the newest */
+    uint32_t refused;  /* a version that cannot be run here, as it was when we tried last */
+    uint64_t refused_ms;
+    struct list lanes;
+    atomic_ullong gathered; /* its part of worker.gathered */
+    atomic_ullong records, bytes, objects, object_bytes;
+    char trouble[TROUBLE_BYTES]; /* what is wrong with the definition, or its source; "" */
+    uint64_t behind_records, behind_bytes;
+};
+
+static inline bool definitions_have(const struct weir_definitions *list, uint64_t id)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->definitions[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* delivery.c */
+
+/* The definition `name` with all that it needs; `version` 0: the newest. NULL with a sentence. */
+struct plan *plan_fetch(struct worker *worker, const char *name, uint32_t version,
+                        uint32_t *out_run, struct error *error);
+/* Begins to deliver. NULL: out of memory. */
+struct delivery *delivery_new(struct worker *worker, const char *name, uint64_t id);
+/* Opens its consumer, unless that is open, or was tried just now. */
+void delivery_open(struct delivery *delivery, uint64_t now_ms);
+/* Another version or run: open windows are cut. Takes `plan` over. */
+void delivery_update(struct delivery *delivery, struct plan *plan, uint32_t run);
+/* What it says to the controllers. False: nothing new, or out of memory. */
+bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *out);
+/* Hands its shards over, and frees it, on a thread of its own. */
+void delivery_end(struct delivery *delivery);
+
+/* memory.c: what windows hold, in bytes. Any thread. */
+
+void memory_begin(void); /* once, before there are threads */
+void memory_take(struct delivery *delivery, uint64_t bytes);
+void memory_return(struct delivery *delivery, uint64_t bytes);
+/* It has its share, and gathers no more for now. */
+bool memory_is_short(struct delivery *delivery);
+/* If so, its largest window is cut. Without a lock of it or of its lanes. */
+void memory_make_room(struct delivery *delivery);
+
+/* object.c */
+
+struct made_object {
+    struct buf name, packed;
+    struct buf failed; /* records that could not be converted, for the error prefix */
+    struct bytes body; /* empty: all of them */
+    const char *encoding;
+};
+/* What a group becomes; `origin` without its group. May be called again. NO_MEMORY, and others that
+ * a name can have. */
+NODISCARD enum status object_make(const char *delivery, const struct plan *plan,
+                                  const struct name_origin *origin, const struct group *group,
+                                  struct made_object *out);
+void made_object_release(struct made_object *object);
+
+/* send.c */
+
+struct lane;
+/* All groups of the window that the lane sends. False: the shard is somebody else's. */
+bool send_window(struct lane *lane, struct sink *sink, const struct window_span *span);
+
+/* pass.c */
+
+/* Lets the records that wait for the definition's function, or for its expressions, pass. Ditto. */
+bool pass_window(struct lane *lane, struct sink *sink, const struct window_span *span);
+
+/* retry.c: how what fails is tried again. */
+
+struct retry {
+    uint64_t attempts, since_ms, ms;
+    uint64_t places; /* worker.places_changed when the last attempt began */
+};
+/* Tells the trouble, and waits: longer each time, or as long as the target has asked for; but not
+ * when a target has changed. */
+void retry_wait(struct retry *retry, struct lane *lane, const struct sink *sink, const char *why);
+/* Something works: the trouble is over. */
+void retry_done(struct retry *retry, struct lane *lane);
+void lane_tell(struct lane *lane, const char *trouble);
+
+enum place_role { PLACE_MAIN, PLACE_BACKUP, PLACE_FUNCTION };
+/* The target of the window that is sent, as it is now; place_drop() it. NULL with a sentence. */
+struct place *place_of(struct lane *lane, enum place_role role, struct error *error);
+
+struct name_origin lane_origin(const struct lane *lane, const struct window_span *span);
+
+/* members.c: which workers deliver what. */
+
+/* All know all, by what each says of itself. */
+void members_take(struct members *members, const struct weir_definitions *list, const char *self);
+/* Whether this one is among the `most` that a delivery has. */
+bool members_join(const struct members *members, const char *self, uint64_t delivery, size_t most);
+
+/* redrive.c */
+
+/* Begins what `weirctl delivery redrive` asks of this worker, and ends what it asks no more. False:
+ * the definitions could not be read. */
+bool redrives_look(struct worker *worker);
+/* Of one of worker.redrives; returns the id of the definition that asked for it. */
+uint64_t redrive_report(struct list *node, struct json *out);
+void redrives_end(struct worker *worker);
+
+/* lane.c */
+
+struct lane {
+    struct list node; /* delivery.lanes */
+    struct delivery *delivery;
+    struct weir_lease *lease;
+    uint64_t shard; /* its stream's second and its number: what names follow from */
+    uint64_t shard_created_s;
+    pthread_t thread;
+
+    pthread_mutex_t lock;
+    pthread_cond_t news; /* for its thread, and for callbacks that wait */
+    struct window window;
+    struct bundle open, sent;
+    struct evaluator *evaluator; /* its thread's; NULL: none was needed */
+    struct plan *newest, *open_plan, *sent_plan;
+    atomic_bool stop; /* ends requests under way */
+    bool quit;
+    uint64_t behind_records, behind_bytes, behind_ms, oldest_ms;
+    char trouble[TROUBLE_BYTES]; /* why the present window is tried again; "" */
+};
+
+/* `plan` is the newest, `pending` that of a window that was prepared (or NULL); both are taken over.
+ * NULL: out of memory. */
+struct lane *lane_new(struct delivery *delivery, struct weir_lease *lease,
+                      const struct weir_lease_start *start, uint32_t run, struct plan *plan,
+                      struct plan *pending, const struct window_note *note);
+void lane_take(struct lane *lane, const struct weir_delivery *records);
+void lane_update(struct lane *lane, struct plan *plan, uint32_t run);
+void lane_input(struct lane *lane, const struct window_input *input);
+uint64_t lane_gathered(struct lane *lane); /* bytes that a cut would send on their way */
+/* Waits until what is on its way is committed, or in trouble, or for `ms`. */
+void lane_settle(struct lane *lane, uint32_t ms);
+void lane_free(struct lane *lane);
+
+/* keeper.c: until worker.quit. */
+void keeper_run(struct worker *worker);

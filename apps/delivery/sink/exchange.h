@@ -1,0 +1,48 @@
+/* One HTTP request and its answer, as all targets that speak HTTP need them. Private to this folder. */
+#pragma once
+
+#include <curl/curl.h>
+
+#include "apps/delivery/sink/sink.h"
+
+/* A zeroed struct with what is asked is ready; exchange_release() it. */
+struct exchange {
+    const char *method; /* "POST" */
+    const char *url;
+    struct bytes body;
+    uint32_t limit_ms; /* for all of it; 0: as long as something moves */
+    size_t answer_max; /* 0: 1 MiB */
+    struct curl_slist *headers;
+    struct buf answer;
+    unsigned runs; /* how often it was sent */
+    long code;
+    /* It was refused by a server whose clock differs. This thread signs by that clock from now on. */
+    bool was_clock_off;
+};
+
+/* INVALID: it is too long; NO_MEMORY. */
+NODISCARD enum status exchange_header(struct exchange *x, const char *name, const char *value);
+/* Name and password, when the target has any; for search services that have a region a signature, by
+ * Signature Version 4. Method, address and body are as they will be sent. */
+NODISCARD enum status exchange_login(struct exchange *x, const struct target *target);
+
+/* What is signed beside the method and the body. */
+struct exchange_place {
+    const char *service, *host, *path, *query; /* as they are sent */
+    const char *range;                         /* the header x-amz-meta-weir; NULL: none */
+    const char *md5; /* Content-MD5, which is signed in the body's place; NULL: none */
+};
+/* INVALID, NO_MEMORY. */
+NODISCARD enum status exchange_sign(struct exchange *x, const struct target *target,
+                                    const struct exchange_place *place);
+
+/* OK: there is an answer, whatever it says. The handle has the guard's and the stop's options.
+ * UNAVAILABLE, CANCELLED, NO_MEMORY with a sentence. */
+NODISCARD enum status exchange_run(CURL *curl, const struct target *target, struct exchange *x,
+                                   struct error *error);
+
+/* What a code that is no success means, with the beginning of the answer: DENIED, NOT_FOUND,
+ * TOO_LARGE, UNAVAILABLE, INVALID. */
+NODISCARD enum status exchange_refused(const struct exchange *x, const struct target *target,
+                                       struct error *error);
+void exchange_release(struct exchange *x);

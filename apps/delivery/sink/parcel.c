@@ -1,0 +1,84 @@
+#include "apps/delivery/sink/parcel.h"
+
+#include <stdio.h>
+
+#include <weir/client.h>
+
+#include "base/hex.h"
+#include "base/sha256.h"
+
+enum { GENERATION_SHIFT = 48 };
+
+void receipt_release(struct receipt *receipt)
+{
+    buf_release(&receipt->failed);
+    *receipt = (struct receipt){0};
+}
+
+size_t parcel_count(const struct parcel *parcel, size_t records_max, size_t bytes_max)
+{
+    const struct group *group = parcel->group;
+    size_t count = 0, bytes = 0;
+    records_max = parcel->most != 0 && parcel->most < records_max ? parcel->most : records_max;
+    while (parcel->first + count < group->records && count < records_max &&
+           (count == 0 || bytes + group->items[parcel->first + count].size <= bytes_max)) {
+        bytes += group->items[parcel->first + count++].size;
+    }
+    return count;
+}
+
+static void write_id(const char *text, char out[PARCEL_ID_BYTES])
+{
+    uint8_t hash[SHA256_BYTES];
+    sha256_of(bytes_of_string(text), hash);
+    uuid_write(hash, out);
+}
+
+void parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYTES])
+{
+    char text[256];
+    const struct name_origin *origin = &parcel->origin;
+    (void)snprintf(text, sizeof(text), "%llu %u %llu %llu %u %zu %zu %zu",
+                   (unsigned long long)origin->delivery, origin->run,
+                   (unsigned long long)origin->shard, (unsigned long long)origin->offset,
+                   origin->sub_sequence, parcel->number, parcel->first, count);
+    write_id(text, out);
+}
+
+void parcel_channel(const struct parcel *parcel, char out[PARCEL_ID_BYTES])
+{
+    char text[64];
+    (void)snprintf(text, sizeof(text), "%llu %llu", (unsigned long long)parcel->origin.delivery,
+                   (unsigned long long)parcel->origin.shard);
+    write_id(text, out);
+}
+
+static bool is_part_of(const struct item *a, const struct item *b)
+{
+    return a->index == b->index && a->sub_sequence == b->sub_sequence;
+}
+
+void document_name(const struct parcel *parcel, size_t at, uint32_t *part,
+                   char out[PARCEL_DOCUMENT_BYTES])
+{
+    const struct item *item = &parcel->group->items[at];
+    char number[WEIR_SEQUENCE_NUMBER_BYTES];
+    if (*part == UINT32_MAX) { /* the first of a request may be in the middle of a record */
+        for (*part = 0; *part < at && is_part_of(item - *part - 1, item); (*part)++) {
+        }
+    } else {
+        *part = at > 0 && is_part_of(item - 1, item) ? *part + 1 : 0;
+    }
+    const struct weir_position position = {
+        .shard_created_s = parcel->shard_created_s,
+        .shard = parcel->shard,
+        .generation = (uint32_t)(item->index >> GENERATION_SHIFT),
+        .offset = item->index & ((UINT64_C(1) << GENERATION_SHIFT) - 1),
+        .arrival_ms = item->arrival_ms};
+    weir_sequence_number(&position, number);
+    int length =
+        snprintf(out, PARCEL_DOCUMENT_BYTES, "%s.%u", number, (unsigned)item->sub_sequence);
+    if (*part > 0) {
+        (void)snprintf(out + length, PARCEL_DOCUMENT_BYTES - (size_t)length, ".%u", *part);
+    }
+}

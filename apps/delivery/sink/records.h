@@ -1,0 +1,28 @@
+/* One function for each kind of target that takes records. Private to this folder. */
+#pragma once
+
+#include <curl/curl.h>
+
+#include "apps/delivery/sink/parcel.h"
+#include "apps/delivery/sink/sink.h"
+
+/* By the contract of Firehose's HTTP endpoints: a POST of JSON with the records in base64, answered
+ * by 200 and the request's id. As sink_send(). */
+NODISCARD enum status endpoint_send(CURL *curl, const struct target *target,
+                                    const struct parcel *parcel, struct receipt *receipt,
+                                    struct error *error);
+
+/* Elasticsearch and OpenSearch: _bulk, where a document's id is its record's name. */
+NODISCARD enum status search_send(CURL *curl, const struct target *target,
+                                  const struct parcel *parcel, struct receipt *receipt,
+                                  struct error *error);
+
+/* Splunk's HTTP event collector. OK: it has acknowledged them. */
+NODISCARD enum status splunk_send(CURL *curl, const atomic_bool *stop, const struct target *target,
+                                  const struct parcel *parcel, struct receipt *receipt,
+                                  struct error *error);
+
+/* As sink_ask(). */
+NODISCARD enum status function_ask(CURL *curl, const struct target *target,
+                                   const struct parcel *parcel, struct verdicts *out,
+                                   struct error *error);

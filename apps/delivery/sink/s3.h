@@ -1,0 +1,17 @@
+/* Objects in any store that speaks S3, on a handle that has the guard's and the stop's options. As
+ * the functions of sink.h. Private to this folder. */
+#pragma once
+
+#include <curl/curl.h>
+
+#include "apps/delivery/sink/sink.h"
+
+/* Large objects go in parts, and are there when the last part is. */
+NODISCARD enum status s3_put(CURL *curl, const struct target *target, const struct object *object,
+                             struct error *error);
+NODISCARD enum status s3_delete(CURL *curl, const struct target *target,
+                                const struct object *object, struct error *error);
+NODISCARD enum status s3_get(CURL *curl, const struct target *target, const struct object *object,
+                             struct buf *out, struct error *error);
+NODISCARD enum status s3_list(CURL *curl, const struct target *target, const char *bucket,
+                              const char *prefix, struct buf *out, struct error *error);

@@ -1,0 +1,76 @@
+/* Writes to targets: objects, whole or not at all (the same name again replaces the object), and
+ * records where there are no objects. One sink for each thread: it keeps its connections open.
+ * Blocks. */
+#pragma once
+
+#include <stdatomic.h>
+
+#include "apps/delivery/record/record.h"
+#include "apps/delivery/sink/guard.h"
+#include "apps/delivery/sink/parcel.h"
+#include "base/arena.h"
+#include "lib/delivery/spec/target.h"
+
+struct object {
+    const char *bucket;
+    struct bytes key, body;
+    const char *encoding; /* NULL: none */
+    const char *range;    /* whose records these are, for people; NULL: not told */
+};
+
+struct sink;
+
+/* `stop`: a request under way ends when it becomes true. Both are borrowed. NULL: out of memory. */
+struct sink *sink_new(const struct guard *guard, const atomic_bool *stop);
+void sink_free(struct sink *sink);
+
+/* OK: it is there, durably, as far as the target promises that. All others may have written it, or
+ * may still do so; with a sentence for whoever has to mend it:
+ * DENIED, NOT_FOUND (the bucket), UNAVAILABLE, INVALID, DISK_FULL, IO, CANCELLED, NO_MEMORY. */
+NODISCARD enum status sink_put(struct sink *sink, const struct target *target,
+                               const struct object *object, struct error *error);
+/* Removes it; what is not there is removed. */
+NODISCARD enum status sink_delete(struct sink *sink, const struct target *target,
+                                  const struct object *object, struct error *error);
+/* Appends its body. As sink_put(). */
+NODISCARD enum status sink_get(struct sink *sink, const struct target *target,
+                               const struct object *object, struct buf *out, struct error *error);
+/* Appends the keys that begin with `prefix`, each with a zero behind it, in no order. */
+NODISCARD enum status sink_list(struct sink *sink, const struct target *target, const char *bucket,
+                                const char *prefix, struct buf *out, struct error *error);
+
+/* Sends records from parcel->first on, as many as fit into a request; the receipt says how many
+ * need not be sent again, whatever the status. TOO_LARGE: fewer at a time may do. Others as
+ * sink_put(); NOT_FOUND is an index or a table, too. */
+NODISCARD enum status sink_send(struct sink *sink, const struct target *target,
+                                const struct parcel *parcel, struct receipt *receipt,
+                                struct error *error);
+/* When a receipt is open, and what was refused is kept. */
+NODISCARD enum status sink_commit(struct sink *sink, const struct target *target,
+                                  struct error *error);
+
+/* What a function says of each record that it was sent. */
+enum verdict_kind { VERDICT_MISSING, VERDICT_OK, VERDICT_DROPPED, VERDICT_FAILED };
+struct verdict {
+    enum verdict_kind kind;
+    const char
+        *no_keys; /* why it has no partition keys, though all else is well; NULL: it may have */
+    struct bytes data;
+    struct record_keys keys;
+};
+struct verdicts {
+    struct verdict *list; /* of records from parcel->first on */
+    size_t count;
+    struct arena arena;
+};
+void verdicts_release(struct verdicts *verdicts);
+/* *out is empty before. As sink_send(). */
+NODISCARD enum status sink_ask(struct sink *sink, const struct target *target,
+                               const struct parcel *parcel, struct verdicts *out,
+                               struct error *error);
+
+/* Whether a target without objects answers. As sink_put(). */
+NODISCARD enum status sink_try(struct sink *sink, const struct target *target, struct error *error);
+
+/* How long the last answer asks us to wait before we try again; 0: it does not say. */
+uint64_t sink_retry_after_ms(const struct sink *sink);

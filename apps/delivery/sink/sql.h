@@ -1,0 +1,22 @@
+/* Databases that speak PostgreSQL's protocol. The rows of a window and the mark that it is there are
+ * one transaction, so that no window is in the table twice. Private to this folder. */
+#pragma once
+
+#include <stdatomic.h>
+
+#include "apps/delivery/sink/parcel.h"
+#include "apps/delivery/sink/sink.h"
+
+struct sql; /* a connection, kept from window to window */
+
+/* As sink_new(). */
+struct sql *sql_new(const struct guard *guard, const atomic_bool *stop);
+void sql_free(struct sql *sql); /* NULL is fine */
+
+/* All of the group in one transaction, which stays open: sql_commit(). As sink_send(). */
+NODISCARD enum status sql_send(struct sql *sql, const struct target *target,
+                               const struct parcel *parcel, struct receipt *receipt,
+                               struct error *error);
+NODISCARD enum status sql_commit(struct sql *sql, const struct target *target, struct error *error);
+/* For `weirctl delivery test`: connects, and asks for nothing. */
+NODISCARD enum status sql_try(struct sql *sql, const struct target *target, struct error *error);

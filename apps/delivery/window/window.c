@@ -1,0 +1,195 @@
+#include "apps/delivery/window/window.h"
+
+#include "apps/delivery/window/mutant.h"
+#include "base/check.h"
+
+enum { NOTE_FORMAT = 1 };
+
+int window_mark_compare(struct window_mark a, struct window_mark b)
+{
+    if (a.offset != b.offset) {
+        return a.offset < b.offset ? -1 : 1;
+    }
+    return a.sub_sequence == b.sub_sequence ? 0 : a.sub_sequence < b.sub_sequence ? -1 : 1;
+}
+
+void window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES])
+{
+    put_u32(out, NOTE_FORMAT);
+    put_u32(out + 4, note->version);
+    put_u32(out + 8, note->run);
+}
+
+enum status window_note_read(struct bytes bytes, struct window_note *out)
+{
+    if (bytes.size != WINDOW_NOTE_BYTES || get_u32(bytes.data) != NOTE_FORMAT) {
+        return STATUS_INVALID;
+    }
+    *out = (struct window_note){.version = get_u32(bytes.data + 4), .run = get_u32(bytes.data + 8)};
+    return STATUS_OK;
+}
+
+/* ---- what is gathered ---- */
+
+static void begin(struct window *w, const struct window_input *in)
+{
+    *w = (struct window){.limits = w->limits, .newest = w->newest, .leased = true};
+    w->open = (struct window_span){.from = in->at, .to = in->at, .note = w->newest};
+    if (in->pending && window_mark_compare(in->end, in->at) > 0 &&
+        !WINDOW_MUTANT(MUTANT_PREPARED_FORGOTTEN)) {
+        w->open.again = true;
+        w->open.end = in->end;
+        w->open.note = WINDOW_MUTANT(MUTANT_NEWEST_VERSION) ? w->newest : in->note;
+    }
+}
+
+static bool is_full(const struct window *w)
+{
+    return w->open.records > 0 &&
+           (w->open.bytes >= w->limits.bytes || w->open.records >= w->limits.records);
+}
+
+/* False: it belongs to the next window, which begins when this one is on its way. */
+static bool take_record(struct window *w, uint64_t now_ms, const struct window_input *in)
+{
+    struct window_span *open = &w->open;
+    if (open->again && window_mark_compare(in->at, open->end) > 0) {
+        open->cut = true; /* what was left of it is gone: retention has passed it */
+    }
+    if (open->cut || (!open->again && is_full(w))) {
+        return false;
+    }
+    if (open->records == 0) {
+        open->since_ms = now_ms;
+        open->note = open->again ? open->note : w->newest;
+    }
+    open->records++;
+    open->bytes += in->bytes;
+    open->to = in->at;
+    open->cut = open->again && window_mark_compare(in->at, open->end) == 0;
+    return true;
+}
+
+static void update(struct window *w, const struct window_input *in)
+{
+    bool another = in->note.version != w->newest.version || in->note.run != w->newest.run;
+    w->newest = in->note;
+    w->limits = in->limits;
+    w->open.cut |= another && !w->open.again && w->open.records > 0; /* under the old one */
+}
+
+static bool is_due(const struct window *w, uint64_t now_ms)
+{
+    const struct window_span *open = &w->open;
+    if (open->again) {
+        return open->cut || w->ended;
+    }
+    return open->records > 0 && (open->cut || w->ended || is_full(w) ||
+                                 now_ms >= open->since_ms + w->limits.interval_ms);
+}
+
+/* ---- what is on its way ---- */
+
+static void send_open(struct window *w)
+{
+    w->sent = w->open;
+    if (w->sent.again) {
+        w->sent.to = w->sent.end;
+    }
+    w->open = (struct window_span){.from = w->sent.to, .to = w->sent.to, .note = w->newest};
+}
+
+static enum window_order next(struct window *w, uint64_t now_ms)
+{
+    if (w->stopping) {
+        return WINDOW_WAIT;
+    }
+    if (is_due(w, now_ms)) {
+        send_open(w);
+        return w->sent.again || WINDOW_MUTANT(MUTANT_NOT_PREPARED) ? WINDOW_DELIVER
+                                                                   : WINDOW_PREPARE;
+    }
+    return w->ended && w->open.records == 0 ? WINDOW_FINISH : WINDOW_WAIT;
+}
+
+static enum window_order delivered(struct window *w, uint64_t now_ms)
+{
+    w->done = w->sent;
+    bool next_is_due = !w->stopping && is_due(w, now_ms);
+    if (!next_is_due || WINDOW_MUTANT(MUTANT_NOT_PREPARED)) {
+        return WINDOW_COMMIT;
+    }
+    send_open(w);
+    return WINDOW_ADVANCE;
+}
+
+static enum window_order carried_out(struct window *w, uint64_t now_ms)
+{
+    enum window_order was = w->under_way;
+    w->under_way = WINDOW_WAIT;
+    switch (was) {
+    case WINDOW_PREPARE:
+    case WINDOW_ADVANCE:
+        return WINDOW_DELIVER;
+    case WINDOW_DELIVER:
+        return delivered(w, now_ms);
+    case WINDOW_COMMIT:
+        return next(w, now_ms);
+    case WINDOW_FINISH:
+        w->leased = false;
+        return WINDOW_WAIT;
+    case WINDOW_WAIT:
+    default:
+        UNREACHABLE();
+    }
+}
+
+struct window_effect window_step(struct window *w, uint64_t now_ms, const struct window_input *in)
+{
+    struct window_effect effect = {.order = WINDOW_WAIT};
+    if (!w->leased && in->type != WINDOW_BEGIN && in->type != WINDOW_UPDATE) {
+        effect.refused = in->type == WINDOW_RECORD;
+        return effect;
+    }
+    switch (in->type) {
+    case WINDOW_BEGIN:
+        begin(w, in);
+        break;
+    case WINDOW_RECORD:
+        effect.refused = !take_record(w, now_ms, in);
+        break;
+    case WINDOW_UPDATE:
+        update(w, in);
+        break;
+    case WINDOW_CUT:
+        w->open.cut |= !w->open.again && w->open.records > 0;
+        break;
+    case WINDOW_ENDED:
+        w->ended = true;
+        break;
+    case WINDOW_STOP:
+        w->stopping = true;
+        break;
+    case WINDOW_LOST:
+        w->leased = false;
+        break;
+    case WINDOW_TICK:
+        effect.order = w->under_way == WINDOW_WAIT ? next(w, now_ms) : WINDOW_WAIT;
+        break;
+    case WINDOW_DONE:
+        effect.order = carried_out(w, now_ms);
+        break;
+    default:
+        UNREACHABLE();
+    }
+    if (effect.order != WINDOW_WAIT) {
+        w->under_way = effect.order;
+    }
+    return effect;
+}
+
+uint64_t window_deadline(const struct window *w)
+{
+    bool waits = w->leased && !w->stopping && w->under_way == WINDOW_WAIT && w->open.records > 0;
+    return waits && !w->open.again ? w->open.since_ms + w->limits.interval_ms : UINT64_MAX;
+}

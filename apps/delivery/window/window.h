@@ -1,0 +1,106 @@
+/* One shard's way into objects: what is gathered, where it is cut, and in which order it is
+ * prepared, delivered and committed, so that each record is in exactly one object.
+ *
+ *     gathered -- cut --> PREPARE --> DELIVER --> COMMIT, or ADVANCE when the next one is due:
+ *                                        ^             it commits this one and prepares that one
+ *     prepared by an earlier worker -----+-----------> COMMIT
+ *
+ * The rules. W1: any cut is good, the clock's too, because of W2. W2: where a window ends is durable
+ * before anything of it can be seen outside. W3: names follow from where it begins (lib/delivery/name).
+ * W4: the checkpoint moves when all of it is acknowledged. W5: a worker that finds a prepared window
+ * delivers exactly that one again, under the version that it was prepared with. W6: a worker that
+ * has lost its lease stops; what arrives late is the same object. W7: who begins again, begins with
+ * another run, and so with other names. W8: a store's conditions are never needed.
+ *
+ * Pure: no I/O, no clock, no threads. A zeroed struct is a shard without a lease. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/bytes.h"
+
+/* Everything below it, as a checkpoint says it. */
+struct window_mark {
+    uint64_t offset;
+    uint32_t sub_sequence;
+};
+int window_mark_compare(struct window_mark a, struct window_mark b);
+
+/* What a prepared window is delivered by; stored beside its end. */
+struct window_note {
+    uint32_t version; /* of the definition */
+    uint32_t run;     /* how often the delivery was told to begin again */
+};
+enum { WINDOW_NOTE_BYTES = 12 };
+void window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES]);
+/* INVALID: of a newer format, or none. */
+NODISCARD enum status window_note_read(struct bytes bytes, struct window_note *out);
+
+struct window_limits {
+    uint64_t bytes, records; /* a window is cut when it has as many */
+    uint64_t interval_ms;    /* after its first record; 0: as soon as the last one is committed */
+};
+
+/* Some records that are delivered together: [from, to). */
+struct window_span {
+    struct window_mark from, to;
+    uint64_t records, bytes, since_ms;
+    struct window_note note;
+    bool again; /* an earlier worker prepared it: it ends at `end`, whatever the limits say */
+    bool cut;   /* nothing more belongs to it */
+    struct window_mark end;
+};
+
+enum window_order {
+    WINDOW_WAIT,    /* for the next input, or until window_deadline() */
+    WINDOW_PREPARE, /* store .sent.to and .sent.note as the pending checkpoint */
+    WINDOW_DELIVER, /* write the objects of .sent */
+    WINDOW_COMMIT,  /* checkpoint .done.to */
+    WINDOW_ADVANCE, /* both at once: checkpoint .done.to, prepare .sent */
+    WINDOW_FINISH,  /* everything is delivered: checkpoint the shard's end */
+};
+
+struct window {
+    struct window_limits limits;
+    struct window_note newest;
+    bool leased, ended, stopping;
+    enum window_order under_way; /* that was given and not answered */
+    struct window_span open;     /* is gathered */
+    struct window_span sent;     /* is on its way */
+    struct window_span done;     /* is delivered, and not committed */
+};
+
+enum window_input_type {
+    WINDOW_BEGIN,  /* a lease: .at is its checkpoint; .pending with .end and .note */
+    WINDOW_RECORD, /* .at is behind it, .bytes what it takes */
+    WINDOW_UPDATE, /* .note and .limits are the newest definition's */
+    WINDOW_CUT,    /* there is no more memory for it */
+    WINDOW_TICK,   /* time has passed, or something was done that may bring an order */
+    WINDOW_DONE,   /* the order that was given is carried out */
+    WINDOW_ENDED,  /* the shard is closed, all of its records were given */
+    WINDOW_STOP,   /* another worker gets the shard: what is on its way is finished, no more */
+    WINDOW_LOST,   /* somebody else has the shard */
+};
+
+struct window_input {
+    enum window_input_type type;
+    struct window_mark at, end;
+    uint64_t bytes;
+    bool pending;
+    struct window_note note;
+    struct window_limits limits;
+};
+
+struct window_effect {
+    enum window_order order;
+    bool refused; /* the RECORD was not taken in: it comes again when an order was carried out */
+};
+
+/* Only TICK and DONE bring an order; until it is DONE there is no other. With PREPARE and ADVANCE
+ * what was gathered becomes .sent, and another window begins. */
+struct window_effect window_step(struct window *window, uint64_t now_ms,
+                                 const struct window_input *input);
+
+/* When to TICK; UINT64_MAX: only after other inputs. */
+uint64_t window_deadline(const struct window *window);

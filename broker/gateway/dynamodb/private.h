@@ -1,0 +1,135 @@
+/* A call on its way. Private to broker/gateway/dynamodb. */
+#pragma once
+
+#include "broker/gateway/dynamodb/dynamodb.h"
+#include "lib/dynamodb/change.h"
+#include "lib/dynamodb/expression.h"
+#include "lib/dynamodb/json.h"
+#include "lib/dynamodb/write.h"
+#include "proto/schema/table.pb-c.h"
+
+#define TABLE_THROTTLED                                                                           \
+    "The table is written to more often than it may be (table-writes, tables-writes): tables of " \
+    "this cluster are for leases, not for data"
+
+struct tables {
+    struct tables_options options;
+    struct service service;
+    struct list waiting, flying; /* pending_write.node */
+    uint32_t waiting_count;
+    struct session_request call;
+    uint64_t next_call_ms; /* no call begins before */
+    struct net_timer again;
+    bool in_flight, closing;
+};
+
+/* In the arena of its request. Whoever fails has answered: functions that return a bool say whether
+ * to go on. */
+struct call {
+    struct service_request *r;
+    struct tables *tables;
+    const struct operation *operation;
+    const char *action;     /* that needs a right: the operation's, in a transaction each part's */
+    struct json_members in; /* the body's */
+    struct bytes why;       /* of VALIDATION */
+    void *state;            /* the operation's */
+};
+
+struct operation {
+    const char *name, *action; /* "PutItem", "dynamodb:PutItem" */
+    void (*run)(struct call *c);
+};
+
+#define OPERATIONS(X)                            \
+    X(PutItem, put_item)                         \
+    X(UpdateItem, update_item)                   \
+    X(DeleteItem, delete_item)                   \
+    X(GetItem, get_item)                         \
+    X(Query, query)                              \
+    X(Scan, scan)                                \
+    X(BatchGetItem, batch_get_item)              \
+    X(BatchWriteItem, batch_write_item)          \
+    X(TransactGetItems, transact_get_items)      \
+    X(TransactWriteItems, transact_write_items)  \
+    X(CreateTable, create_table)                 \
+    X(DescribeTimeToLive, describe_time_to_live) \
+    X(DescribeTable, describe_table)             \
+    X(UpdateTable, update_table)                 \
+    X(DeleteTable, delete_table)                 \
+    X(ListTables, list_tables)                   \
+    X(TagResource, tag_resource)                 \
+    X(UntagResource, untag_resource)             \
+    X(ListTagsOfResource, list_tags_of_resource)
+#define X(name, handler) void run_##handler(struct call *c);
+OPERATIONS(X)
+#undef X
+
+/* ---- service.c: reading members, and answers ---- */
+
+void table_call_refuse(struct call *c, const char *code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* A status with the sentence in c->why, or that of a controller: exceptions as AWS has them. */
+void call_fail(struct call *c, enum status status, const char *text);
+/* Answers with an object that json_object_begin() began. */
+void table_call_answer(struct call *c, struct json *json);
+
+/* Members of any object. Absent ones are "", 0 or false; of a wrong type: answered, false. */
+bool read_text(struct call *c, const struct json_members *in, const char *name, const char **out);
+bool read_count(struct call *c, const struct json_members *in, const char *name, uint32_t most,
+                uint32_t *out);
+bool read_truth(struct call *c, const struct json_members *in, const char *name, bool *out);
+/* An empty one when it is absent. */
+bool read_object(struct call *c, struct bytes json, struct json_members *out);
+bool read_list(struct call *c, struct bytes json, struct json_members *out);
+/* An item or a key. Absent: refused. */
+bool read_item(struct call *c, const struct json_members *in, const char *name,
+               struct attribute *out);
+/* The table's name, also out of an ARN, and whether the caller may do this to it. */
+bool read_table(struct call *c, const struct json_members *in, const char *member, char **out);
+
+/* Bytes into the arena, as messages want them. */
+ProtobufCBinaryData call_keep(struct call *c, struct buf *bytes);
+ProtobufCBinaryData call_encode(struct call *c, const struct attribute *attribute);
+char *call_text(struct call *c, struct bytes text);
+bool call_decode(struct call *c, ProtobufCBinaryData from, struct attribute *out);
+
+/* Names and values that the expressions of an object share. */
+bool read_placeholders(struct call *c, const struct json_members *in, struct placeholders *out);
+/* Everything that was given is used. */
+bool check_placeholders(struct call *c, const struct placeholders *placeholders);
+/* Compiles the expression of that name, if there is one, by `compile`. */
+bool read_expression(struct call *c, const struct json_members *in, const char *name,
+                     struct placeholders *placeholders,
+                     enum status (*compile)(const struct expression *expression, struct buf *out),
+                     ProtobufCBinaryData *out);
+
+/* ---- legacy.c ---- */
+
+/* Expected as a condition; nothing when it is absent. */
+bool read_expected(struct call *c, const struct json_members *in, ProtobufCBinaryData *out);
+bool read_attribute_updates(struct call *c, const struct json_members *in,
+                            ProtobufCBinaryData *out);
+/* AttributesToGet as paths. */
+bool read_attributes_to_get(struct call *c, const struct json_members *in,
+                            ProtobufCBinaryData *out);
+
+/* ---- write.c ---- */
+
+/* One write out of an object with TableName, its item or key, and its condition. */
+bool read_write(struct call *c, const struct json_members *in, enum write_kind kind,
+                Weir__TableWrite *out);
+
+/* ---- writer.c ---- */
+
+/* `answer` is NULL when `status` is not OK, and then c->why says more. */
+typedef void write_done(struct call *c, enum status status, const Weir__TableAnswer *answer);
+/* The writes must lie in the arena. By `token` (empty: by the request's headers) a retry is known. */
+void writer_submit(struct call *c, Weir__TableWrite **writes, size_t count, bool all_or_nothing,
+                   struct bytes token, write_done *done);
+void writer_close(struct tables *t);
+
+/* ---- describe.c ---- */
+
+void describe_table(struct call *c, struct json *json, const char *key,
+                    const Weir__TableDescription *table, const char *status);
+const char *table_arn(struct call *c, const char *name);

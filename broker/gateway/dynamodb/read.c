@@ -1,0 +1,451 @@
+/* GetItem, Query, Scan and batches of gets. The controllers give whole items; what is filtered and
+ * told of them is decided here. */
+#include "broker/gateway/dynamodb/private.h"
+
+#define VALIDATION "com.amazon.coral.validate#ValidationException"
+
+enum { GETS_MAX = 100, SEGMENTS_MAX = 1000000, LIMIT_MAX = 1000000 };
+
+struct reading {
+    Weir__TableRead message;
+    Weir__TableRange range;
+    Weir__TableGet *get, **gets;
+    ProtobufCBinaryData *paths; /* of each get, or of the range: what is told; empty: everything */
+    ProtobufCBinaryData filter;
+    bool counts_only;
+};
+
+static struct reading *reading_new(struct call *c, size_t gets)
+{
+    struct reading *r = arena_take(&c->r->arena, sizeof(*r));
+    if (r != NULL) {
+        r->get = arena_take(&c->r->arena, (gets + 1) * sizeof(*r->get));
+        r->gets = arena_take(&c->r->arena, (gets + 1) * sizeof(*r->gets));
+        r->paths = arena_take(&c->r->arena, (gets + 1) * sizeof(*r->paths));
+    }
+    if (r == NULL || c->r->arena.failed) {
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
+        return NULL;
+    }
+    weir__table_read__init(&r->message);
+    r->message.gets = r->gets;
+    c->state = r;
+    return r;
+}
+
+/* ProjectionExpression or AttributesToGet. */
+static bool read_paths(struct call *c, const struct json_members *in, struct placeholders *all,
+                       ProtobufCBinaryData *out)
+{
+    return read_attributes_to_get(c, in, out) &&
+           read_expression(c, in, "ProjectionExpression", all, expression_paths, out);
+}
+
+static void tell_item(struct call *c, struct json *json, const char *key,
+                      const struct attribute *item, ProtobufCBinaryData paths)
+{
+    struct attribute shown = *item;
+    if (paths.len > 0) {
+        paths_project(bytes_of(paths.data, paths.len), item, &c->r->arena, &shown);
+    }
+    item_to_json(json, key, &shown);
+}
+
+/* NULL: answered. */
+static Weir__TableItems *unpack(struct call *c, enum status status, const char *text,
+                                struct bytes body)
+{
+    if (status != STATUS_OK) {
+        call_fail(c, status, text);
+        return NULL;
+    }
+    Weir__TableItems *items = weir__table_items__unpack(NULL, body.size, body.data);
+    if (items == NULL) {
+        call_fail(c, STATUS_INTERNAL, "The controllers' answer cannot be read.");
+    }
+    return items;
+}
+
+/* ---- gets ---- */
+
+static bool add_get(struct call *c, struct reading *r, char *table, const struct attribute *key,
+                    ProtobufCBinaryData paths)
+{
+    size_t at = r->message.n_gets;
+    if (at == GETS_MAX) {
+        table_call_refuse(c, VALIDATION, "Too many items requested: at most %d", GETS_MAX);
+        return false;
+    }
+    weir__table_get__init(&r->get[at]);
+    r->get[at].table = table;
+    r->get[at].key = call_encode(c, key);
+    r->gets[at] = &r->get[at];
+    r->paths[at] = paths;
+    r->message.n_gets++;
+    return true;
+}
+
+static bool read_get(struct call *c, const struct json_members *in, struct reading *r)
+{
+    struct placeholders all;
+    struct attribute key;
+    ProtobufCBinaryData paths = {0};
+    char *table;
+    return read_table(c, in, "TableName", &table) && read_item(c, in, "Key", &key) &&
+           read_placeholders(c, in, &all) && read_paths(c, in, &all, &paths) &&
+           check_placeholders(c, &all) && add_get(c, r, table, &key, paths);
+}
+
+/* Adds item `at` of the answer under `key`, unless there is none. False: it is answered. */
+static bool tell_got(struct call *c, const Weir__TableItems *items, size_t at, struct json *json,
+                     const char *key)
+{
+    const struct reading *r = c->state;
+    struct attribute item;
+    if (at >= items->n_items || items->items[at].len == 0) {
+        return true;
+    }
+    if (!call_decode(c, items->items[at], &item)) {
+        return false;
+    }
+    tell_item(c, json, key, &item, r->paths[at]);
+    return true;
+}
+
+static void finish(struct call *c, bool good, struct json *json)
+{
+    if (good) {
+        table_call_answer(c, json);
+    } else {
+        json_release(json);
+    }
+}
+
+static void got_one(struct service_request *request, enum status status, const char *text,
+                    struct bytes body)
+{
+    struct call *c = request->state;
+    Weir__TableItems *items = unpack(c, status, text, body);
+    struct json json = {.compact = true};
+    if (items != NULL) {
+        json_object_begin(&json, NULL);
+        finish(c, tell_got(c, items, 0, &json, "Item"), &json);
+    }
+    weir__table_items__free_unpacked(items, NULL);
+}
+
+void run_get_item(struct call *c)
+{
+    struct reading *r = reading_new(c, 1);
+    if (r != NULL && read_get(c, &c->in, r)) {
+        service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_one);
+    }
+}
+
+/* ---- transactions of gets: consistent, as all reads here are ---- */
+
+static void got_each(struct service_request *request, enum status status, const char *text,
+                     struct bytes body)
+{
+    struct call *c = request->state;
+    const struct reading *r = c->state;
+    Weir__TableItems *items = unpack(c, status, text, body);
+    struct json json = {.compact = true};
+    bool good = items != NULL;
+    json_object_begin(&json, NULL);
+    json_array_begin(&json, "Responses");
+    for (size_t i = 0; i < r->message.n_gets && good; i++) {
+        json_object_begin(&json, NULL);
+        good = tell_got(c, items, i, &json, "Item");
+        json_object_end(&json);
+    }
+    json_array_end(&json);
+    finish(c, good, &json);
+    weir__table_items__free_unpacked(items, NULL);
+}
+
+void run_transact_get_items(struct call *c)
+{
+    struct json_members list, one, in;
+    struct reading *r = reading_new(c, GETS_MAX);
+    c->action = "dynamodb:GetItem";
+    if (r == NULL || !read_list(c, member_of_json(&c->in, "TransactItems"), &list)) {
+        return;
+    }
+    for (uint32_t i = 0; i < list.count; i++) {
+        if (!read_object(c, list.member[i].value, &one) ||
+            !read_object(c, member_of_json(&one, "Get"), &in) || !read_get(c, &in, r)) {
+            return;
+        }
+    }
+    if (r->message.n_gets == 0) {
+        table_call_refuse(c, VALIDATION, "TransactItems has no actions");
+        return;
+    }
+    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_each);
+}
+
+/* ---- batches ---- */
+
+static void got_batch(struct service_request *request, enum status status, const char *text,
+                      struct bytes body)
+{
+    struct call *c = request->state;
+    const struct reading *r = c->state;
+    Weir__TableItems *items = unpack(c, status, text, body);
+    struct json json = {.compact = true};
+    const char *table = NULL;
+    bool good = items != NULL;
+    json_object_begin(&json, NULL);
+    json_object_begin(&json, "Responses");
+    for (size_t i = 0; i < r->message.n_gets && good; i++) {
+        if (r->get[i].table != table) { /* those of one table follow each other */
+            if (table != NULL) {
+                json_array_end(&json);
+            }
+            table = r->get[i].table;
+            json_array_begin(&json, table);
+        }
+        good = tell_got(c, items, i, &json, NULL);
+    }
+    if (table != NULL) {
+        json_array_end(&json);
+    }
+    json_object_end(&json);
+    json_object_begin(&json, "UnprocessedKeys");
+    json_object_end(&json);
+    finish(c, good, &json);
+    weir__table_items__free_unpacked(items, NULL);
+}
+
+static bool read_keys(struct call *c, const struct json_member *table, struct reading *r)
+{
+    struct json_members in, keys;
+    struct placeholders all;
+    struct attribute key;
+    ProtobufCBinaryData paths = {0};
+    char *name = call_text(c, table->name);
+    bool good = service_allows(c->r, c->action, table_arn(c, name)) &&
+                read_object(c, table->value, &in) && read_placeholders(c, &in, &all) &&
+                read_paths(c, &in, &all, &paths) && check_placeholders(c, &all) &&
+                read_list(c, member_of_json(&in, "Keys"), &keys);
+    for (uint32_t i = 0; good && i < keys.count; i++) {
+        enum status status = item_from_json(keys.member[i].value, &c->r->arena, &key, &c->why);
+        if (status != STATUS_OK) {
+            call_fail(c, status, status == STATUS_INVALID ? "Keys is a list of keys." : NULL);
+            return false;
+        }
+        good = add_get(c, r, name, &key, paths);
+    }
+    return good;
+}
+
+void run_batch_get_item(struct call *c)
+{
+    struct json_members tables;
+    struct reading *r = reading_new(c, GETS_MAX);
+    if (r == NULL || !read_object(c, member_of_json(&c->in, "RequestItems"), &tables)) {
+        return;
+    }
+    for (uint32_t i = 0; i < tables.count; i++) {
+        if (!read_keys(c, &tables.member[i], r)) {
+            return;
+        }
+    }
+    if (r->message.n_gets == 0) {
+        table_call_refuse(c, VALIDATION, "RequestItems has no keys");
+        return;
+    }
+    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_batch);
+}
+
+/* ---- ranges ---- */
+
+struct range_answer {
+    struct json json;
+    uint64_t count, scanned;
+};
+
+/* False: answered. */
+static bool tell_range(struct call *c, const Weir__TableItems *items, struct range_answer *out)
+{
+    const struct reading *r = c->state;
+    for (size_t i = 0; i < items->n_items; i++) {
+        struct attribute item;
+        bool fits = true;
+        if (!call_decode(c, items->items[i], &item)) {
+            return false;
+        }
+        if (r->filter.len > 0) {
+            enum status status =
+                program_holds(bytes_of(r->filter.data, r->filter.len), &item, &c->r->arena, &fits);
+            c->r->arena.failed = c->r->arena.failed || status != STATUS_OK;
+        }
+        if (fits && !r->counts_only) {
+            tell_item(c, &out->json, NULL, &item, r->paths[0]);
+        }
+        out->count += fits;
+        out->scanned++;
+    }
+    return true;
+}
+
+static void got_range(struct service_request *request, enum status status, const char *text,
+                      struct bytes body)
+{
+    struct call *c = request->state;
+    const struct reading *r = c->state;
+    Weir__TableItems *items = unpack(c, status, text, body);
+    struct range_answer out = {.json.compact = true};
+    struct attribute last;
+    bool good = items != NULL;
+    json_object_begin(&out.json, NULL);
+    if (!r->counts_only) {
+        json_array_begin(&out.json, "Items");
+    }
+    good = good && tell_range(c, items, &out);
+    if (!r->counts_only) {
+        json_array_end(&out.json);
+    }
+    json_number(&out.json, "Count", out.count);
+    json_number(&out.json, "ScannedCount", out.scanned);
+    if (good && items->last.len > 0) {
+        good = call_decode(c, items->last, &last);
+        if (good) {
+            item_to_json(&out.json, "LastEvaluatedKey", &last);
+        }
+    }
+    finish(c, good, &out.json);
+    weir__table_items__free_unpacked(items, NULL);
+}
+
+static bool read_select(struct call *c, struct reading *r)
+{
+    const char *select;
+    if (!read_text(c, &c->in, "Select", &select)) {
+        return false;
+    }
+    r->counts_only = strcmp(select, "COUNT") == 0;
+    if (r->counts_only && r->paths[0].len > 0) {
+        table_call_refuse(c, VALIDATION,
+                          "Cannot specify the AttributesToGet when choosing to get only "
+                          "the Count");
+        return false;
+    }
+    return true;
+}
+
+static bool read_consistency(struct call *c, const struct reading *r)
+{
+    bool consistent;
+    if (!read_truth(c, &c->in, "ConsistentRead", &consistent)) {
+        return false;
+    }
+    if (consistent && r->range.index[0] != '\0') {
+        table_call_refuse(c, VALIDATION,
+                          "Consistent reads are not supported on global secondary indexes");
+        return false;
+    }
+    return true;
+}
+
+/* What Query and Scan share. */
+static struct reading *read_range(struct call *c, struct placeholders *all)
+{
+    struct reading *r = reading_new(c, 1);
+    const char *index;
+    struct attribute start;
+    if (r == NULL) {
+        return NULL;
+    }
+    weir__table_range__init(&r->range);
+    r->message.range = &r->range;
+    if (!read_table(c, &c->in, "TableName", &r->range.table) ||
+        !read_text(c, &c->in, "IndexName", &index) ||
+        !read_count(c, &c->in, "Limit", LIMIT_MAX, &r->range.limit) ||
+        !read_placeholders(c, &c->in, all) || !read_paths(c, &c->in, all, &r->paths[0]) ||
+        !read_expression(c, &c->in, "FilterExpression", all, expression_condition, &r->filter)) {
+        return NULL;
+    }
+    r->range.index = (char *)(uintptr_t)index;
+    if (member_of_json(&c->in, "ExclusiveStartKey").size > 0) {
+        if (!read_item(c, &c->in, "ExclusiveStartKey", &start)) {
+            return NULL;
+        }
+        r->range.start = call_encode(c, &start);
+    }
+    if (member_of_json(&c->in, "Limit").size > 0 && r->range.limit == 0) {
+        table_call_refuse(c, VALIDATION,
+                          "1 validation error detected: Value '0' at 'limit' failed to "
+                          "satisfy constraint: Member must have value greater than or "
+                          "equal to 1");
+        return NULL;
+    }
+    return read_select(c, r) && read_consistency(c, r) ? r : NULL;
+}
+
+void run_scan(struct call *c)
+{
+    struct placeholders all;
+    struct reading *r = read_range(c, &all);
+    if (r == NULL || !check_placeholders(c, &all) ||
+        !read_count(c, &c->in, "Segment", SEGMENTS_MAX, &r->range.segment) ||
+        !read_count(c, &c->in, "TotalSegments", SEGMENTS_MAX, &r->range.segments)) {
+        return;
+    }
+    bool has_segment = member_of_json(&c->in, "Segment").size > 0;
+    if (has_segment != (r->range.segments > 0) ||
+        (has_segment && r->range.segment >= r->range.segments)) {
+        table_call_refuse(
+            c, VALIDATION,
+            "The Segment parameter is required with, and must be less than, parameter "
+            "TotalSegments");
+        return;
+    }
+    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_range);
+}
+
+static bool read_key_condition(struct call *c, struct placeholders *all, struct reading *r)
+{
+    struct key_condition key;
+    struct bytes json = member_of_json(&c->in, "KeyConditionExpression");
+    struct expression expression = {.kind = "KeyConditionExpression",
+                                    .placeholders = all,
+                                    .arena = &c->r->arena,
+                                    .why = &c->why};
+    if (json.size == 0 || text_from_json(json, &c->r->arena, &expression.text) != STATUS_OK) {
+        table_call_refuse(
+            c, VALIDATION,
+            "Either the KeyConditions or KeyConditionExpression parameter must be specified "
+            "in the request; KeyConditions are not served here");
+        return false;
+    }
+    enum status status = expression_key(&expression, &key);
+    if (status != STATUS_OK) {
+        call_fail(c, status, NULL);
+        return false;
+    }
+    r->range.hash_name = call_text(c, key.hash_name);
+    r->range.hash = call_encode(c, key.hash);
+    if (key.range_name.size > 0) {
+        r->range.range_name = call_text(c, key.range_name);
+        r->range.range_step = key.range;
+        r->range.low = call_encode(c, key.low);
+        r->range.high = key.high == NULL ? r->range.high : call_encode(c, key.high);
+    }
+    return true;
+}
+
+void run_query(struct call *c)
+{
+    struct placeholders all;
+    bool forward = true;
+    struct reading *r = read_range(c, &all);
+    if (r == NULL || !read_key_condition(c, &all, r) || !check_placeholders(c, &all) ||
+        (member_of_json(&c->in, "ScanIndexForward").size > 0 &&
+         !read_truth(c, &c->in, "ScanIndexForward", &forward))) {
+        return;
+    }
+    r->range.backwards = !forward;
+    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_range);
+}

@@ -1,0 +1,275 @@
+/* Several writes in one request: all or nothing, or each for itself. */
+#include "broker/gateway/dynamodb/private.h"
+
+#define VALIDATION "com.amazon.coral.validate#ValidationException"
+
+enum { TRANSACTION_MAX = 100, BATCH_MAX = 25 };
+
+struct many {
+    Weir__TableWrite *write, **writes;
+    uint32_t count, most;
+};
+
+static struct many *many_new(struct call *c, uint32_t most)
+{
+    struct many *m = arena_take(&c->r->arena, sizeof(*m));
+    if (m != NULL) {
+        m->most = most;
+        m->write = arena_take(&c->r->arena, most * sizeof(*m->write));
+        m->writes = arena_take(&c->r->arena, most * sizeof(*m->writes));
+    }
+    if (c->r->arena.failed) {
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
+        return NULL;
+    }
+    c->state = m;
+    return m;
+}
+
+/* NULL: answered. */
+static Weir__TableWrite *next_write(struct call *c, struct many *m, const char *member)
+{
+    if (m->count == m->most) {
+        table_call_refuse(
+            c, VALIDATION,
+            "1 validation error detected: Value at '%s' failed to satisfy constraint: "
+            "Member must have length less than or equal to %u",
+            member, m->most);
+        return NULL;
+    }
+    m->writes[m->count] = &m->write[m->count];
+    return &m->write[m->count++];
+}
+
+/* ---- transactions ---- */
+
+static bool read_action(struct call *c, struct bytes json, struct many *m)
+{
+    static const struct {
+        const char *name, *action;
+        enum write_kind kind;
+    } kinds[] = {{"Put", "dynamodb:PutItem", WRITE_PUT},
+                 {"Update", "dynamodb:UpdateItem", WRITE_UPDATE},
+                 {"Delete", "dynamodb:DeleteItem", WRITE_DELETE},
+                 {"ConditionCheck", "dynamodb:ConditionCheckItem", WRITE_CHECK}};
+    struct json_members action, in;
+    if (!read_object(c, json, &action)) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+        struct bytes found = member_of_json(&action, kinds[i].name);
+        if (found.size > 0) {
+            Weir__TableWrite *write = next_write(c, m, "transactItems");
+            c->action = kinds[i].action;
+            return write != NULL && read_object(c, found, &in) &&
+                   read_write(c, &in, kinds[i].kind, write);
+        }
+    }
+    table_call_refuse(c, VALIDATION,
+                      "TransactItems can only contain one of Check, Put, Update or Delete");
+    return false;
+}
+
+static const char *reason(const Weir__TableOutcome *outcome)
+{
+    return outcome->code == WEIR__TABLE_OUTCOME__CODE__DONE               ? "None"
+           : outcome->code == WEIR__TABLE_OUTCOME__CODE__CONDITION_FAILED ? "ConditionalCheckFailed"
+                                                                          : "ValidationError";
+}
+
+static void write_reason(struct call *c, struct json *json, const Weir__TableOutcome *outcome)
+{
+    struct attribute item;
+    struct bytes bytes = bytes_of(outcome->item.data, outcome->item.len);
+    json_object_begin(json, NULL);
+    json_string(json, "Code", reason(outcome));
+    if (outcome->code == WEIR__TABLE_OUTCOME__CODE__CONDITION_FAILED) {
+        json_string(json, "Message", "The conditional request failed");
+    } else if (outcome->text[0] != '\0') {
+        json_string(json, "Message", outcome->text);
+    }
+    if (bytes.size > 0 && attribute_decode(&bytes, &c->r->arena, &item) == STATUS_OK) {
+        item_to_json(json, "Item", &item);
+    }
+    json_object_end(json);
+}
+
+static void refuse_transaction(struct call *c, const Weir__TableAnswer *answer)
+{
+    struct json json = {.compact = true};
+    struct buf codes = {0};
+    for (size_t i = 0; i < answer->n_outcomes; i++) {
+        const char *code = reason(answer->outcomes[i]);
+        c->r->arena.failed = c->r->arena.failed ||
+                             (i > 0 && buf_append(&codes, ", ", 2) != STATUS_OK) ||
+                             buf_append(&codes, code, strlen(code)) != STATUS_OK;
+    }
+    struct bytes text = arena_format(&c->r->arena,
+                                     "Transaction cancelled, please refer cancellation reasons for "
+                                     "specific reasons [%.*s]",
+                                     PRINT_BYTES(buf_bytes(&codes)));
+    buf_release(&codes);
+    json_object_begin(&json, NULL);
+    json_string(&json, "__type", "com.amazonaws.dynamodb.v20120810#TransactionCanceledException");
+    json_text(&json, "message", text);
+    json_array_begin(&json, "CancellationReasons");
+    for (size_t i = 0; i < answer->n_outcomes; i++) {
+        write_reason(c, &json, answer->outcomes[i]);
+    }
+    json_array_end(&json);
+    json_object_end(&json);
+    if (json.failed || c->r->arena.failed) {
+        json_release(&json);
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
+    } else {
+        service_answer(c->r, 400, &json.out);
+    }
+}
+
+/* True: answered, because a table lacks, or the request names an item twice. */
+static bool is_refused_whole(struct call *c, const Weir__TableAnswer *answer)
+{
+    for (size_t i = 0; i < answer->n_outcomes; i++) {
+        const Weir__TableOutcome *o = answer->outcomes[i];
+        if (o->code == WEIR__TABLE_OUTCOME__CODE__NO_TABLE) {
+            table_call_refuse(c, "ResourceNotFoundException", "Requested resource not found");
+            return true;
+        }
+        if (o->code == WEIR__TABLE_OUTCOME__CODE__THROTTLED) {
+            call_fail(c, STATUS_THROTTLED, TABLE_THROTTLED);
+            return true;
+        }
+        if (o->code == WEIR__TABLE_OUTCOME__CODE__FULL) {
+            call_fail(c, STATUS_LIMIT, o->text);
+            return true;
+        }
+        if (strstr(o->text, "multiple operations on one item") != NULL) {
+            call_fail(c, STATUS_VALIDATION, o->text);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void transacted(struct call *c, enum status status, const Weir__TableAnswer *answer)
+{
+    struct json json = {.compact = true};
+    bool done = true;
+    if (status != STATUS_OK) {
+        call_fail(c, status, NULL);
+        return;
+    }
+    if (is_refused_whole(c, answer)) {
+        return;
+    }
+    for (size_t i = 0; i < answer->n_outcomes; i++) {
+        done = done && answer->outcomes[i]->code == WEIR__TABLE_OUTCOME__CODE__DONE;
+    }
+    if (!done) {
+        refuse_transaction(c, answer);
+        return;
+    }
+    json_object_begin(&json, NULL);
+    table_call_answer(c, &json);
+}
+
+void run_transact_write_items(struct call *c)
+{
+    struct json_members items;
+    const char *token;
+    struct many *m = many_new(c, TRANSACTION_MAX);
+    if (m == NULL || !read_list(c, member_of_json(&c->in, "TransactItems"), &items) ||
+        !read_text(c, &c->in, "ClientRequestToken", &token)) {
+        return;
+    }
+    for (uint32_t i = 0; i < items.count; i++) {
+        if (!read_action(c, items.member[i].value, m)) {
+            return;
+        }
+    }
+    if (m->count == 0) {
+        table_call_refuse(c, VALIDATION, "TransactItems has no actions");
+        return;
+    }
+    writer_submit(c, m->writes, m->count, true, bytes_of_string(token), transacted);
+}
+
+/* ---- batches ---- */
+
+static bool read_batched(struct call *c, char *table, struct bytes json, struct many *m)
+{
+    struct json_members request, in;
+    struct attribute item;
+    if (!read_object(c, json, &request)) {
+        return false;
+    }
+    struct bytes put = member_of_json(&request, "PutRequest");
+    struct bytes delete = member_of_json(&request, "DeleteRequest");
+    if ((put.size > 0) == (delete.size > 0)) {
+        table_call_refuse(
+            c, VALIDATION,
+            "Supplied AttributeValue has more than one datatypes set, must contain exactly "
+            "one of the supported datatypes");
+        return false;
+    }
+    Weir__TableWrite *write = next_write(c, m, "requestItems");
+    if (write == NULL || !read_object(c, put.size > 0 ? put : delete, &in) ||
+        !read_item(c, &in, put.size > 0 ? "Item" : "Key", &item)) {
+        return false;
+    }
+    weir__table_write__init(write);
+    write->table = table;
+    write->kind = put.size > 0 ? WRITE_PUT : WRITE_DELETE;
+    write->item = call_encode(c, &item);
+    return true;
+}
+
+static void batched(struct call *c, enum status status, const Weir__TableAnswer *answer)
+{
+    struct json json = {.compact = true};
+    if (status != STATUS_OK) {
+        call_fail(c, status, NULL);
+        return;
+    }
+    if (is_refused_whole(c, answer)) {
+        return;
+    }
+    for (size_t i = 0; i < answer->n_outcomes; i++) {
+        if (answer->outcomes[i]->code != WEIR__TABLE_OUTCOME__CODE__DONE) {
+            call_fail(c, STATUS_VALIDATION, answer->outcomes[i]->text);
+            return;
+        }
+    }
+    json_object_begin(&json, NULL);
+    json_object_begin(&json, "UnprocessedItems");
+    json_object_end(&json);
+    table_call_answer(c, &json);
+}
+
+void run_batch_write_item(struct call *c)
+{
+    struct json_members tables, requests;
+    struct many *m = many_new(c, BATCH_MAX);
+    if (m == NULL || !read_object(c, member_of_json(&c->in, "RequestItems"), &tables)) {
+        return;
+    }
+    for (uint32_t i = 0; i < tables.count; i++) {
+        char *name = call_text(c, tables.member[i].name);
+        if (!service_allows(c->r, c->action, table_arn(c, name)) ||
+            !read_list(c, tables.member[i].value, &requests)) {
+            return;
+        }
+        for (uint32_t k = 0; k < requests.count; k++) {
+            if (!read_batched(c, name, requests.member[k].value, m)) {
+                return;
+            }
+        }
+    }
+    if (m->count == 0) {
+        table_call_refuse(c, VALIDATION,
+                          "The batch write request list for a table cannot be null or "
+                          "empty");
+        return;
+    }
+    writer_submit(c, m->writes, m->count, false, (struct bytes){0}, batched);
+}

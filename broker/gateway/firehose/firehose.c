@@ -1,0 +1,279 @@
+#include "broker/gateway/firehose/firehose.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <openssl/rand.h>
+
+#include "broker/gateway/firehose/internal.h"
+
+/* ---- answers ---- */
+
+void call_refuse(struct call *call, const char *code, const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    bool ours = strcmp(code, "ServiceUnavailableException") == 0;
+    service_refuse(call->r, ours ? 503 : 400, code, "%s", text);
+}
+
+void call_not_found(struct call *call)
+{
+    call_refuse(call, "ResourceNotFoundException", "Firehose %s under account %s not found.",
+                call->name, services_account(call->f->options.services));
+}
+
+void call_exists(struct call *call)
+{
+    call_refuse(call, "ResourceInUseException", "Firehose %s under accountId %s already exists",
+                call->name, services_account(call->f->options.services));
+}
+
+void call_answer(struct call *call, struct json *json)
+{
+    if (json->failed) {
+        service_refuse_status(call->r, STATUS_NO_MEMORY);
+    } else {
+        service_answer(call->r, 200, &json->out);
+    }
+    json_release(json);
+}
+
+void call_answer_nothing(struct call *call)
+{
+    struct json json = {.compact = true};
+    json_object_begin(&json, NULL);
+    json_object_end(&json);
+    call_answer(call, &json);
+}
+
+void call_arn(const struct call *call, char out[FIREHOSE_ARN_BYTES])
+{
+    const struct services *services = call->f->options.services;
+    (void)snprintf(out, FIREHOSE_ARN_BYTES, "arn:aws:firehose:%s:%s:deliverystream/%s",
+                   services_region(services), services_account(services), call->name);
+}
+
+/* ---- definitions ---- */
+
+ProtobufCBinaryData call_request_id(struct call *call)
+{
+    uint8_t *id = arena_take(&call->r->arena, 16);
+    bool there = id != NULL && RAND_bytes(id, 16) == 1;
+    return (ProtobufCBinaryData){.data = id, .len = there ? 16 : 0};
+}
+
+static void answered(struct service_request *r, enum status status, const char *text,
+                     struct bytes body)
+{
+    struct call *call = r->state;
+    Weir__DefinitionReply *reply =
+        status == STATUS_OK ? weir__definition_reply__unpack(NULL, body.size, body.data) : NULL;
+    if (reply != NULL) {
+        call->asked(call, reply);
+    } else if (status == STATUS_NOT_FOUND) {
+        call_not_found(call);
+    } else if (status == STATUS_EXISTS) {
+        call_exists(call);
+    } else if (status == STATUS_STALE) {
+        call_refuse(call, "ConcurrentModificationException", "%s", text);
+    } else if (status == STATUS_LIMIT) {
+        call_refuse(call, "LimitExceededException", "%s", text);
+    } else {
+        call_refuse(call, "ServiceUnavailableException", "%s", text);
+    }
+    weir__definition_reply__free_unpacked(reply, NULL);
+}
+
+void call_ask(struct call *call, Weir__DefinitionControl__Action action,
+              void (*asked)(struct call *call, const Weir__DefinitionReply *reply))
+{
+    call->asked = asked;
+    call->control.action = action;
+    call->control.definition = &call->definition;
+    if (action < WEIR__DEFINITION_CONTROL__ACTION__LIST) {
+        call->control.request = call_request_id(call);
+    }
+    service_ask(call->r, RPC_DEFINITION_CONTROL, &call->control.base, answered);
+}
+
+bool call_read_row(struct call *call, const Weir__Definition *row)
+{
+    struct error error;
+    const struct value *tree = NULL;
+    struct bytes body = arena_copy(&call->r->arena, bytes_of(row->body.data, row->body.len));
+    if (spec_parse(body, &call->spec, &error) != STATUS_OK || !call->spec.has_api ||
+        tree_read(&call->r->arena, body, &tree) != STATUS_OK) {
+        return false;
+    }
+    call->view = value_get(tree, "api");
+    call->version = row->version;
+    return call->view != NULL;
+}
+
+static void on_fetched(struct call *call, const Weir__DefinitionReply *reply)
+{
+    void (*next)(struct call *) = call->next;
+    if (reply->n_definitions == 1 && call_read_row(call, reply->definitions[0])) {
+        next(call);
+    } else {
+        call_not_found(call); /* weirctl has made it: it is a delivery, and no delivery stream */
+    }
+}
+
+void call_fetch(struct call *call, void (*fetched)(struct call *call))
+{
+    call->next = fetched;
+    call->definition.name = call->name;
+    call_ask(call, WEIR__DEFINITION_CONTROL__ACTION__GET, on_fetched);
+}
+
+bool call_set_body(struct call *call, const struct json *view)
+{
+    struct json json = {.compact = true};
+    call->spec.has_api = false; /* written below */
+    spec_write(&call->spec, &json);
+    json.out.size -= json.failed ? 0 : 1; /* its last brace */
+    json_raw(&json, "api", buf_bytes(&view->out));
+    json_object_end(&json);
+    struct bytes body = json.failed || view->failed
+                            ? (struct bytes){0}
+                            : arena_copy(&call->r->arena, buf_bytes(&json.out));
+    json_release(&json);
+    call->definition.body =
+        (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)body.data, .len = body.size};
+    if (body.data == NULL) {
+        service_refuse_status(call->r, STATUS_NO_MEMORY);
+    }
+    return body.data != NULL;
+}
+
+bool firehose_owns(const struct route_stream *stream)
+{
+    return stream != NULL && stream->attributes->for_firehose;
+}
+
+/* ---- operations ---- */
+
+static const struct operation {
+    const char *name;
+    void (*run)(struct call *call);
+    bool has_no_name;
+} operations[] = {
+    {"CreateDeliveryStream", firehose_create, false},
+    {"DeleteDeliveryStream", firehose_delete, false},
+    {"DescribeDeliveryStream", firehose_describe, false},
+    {"ListDeliveryStreams", firehose_list, true},
+    {"PutRecord", firehose_put_record, false},
+    {"PutRecordBatch", firehose_put_record_batch, false},
+    {"UpdateDestination", firehose_update, false},
+    {"StartDeliveryStreamEncryption", firehose_start_encryption, false},
+    {"StopDeliveryStreamEncryption", firehose_stop_encryption, false},
+    {"TagDeliveryStream", firehose_tag, false},
+    {"UntagDeliveryStream", firehose_untag, false},
+    {"ListTagsForDeliveryStream", firehose_list_tags, false},
+};
+
+/* False: answered. */
+static bool take_name(struct call *call)
+{
+    struct bytes name = value_bytes(call->in, "DeliveryStreamName");
+    bool good = name.size >= 1 && name.size < sizeof(call->name);
+    for (size_t i = 0; i < name.size && good; i++) {
+        good = strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-",
+                      name.data[i]) != NULL &&
+               name.data[i] != '\0';
+    }
+    if (!good) {
+        call_refuse(call, "ValidationException",
+                    "1 validation error detected: Value at 'deliveryStreamName' failed to satisfy "
+                    "constraint: Member must %s",
+                    name.size == 0                    ? "not be null"
+                    : name.size >= sizeof(call->name) ? "have length less than or equal to 64"
+                                                      : "satisfy regular expression pattern: "
+                                                        "[a-zA-Z0-9_.-]+");
+        return false;
+    }
+    memcpy(call->name, name.data, name.size);
+    return true;
+}
+
+static void run(struct call *call, const struct operation *operation)
+{
+    char action[80], arn[FIREHOSE_ARN_BYTES] = "*";
+    (void)snprintf(action, sizeof(action), "firehose:%s", operation->name);
+    if (!operation->has_no_name) {
+        if (!take_name(call)) {
+            return;
+        }
+        call_arn(call, arn);
+    }
+    if (service_allows(call->r, action, arn)) {
+        operation->run(call);
+    }
+}
+
+static void requested(struct service_request *r, void *context)
+{
+    struct firehose *f = context;
+    struct bytes target = service_target(r);
+    struct call *call = arena_take(&r->arena, sizeof(*call));
+    const struct operation *found = NULL;
+    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
+        found = bytes_equal(target, bytes_of_string(operations[i].name)) ? &operations[i] : found;
+    }
+    if (call == NULL) {
+        service_refuse_status(r, STATUS_NO_MEMORY);
+        return;
+    }
+    if (found == NULL) {
+        service_refuse(r, 400, "UnknownOperationException", "%s", "");
+        return;
+    }
+    r->state = call;
+    call->f = f;
+    call->r = r;
+    weir__definition_control__init(&call->control);
+    weir__definition__init(&call->definition);
+    call->definition.kind = (char *)(uintptr_t)SPEC_KIND;
+    enum status status = tree_read(&r->arena, r->http->body, &call->in);
+    if (status == STATUS_INVALID) {
+        service_refuse(r, 400, "SerializationException", "%s", "The request is not valid JSON.");
+    } else if (status != STATUS_OK) {
+        service_refuse_status(r, status);
+    } else {
+        run(call, found);
+    }
+}
+
+/* ---- life ---- */
+
+struct firehose *firehose_new(const struct firehose_options *options)
+{
+    struct firehose *f = calloc(1, sizeof(*f));
+    if (f != NULL) {
+        f->options = *options;
+        list_init(&f->puts);
+        f->service = (struct service){.name = "firehose", .requested = requested, .context = f};
+        services_register(options->services, &f->service);
+    }
+    return f;
+}
+
+void firehose_close(struct firehose *firehose)
+{
+    if (firehose != NULL) {
+        firehose->closing = true;
+        puts_close(firehose);
+    }
+}
+
+void firehose_free(struct firehose *firehose)
+{
+    free(firehose);
+}

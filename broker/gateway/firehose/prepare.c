@@ -1,0 +1,154 @@
+/* What a definition names has to be there before it is stored: targets that administrators have made,
+ * the schema of a conversion, and the delivery stream's own target with its secret. One after
+ * another, each a call to the controllers. The name of a new delivery stream is looked at first: its
+ * own target would replace that of the one which has the name. */
+#include <string.h>
+
+#include "broker/gateway/firehose/internal.h"
+
+enum step { NAME, TARGET, BACKUP, FUNCTION, SCHEMA, FIND_OWN, STORE_OWN, READY };
+
+/* The definition that a step looks for; NULL: there is none to look for. */
+static const char *name_of(const struct call *call, enum step step)
+{
+    const struct spec *spec = &call->spec;
+    const char *name = step == NAME       ? (call->is_update ? "" : call->name)
+                       : step == TARGET   ? (spec->own_target ? "" : spec->target)
+                       : step == BACKUP   ? spec->backup
+                       : step == FUNCTION ? spec->function
+                       : step == SCHEMA   ? call->config.schema
+                       : spec->own_target ? call->name
+                                          : "";
+    return name[0] == '\0' ? NULL : name;
+}
+
+static void go(struct call *call);
+
+static void refuse_missing(struct call *call, enum step step, const char *name)
+{
+    if (step == SCHEMA) {
+        call_refuse(call, INVALID_ARGUMENT,
+                    "The schema %s is not there: weirctl delivery schema create %s --columns '...'",
+                    name, name);
+    } else if (step == FUNCTION) {
+        call_refuse(
+            call, INVALID_ARGUMENT,
+            "The function %s is not there: weirctl delivery target create %s --function URL", name,
+            name);
+    } else {
+        call_refuse(call, INVALID_ARGUMENT,
+                    "Firehose is unable to assume role %s. Please check the role provided. (Here a "
+                    "role is a target: weirctl delivery target create %s ...)",
+                    name, name);
+    }
+}
+
+/* {"columns": "ts timestamp, ..."} False: refused. */
+static bool take_schema(struct call *call, struct bytes body)
+{
+    Weir__DefinitionReply *reply = weir__definition_reply__unpack(NULL, body.size, body.data);
+    const struct value *tree = NULL;
+    struct error error = {0};
+    enum status status = STATUS_INVALID;
+    if (reply != NULL && reply->n_definitions == 1) {
+        const Weir__Definition *row = reply->definitions[0];
+        struct bytes text = arena_copy(&call->r->arena, bytes_of(row->body.data, row->body.len));
+        status = tree_read(&call->r->arena, text, &tree);
+    }
+    if (status == STATUS_OK) {
+        status = config_text(value_bytes(tree, "columns"), "The schema", call->spec.columns,
+                             sizeof(call->spec.columns), &error);
+    }
+    status = status == STATUS_OK ? spec_check(&call->spec, &error) : status;
+    weir__definition_reply__free_unpacked(reply, NULL);
+    if (status != STATUS_OK) {
+        call_refuse(call, INVALID_ARGUMENT, "The schema %s is not understood: %s",
+                    call->config.schema, error.text);
+    }
+    return status == STATUS_OK;
+}
+
+static void answered(struct service_request *r, enum status status, const char *text,
+                     struct bytes body)
+{
+    struct call *call = r->state;
+    enum step step = (enum step)call->prepared;
+    if (step == NAME && status == STATUS_OK) {
+        call_exists(call);
+        return;
+    }
+    if ((step == NAME || step == FIND_OWN) && (status == STATUS_OK || status == STATUS_NOT_FOUND)) {
+        call->has_own = status == STATUS_OK;
+    } else if (status == STATUS_NOT_FOUND) {
+        refuse_missing(call, step, name_of(call, step));
+        return;
+    } else if (status != STATUS_OK) {
+        call_refuse(call, "ServiceUnavailableException", "%s", text);
+        return;
+    } else if (step == SCHEMA && !take_schema(call, body)) {
+        return;
+    }
+    call->prepared++;
+    go(call);
+}
+
+/* A secret that an update does not name stays; one that a namesake has left behind goes. */
+static bool fill_own(struct call *call)
+{
+    const struct target *own = &call->config.own;
+    struct json json = {.compact = true};
+    target_write(own, &json);
+    struct bytes body =
+        json.failed ? (struct bytes){0} : arena_copy(&call->r->arena, buf_bytes(&json.out));
+    json_release(&json);
+    call->wanted.body =
+        (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)body.data, .len = body.size};
+    if (own->secret[0] != '\0' || (call->has_own && !call->is_update)) {
+        weir__definition_secret__init(&call->secret);
+        call->secret.name = (char *)(uintptr_t)TARGET_SECRET;
+        call->secret.value = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)own->secret,
+                                                   .len = strlen(own->secret)};
+        call->secrets[0] = &call->secret;
+        call->wanted.secrets = call->secrets;
+        call->wanted.n_secrets = 1;
+    }
+    return body.data != NULL;
+}
+
+static void go(struct call *call)
+{
+    while (call->prepared < READY && name_of(call, (enum step)call->prepared) == NULL) {
+        call->prepared++;
+    }
+    enum step step = (enum step)call->prepared;
+    if (step == READY) {
+        call->ready(call);
+        return;
+    }
+    weir__definition_control__init(&call->look);
+    weir__definition__init(&call->wanted);
+    call->look.definition = &call->wanted;
+    call->look.action = WEIR__DEFINITION_CONTROL__ACTION__GET;
+    call->wanted.name = (char *)(uintptr_t)name_of(call, step);
+    call->wanted.kind = (char *)(uintptr_t)(step == NAME       ? SPEC_KIND
+                                            : step == SCHEMA   ? SPEC_SCHEMA_KIND
+                                            : step >= FIND_OWN ? TARGET_OWN_KIND
+                                                               : TARGET_KIND);
+    if (step == STORE_OWN) {
+        call->look.action = call->has_own ? WEIR__DEFINITION_CONTROL__ACTION__UPDATE
+                                          : WEIR__DEFINITION_CONTROL__ACTION__CREATE;
+        call->look.request = call_request_id(call);
+        if (!fill_own(call)) {
+            service_refuse_status(call->r, STATUS_NO_MEMORY);
+            return;
+        }
+    }
+    service_ask(call->r, RPC_DEFINITION_CONTROL, &call->look.base, answered);
+}
+
+void firehose_prepare(struct call *call, void (*ready)(struct call *call))
+{
+    call->prepared = NAME;
+    call->ready = ready;
+    go(call);
+}

@@ -1,0 +1,455 @@
+/* PutRecord and PutRecords: records are grouped by shard, one batch each, sent to the leaders in
+ * parallel. What meets a shard that has just been closed goes to its children. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/sha256.h"
+#include "broker/gateway/invocation.h"
+#include "broker/gateway/kinesis/put_private.h"
+#include "broker/kept/kept.h"
+#include "proto/wire/call_token.h"
+
+enum {
+    REQUEST_BYTES_MAX = 10 * 1024 * 1024,
+    NEW_ROUTE_MS = 200,
+    /* All of a request: the Kinesis Producer Library gives up after 6 s, and puts the records anew. */
+    PUT_MS = 5500,
+    PUT_ENTRIES_MAX = 512,     /* the model allows 500 */
+    RETRY_MS = 10 * 60 * 1000, /* as long as shards remember tokens */
+    /* Kinesis's first sequence numbers were shorter, and lower than all of ours. Programs begin
+     * with "0" or "1" before they have one. */
+    FIRST_FORM_DIGITS = 36,
+};
+
+/* A batch under way. */
+struct group {
+    struct reach reach;
+    struct put *put;
+    Weir__Put message;
+    struct batch_builder batch;
+    struct kept_batch *kept; /* has the batch's memory, if it may come back; else NULL */
+    uint64_t shard;
+};
+
+/* ---- retries ---- */
+
+static struct bytes header(const void *request, const char *name)
+{
+    const struct request *r = request;
+    const struct http_header *found = http_header_find(r->http, name, NULL);
+    return found == NULL ? (struct bytes){0} : found->value;
+}
+
+/* What the request's batches are known by: the SDKs send one id with all attempts of a call. Without
+ * it, or where that is switched off, only our own attempts are the same. False: no memory or no
+ * randomness. */
+static bool make_request_key(struct put *put)
+{
+    struct request *r = put->r;
+    struct invocation invocation = invocation_of(header, r);
+    const struct token_keys *keys = r->k->options.token_keys(r->k->options.context);
+    struct bytes id = invocation.id;
+    put->attempt = CALL_ATTEMPT_UNKNOWN;
+    if (id.size == 0 || keys == NULL || keys->count == 0 || !r->k->options.deduplicate) {
+        return random_bytes(put->request, sizeof(put->request));
+    }
+    put->attempt = invocation.attempt;
+    put->is_retry = invocation.is_retry;
+    const struct bytes text[] = {bytes_of(r->body_hash, sizeof(r->body_hash)),
+                                 bytes_of(r->caller.access_key, strlen(r->caller.access_key) + 1),
+                                 id};
+    sha256_mac(bytes_of(keys->keys[0].bytes, TOKEN_KEY_BYTES), text, 3, put->request);
+    return true;
+}
+
+/* Puts the token of this shard's part of the request into the batch. A shard may get another part
+ * later, of records that met closed shards before: so the token is of the records, too. */
+NODISCARD static enum status mark(const struct put *put, uint64_t shard, struct bytes batch)
+{
+    uint8_t text[sizeof(put->request) + 8 + PUT_ENTRIES_MAX / 8] = {0}, digest[32];
+    uint8_t *sent = text + sizeof(put->request) + 8;
+    struct batch_header h;
+    memcpy(text, put->request, sizeof(put->request));
+    put_u64(text + sizeof(put->request), shard);
+    for (uint32_t i = 0; i < put->count; i++) {
+        bool is_in = put->entries[i].state == PUT_SENT && put->entries[i].shard == shard;
+        sent[i / 8] = (uint8_t)(sent[i / 8] | (unsigned)is_in << i % 8);
+    }
+    if (batch_header_decode(batch, &h) != STATUS_OK) {
+        return STATUS_INTERNAL;
+    }
+    sha256_of(bytes_of(text, sizeof(text)), digest);
+    const struct sigv4_result *caller = &put->r->caller;
+    const struct call_attempt attempt = {.number = put->attempt,
+                                         .signed_s = caller->signed_ms / 1000,
+                                         .signature = caller->signature};
+    call_token_make(digest, &attempt, h.dedup_token);
+    batch_header_encode(&h, (uint8_t *)(uintptr_t)batch.data);
+    return STATUS_OK;
+}
+
+/* ---- sending ---- */
+
+static void send_all(struct put *put);
+
+static void send_again(struct request *r)
+{
+    send_all(r->state);
+}
+
+/* All calls have ended: answers, or sends what found its shard closed. */
+static void note_put(const struct put *put)
+{
+    struct kinesis *k = put->r->k;
+    const struct route_stream *stream = route_stream_by_name(k->options.route, put->stream);
+    if (stream == NULL) {
+        return;
+    }
+    struct stream_stats *stats = stats_stream(&k->stats, stream->id);
+    uint64_t bytes = 0, ok = 0, throttled = 0;
+    for (uint32_t i = 0; i < put->count; i++) {
+        const struct put_entry *e = &put->entries[i];
+        ok += e->state == PUT_DONE ? 1 : 0;
+        throttled += e->state == PUT_THROTTLED ? 1 : 0;
+        bytes += e->state == PUT_DONE ? e->record.key.size + e->record.data.size : 0;
+    }
+    if (put->single && ok > 0) {
+        stats->put_bytes += bytes;
+        stats->put_success++;
+        stats->put_ms += request_age_ms(put->r);
+    } else if (!put->single) {
+        stats->puts_bytes += bytes;
+        stats->puts_success += ok > 0 ? 1 : 0;
+        stats->puts_ms += request_age_ms(put->r);
+        stats->puts_records += put->count;
+        stats->puts_ok += ok;
+        stats->puts_throttled += throttled;
+        stats->puts_failed += put->count - ok - throttled;
+    }
+}
+
+static void answer_held(struct request *r)
+{
+    put_answer(r->state);
+}
+
+static void settle(struct put *put)
+{
+    struct request *r = put->r;
+    bool left = false, unasked = false;
+    for (uint32_t i = 0; i < put->count; i++) {
+        left = left || put->entries[i].state == PUT_WAITING;
+        unasked = unasked || (put->entries[i].state == PUT_WAITING && put->entries[i].was_closed);
+    }
+    if (unasked) {
+        send_all(put); /* the next shard that may have it */
+        return;
+    }
+    if (left && request_now_ms(r) + NEW_ROUTE_MS < r->deadline_ms) {
+        request_wait(r, route_version(r->k->options.route) + 1, NEW_ROUTE_MS, send_again);
+        return;
+    }
+    for (uint32_t i = 0; i < put->count; i++) {
+        if (put->entries[i].state == PUT_WAITING) {
+            put->entries[i].state = PUT_FAILED;
+            put->entries[i].status = STATUS_UNAVAILABLE;
+        }
+    }
+    note_put(put);
+    if (put->hold_ms > 0 && !r->k->draining && !r->k->closing) {
+        request_wait(r, UINT64_MAX, put->hold_ms, answer_held);
+    } else {
+        put_answer(put);
+    }
+}
+
+static void group_done(struct reach *reach, const struct reach_reply *reply)
+{
+    struct group *group = reach->owner;
+    struct put *put = group->put;
+    Weir__PutReply *message = NULL;
+    enum status status = reply->status;
+    if (status == STATUS_OK) {
+        message = weir__put_reply__unpack(NULL, reply->body.size, reply->body.data);
+        status = message == NULL ? STATUS_INTERNAL : STATUS_OK;
+    }
+    struct put_outcome outcome = {.status = status};
+    if (message != NULL) {
+        outcome.base_offset = message->base_offset;
+        outcome.append_ms = message->append_ms;
+        outcome.generation = message->generation;
+        outcome.refused = bytes_of(message->refused.data, message->refused.len);
+        put->hold_ms = message->hold_ms > put->hold_ms ? message->hold_ms : put->hold_ms;
+    }
+    put_entries_settle(put->entries, put->count, group->shard, &outcome);
+    if (group->kept != NULL) {
+        if (message == NULL || message->duplicate || message->refused.len > 0) {
+            kept_forget(group->kept); /* it was not appended as it is */
+        }
+        kept_let_go(group->kept);
+    }
+    if (message != NULL) {
+        weir__put_reply__free_unpacked(message, NULL);
+    }
+    batch_builder_release(&group->batch);
+    put->calls--;
+    if (put->calls == 0) {
+        settle(put);
+    }
+}
+
+/* Of the shard's own numbers: those of its ancestors are lower anyway. 0: none. */
+static uint64_t number_before(const struct put *put, uint64_t shard)
+{
+    const struct route_shard *s = route_shard(put->r->k->options.route, shard);
+    bool same = s != NULL && put->ordering.shard_number == (uint32_t)shard &&
+                put->ordering.created_s == s->created_s &&
+                put->ordering.generation == s->generation;
+    return same ? put->ordering.offset : 0;
+}
+
+/* Sends all records of the shard of entry `first`. */
+NODISCARD static enum status send_group(struct put *put, uint32_t first)
+{
+    struct request *r = put->r;
+    struct group *group = arena_take(&r->arena, sizeof(*group));
+    if (group == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    group->shard = put->entries[first].shard;
+    group->put = put;
+    enum status status = put_entries_batch(put->entries, put->count, group->shard, &group->batch);
+    if (status != STATUS_OK) {
+        batch_builder_release(&group->batch);
+        return status;
+    }
+    struct bytes batch = batch_builder_finish(&group->batch, 0, 0, 0);
+    status = mark(put, group->shard, batch);
+    if (status != STATUS_OK) {
+        batch_builder_release(&group->batch);
+        return status;
+    }
+    if (r->k->options.kept != NULL && !put->encrypted &&
+        route_is_follower(route_shard(r->k->options.route, group->shard), r->k->options.broker)) {
+        group->kept = kept_add(r->k->options.kept, &group->batch.buf);
+        batch = group->kept == NULL ? batch : buf_bytes(&group->kept->buf);
+    }
+    weir__put__init(&group->message);
+    group->message.keeps = group->kept != NULL;
+    group->message.shard = group->shard;
+    group->message.limited = true;
+    group->message.encrypt = put->encrypted;
+    group->message.after = number_before(put, group->shard);
+    group->reach = (struct reach){
+        .r = r, .shard = group->shard, .method = RPC_PUT, .done = group_done, .owner = group};
+    put->calls++;
+    reach_start(&group->reach, &group->message.base, batch);
+    return STATUS_OK;
+}
+
+static void send_all(struct put *put)
+{
+    struct request *r = put->r;
+    const struct route_stream *stream = route_stream_by_name(r->k->options.route, put->stream);
+    if (stream == NULL || stream->state == WEIR__STREAM_STATE__STREAM_DELETING) {
+        refuse_not_found(r, bytes_of_string(put->stream));
+        return;
+    }
+    put->encrypted = stream->attributes->encrypted;
+    uint64_t now_ms = request_wall_ms(r);
+    put_entries_route(put->entries, put->count, stream,
+                      put->is_retry && now_ms > RETRY_MS ? now_ms - RETRY_MS : UINT64_MAX);
+    put->calls++; /* until all are sent */
+    for (uint32_t i = 0; i < put->count; i++) {
+        if (put->entries[i].state == PUT_ROUTED) {
+            enum status status = send_group(put, i);
+            if (status != STATUS_OK) {
+                put->entries[i].state = PUT_FAILED;
+                put->entries[i].status = status;
+            }
+        }
+    }
+    put->calls--;
+    if (put->calls == 0) {
+        settle(put);
+    }
+}
+
+/* ---- requests ---- */
+
+/* A record counts with its partition key. AWS's sentence speaks of the data alone, and so does ours
+ * when that is too long by itself. */
+static void refuse_record(struct put *put, const struct put_entry *e, uint64_t record_max)
+{
+    char at[sizeof("records.500.member.data")] = "data";
+    if (!put->single) {
+        (void)snprintf(at, sizeof(at), "records.%u.member.data", (uint32_t)(e - put->entries) + 1);
+    }
+    answer_refuse(put->r, EXCEPTION_VALIDATION,
+                  "1 validation error detected: Value at '%s' failed to satisfy constraint: "
+                  "Member must have length less than or equal to %llu%s",
+                  at, (unsigned long long)record_max,
+                  e->record.data.size > record_max ? "" : " with its partition key");
+}
+
+static void refuse_keyless(struct put *put, const struct put_entry *e)
+{
+    char at[sizeof("records.500.member.partitionKey")] = "partitionKey";
+    if (!put->single) {
+        (void)snprintf(at, sizeof(at), "records.%u.member.partitionKey",
+                       (uint32_t)(e - put->entries) + 1);
+    }
+    answer_refuse(put->r, EXCEPTION_VALIDATION,
+                  "1 validation error detected: Value null at '%s' failed to satisfy constraint: "
+                  "Member must not be null",
+                  at);
+}
+
+/* False: answered. */
+static bool take_entry(struct put *put, const struct value *from, struct put_entry *out,
+                       uint64_t record_max)
+{
+    struct request *r = put->r;
+    struct bytes hash_key = value_bytes(from, "ExplicitHashKey");
+    out->record.key = value_bytes(from, "PartitionKey");
+    out->record.data = value_bytes(from, "Data");
+    if (out->record.key.size + out->record.data.size > record_max) {
+        refuse_record(put, out, record_max);
+        return false;
+    }
+    if (put->spreads) { /* keys say nothing: put_entries_spread() */
+        out->record.key = out->record.key.size == 0 ? record_no_key : out->record.key;
+        return true;
+    }
+    if (out->record.key.size == 0) {
+        refuse_keyless(put, out);
+        return false;
+    }
+    char text[HASH_KEY_DECIMAL_BYTES];
+    enum status status = STATUS_OK;
+    if (hash_key.size > 0) {
+        out->record.has_hash_key = true;
+        status = hash_key.size < sizeof(text) ? STATUS_OK : STATUS_INVALID;
+        if (status == STATUS_OK) {
+            memcpy(text, hash_key.data, hash_key.size);
+            text[hash_key.size] = '\0';
+            status = hash_key_from_decimal(text, &out->record.hash_key);
+        }
+        if (status != STATUS_OK) {
+            answer_refuse(r, TEXT_EXPLICIT_HASH_KEY, PRINT_BYTES(hash_key));
+            return false;
+        }
+        out->hash = out->record.hash_key;
+    } else {
+        out->hash = hash_key_of_partition_key(out->record.key);
+    }
+    if (status != STATUS_OK) {
+        answer_status(r, status, NULL);
+        return false;
+    }
+    return true;
+}
+
+/* The number that comes must be greater, and as they all rise, this one must have been given out:
+ * what is judged here is whether it can be, and the shard's leader knows the rest. False: answered.
+ */
+static bool take_ordering(struct put *put, const struct route_stream *stream)
+{
+    struct request *r = put->r;
+    struct bytes text = value_bytes(r->input, "SequenceNumberForOrdering");
+    if (text.size <= FIRST_FORM_DIGITS) {
+        return true; /* also where there is none */
+    }
+    char copy[131];
+    struct seqnum *seqnum = &put->ordering;
+    bool good = text.size < sizeof(copy) && !put->spreads; /* else nothing orders the records */
+    if (good) {
+        memcpy(copy, text.data, text.size);
+        copy[text.size] = '\0';
+        good = seqnum_from_decimal(copy, seqnum) == STATUS_OK &&
+               seqnum->shard_number < stream->shard_count &&
+               seqnum->created_s == stream->shards[seqnum->shard_number].created_s &&
+               seqnum->record_s <= request_wall_ms(r) / 1000 + 2;
+    }
+    if (!good) {
+        put_refuse_ordering(r, bytes_of_string(stream->name));
+    }
+    return good;
+}
+
+static uint64_t record_bytes_max(const struct route_stream *stream)
+{
+    uint32_t kib = stream->attributes->max_record_kib;
+    return (uint64_t)(kib == 0 ? 1024 : kib) * 1024;
+}
+
+static struct put *put_new(struct request *r, const struct route_stream *stream, uint32_t count)
+{
+    struct put *put = arena_take(&r->arena, sizeof(*put));
+    struct put_entry *entries = arena_take(&r->arena, count * sizeof(*entries));
+    if (put == NULL || entries == NULL) {
+        answer_status(r, STATUS_NO_MEMORY, NULL);
+        return NULL;
+    }
+    put->r = r;
+    put->entries = entries;
+    put->count = count;
+    put->spreads = stream->attributes->spread;
+    memcpy(put->stream, stream->name, sizeof(put->stream));
+    r->state = put;
+    r->deadline_ms -= REQUEST_MS - PUT_MS;
+    return put;
+}
+
+static void send_unless_dry(struct request *r, struct put *put)
+{
+    if (value_bool(r->input, "DryRun", false)) {
+        answer_refuse(r, TEXT_DRY_RUN, api_operations[r->operation].name);
+    } else if (!make_request_key(put)) {
+        answer_status(r, STATUS_NO_MEMORY, NULL);
+    } else {
+        if (put->spreads) {
+            put_entries_spread(put->entries, put->count, put->request);
+        }
+        send_all(put);
+    }
+}
+
+void handle_put_record(struct request *r)
+{
+    const struct route_stream *stream = request_data_stream(r);
+    struct put *put = stream == NULL ? NULL : put_new(r, stream, 1);
+    if (put == NULL || !take_ordering(put, stream)) {
+        return;
+    }
+    put->single = true;
+    if (take_entry(put, r->input, &put->entries[0], record_bytes_max(stream))) {
+        send_unless_dry(r, put);
+    }
+}
+
+void handle_put_records(struct request *r)
+{
+    const struct route_stream *stream = request_data_stream(r);
+    const struct value *records = value_get(r->input, "Records");
+    struct put *put = stream == NULL ? NULL : put_new(r, stream, value_count(records));
+    if (put == NULL) {
+        return;
+    }
+    uint64_t record_max = record_bytes_max(stream);
+    uint32_t at = 0;
+    size_t bytes = 0;
+    VALUE_FOR_EACH(one, records)
+    {
+        struct put_entry *e = &put->entries[at++];
+        if (!take_entry(put, one, e, record_max)) {
+            return;
+        }
+        bytes += e->record.key.size + e->record.data.size;
+    }
+    if (bytes > REQUEST_BYTES_MAX) {
+        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Records size exceeds 10 MB limit");
+        return;
+    }
+    send_unless_dry(r, put);
+}

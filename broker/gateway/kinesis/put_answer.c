@@ -1,0 +1,122 @@
+/* What PutRecord and PutRecords answer. */
+#include "broker/gateway/kinesis/put_private.h"
+
+static void sequence_of(const struct put_entry *e, char out[SEQNUM_DECIMAL_BYTES])
+{
+    const struct seqnum seqnum = {.created_s = e->created_s,
+                                  .shard_number = (uint32_t)e->shard,
+                                  .generation = e->generation,
+                                  .offset = e->offset,
+                                  .record_s = e->append_ms / 1000};
+    seqnum_to_decimal(&seqnum, out);
+}
+
+static struct bytes shard_name(struct request *r, uint64_t shard)
+{
+    char id[SHARD_ID_BYTES];
+    shard_id_text((uint32_t)shard, id);
+    return arena_copy(&r->arena, bytes_of_string(id));
+}
+
+/* `id` is the shard's name, in the arena: records that follow one another share it. */
+static void add_success(struct request *r, struct value *to, const struct put_entry *e,
+                        struct bytes id)
+{
+    uint8_t *sequence = arena_take_bytes(&r->arena, SEQNUM_DECIMAL_BYTES);
+    if (sequence == NULL) {
+        return; /* the arena has failed, and so will the answer */
+    }
+    sequence_of(e, (char *)sequence);
+    value_add_bytes(&r->arena, to, "SequenceNumber", bytes_of(sequence, SEQNUM_DECIMAL_BYTES - 1));
+    value_add_bytes(&r->arena, to, "ShardId", id);
+}
+
+void put_refuse_ordering(struct request *r, struct bytes stream)
+{
+    answer_refuse(r, TEXT_ORDERING_NUMBER,
+                  PRINT_BYTES(value_bytes(r->input, "SequenceNumberForOrdering")),
+                  PRINT_BYTES(stream), kinesis_account(r->k));
+}
+
+static void answer_one(struct put *put)
+{
+    struct request *r = put->r;
+    const struct put_entry *e = &put->entries[0];
+    if (e->state == PUT_THROTTLED) {
+        refuse_throttled(r, e->shard, put->stream);
+    } else if (e->state == PUT_FAILED && e->status == STATUS_INVALID && put->ordering.offset != 0) {
+        put_refuse_ordering(r, bytes_of_string(put->stream));
+    } else if (e->state == PUT_FAILED) {
+        answer_status(r, e->status, NULL);
+    } else {
+        struct value *output = value_new(&r->arena, VALUE_STRUCT);
+        add_success(r, output, e, shard_name(r, e->shard));
+        if (put->encrypted) {
+            value_add_text(&r->arena, output, "EncryptionType", "KMS");
+        }
+        answer(r, output);
+    }
+}
+
+static void add_failure(struct put *put, struct value *to, const struct put_entry *e)
+{
+    struct arena *arena = &put->r->arena;
+    char id[SHARD_ID_BYTES];
+    shard_id_text((uint32_t)e->shard, id);
+    const char *account = kinesis_account(put->r->k);
+    if (e->state == PUT_THROTTLED) {
+        value_add_text(arena, to, "ErrorCode", "ProvisionedThroughputExceededException");
+        value_add_format(arena, to, "ErrorMessage",
+                         "Rate exceeded for shard %s in stream %s under account %s.", id,
+                         put->stream, account);
+    } else {
+        value_add_text(arena, to, "ErrorCode", "InternalFailure");
+        value_add_format(arena, to, "ErrorMessage",
+                         "Internal service failure for shard %s in stream %s under account %s: %s.",
+                         id, put->stream, account, status_text(e->status));
+    }
+}
+
+static void answer_all(struct put *put)
+{
+    struct request *r = put->r;
+    uint32_t failed = 0;
+    enum status refusal = put_entries_refusal(put->entries, put->count);
+    if (refusal != STATUS_OK) {
+        answer_status(r, refusal, NULL);
+        return;
+    }
+    for (uint32_t i = 0; i < put->count; i++) {
+        failed += put->entries[i].state != PUT_DONE;
+    }
+    struct value *output = value_new(&r->arena, VALUE_STRUCT);
+    value_add_int(&r->arena, output, "FailedRecordCount", failed);
+    struct value *list = value_add_list(&r->arena, output, "Records");
+    struct bytes id = {0};
+    uint64_t named = 0; /* the shard whose name `id` is */
+    for (uint32_t i = 0; i < put->count; i++) {
+        struct value *v = value_add_struct(&r->arena, list, NULL);
+        if (put->entries[i].state == PUT_DONE) {
+            if (id.size == 0 || put->entries[i].shard != named) {
+                named = put->entries[i].shard;
+                id = shard_name(r, named);
+            }
+            add_success(r, v, &put->entries[i], id);
+        } else {
+            add_failure(put, v, &put->entries[i]);
+        }
+    }
+    if (put->encrypted) {
+        value_add_text(&r->arena, output, "EncryptionType", "KMS");
+    }
+    answer(r, output);
+}
+
+void put_answer(struct put *put)
+{
+    if (put->single) {
+        answer_one(put);
+    } else {
+        answer_all(put);
+    }
+}

@@ -1,0 +1,26 @@
+/* Between put.c (from a request to its batches) and put_answer.c (what its client is told). */
+#pragma once
+
+#include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/kinesis/put.h"
+
+struct put {
+    struct request *r;
+    struct put_entry *entries;
+    uint32_t count, calls; /* calls under way */
+    bool single;
+    bool is_retry;       /* the client says so: shards closed lately may have it */
+    uint32_t attempt;    /* as struct call_attempt has it */
+    uint8_t request[32]; /* HMAC of what makes this request the same as its retries */
+    char stream[STREAM_NAME_MAX + 1];
+    bool encrypted;
+    bool spreads;           /* records go to all shards alike */
+    uint32_t hold_ms;       /* until the answer may go */
+    struct seqnum ordering; /* SequenceNumberForOrdering; all zero: none */
+};
+
+/* Answers with what became of the entries. */
+void put_answer(struct put *put);
+
+/* SequenceNumberForOrdering is none that this stream can have given. */
+void put_refuse_ordering(struct request *r, struct bytes stream);

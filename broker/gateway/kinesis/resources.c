@@ -1,0 +1,259 @@
+/* What hangs on a stream or a consumer: tags and policies. */
+#include <string.h>
+
+#include "base/nearest.h"
+#include "broker/gateway/kinesis/change.h"
+#include "broker/gateway/kinesis/policy.h"
+#include "lib/aws/denials.h"
+
+enum { TAGS_SHOWN_MAX = 50 };
+
+/* ---- tags ---- */
+
+static char *copy_text(struct request *r, const char *text)
+{
+    return text == NULL ? NULL
+                        : (char *)(uintptr_t)arena_copy(&r->arena, bytes_of_string(text)).data;
+}
+
+/* `consumer` NULL: the stream's own. */
+static void change_resource_tags(struct request *r, const struct route_stream *stream,
+                                 const Weir__Consumer *consumer)
+{
+    Weir__StreamControl *c = change_new(r, stream);
+    Weir__StreamControl__Tags *part = change_part(r, sizeof(*part));
+    const struct value *keys = value_get(r->input, "TagKeys");
+    char **remove = change_part(r, (value_count(keys) + 1) * sizeof(char *));
+    if (c != NULL && part != NULL && remove != NULL) {
+        weir__stream_control__tags__init(part);
+        if (consumer != NULL) {
+            part->consumer = copy_text(r, consumer->name);
+            c->consumer_s = consumer->created_s;
+        }
+        part->n_set = change_tags(r, value_get(r->input, "Tags"), &part->set);
+        VALUE_FOR_EACH(key, keys)
+        {
+            remove[part->n_remove++] =
+                (char *)(uintptr_t)arena_copy(&r->arena, value_own_bytes(key)).data;
+        }
+        part->remove = remove;
+        c->kind_case = WEIR__STREAM_CONTROL__KIND_TAGS;
+        c->tags = part;
+    }
+    change_send(r, c, NULL);
+}
+
+static void change_stream_tags(struct request *r)
+{
+    const struct route_stream *stream = request_active_stream(r);
+    if (stream != NULL) {
+        change_resource_tags(r, stream, NULL);
+    }
+}
+
+void handle_add_tags_to_stream(struct request *r)
+{
+    change_stream_tags(r);
+}
+
+void handle_remove_tags_from_stream(struct request *r)
+{
+    change_stream_tags(r);
+}
+
+/* The stream (and the consumer) of ResourceARN. NULL: answered, or it goes on later. */
+static const struct route_stream *resource(struct request *r, const Weir__Consumer **out_consumer)
+{
+    return request_resource(r, value_bytes(r->input, "ResourceARN"), out_consumer);
+}
+
+static void change_tags_of_resource(struct request *r)
+{
+    const Weir__Consumer *consumer = NULL;
+    const struct route_stream *stream = resource(r, &consumer);
+    if (stream != NULL) {
+        change_resource_tags(r, stream, consumer);
+    }
+}
+
+void handle_tag_resource(struct request *r)
+{
+    change_tags_of_resource(r);
+}
+
+void handle_untag_resource(struct request *r)
+{
+    change_tags_of_resource(r);
+}
+
+static void add_tag(struct request *r, struct value *list, const Weir__Tag *tag)
+{
+    struct value *v = value_add_struct(&r->arena, list, NULL);
+    value_add_text(&r->arena, v, "Key", tag->key);
+    value_add_text(&r->arena, v, "Value", tag->value);
+}
+
+void handle_list_tags_for_stream(struct request *r)
+{
+    const struct route_stream *stream = request_stream(r);
+    if (stream == NULL) {
+        return;
+    }
+    const Weir__StreamAttributes *a = stream->attributes;
+    const char *after = value_text(&r->arena, r->input, "ExclusiveStartTagKey");
+    int64_t left = value_int(r->input, "Limit", TAGS_SHOWN_MAX);
+    struct value *output = value_new(&r->arena, VALUE_STRUCT);
+    struct value *list = value_add_list(&r->arena, output, "Tags");
+    bool more = false;
+    for (size_t i = 0; i < a->n_tags && !more; i++) {
+        if (after != NULL && strcmp(a->tags[i]->key, after) <= 0) {
+            continue;
+        }
+        more = left == 0;
+        if (!more) {
+            add_tag(r, list, a->tags[i]);
+            left--;
+        }
+    }
+    value_add_bool(&r->arena, output, "HasMoreTags", more);
+    answer(r, output);
+}
+
+void handle_list_tags_for_resource(struct request *r)
+{
+    const Weir__Consumer *consumer = NULL;
+    const struct route_stream *stream = resource(r, &consumer);
+    if (stream == NULL) {
+        return;
+    }
+    Weir__Tag **tags = consumer == NULL ? stream->attributes->tags : consumer->tags;
+    size_t count = consumer == NULL ? stream->attributes->n_tags : consumer->n_tags;
+    struct value *output = value_new(&r->arena, VALUE_STRUCT);
+    struct value *list = value_add_list(&r->arena, output, "Tags");
+    for (size_t i = 0; i < count; i++) {
+        add_tag(r, list, tags[i]);
+    }
+    answer(r, output);
+}
+
+/* ---- policies ---- */
+
+/* What is stored where a policy was deleted: it is not found then, while a resource that never had
+ * one has the empty policy. */
+static const char deleted_policy[] = " ";
+
+/* Callers are known by their names alone: a path before the name is none of it. */
+static const char *user_like(const void *users, struct bytes name)
+{
+    const uint8_t *slash = memrchr(name.data, '/', name.size);
+    size_t path = slash == NULL ? 0 : (size_t)(slash + 1 - name.data);
+    struct bytes last = bytes_of(name.data + path, name.size - path);
+    struct nearest nearest = nearest_to((const char *)last.data, last.size);
+    const Weir__RightsRow *user;
+    for (size_t i = 0; (user = rights_at(users, WEIR__RIGHTS_ROW__KIND__USER, i)) != NULL; i++) {
+        if (bytes_equal(last, bytes_of_string(user->name))) {
+            return user->name;
+        }
+        nearest_offer(&nearest, user->name);
+    }
+    return nearest_is_likely(&nearest) ? nearest.word : NULL;
+}
+
+/* False: answered. */
+static bool denials_are_good(struct request *r, const struct route_stream *stream,
+                             const Weir__Consumer *consumer)
+{
+    struct error fault;
+    const struct rights *rights = r->k->options.rights;
+    const struct policy_place place = {
+        .account = kinesis_account(r->k),
+        .resource = consumer == NULL ? stream_arn(r, stream) : consumer_arn(r, stream, consumer),
+        .user_like = rights_version(rights) == 0 ? NULL : user_like, /* nobody has a row yet */
+        .users = rights};
+    enum status status =
+        place.resource == NULL
+            ? STATUS_NO_MEMORY
+            : denials_check(&r->arena, value_bytes(r->input, "Policy"), &place, &fault);
+    if (status == STATUS_INVALID) {
+        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Policy validation error: %s", fault.text);
+    } else if (status != STATUS_OK) {
+        answer_status(r, status, NULL);
+    }
+    return status == STATUS_OK;
+}
+
+static void change_policy(struct request *r, const struct route_stream *stream,
+                          const Weir__Consumer *consumer)
+{
+    Weir__StreamControl *c = change_new(r, stream);
+    Weir__StreamControl__Policy *part = change_part(r, sizeof(*part));
+    if (c != NULL && part != NULL) {
+        weir__stream_control__policy__init(part);
+        if (consumer != NULL) {
+            part->consumer = copy_text(r, consumer->name);
+            c->consumer_s = consumer->created_s;
+        }
+        part->policy =
+            value_has(r->input, "Policy") ? change_text(r, "Policy") : copy_text(r, deleted_policy);
+        part->binds = rights_version(r->k->options.rights) != 0;
+        c->kind_case = WEIR__STREAM_CONTROL__KIND_POLICY;
+        c->policy = part;
+    }
+    change_send(r, c, NULL);
+}
+
+void handle_put_resource_policy(struct request *r)
+{
+    const Weir__Consumer *consumer = NULL;
+    const struct route_stream *stream = resource(r, &consumer);
+    if (stream == NULL || !denials_are_good(r, stream, consumer)) {
+        return; /* before the rest is judged, which cannot say what would be right here */
+    }
+    struct error fault;
+    if (policy_check(value_bytes(r->input, "Policy"), &fault) != STATUS_OK) {
+        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Policy validation error: %s", fault.text);
+        return;
+    }
+    change_policy(r, stream, consumer);
+}
+
+static void refuse_no_policy(struct request *r)
+{
+    answer_refuse(r, EXCEPTION_RESOURCE_NOT_FOUND,
+                  "No resource policy found for resource ARN %.*s.",
+                  PRINT_BYTES(value_bytes(r->input, "ResourceARN")));
+}
+
+void handle_get_resource_policy(struct request *r)
+{
+    const Weir__Consumer *consumer = NULL;
+    const struct route_stream *stream = resource(r, &consumer);
+    const char *policy = stream == NULL     ? NULL
+                         : consumer == NULL ? stream->attributes->policy
+                                            : consumer->policy;
+    if (stream == NULL) {
+        return;
+    }
+    if (strcmp(policy, deleted_policy) == 0) {
+        refuse_no_policy(r);
+        return;
+    }
+    struct value *output = value_new(&r->arena, VALUE_STRUCT);
+    value_add_text(&r->arena, output, "Policy", policy[0] == '\0' ? "{}" : policy);
+    answer(r, output);
+}
+
+void handle_delete_resource_policy(struct request *r)
+{
+    const Weir__Consumer *consumer = NULL;
+    const struct route_stream *stream = resource(r, &consumer);
+    if (stream == NULL) {
+        return;
+    }
+    const char *policy = consumer == NULL ? stream->attributes->policy : consumer->policy;
+    if (policy[0] == '\0' || strcmp(policy, deleted_policy) == 0) {
+        refuse_no_policy(r);
+    } else {
+        change_policy(r, stream, consumer);
+    }
+}

@@ -1,0 +1,211 @@
+/* What who asks may do: judged on what the request names, whether it is there or not. */
+#include <string.h>
+
+#include "broker/gateway/kinesis/change.h"
+#include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/kinesis/policy.h"
+
+static struct bytes header(const struct request *r, const char *name)
+{
+    const struct http_header *found =
+        r->http == NULL ? NULL : http_header_find(r->http, name, NULL);
+    return found == NULL ? (struct bytes){0} : found->value;
+}
+
+/* Its policies are asked for what others can be let do with it only: nobody can be kept from
+ * changing them. */
+static void add_resource(const struct route_stream *stream, const Weir__Consumer *consumer,
+                         bool with_policies, struct rights_request *out)
+{
+    const Weir__StreamAttributes *a = stream->attributes;
+    out->resource_tags = consumer == NULL ? a->tags : consumer->tags;
+    out->resource_tag_count = consumer == NULL ? a->n_tags : consumer->n_tags;
+    if (with_policies) {
+        rights_add_policy(out, 0, a->policy, a->policy_binds);
+    }
+    if (with_policies && consumer != NULL) {
+        rights_add_policy(out, 1, consumer->policy, consumer->policy_binds);
+    }
+}
+
+/* Tags that the request brings, and the keys that it takes away. */
+static void add_request_tags(struct request *r, struct rights_request *out)
+{
+    const struct value *keys = value_get(r->input, "TagKeys");
+    struct bytes *texts = arena_take(&r->arena, (value_count(keys) + 1) * sizeof(*texts));
+    Weir__Tag **tags = NULL;
+    out->request_tag_count = change_tags(r, value_get(r->input, "Tags"), &tags);
+    out->request_tags = tags;
+    VALUE_FOR_EACH(key, keys)
+    {
+        if (texts != NULL) {
+            texts[out->tag_key_count++] = value_own_bytes(key);
+        }
+    }
+    out->tag_keys = texts;
+}
+
+static bool is_allowed(struct request *r, const char *action, const char *arn,
+                       const struct route_stream *stream, const Weir__Consumer *consumer,
+                       struct rights_request *request, struct iam_decision *out)
+{
+    if (r->who.name == NULL &&
+        !rights_signer(r->caller.principal, r->caller.token, &r->arena, &r->who)) {
+        r->who = (struct rights_caller){.kind = RIGHTS_USER, .name = ""}; /* who may do nothing */
+    }
+    *request = (struct rights_request){
+        .caller = r->who,
+        .id = r->id,
+        .is_probe = r->is_probing,
+        .action = action,
+        .resource = arn,
+        .account = kinesis_account(r->k),
+        .region = kinesis_region(r->k),
+        .source = r->http->source,
+        .door = r->http->door,
+        .is_secure = r->http->tls,
+        .now_ms = request_wall_ms(r),
+        .user_agent = header(r, "user-agent"),
+        .referer = header(r, "referer"),
+    };
+    if (stream != NULL) {
+        bool is_reading = strcmp(action, "kinesis:GetRecords") == 0; /* as a channel is */
+        add_resource(stream, consumer, is_reading || policy_is_about(r->operation), request);
+    }
+    if (value_has(r->input, "Tags") || value_has(r->input, "TagKeys")) {
+        add_request_tags(r, request);
+    }
+    *out = rights_decide(r->k->options.rights, request);
+    return out->is_allowed;
+}
+
+static bool refuse(struct request *r, enum exception exception,
+                   const struct rights_request *request, const struct iam_decision *decision)
+{
+    char text[RIGHTS_TEXT_BYTES];
+    rights_refusal(request, decision, text);
+    answer_refuse(r, exception, "%s", text);
+    return false;
+}
+
+bool request_may(struct request *r, const char *action, const char *arn,
+                 const struct route_stream *stream, const Weir__Consumer *consumer)
+{
+    struct rights_request request;
+    struct iam_decision decision;
+    if (arn == NULL || r->arena.failed) {
+        answer_status(r, STATUS_NO_MEMORY, NULL);
+        return false;
+    }
+    if (is_allowed(r, action, arn, stream, consumer, &request, &decision)) {
+        return true;
+    }
+    return refuse(r, EXCEPTION_ACCESS_DENIED, &request, &decision);
+}
+
+/* ---- the operation's own action ---- */
+
+static const char *action_of(const struct request *r)
+{
+    return api_operations[r->operation].action;
+}
+
+/* A stream's policy may mean its consumers by its own ARN, too. */
+static bool is_denied_with_stream(struct request *r, const struct route_stream *stream)
+{
+    struct rights_request request;
+    struct iam_decision decision;
+    const char *arn = stream_arn(r, stream);
+    r->is_probing = true;
+    bool is_fine = arn == NULL ||
+                   is_allowed(r, action_of(r), arn, stream, NULL, &request, &decision) ||
+                   decision.why != IAM_EXPLICIT || decision.source != IAM_OF_RESOURCE;
+    r->is_probing = false;
+    if (is_fine) {
+        return false;
+    }
+    rights_note(r->k->options.rights, &request, &decision);
+    return !refuse(r, EXCEPTION_ACCESS_DENIED, &request, &decision);
+}
+
+/* ---- the key of an encrypted stream ---- */
+
+/* What the operation does with it; NULL: nothing. */
+static const char *key_action_of(const struct request *r)
+{
+    switch ((unsigned)r->operation) {
+    case API_PutRecord:
+    case API_PutRecords:
+        return "kms:GenerateDataKey";
+    case API_GetRecords:
+    case API_SubscribeToShard:
+    case API_CreateChannel:
+        return "kms:Decrypt";
+    default:
+        return NULL;
+    }
+}
+
+static bool may_use_key(struct request *r, const struct route_stream *stream)
+{
+    struct rights_request request;
+    struct iam_decision decision;
+    char arn[RIGHTS_ARN_BYTES];
+    const char *action = key_action_of(r);
+    if (action == NULL ||
+        !rights_key_arn(stream->attributes, kinesis_account(r->k), kinesis_region(r->k), arn) ||
+        is_allowed(r, action, arn, NULL, NULL, &request, &decision)) {
+        return true;
+    }
+    return r->is_probing ? false : refuse(r, EXCEPTION_KMS_ACCESS_DENIED, &request, &decision);
+}
+
+bool request_is_denied(struct request *r, const struct route_stream *stream,
+                       const Weir__Consumer *consumer)
+{
+    bool is_of_consumer = api_operations[r->operation].resource == API_RESOURCE_CONSUMER;
+    if (consumer == NULL && is_of_consumer) {
+        return false; /* its consumer is asked for next */
+    }
+    const char *arn = consumer != NULL ? consumer_arn(r, stream, consumer) : stream_arn(r, stream);
+    return !request_may(r, action_of(r), arn, stream, consumer) ||
+           (consumer != NULL && is_denied_with_stream(r, stream)) || !may_use_key(r, stream);
+}
+
+bool request_may_seek(struct request *r, struct bytes stream)
+{
+    struct bytes arn =
+        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", kinesis_region(r->k),
+                     kinesis_account(r->k), PRINT_BYTES(stream));
+    return request_may(r, action_of(r), (const char *)arn.data, NULL, NULL);
+}
+
+bool request_still_may(struct request *r, const struct route_stream *stream,
+                       const Weir__Consumer *consumer)
+{
+    struct rights_request request;
+    struct iam_decision decision;
+    const char *arn = consumer != NULL ? consumer_arn(r, stream, consumer) : stream_arn(r, stream);
+    const struct verify_source *source = &r->k->options.signatures;
+    r->is_probing = true;
+    bool may = arn != NULL && r->http != NULL && source->knows_metadata(source->context) &&
+               is_allowed(r, action_of(r), arn, stream, consumer, &request, &decision) &&
+               may_use_key(r, stream);
+    r->is_probing = false;
+    return may;
+}
+
+bool request_sees(struct request *r, const struct route_stream *stream)
+{
+    const char *arn = stream_arn(r, stream);
+    bool sees = false;
+    r->is_probing = true;
+    for (unsigned i = 0; arn != NULL && !sees && i < API_OPERATIONS; i++) {
+        struct rights_request request;
+        struct iam_decision decision;
+        sees = api_operations[i].resource != API_RESOURCE_ACCOUNT && i != API_CreateStream &&
+               is_allowed(r, api_operations[i].action, arn, stream, NULL, &request, &decision);
+    }
+    r->is_probing = false;
+    return sees;
+}

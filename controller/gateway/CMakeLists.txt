@@ -1,0 +1,6 @@
+# IAM, STS and KMS: the AWS requests that brokers forward to the controllers.
+add_subdirectory(iam)
+add_subdirectory(kms)
+weir_library(controller_gateway
+    SOURCES keys.c kms.c requests.c rights.c roles.c sts.c
+    LINK controller_gateway_iam controller_gateway_kms controller_active controller_context controller_secret iam_rights aws proto_net proto_schema base)

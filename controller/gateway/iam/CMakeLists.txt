@@ -1,0 +1,4 @@
+# IAM's operations, as AWS's clients ask for them.
+weir_library(controller_gateway_iam
+    SOURCES answer.c assume.c check.c details.c doors.c inline.c operate.c parameters.c policies.c rows.c
+    LINK iam_rights aws)

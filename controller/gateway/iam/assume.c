@@ -1,0 +1,165 @@
+/* sts:AssumeRole: who may, and what the session is. */
+#include <stdio.h>
+#include <string.h>
+
+#include "controller/gateway/iam/internal.h"
+
+enum {
+    DURATION_MIN = 900,
+    DURATION_MAX = 12 * 60 * 60,
+    DURATION_DEFAULT = 60 * 60,
+    DURATION_CHAINED = 60 * 60, /* by the session of another role */
+    NAME_SHORTEST = 2,
+    NAME_LONGEST = 64
+};
+
+/* As RoleSessionName and SourceIdentity are written. */
+static bool is_name(const char *text)
+{
+    static const char good[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+                               "_+=,.@-";
+    size_t size = strlen(text);
+    return size >= NAME_SHORTEST && size <= NAME_LONGEST && strspn(text, good) == size;
+}
+
+/* The name in "arn:aws:iam::ACCOUNT:role/team/NAME" of this account; NULL: it is no such ARN. */
+static const char *role_name(const struct iam_call *call, const char *arn)
+{
+    char before[64];
+    int size = snprintf(before, sizeof(before), "arn:aws:iam::%s:role/", call->by.account);
+    return size > 0 && strncmp(arn, before, (size_t)size) == 0 ? strrchr(arn, '/') + 1 : NULL;
+}
+
+static bool read_policies(struct iam_call *call, Weir__RoleSession *out)
+{
+    const char *text = "";
+    if (parameter(call, "Policy")[0] != '\0' &&
+        !read_document(call, "Policy", IAM_SESSION, &text)) {
+        return false;
+    }
+    out->policy = (char *)(uintptr_t)text;
+    for (unsigned i = 1;; i++) {
+        const char *arn = member(call, "PolicyArns", i, "arn");
+        if (arn == NULL) {
+            return !call->arena->failed;
+        }
+        if (i > RIGHTS_SESSION_POLICIES_MAX) {
+            return refuse(call, 400, "ValidationError", "PolicyArns: at most %d.",
+                          RIGHTS_SESSION_POLICIES_MAX);
+        }
+        if (!policy_is_there(call, arn)) {
+            return false;
+        }
+        texts_add(call, &out->policies, &out->n_policies, arn);
+    }
+}
+
+/* What the session is to be, whoever asks. */
+static bool read_session(struct iam_call *call, Weir__RoleSession *out)
+{
+    Weir__RightsRow tagged = WEIR__RIGHTS_ROW__INIT;
+    const char *name = parameter(call, "RoleSessionName"),
+               *source = parameter(call, "SourceIdentity");
+    if (!is_name(name) || (source[0] != '\0' && !is_name(source))) {
+        return refuse(call, 400, "ValidationError",
+                      "%s: 2 to 64 letters, digits and characters of _+=,.@- are needed.",
+                      is_name(name) ? "SourceIdentity" : "RoleSessionName");
+    }
+    if (parameter(call, "SerialNumber")[0] != '\0') {
+        return refuse(call, 400, "ValidationError",
+                      "SerialNumber: there are no MFA devices here; leave mfa_serial out.");
+    }
+    if (!read_tags(call, &tagged) || !read_policies(call, out)) {
+        return false;
+    }
+    out->name = (char *)(uintptr_t)name;
+    out->source = (char *)(uintptr_t)source;
+    out->tags = tagged.tags;
+    out->n_tags = tagged.n_tags;
+    return true;
+}
+
+/* Whether the caller may, and the role lets them. What is there and what is not look alike. */
+static bool may(struct iam_call *call, const char *action, const Weir__RightsRow *role,
+                const Weir__RoleSession *session)
+{
+    struct iam_fact facts[3];
+    struct bytes name = bytes_of_string(session->name), source = bytes_of_string(session->source),
+                 external = form_get(call->form, "ExternalId");
+    call->by.action = action;
+    call->by.resource = parameter(call, "RoleArn");
+    call->by.parameters = (struct bytes){0};
+    call->by.trust = role == NULL ? NULL : role->trust;
+    call->by.resource_tags = role == NULL ? NULL : role->tags;
+    call->by.resource_tag_count = role == NULL ? 0 : role->n_tags;
+    call->by.request_tags = session->tags;
+    call->by.request_tag_count = session->n_tags;
+    call->by.facts = facts;
+    facts[0] = (struct iam_fact){IAM_ROLE_SESSION_NAME, {0}, &name, 1};
+    facts[1] = (struct iam_fact){IAM_SOURCE_IDENTITY, {0}, &source, source.size > 0};
+    facts[2] = (struct iam_fact){IAM_EXTERNAL_ID, {0}, &external, external.size > 0};
+    call->by.fact_count = 3;
+    struct iam_decision decision = rights_decide(call->rights, &call->by);
+    call->by.facts = NULL;
+    call->by.fact_count = 0;
+    if (role != NULL && role->trust[0] != '\0' && decision.is_allowed) {
+        return true;
+    }
+    char arn[RIGHTS_ARN_BYTES];
+    rights_caller_arn(&call->by.caller, call->by.account, arn);
+    return refuse(
+        call, 403, "AccessDenied",
+        "User: %s is not authorized to perform: %s on resource: %.600s. The role's trust "
+        "policy must name the caller; or it names the account, and a policy of the caller "
+        "allows the action.",
+        arn, action, call->by.resource);
+}
+
+static bool read_seconds(struct iam_call *call, const Weir__RightsRow *role, uint64_t *out)
+{
+    uint64_t most = role->session_seconds == 0 ? DURATION_DEFAULT : role->session_seconds;
+    if (!number_parameter(call, "DurationSeconds", DURATION_MIN, DURATION_MAX, DURATION_DEFAULT,
+                          out)) {
+        return false;
+    }
+    if (*out > most) {
+        return refuse(call, 400, "ValidationError",
+                      "The requested DurationSeconds exceeds the MaxSessionDuration set for this "
+                      "role.");
+    }
+    if (call->by.caller.kind == RIGHTS_SESSION && *out > DURATION_CHAINED) {
+        return refuse(call, 400, "ValidationError",
+                      "The requested DurationSeconds exceeds the 1 hour session limit for roles "
+                      "assumed by role chaining.");
+    }
+    return true;
+}
+
+void iam_assume_role(struct iam_call *call, Weir__RoleSession *out)
+{
+    const char *arn = parameter(call, "RoleArn");
+    const char *name = role_name(call, arn);
+    uint64_t seconds;
+    call->http = 0;
+    if (!read_session(call, out)) {
+        return;
+    }
+    const Weir__RightsRow *role =
+        name == NULL ? NULL : rights_find(call->rights, WEIR__RIGHTS_ROW__KIND__ROLE, name);
+    if (role != NULL && strcmp(arn, row_arn(call, role)) != 0) {
+        role = NULL; /* of another path */
+    }
+    if (!may(call, "sts:AssumeRole", role, out) || role == NULL ||
+        (out->n_tags > 0 && !may(call, "sts:TagSession", role, out)) ||
+        (out->source[0] != '\0' && !may(call, "sts:SetSourceIdentity", role, out)) ||
+        !read_seconds(call, role, &seconds)) {
+        return;
+    }
+    out->role = role->name;
+    /* The cluster's clock may go back a little. */
+    out->issued_ms = call->by.now_ms > role->revoked_ms ? call->by.now_ms : role->revoked_ms;
+    out->expires_ms = call->by.now_ms + seconds * 1000;
+    if (call->arena->failed) {
+        (void)refuse(call, 500, "InternalFailure", "The controller is out of memory.");
+    }
+}

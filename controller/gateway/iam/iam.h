@@ -1,0 +1,63 @@
+/* IAM's operations: from what is asked and the rights that there are, to changed rows and an answer.
+ * Whoever calls it commits the rows, unless another change has come first: then it is asked again.
+ * Pure. */
+#pragma once
+
+#include "controller/gateway/iam/answer.h"
+#include "lib/aws/protocol.h"
+#include "lib/iam/rights/rights.h"
+
+struct iam_access_key {
+    const char *id, *name; /* its user's */
+    bool enabled;
+    uint64_t created_ms;
+};
+
+/* The policy of a stream or of one of its consumers. */
+struct iam_shared {
+    const char *arn, *text;
+    bool binds; /* everybody; false: it is from before there were rights */
+};
+
+enum { IAM_ROWS_MAX = 4, IAM_FAULT_BYTES = RIGHTS_TEXT_BYTES };
+
+/* What is to be done with an access key, which needs the cluster key. */
+enum iam_key_change {
+    IAM_KEY_NONE,
+    IAM_KEY_CREATE,
+    IAM_KEY_ENABLE,
+    IAM_KEY_DISABLE,
+    IAM_KEY_DELETE
+};
+
+struct iam_call {
+    struct arena *arena;      /* everything that is made lives there */
+    struct rights *rights;    /* all of them, with a version that is not 0 */
+    struct rights_request by; /* who asks, and from where; the rest is filled in */
+    const struct form *form;
+    const struct iam_access_key *keys; /* of the cluster */
+    size_t key_count;
+    const struct iam_shared *shared; /* of the cluster, for CheckPolicies */
+    size_t shared_count;
+    uint8_t random[16]; /* of an id that is made */
+
+    /* What comes of it. `http` 0: it is done once `rows` are committed. */
+    uint16_t http;
+    const char *code; /* "NoSuchEntity" */
+    char text[IAM_FAULT_BYTES];
+    Weir__RightsRow *rows[IAM_ROWS_MAX];
+    size_t row_count;
+    enum iam_key_change key_change;
+    const char *key_user, *key_id;
+    struct answer answer; /* the operation's result, without its outermost element */
+};
+
+/* STS's AssumeRole: whether the caller may, and what the session is then; its keys are the caller's
+ * to make. */
+void iam_assume_role(struct iam_call *call, Weir__RoleSession *out);
+
+/* Whether there is such an operation. */
+bool iam_has_operation(struct bytes operation);
+
+/* Judges whether the caller may, and does it. The caller releases call->answer. */
+void iam_operate(struct iam_call *call, struct bytes name);

@@ -1,0 +1,188 @@
+/* Policies within a user, group or role, and those that are attached to them. */
+#include <string.h>
+
+#include "controller/gateway/iam/internal.h"
+
+enum { ATTACHED_MAX = 10 };
+
+/* ---- documents of a row ---- */
+
+const Weir__RightsDocument *document_find(const Weir__RightsRow *row, const char *name)
+{
+    for (size_t i = 0; i < row->n_documents; i++) {
+        if (strcmp(row->documents[i]->name, name) == 0) {
+            return row->documents[i];
+        }
+    }
+    return NULL;
+}
+
+void document_remove(struct iam_call *call, Weir__RightsRow *row, const char *name)
+{
+    Weir__RightsDocument **kept = arena_take(call->arena, (row->n_documents + 1) * sizeof(*kept));
+    size_t count = 0;
+    for (size_t i = 0; kept != NULL && i < row->n_documents; i++) {
+        if (strcmp(row->documents[i]->name, name) != 0) {
+            kept[count++] = row->documents[i];
+        }
+    }
+    if (kept != NULL) {
+        row->documents = kept;
+        row->n_documents = count;
+    }
+}
+
+void document_put(struct iam_call *call, Weir__RightsRow *row, const char *name, const char *text)
+{
+    Weir__RightsDocument *document = arena_take(call->arena, sizeof(*document));
+    Weir__RightsDocument **list = arena_take(call->arena, (row->n_documents + 2) * sizeof(*list));
+    if (document == NULL || list == NULL) {
+        return;
+    }
+    document_remove(call, row, name);
+    weir__rights_document__init(document);
+    document->name = (char *)(uintptr_t)name;
+    document->text = (char *)(uintptr_t)text;
+    document->created_ms = call->by.now_ms;
+    list[0] = document;
+    if (row->n_documents > 0) {
+        memcpy(list + 1, row->documents, row->n_documents * sizeof(*list));
+    }
+    row->documents = list;
+    row->n_documents++;
+}
+
+/* ---- inline policies ---- */
+
+static bool fits(struct iam_call *call, const Weir__RightsRow *row)
+{
+    size_t characters = 0, most = kind_facts[row->kind].inline_max;
+    for (size_t i = 0; i < row->n_documents; i++) {
+        characters += iam_characters(bytes_of_string(row->documents[i]->text));
+    }
+    return characters <= most ||
+           refuse(call, 409, "LimitExceeded", "Maximum policy size of %zu bytes exceeded for %s %s",
+                  most, kind_facts[row->kind].lower, row->name);
+}
+
+void put_inline(struct iam_call *call, Weir__RightsRow__Kind of)
+{
+    const Weir__RightsRow *old = named_row(call, of);
+    const char *name = parameter(call, "PolicyName"), *text;
+    if (old == NULL || !read_document(call, "PolicyDocument", IAM_INLINE, &text)) {
+        return;
+    }
+    if (name[0] == '\0' || strlen(name) > 128) {
+        (void)refuse(call, 400, "ValidationError", "PolicyName has 1 to 128 characters.");
+        return;
+    }
+    Weir__RightsRow *row = change_row(call, old);
+    if (row != NULL) {
+        document_put(call, row, name, text);
+        (void)fits(call, row);
+    }
+}
+
+static const Weir__RightsDocument *named_document(struct iam_call *call, const Weir__RightsRow *row)
+{
+    const char *name = parameter(call, "PolicyName");
+    const Weir__RightsDocument *found = document_find(row, name);
+    if (found == NULL) {
+        (void)refuse(call, 404, "NoSuchEntity", "The %s policy with name %.128s cannot be found.",
+                     kind_facts[row->kind].lower, name);
+    }
+    return found;
+}
+
+void get_inline(struct iam_call *call, Weir__RightsRow__Kind of)
+{
+    const Weir__RightsRow *row = named_row(call, of);
+    const Weir__RightsDocument *document = row == NULL ? NULL : named_document(call, row);
+    if (document != NULL) {
+        answer_text(&call->answer, kind_facts[of].parameter, row->name);
+        answer_text(&call->answer, "PolicyName", document->name);
+        answer_document(&call->answer, "PolicyDocument", document->text);
+    }
+}
+
+void delete_inline(struct iam_call *call, Weir__RightsRow__Kind of)
+{
+    const Weir__RightsRow *old = named_row(call, of);
+    const Weir__RightsDocument *document = old == NULL ? NULL : named_document(call, old);
+    Weir__RightsRow *row = document == NULL ? NULL : change_row(call, old);
+    if (row != NULL) {
+        document_remove(call, row, document->name);
+    }
+}
+
+void list_inline(struct iam_call *call, Weir__RightsRow__Kind of)
+{
+    const Weir__RightsRow *row = named_row(call, of);
+    if (row == NULL) {
+        return;
+    }
+    answer_list(&call->answer, "PolicyNames");
+    for (size_t i = 0; i < row->n_documents; i++) {
+        answer_text(&call->answer, NULL, row->documents[i]->name);
+    }
+    answer_end(&call->answer);
+    answer_bool(&call->answer, "IsTruncated", false);
+}
+
+/* ---- attached policies ---- */
+
+void attach(struct iam_call *call, Weir__RightsRow__Kind of)
+{
+    const Weir__RightsRow *old = named_row(call, of);
+    const char *arn = parameter(call, "PolicyArn");
+    if (old == NULL || !policy_is_there(call, arn)) {
+        return;
+    }
+    Weir__RightsRow *row = change_row(call, old);
+    if (row == NULL) {
+        return;
+    }
+    texts_add(call, &row->attached, &row->n_attached, arn);
+    if (row->n_attached > ATTACHED_MAX) {
+        (void)refuse(call, 409, "LimitExceeded", "Cannot exceed quota for PoliciesPer%s: %d",
+                     kind_facts[of].name, ATTACHED_MAX);
+    }
+}
+
+void detach(struct iam_call *call, Weir__RightsRow__Kind of)
+{
+    const Weir__RightsRow *old = named_row(call, of);
+    const char *arn = parameter(call, "PolicyArn");
+    if (old == NULL) {
+        return;
+    }
+    if (!texts_have(old->attached, old->n_attached, arn)) {
+        (void)refuse(call, 404, "NoSuchEntity", "Policy %.600s was not found.", arn);
+        return;
+    }
+    Weir__RightsRow *row = change_row(call, old);
+    if (row != NULL) {
+        texts_remove(call, &row->attached, &row->n_attached, arn);
+    }
+}
+
+void tell_attached(struct iam_call *call, const char *list, const Weir__RightsRow *row)
+{
+    answer_list(&call->answer, list);
+    for (size_t i = 0; i < row->n_attached; i++) {
+        answer_object(&call->answer, NULL);
+        answer_text(&call->answer, "PolicyName", strrchr(row->attached[i], '/') + 1);
+        answer_text(&call->answer, "PolicyArn", row->attached[i]);
+        answer_end(&call->answer);
+    }
+    answer_end(&call->answer);
+}
+
+void list_attached(struct iam_call *call, Weir__RightsRow__Kind of)
+{
+    const Weir__RightsRow *row = named_row(call, of);
+    if (row != NULL) {
+        tell_attached(call, "AttachedPolicies", row);
+        answer_bool(&call->answer, "IsTruncated", false);
+    }
+}

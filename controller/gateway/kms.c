@@ -1,0 +1,120 @@
+/* Requests of KMS: what controller/gateway/kms makes of them is answered, or goes into the log. */
+#include "controller/gateway/kms/kms.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "controller/gateway/requests.h"
+#include "controller/secret/secret.h"
+#include "proto/schema/in_arena.h"
+
+/* A request whose command is on its way. */
+struct under_way {
+    struct pipeline_request request;
+    struct aws_request r; /* with nothing that was borrowed from its message */
+    char id[64], operation[32];
+};
+
+static struct kms_call call_of(struct aws_request *r)
+{
+    return (struct kms_call){.arena = &r->arena,
+                             .db = r->c->db,
+                             .rights = rights_now(r->c),
+                             .by = aws_rights_request(r),
+                             .operation = r->operation};
+}
+
+static void answer(struct aws_request *r, struct kms_call *call)
+{
+    if (r->arena.failed || call->answer.failed) {
+        aws_refuse(r, 500, "KMSInternalException", "The controller is out of memory.");
+    } else if (call->code != NULL) {
+        aws_refuse(r, 400, call->code, call->text);
+    } else {
+        aws_answer(r, 200, buf_bytes(&call->answer.out));
+    }
+    json_release(&call->answer);
+}
+
+static void answer_result(struct aws_request *r, const struct db_result *result)
+{
+    const char *code = kms_code_of(result->status);
+    const char *text = result->text[0] != '\0' ? result->text : status_text(result->status);
+    const Weir__RingKeys *left =
+        weir__ring_keys__unpack(IN_ARENA(&r->arena), result->body.size, result->body.data);
+    if (result->status == STATUS_NOT_ACTIVE) {
+        reply_not_active(r->c, r->call);
+    } else if (result->status != STATUS_OK || left == NULL || left->n_keys != 1) {
+        aws_refuse(r, code != NULL ? 400 : 503, code != NULL ? code : "DependencyTimeoutException",
+                   text);
+    } else {
+        struct kms_call call = call_of(r);
+        kms_answer_change(&call, left->keys[0]);
+        answer(r, &call);
+        ring_look(r->c); /* a rotated key has streams */
+    }
+}
+
+static void committed(struct pipeline_request *request, const struct db_result *result)
+{
+    struct under_way *u = CONTAINER_OF(request, struct under_way, request);
+    const Weir__ClusterSettings *settings = watch_settings(u->r.c->watch);
+    u->r.account = settings->account_id;
+    u->r.region = settings->region;
+    answer_result(&u->r, result);
+    arena_release(&u->r.arena);
+    free(u);
+}
+
+NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call,
+                                    uint8_t token[DB_REQUEST_BYTES])
+{
+    char id[DB_RING_ID_BYTES];
+    uint8_t sealed[SECRET_SEALED_MAX];
+    enum status status = ring_prepare(r->c, &call->command, call->days, id, sealed);
+    struct under_way *u = status == STATUS_OK ? calloc(1, sizeof(*u)) : NULL;
+    if (u == NULL) {
+        return status == STATUS_OK ? STATUS_NO_MEMORY : status;
+    }
+    (void)snprintf(u->id, sizeof(u->id), "%s", r->id);
+    (void)snprintf(u->operation, sizeof(u->operation), "%.*s", PRINT_BYTES(r->operation));
+    u->r = (struct aws_request){.c = r->c,
+                                .call = r->call,
+                                .id = u->id,
+                                .protocol = r->protocol,
+                                .operation = bytes_of_string(u->operation)};
+    memcpy(u->r.caller.principal, r->caller.principal, sizeof(r->caller.principal));
+    Weir__Command command = COMMAND(RING, ring, &call->command);
+    command.request = (ProtobufCBinaryData){.data = token, .len = DB_REQUEST_BYTES};
+    command_sign(r->c, &command);
+    status = command_submit(r->c, &command, 1, &u->request, committed);
+    if (status != STATUS_OK) {
+        free(u);
+        return status;
+    }
+    return STATUS_OK;
+}
+
+void kms_requested(struct aws_request *r)
+{
+    char why[GATE_TEXT_BYTES];
+    uint8_t token[DB_REQUEST_BYTES];
+    struct db_result result = {0};
+    struct kms_call call = call_of(r);
+    if (rights_version(call.rights) == 0) {
+        (void)rights_are_held_back(r->c, why);
+        aws_refuse(r, 503, "ServiceUnavailable", why);
+    } else if (!aws_request_token(r, token)) {
+        aws_refuse(r, 500, "KMSInternalException", "The controller is out of memory.");
+    } else if (db_request_get(r->c->db, token, &result)) {
+        answer_result(r, &result);
+    } else {
+        kms_operate(&call, r->body);
+        if (!call.has_command || r->arena.failed) {
+            answer(r, &call);
+        } else if ((result.status = submit(r, &call, token)) != STATUS_OK) {
+            answer_result(r, &result);
+        }
+    }
+    buf_release(&result.body);
+}

@@ -1,0 +1,220 @@
+#include "controller/gateway/kms/answers.h"
+
+#include <stdlib.h>
+
+enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, DAY_MS = 24 * 60 * 60 * 1000 };
+
+const char *kms_arn(const struct kms_call *call, const char *kind, const char *name)
+{
+    struct bytes arn = arena_format(call->arena, "arn:aws:kms:%s:%s:%s%s", call->by.region,
+                                    call->by.account, kind, name);
+    return arn.data == NULL ? "" : (const char *)arn.data;
+}
+
+/* ---- one key ---- */
+
+static const char *state_of(const Weir__RingKey *key)
+{
+    return key->state == WEIR__RING_KEY__STATE__ENABLED    ? "Enabled"
+           : key->state == WEIR__RING_KEY__STATE__DISABLED ? "Disabled"
+                                                           : "PendingDeletion";
+}
+
+static bool is_the_clusters(const Weir__RingKey *key)
+{
+    for (size_t i = 0; i < key->n_aliases; i++) {
+        if (strcmp(key->aliases[i], RING_DEFAULT_ALIAS) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void kms_describe_key(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    (void)input;
+    struct json *out = &call->answer;
+    json_object_begin(out, "KeyMetadata");
+    json_string(out, "AWSAccountId", call->by.account);
+    json_string(out, "KeyId", key->id);
+    json_string(out, "Arn", kms_arn(call, "key/", key->id));
+    json_number(out, "CreationDate", key->created_ms / 1000);
+    json_bool(out, "Enabled", key->state == WEIR__RING_KEY__STATE__ENABLED);
+    json_string(out, "Description", key->description);
+    json_string(out, "KeyUsage", "ENCRYPT_DECRYPT");
+    json_string(out, "KeyState", state_of(key));
+    if (key->state == WEIR__RING_KEY__STATE__PENDING_DELETION) {
+        json_number(out, "DeletionDate", key->deletion_ms / 1000);
+    }
+    json_string(out, "Origin", "AWS_KMS");
+    json_string(out, "KeyManager", is_the_clusters(key) ? "AWS" : "CUSTOMER");
+    json_string(out, "CustomerMasterKeySpec", "SYMMETRIC_DEFAULT");
+    json_string(out, "KeySpec", "SYMMETRIC_DEFAULT");
+    json_raw(out, "EncryptionAlgorithms", bytes_of_string("[\"SYMMETRIC_DEFAULT\"]"));
+    json_bool(out, "MultiRegion", false);
+    json_object_end(out);
+}
+
+void kms_list_tags(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    (void)input;
+    struct json *out = &call->answer;
+    json_array_begin(out, "Tags");
+    for (size_t i = 0; i < key->n_tags; i++) {
+        json_object_begin(out, NULL);
+        json_string(out, "TagKey", key->tags[i]->key);
+        json_string(out, "TagValue", key->tags[i]->value);
+        json_object_end(out);
+    }
+    json_array_end(out);
+    json_bool(out, "Truncated", false);
+}
+
+/* The one that every key has: the policies of users and roles decide. */
+void kms_get_policy(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    (void)input;
+    (void)key;
+    json_text(&call->answer, "Policy",
+              arena_format(call->arena,
+                           "{\"Version\":\"2012-10-17\",\"Id\":\"key-default-1\",\"Statement\":[{"
+                           "\"Sid\":\"Enable IAM User Permissions\",\"Effect\":\"Allow\","
+                           "\"Principal\":{\"AWS\":\"arn:aws:iam::%s:root\"},"
+                           "\"Action\":\"kms:*\",\"Resource\":\"*\"}]}",
+                           call->by.account));
+    json_string(&call->answer, "PolicyName", "default");
+}
+
+void kms_get_rotation(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    (void)input;
+    struct json *out = &call->answer;
+    json_string(out, "KeyId", kms_arn(call, "key/", key->id));
+    json_bool(out, "KeyRotationEnabled", key->rotation_days != 0);
+    if (key->rotation_days != 0) {
+        json_number(out, "RotationPeriodInDays", key->rotation_days);
+    }
+    if (ring_key_rotates_ms(key) != UINT64_MAX) {
+        json_number(out, "NextRotationDate", ring_key_rotates_ms(key) / 1000);
+    }
+}
+
+static bool is_operation(const struct kms_call *call, const char *name)
+{
+    return bytes_equal(call->operation, bytes_of_string(name));
+}
+
+void kms_answer_change(struct kms_call *call, const Weir__RingKey *key)
+{
+    struct json *out = &call->answer;
+    bool is_deletion = is_operation(call, "ScheduleKeyDeletion");
+    json_object_begin(out, NULL);
+    if (is_operation(call, "CreateKey")) {
+        kms_describe_key(call, NULL, key);
+    } else if (is_deletion || is_operation(call, "CancelKeyDeletion") ||
+               is_operation(call, "RotateKeyOnDemand")) {
+        json_string(out, "KeyId", kms_arn(call, "key/", key->id));
+    }
+    if (is_deletion) {
+        json_string(out, "KeyState", state_of(key));
+        json_number(out, "DeletionDate", key->deletion_ms / 1000);
+        json_number(out, "PendingWindowInDays",
+                    (key->deletion_ms + DAY_MS / 2 - call->by.now_ms) / DAY_MS);
+    }
+    json_object_end(out);
+}
+
+/* ---- lists ---- */
+
+/* A key by its id, or by one of its aliases. */
+struct name {
+    const char *name, *id;
+};
+
+struct names {
+    struct arena *arena;
+    const char *after; /* only those behind it */
+    const char *only;  /* of the key with this id; NULL: of all */
+    bool are_aliases;
+    struct name *list; /* NULL: they are only counted */
+    size_t count;
+};
+
+static void add_names(const Weir__RingKey *key, void *context)
+{
+    struct names *names = context;
+    size_t count = names->are_aliases ? key->n_aliases : 1;
+    for (size_t i = 0; i < count && (names->only == NULL || strcmp(names->only, key->id) == 0);
+         i++) {
+        const char *name = names->are_aliases ? key->aliases[i] : key->id;
+        if (strcmp(name, names->after) > 0 && names->list != NULL) {
+            names->list[names->count] = (struct name){
+                .name = (const char *)arena_copy(names->arena, bytes_of_string(name)).data,
+                .id = (const char *)arena_copy(names->arena, bytes_of_string(key->id)).data};
+        }
+        names->count += strcmp(name, names->after) > 0;
+    }
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct name *)a)->name, ((const struct name *)b)->name);
+}
+
+static void write_name(struct kms_call *call, const struct name *one, bool is_alias)
+{
+    struct json *out = &call->answer;
+    json_object_begin(out, NULL);
+    if (is_alias) {
+        json_string(out, "AliasName", one->name);
+        json_string(out, "AliasArn", kms_arn(call, "", one->name));
+        json_string(out, "TargetKeyId", one->id);
+    } else {
+        json_string(out, "KeyId", one->id);
+        json_string(out, "KeyArn", kms_arn(call, "key/", one->id));
+    }
+    json_object_end(out);
+}
+
+static void write_page(struct kms_call *call, const struct value *input, struct names *names)
+{
+    const char *marker = value_text(call->arena, input, "Marker");
+    int64_t limit = value_int(input, "Limit", PAGE_DEFAULT);
+    if (limit < 1 || limit > PAGE_MAX) {
+        call->code = "ValidationException";
+        call->text = "Limit is 1 to 1000.";
+        return;
+    }
+    names->arena = call->arena;
+    names->after = marker == NULL ? "" : marker;
+    db_ring_each(call->db, add_names, names);
+    names->list = arena_take(call->arena, (names->count + 1) * sizeof(*names->list));
+    names->count = 0;
+    db_ring_each(call->db, add_names, names);
+    if (names->list == NULL || call->arena->failed) {
+        return;
+    }
+    qsort(names->list, names->count, sizeof(*names->list), by_name);
+    size_t count = names->count < (size_t)limit ? names->count : (size_t)limit;
+    json_array_begin(&call->answer, names->are_aliases ? "Aliases" : "Keys");
+    for (size_t i = 0; i < count; i++) {
+        write_name(call, &names->list[i], names->are_aliases);
+    }
+    json_array_end(&call->answer);
+    json_bool(&call->answer, "Truncated", count < names->count);
+    if (count < names->count) {
+        json_string(&call->answer, "NextMarker", names->list[count - 1].name);
+    }
+}
+
+void kms_list_keys(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    (void)key;
+    write_page(call, input, &(struct names){.are_aliases = false});
+}
+
+void kms_list_aliases(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    write_page(call, input,
+               &(struct names){.are_aliases = true, .only = key == NULL ? NULL : key->id});
+}

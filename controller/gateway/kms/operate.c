@@ -1,0 +1,337 @@
+/* Which operation a request is, whether its caller may ask for it, and the command that it becomes. */
+#include "base/cleanup.h"
+#include "controller/gateway/kms/answers.h"
+#include "lib/aws/tree.h"
+
+enum { ROTATION_DAYS = 365 };
+
+#define ACTION(NAME) WEIR__RING_CONTROL__ACTION__##NAME
+
+static bool refuse(struct kms_call *call, const char *code, struct bytes text)
+{
+    call->code = code;
+    call->text = text.data == NULL ? "" : (const char *)text.data;
+    return false;
+}
+
+const char *kms_code_of(enum status status)
+{
+    switch ((int)status) {
+    case STATUS_KEY_NOT_FOUND:
+        return "NotFoundException";
+    case STATUS_EXISTS:
+        return "AlreadyExistsException";
+    case STATUS_LIMIT:
+        return "LimitExceededException";
+    case STATUS_KEY_DISABLED:
+        return "DisabledException";
+    case STATUS_KEY_STATE:
+        return "KMSInvalidStateException";
+    case STATUS_INVALID:
+    case STATUS_VALIDATION:
+        return "ValidationException";
+    default:
+        return NULL;
+    }
+}
+
+/* ---- members ---- */
+
+/* NULL: refused. */
+static char *required(struct kms_call *call, const struct value *of, const char *name)
+{
+    const char *text = value_text(call->arena, of, name);
+    if (text == NULL) {
+        (void)refuse(call, "ValidationException",
+                     arena_format(call->arena, "%s is missing, or is not a text.", name));
+    }
+    return (char *)(uintptr_t)text;
+}
+
+/* The items of a list that need not be there; room for a pointer to each. NULL: refused. */
+static void *room_for(struct kms_call *call, const struct value *list)
+{
+    if (list != NULL && list->kind != VALUE_LIST) {
+        (void)refuse(call, "ValidationException", bytes_of_string("Tags come as a list."));
+        return NULL;
+    }
+    return arena_take(call->arena, (value_count(list) + (size_t)1) * sizeof(void *));
+}
+
+static bool take_days(struct kms_call *call, const struct value *input, const char *name,
+                      const uint32_t range[2], uint32_t *in_out)
+{
+    int64_t days = value_has(input, name) ? value_int(input, name, 0) : *in_out;
+    if (days < range[0] || days > range[1]) {
+        return refuse(call, "ValidationException",
+                      arena_format(call->arena, "%s is %u to %u.", name, range[0], range[1]));
+    }
+    *in_out = (uint32_t)days;
+    return true;
+}
+
+/* ---- commands: each fills in what is its own. False: refused. ---- */
+
+static bool tag(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
+{
+    const struct value *list = value_get(input, "Tags");
+    if ((change->tags = room_for(call, list)) == NULL) {
+        return false;
+    }
+    VALUE_FOR_EACH(item, list)
+    {
+        Weir__Tag *one = arena_take(call->arena, sizeof(*one));
+        if (one == NULL) {
+            return false;
+        }
+        weir__tag__init(one);
+        if ((one->key = required(call, item, "TagKey")) == NULL ||
+            (one->value = required(call, item, "TagValue")) == NULL) {
+            return false;
+        }
+        one->colon = strchr(one->key, ':') != NULL || strchr(one->value, ':') != NULL;
+        change->tags[change->n_tags++] = one;
+    }
+    call->by.request_tags = change->tags;
+    call->by.request_tag_count = change->n_tags;
+    return true;
+}
+
+static bool untag(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
+{
+    const struct value *list = value_get(input, "TagKeys");
+    struct bytes *keys = arena_take(call->arena, (value_count(list) + (size_t)1) * sizeof(*keys));
+    if (keys == NULL || (change->untag = room_for(call, list)) == NULL) {
+        return false;
+    }
+    VALUE_FOR_EACH(item, list)
+    {
+        struct bytes key = arena_copy(call->arena, value_own_bytes(item));
+        if (key.data == NULL) {
+            return false;
+        }
+        keys[change->n_untag] = bytes_of_string((const char *)key.data);
+        change->untag[change->n_untag++] = (char *)(uintptr_t)key.data;
+    }
+    call->by.tag_keys = keys;
+    call->by.tag_key_count = change->n_untag;
+    return true;
+}
+
+static bool describe(struct kms_call *call, const struct value *input,
+                     Weir__CmdRing__Change *change)
+{
+    change->sets_description = true;
+    return (call->command.description = required(call, input, "Description")) != NULL;
+}
+
+static bool create(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
+{
+    /* The only value that each may have; NULL: none. */
+    static const char *const fixed[][2] = {{"KeyUsage", "ENCRYPT_DECRYPT"},
+                                           {"KeySpec", "SYMMETRIC_DEFAULT"},
+                                           {"CustomerMasterKeySpec", "SYMMETRIC_DEFAULT"},
+                                           {"Origin", "AWS_KMS"},
+                                           {"Policy", NULL},
+                                           {"CustomKeyStoreId", NULL},
+                                           {"XksKeyId", NULL}};
+    const char *other = value_bool(input, "MultiRegion", false) ? "MultiRegion" : NULL;
+    for (size_t i = 0; i < sizeof(fixed) / sizeof(*fixed); i++) {
+        if (value_has(input, fixed[i][0]) &&
+            (fixed[i][1] == NULL || !value_is(input, fixed[i][0], fixed[i][1]))) {
+            other = fixed[i][0];
+        }
+    }
+    if (other != NULL) {
+        return refuse(
+            call, "UnsupportedOperationException",
+            arena_format(call->arena,
+                         "Leave out %s: keys of this cluster are symmetric and made by it, "
+                         "and only the policies of users and roles say who may use them.",
+                         other));
+    }
+    return (!value_has(input, "Description") || describe(call, input, change)) &&
+           tag(call, input, change);
+}
+
+static bool schedule(struct kms_call *call, const struct value *input,
+                     Weir__CmdRing__Change *change)
+{
+    (void)change;
+    call->days = RING_DAYS_MAX;
+    return take_days(call, input, "PendingWindowInDays",
+                     (const uint32_t[]){RING_DAYS_MIN, RING_DAYS_MAX}, &call->days);
+}
+
+static bool rotate_on(struct kms_call *call, const struct value *input,
+                      Weir__CmdRing__Change *change)
+{
+    change->sets_rotation = true;
+    change->rotation_days = ROTATION_DAYS;
+    return take_days(call, input, "RotationPeriodInDays",
+                     (const uint32_t[]){RING_ROTATION_DAYS_MIN, RING_ROTATION_DAYS_MAX},
+                     &change->rotation_days);
+}
+
+static bool rotate_off(struct kms_call *call, const struct value *input,
+                       Weir__CmdRing__Change *change)
+{
+    (void)call;
+    (void)input;
+    change->sets_rotation = true;
+    return true;
+}
+
+static bool alias(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
+{
+    (void)change;
+    return (call->command.alias = required(call, input, "AliasName")) != NULL;
+}
+
+static bool new_alias(struct kms_call *call, const struct value *input,
+                      Weir__CmdRing__Change *change)
+{
+    change->alias_is_new = true;
+    return alias(call, input, change);
+}
+
+/* ---- operations ---- */
+
+static const struct operation {
+    const char *name;
+    const char *key;   /* the member that names its key; NULL: it is about none */
+    kms_read_fn *read; /* NULL: it is a command */
+    Weir__RingControl__Action action;
+    bool (*fill)(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change);
+} operations[] = {
+    {"DescribeKey", "KeyId", .read = kms_describe_key},
+    {"GetKeyPolicy", "KeyId", .read = kms_get_policy},
+    {"GetKeyRotationStatus", "KeyId", .read = kms_get_rotation},
+    {"ListAliases", NULL, .read = kms_list_aliases},
+    {"ListKeys", NULL, .read = kms_list_keys},
+    {"ListResourceTags", "KeyId", .read = kms_list_tags},
+    {"CancelKeyDeletion", "KeyId", .action = ACTION(CANCEL_DELETION)},
+    {"CreateAlias", "TargetKeyId", .action = ACTION(ALIAS), .fill = new_alias},
+    {"CreateKey", NULL, .action = ACTION(CREATE), .fill = create},
+    {"DeleteAlias", "AliasName", .action = ACTION(UNALIAS), .fill = alias},
+    {"DisableKey", "KeyId", .action = ACTION(DISABLE)},
+    {"DisableKeyRotation", "KeyId", .fill = rotate_off},
+    {"EnableKey", "KeyId", .action = ACTION(ENABLE)},
+    {"EnableKeyRotation", "KeyId", .fill = rotate_on},
+    {"RotateKeyOnDemand", "KeyId", .action = ACTION(ROTATE)},
+    {"ScheduleKeyDeletion", "KeyId", .action = ACTION(DELETE), .fill = schedule},
+    {"TagResource", "KeyId", .fill = tag},
+    {"UntagResource", "KeyId", .fill = untag},
+    {"UpdateAlias", "TargetKeyId", .action = ACTION(ALIAS), .fill = alias},
+    {"UpdateKeyDescription", "KeyId", .fill = describe},
+};
+
+/* `key` is the resource, if that is a key that exists. */
+static bool is_allowed(struct kms_call *call, const char *operation, const char *resource,
+                       const Weir__RingKey *key)
+{
+    char text[RIGHTS_TEXT_BYTES];
+    struct rights_request request = call->by;
+    request.action = (const char *)arena_format(call->arena, "kms:%s", operation).data;
+    request.resource = resource;
+    request.resource_tags = key == NULL ? NULL : key->tags;
+    request.resource_tag_count = key == NULL ? 0 : key->n_tags;
+    if (call->arena->failed) {
+        return false;
+    }
+    struct iam_decision decision = rights_decide(call->rights, &request);
+    if (decision.is_allowed) {
+        return true;
+    }
+    rights_refusal(&request, &decision, text);
+    return refuse(call, "AccessDeniedException", arena_copy(call->arena, bytes_of_string(text)));
+}
+
+static bool refuse_unknown(struct kms_call *call, const char *name)
+{
+    return refuse(call, "NotFoundException",
+                  arena_format(call->arena, "The key ring has no %.300s.", name));
+}
+
+/* The key that `name` means, if the caller may do this to it. *out is the caller's to free. */
+static bool take_key(struct kms_call *call, const char *operation, const char *name,
+                     Weir__RingKey **out)
+{
+    *out = ring_find(call->db, name);
+    const char *arn = *out != NULL                    ? kms_arn(call, "key/", (*out)->id)
+                      : strncmp(name, "arn:", 4) == 0 ? name
+                                                      : kms_arn(call, "key/", name);
+    return is_allowed(call, operation, arn, *out) && (*out != NULL || refuse_unknown(call, name));
+}
+
+/* What an operation needs beside the right to its key. */
+static bool may_do_the_rest(struct kms_call *call, const struct operation *op)
+{
+    const Weir__CmdRing *command = &call->command;
+    AUTO(ring_key_free) Weir__RingKey *former = NULL;
+    if (op->action == ACTION(CREATE)) {
+        return command->change->n_tags == 0 || is_allowed(call, "TagResource", "*", NULL);
+    }
+    if (op->action != ACTION(ALIAS) && op->action != ACTION(UNALIAS)) {
+        return true;
+    }
+    bool is_moved = op->action == ACTION(ALIAS) && !command->change->alias_is_new;
+    return is_allowed(call, op->name, kms_arn(call, "", command->alias), NULL) &&
+           (!is_moved || take_key(call, op->name, command->alias, &former));
+}
+
+static void operate(struct kms_call *call, const struct operation *op, const struct value *input)
+{
+    AUTO(ring_key_free) Weir__RingKey *key = NULL;
+    Weir__CmdRing__Change *change = arena_take(call->arena, sizeof(*change));
+    const char *name = op->key == NULL ? NULL : required(call, input, op->key);
+    if (change == NULL || (op->key != NULL && name == NULL)) {
+        return;
+    }
+    weir__cmd_ring__init(&call->command);
+    weir__cmd_ring__change__init(change);
+    call->command.action = op->action;
+    call->command.change = change;
+    if ((op->fill != NULL && !op->fill(call, input, change)) ||
+        !(name == NULL ? is_allowed(call, op->name, "*", NULL)
+                       : take_key(call, op->name, name, &key)) ||
+        !may_do_the_rest(call, op)) {
+        return;
+    }
+    if (op->read == NULL) {
+        struct bytes id = arena_copy(call->arena, bytes_of_string(key == NULL ? "" : key->id));
+        call->command.key = (char *)(uintptr_t)id.data;
+        call->has_command = true;
+        return;
+    }
+    name = key == NULL ? value_text(call->arena, input, "KeyId") : NULL; /* of ListAliases */
+    if (name != NULL && (key = ring_find(call->db, name)) == NULL) {
+        (void)refuse_unknown(call, name);
+        return;
+    }
+    json_object_begin(&call->answer, NULL);
+    op->read(call, input, key);
+    json_object_end(&call->answer);
+}
+
+void kms_operate(struct kms_call *call, struct bytes body)
+{
+    const struct value *input = NULL;
+    if (tree_read(call->arena, body.size == 0 ? bytes_of_string("{}") : body, &input) !=
+        STATUS_OK) {
+        (void)refuse(call, "SerializationException",
+                     bytes_of_string("The body is no JSON object."));
+        return;
+    }
+    for (size_t i = 0; i < sizeof(operations) / sizeof(*operations); i++) {
+        if (bytes_equal(call->operation, bytes_of_string(operations[i].name))) {
+            operate(call, &operations[i], input);
+            return;
+        }
+    }
+    (void)refuse(
+        call, "UnsupportedOperationException",
+        bytes_of_string("This cluster manages the keys of its streams, with their aliases, "
+                        "tags and rotation. It encrypts nothing else, and has no grants or "
+                        "policies of keys."));
+}

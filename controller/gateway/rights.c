@@ -1,0 +1,559 @@
+/* GET_RIGHTS: users and policies, for brokers. RIGHTS_CONTROL: operations of IAM, for weirctl. */
+#include "controller/gateway/rights.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/cleanup.h"
+#include "controller/gateway/requests.h"
+#include "controller/secret/secret.h"
+
+#define PURPOSE_ACCESS_KEY "access key"
+#define NAMESPACE          "https://iam.amazonaws.com/doc/2010-05-08/"
+
+/* ---- brokers ---- */
+
+enum { PART_BYTES = 1024 * 1024, PART_ROWS = 4096 };
+
+struct part {
+    struct session_call *call;
+    Weir__RightsRows message;
+    Weir__RightsRow *row[PART_ROWS];
+    size_t bytes;
+};
+
+static void send_part(struct part *part, bool is_last)
+{
+    struct session_payload payload = {.body = &part->message.base};
+    part->message.partial = !is_last;
+    if (is_last) {
+        session_reply(part->call, payload);
+    } else {
+        status_ignore(session_reply_more(part->call, payload), "the broker asks again");
+    }
+    part->message.n_rows = 0;
+    part->message.full = false;
+    part->bytes = 0;
+}
+
+/* Only what is in force: of a policy its first version. */
+static Weir__RightsRow *copy_for_brokers(const Weir__RightsRow *row, size_t *out_bytes)
+{
+    Weir__RightsRow shorter = *row;
+    if (row->kind == WEIR__RIGHTS_ROW__KIND__POLICY && row->n_documents > 1) {
+        shorter.n_documents = 1;
+    }
+    AUTO(free_pointer) uint8_t *packed = malloc(weir__rights_row__get_packed_size(&shorter) + 1);
+    *out_bytes = packed == NULL ? 0 : weir__rights_row__pack(&shorter, packed);
+    return packed == NULL ? NULL : weir__rights_row__unpack(NULL, *out_bytes, packed);
+}
+
+static void add_to_part(const Weir__RightsRow *row, void *context)
+{
+    struct part *part = context;
+    size_t bytes = 0;
+    Weir__RightsRow *copy = copy_for_brokers(row, &bytes);
+    if (copy == NULL) {
+        part->message.version = 0; /* it asks again */
+        return;
+    }
+    if (part->bytes + bytes > PART_BYTES || part->message.n_rows == PART_ROWS) {
+        Weir__RightsRow **rows = part->message.rows;
+        size_t count = part->message.n_rows;
+        send_part(part, false);
+        for (size_t i = 0; i < count; i++) {
+            weir__rights_row__free_unpacked(rows[i], NULL);
+        }
+    }
+    part->row[part->message.n_rows++] = copy;
+    part->bytes += bytes;
+}
+
+void handle_get_rights(struct controller *c, struct session_call *call, Weir__GetRights *in)
+{
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    bool is_full = in->version > settings->rights_version || in->version < settings->rights_since;
+    AUTO(free_pointer) struct part *part = calloc(1, sizeof(*part));
+    if (part == NULL) {
+        reply_no_memory(call);
+        return;
+    }
+    part->call = call;
+    weir__rights_rows__init(&part->message);
+    part->message.version = settings->rights_version;
+    part->message.full = is_full || in->version == 0;
+    part->message.rows = part->row;
+    db_rights_each(c->db, is_full ? 0 : in->version, add_to_part, part);
+    size_t count = part->message.n_rows;
+    send_part(part, true);
+    for (size_t i = 0; i < count; i++) {
+        weir__rights_row__free_unpacked(part->row[i], NULL);
+    }
+}
+
+/* ---- answers ---- */
+
+/* An operation whose command is on its way. */
+struct under_way {
+    struct rights_wait wait;
+    struct pipeline_request request;
+    struct controller *c;
+    struct session_call *call;
+    struct buf body;
+    char operation[64], id[40];
+    bool is_json, makes_key;
+};
+
+static void reply_body(struct session_call *call, uint16_t status, struct bytes body)
+{
+    Weir__RightsAnswer answer = WEIR__RIGHTS_ANSWER__INIT;
+    answer.status = status;
+    answer.body = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)body.data, .len = body.size};
+    reply_message(call, &answer.base);
+}
+
+static void refuse(struct session_call *call, const char *id, uint16_t status, const char *code,
+                   const char *text)
+{
+    struct buf body = {0};
+    struct json json = {0};
+    if (id != NULL) {
+        const struct aws_fault fault = {
+            .code = code, .text = bytes_of_string(text), .http = status};
+        status_ignore(aws_fault_encode(AWS_QUERY, NULL, &fault, id, &body),
+                      "the status says enough");
+    } else {
+        json_object_begin(&json, NULL);
+        json_string(&json, "Code", code);
+        json_string(&json, "Message", text);
+        json_object_end(&json);
+        body = json.out;
+    }
+    reply_body(call, status, buf_bytes(&body));
+    buf_release(&body);
+}
+
+/* The operation's result with what belongs around it. False: out of memory. */
+static bool wrap(struct answer *answer, const char *operation, const char *id, struct buf *out)
+{
+    if (answer->is_json) {
+        *out = answer->json.out;
+        answer->json.out = (struct buf){0};
+        return !answer->json.failed;
+    }
+    char head[256], tail[320];
+    int before = snprintf(head, sizeof(head), "<%sResponse xmlns=\"" NAMESPACE "\"><%sResult>",
+                          operation, operation);
+    int after = snprintf(tail, sizeof(tail),
+                         "</%sResult><ResponseMetadata><RequestId>%s</RequestId>"
+                         "</ResponseMetadata></%sResponse>",
+                         operation, id, operation);
+    return !answer->failed && buf_append(out, head, (size_t)before) == STATUS_OK &&
+           (answer->xml.size == 0 ||
+            buf_append(out, answer->xml.data, answer->xml.size) == STATUS_OK) &&
+           buf_append(out, tail, (size_t)after) == STATUS_OK;
+}
+
+static void under_way_free(struct under_way *u)
+{
+    if (u->body.data != NULL) {
+        secret_wipe(u->body.data, u->body.size);
+    }
+    buf_release(&u->body);
+    free(u);
+}
+
+/* Every broker has it. */
+static void confirmed(struct controller *c, struct rights_wait *wait, uint32_t late)
+{
+    struct under_way *u = CONTAINER_OF(wait, struct under_way, wait);
+    (void)c;
+    (void)late;
+    reply_body(u->call, 200, buf_bytes(&u->body));
+    under_way_free(u);
+}
+
+/* ---- access keys ---- */
+
+static void free_created(Weir__CmdKeyCreate **created)
+{
+    weir__cmd_key_create__free_unpacked(*created, NULL);
+}
+
+/* The secret is told once, in the answer to its creation. */
+static bool tell_key(struct under_way *u, struct bytes result)
+{
+    AUTO(free_created)
+    Weir__CmdKeyCreate *made = weir__cmd_key_create__unpack(NULL, result.size, result.data);
+    uint8_t secret[SECRET_PLAIN_MAX + 1];
+    size_t size = 0;
+    struct db_key row = {0};
+    if (made == NULL ||
+        secret_open(u->c->options.secrets, PURPOSE_ACCESS_KEY, made->id,
+                    bytes_of(made->sealed.data, made->sealed.len), secret, &size) != STATUS_OK) {
+        return false;
+    }
+    secret[size] = '\0';
+    (void)db_key_get(u->c->db, made->id, &row);
+    struct answer answer = {.is_json = u->is_json};
+    if (u->is_json) {
+        answer_object(&answer, NULL);
+    }
+    answer_object(&answer, "AccessKey");
+    answer_text(&answer, "UserName", made->name);
+    answer_text(&answer, "AccessKeyId", made->id);
+    answer_text(&answer, "Status", "Active");
+    answer_text(&answer, "SecretAccessKey", (const char *)secret);
+    answer_time(&answer, "CreateDate", row.created_ms);
+    answer_end(&answer);
+    if (u->is_json) {
+        answer_end(&answer);
+    }
+    secret_wipe(secret, sizeof(secret));
+    bool is_good = wrap(&answer, u->operation, u->id, &u->body);
+    if (answer.xml.data != NULL) {
+        secret_wipe(answer.xml.data, answer.xml.size);
+    }
+    answer_release(&answer);
+    return is_good;
+}
+
+/* ---- commands ---- */
+
+static void committed(struct pipeline_request *request, const struct db_result *result)
+{
+    struct under_way *u = CONTAINER_OF(request, struct under_way, request);
+    const char *id = u->is_json ? NULL : u->id;
+    if (result->status == STATUS_OK) {
+        bool is_good = u->makes_key
+                           ? tell_key(u, buf_bytes(&result->body))
+                           : u->body.size > 0 || buf_append(&u->body, result->body.data,
+                                                            result->body.size) == STATUS_OK;
+        if (is_good) {
+            rights_wait(u->c, &u->wait, confirmed);
+            return;
+        }
+        refuse(u->call, id, 500, "ServiceFailure",
+               "The answer cannot be made: see the keys' list.");
+    } else if (result->status == STATUS_NOT_ACTIVE) {
+        reply_not_active(u->c, u->call);
+    } else if (result->status == STATUS_BUSY) { /* brokers and libweir ask again by themselves */
+        session_reply_error(u->call, STATUS_BUSY, NULL, "%s", result->text);
+    } else if (result->status == STATUS_UNCERTAIN) {
+        refuse(u->call, id, 503, "ServiceUnavailable",
+               result->text[0] != '\0' ? result->text : status_text(result->status));
+    } else {
+        refuse(u->call, id, result->status == STATUS_LIMIT ? 409 : 400,
+               result->status == STATUS_LIMIT ? "LimitExceeded" : "InvalidInput", result->text);
+    }
+    under_way_free(u);
+}
+
+/* Fills the command of a change of a key. False: it is refused. */
+static bool key_command(struct controller *c, const struct rights_ask *ask, struct iam_call *call,
+                        Weir__Command *out)
+{
+    char key_id[SECRET_ACCESS_KEY_TEXT + 1], secret[SECRET_ACCESS_SECRET_TEXT + 1];
+    if (c->options.secrets == NULL) {
+        refuse(ask->call, ask->id, 400, "InvalidInput",
+               "this cluster has no cluster key: set cluster-key-file on every controller");
+        return false;
+    }
+    if (call->key_change != IAM_KEY_CREATE) {
+        Weir__CmdKeyEnable *enable = arena_take(ask->arena, sizeof(*enable));
+        Weir__CmdKeyDelete *delete = arena_take(ask->arena, sizeof(*delete));
+        if (enable == NULL || delete == NULL) {
+            reply_no_memory(ask->call);
+            return false;
+        }
+        weir__cmd_key_enable__init(enable);
+        weir__cmd_key_delete__init(delete);
+        enable->id = delete->id = (char *)(uintptr_t)call->key_id;
+        enable->enabled = call->key_change == IAM_KEY_ENABLE;
+        *out = call->key_change == IAM_KEY_DELETE ? COMMAND(KEY_DELETE, key_delete, delete)
+                                                  : COMMAND(KEY_ENABLE, key_enable, enable);
+        return true;
+    }
+    Weir__CmdKeyCreate *made = arena_take(ask->arena, sizeof(*made));
+    uint8_t *sealed = arena_take(ask->arena, SECRET_SEALED_MAX);
+    size_t size = 0;
+    if (made == NULL || sealed == NULL || secret_access_key(key_id, secret) != STATUS_OK ||
+        secret_seal(c->options.secrets, PURPOSE_ACCESS_KEY, key_id,
+                    bytes_of(secret, SECRET_ACCESS_SECRET_TEXT), sealed, &size) != STATUS_OK) {
+        reply_no_memory(ask->call);
+        return false;
+    }
+    secret_wipe(secret, sizeof(secret));
+    weir__cmd_key_create__init(made);
+    made->id = (char *)(uintptr_t)arena_copy(ask->arena, bytes_of_string(key_id)).data;
+    made->name = (char *)(uintptr_t)call->key_user;
+    made->needs_user = true;
+    made->sealed = (ProtobufCBinaryData){.data = sealed, .len = size};
+    *out = COMMAND(KEY_CREATE, key_create, made);
+    if (ask->arena->failed) {
+        reply_no_memory(ask->call);
+    }
+    return !ask->arena->failed;
+}
+
+static void submit(struct controller *c, const struct rights_ask *ask, struct iam_call *call,
+                   struct under_way *u)
+{
+    Weir__CmdRights change = WEIR__CMD_RIGHTS__INIT;
+    Weir__Command command = COMMAND(RIGHTS, rights, &change);
+    change.version = rights_version(call->rights);
+    change.rows = call->rows;
+    change.n_rows = call->row_count;
+    change.answer = (ProtobufCBinaryData){.data = u->body.data, .len = u->body.size};
+    if (call->key_change != IAM_KEY_NONE && !key_command(c, ask, call, &command)) {
+        under_way_free(u);
+        return;
+    }
+    command.request = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)ask->token.data,
+                                            .len = ask->token.size};
+    command_sign(c, &command);
+    enum status status = command_submit(c, &command, 1, &u->request, committed);
+    if (status != STATUS_OK) {
+        refuse(ask->call, ask->id, 503, "ServiceUnavailable", status_text(status));
+        under_way_free(u);
+    }
+}
+
+/* ---- operations ---- */
+
+enum { OVERTAKEN_MAX = 1000 };
+
+struct key_list {
+    struct arena *arena;
+    struct iam_access_key *keys;
+    size_t count, most;
+};
+
+static void add_key(const struct db_key *key, void *context)
+{
+    struct key_list *list = context;
+    if (list->keys != NULL && list->count < list->most) {
+        list->keys[list->count++] = (struct iam_access_key){
+            .id = (const char *)arena_copy(list->arena, bytes_of_string(key->id)).data,
+            .name = (const char *)arena_copy(list->arena, bytes_of_string(key->name)).data,
+            .enabled = key->enabled,
+            .created_ms = key->created_ms};
+    }
+}
+
+/* ---- policies of streams ---- */
+
+struct shared_list {
+    struct controller *c;
+    struct arena *arena;
+    struct iam_shared *shared;
+    size_t count, capacity;
+};
+
+/* Those that were deleted are stored as a blank. */
+static void add_shared(struct shared_list *list, const char *stream, const Weir__Consumer *consumer,
+                       const char *policy, bool binds)
+{
+    const Weir__ClusterSettings *settings = watch_settings(list->c->watch);
+    if (policy[0] == '\0' || strcmp(policy, " ") == 0) {
+        return;
+    }
+    if (list->count == list->capacity) {
+        size_t capacity = 2 * list->capacity + 16;
+        struct iam_shared *grown = arena_take(list->arena, capacity * sizeof(*grown));
+        if (grown == NULL) {
+            return;
+        }
+        if (list->count > 0) {
+            memcpy(grown, list->shared, list->count * sizeof(*grown));
+        }
+        list->shared = grown;
+        list->capacity = capacity;
+    }
+    struct bytes arn = arena_format(
+        list->arena, "arn:aws:kinesis:%s:%s:stream/%s%s%s", settings->region, settings->account_id,
+        stream, consumer == NULL ? "" : "/consumer/", consumer == NULL ? "" : consumer->name);
+    list->shared[list->count++] = (struct iam_shared){
+        .arn = arn.data == NULL ? "" : (const char *)arn.data,
+        .text = (const char *)arena_copy(list->arena, bytes_of_string(policy)).data,
+        .binds = binds};
+}
+
+static void add_stream(const struct db_stream *stream, void *context)
+{
+    struct shared_list *list = context;
+    Weir__StreamAttributes *a = db_attributes_get(list->c->db, stream->id);
+    if (a != NULL) {
+        add_shared(list, stream->name, NULL, a->policy, a->policy_binds);
+        for (size_t i = 0; i < a->n_consumers; i++) {
+            const Weir__Consumer *consumer = a->consumers[i];
+            add_shared(list, stream->name, consumer, consumer->policy, consumer->policy_binds);
+        }
+    }
+    weir__stream_attributes__free_unpacked(a, NULL);
+}
+
+/* A command that another change came before is found out again, under the next id. */
+static void skip_overtaken(struct controller *c, uint8_t token[DB_REQUEST_BYTES])
+{
+    for (int i = 0; i < OVERTAKEN_MAX; i++) {
+        struct db_result result = {0};
+        bool is_overtaken = db_request_get(c->db, token, &result) && result.status == STATUS_BUSY;
+        buf_release(&result.body);
+        if (!is_overtaken) {
+            return;
+        }
+        put_u64(token, get_u64(token) + 1);
+    }
+}
+
+static bool is_answered_before(struct controller *c, const struct rights_ask *ask)
+{
+    struct db_result result = {0};
+    bool is_there = ask->token.size == DB_REQUEST_BYTES &&
+                    db_request_get(c->db, ask->token.data, &result) && result.status == STATUS_OK &&
+                    result.body.size > 0;
+    uint8_t first = is_there ? result.body.data[0] : 0;
+    if (first == '<' || first == '{') { /* no key's: those are sealed */
+        reply_body(ask->call, 200, buf_bytes(&result.body));
+    } else {
+        is_there = false;
+    }
+    buf_release(&result.body);
+    return is_there;
+}
+
+static struct under_way *under_way_new(struct controller *c, const struct rights_ask *ask,
+                                       const struct iam_call *call)
+{
+    struct under_way *u = calloc(1, sizeof(*u));
+    if (u != NULL) {
+        u->c = c;
+        u->call = ask->call;
+        u->is_json = ask->id == NULL;
+        u->makes_key = call->key_change == IAM_KEY_CREATE;
+        (void)snprintf(u->operation, sizeof(u->operation), "%.*s", PRINT_BYTES(ask->operation));
+        (void)snprintf(u->id, sizeof(u->id), "%s", ask->id == NULL ? "" : ask->id);
+    }
+    return u;
+}
+
+static void run(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
+{
+    if (call->answer.is_json) {
+        answer_object(&call->answer, NULL);
+    }
+    iam_operate(call, ask->operation);
+    if (call->http != 0) {
+        refuse(ask->call, ask->id, call->http, call->code, call->text);
+        return;
+    }
+    if (call->answer.is_json) {
+        answer_end(&call->answer);
+    }
+    struct under_way *u = under_way_new(c, ask, call);
+    if (u == NULL || !wrap(&call->answer, u->operation, u->id, &u->body)) {
+        reply_no_memory(ask->call);
+        if (u != NULL) {
+            under_way_free(u);
+        }
+    } else if (call->row_count > 0 || call->key_change != IAM_KEY_NONE) {
+        if (u->makes_key) {
+            buf_release(&u->body); /* it is told when it is made */
+        }
+        submit(c, ask, call, u);
+    } else {
+        reply_body(ask->call, 200, buf_bytes(&u->body));
+        under_way_free(u);
+    }
+}
+
+void rights_ask(struct controller *c, const struct rights_ask *ask)
+{
+    char why[GATE_TEXT_BYTES];
+    struct rights *rights = rights_now(c);
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    if (rights_version(rights) == 0) {
+        (void)rights_are_held_back(c, why);
+        if (ask->id == NULL) {
+            session_reply_error(ask->call, STATUS_BUSY, NULL, "%s", why); /* weirctl comes again */
+        } else {
+            refuse(ask->call, ask->id, 503, "ServiceUnavailable", why);
+        }
+        return;
+    }
+    if (is_answered_before(c, ask)) {
+        return;
+    }
+    struct key_list list = {.arena = ask->arena, .most = db_key_count(c->db)};
+    list.keys = arena_take(ask->arena, (list.most + 1) * sizeof(*list.keys));
+    db_key_each(c->db, add_key, &list);
+    struct iam_call call = {.arena = ask->arena,
+                            .rights = rights,
+                            .by = ask->by,
+                            .form = ask->form,
+                            .keys = list.keys,
+                            .key_count = list.count,
+                            .answer = {.is_json = ask->id == NULL}};
+    struct shared_list shared = {.c = c, .arena = ask->arena};
+    if (bytes_equal(ask->operation, bytes_of_string("CheckPolicies"))) {
+        db_stream_each(c->db, add_stream, &shared);
+        call.shared = shared.shared;
+        call.shared_count = shared.count;
+    }
+    call.by.id = ask->id;
+    call.by.account = settings->account_id;
+    call.by.region = settings->region;
+    call.by.now_ms = controller_clock_ms(c);
+    if (ask->arena->failed || secret_random(call.random, sizeof(call.random)) != STATUS_OK) {
+        reply_no_memory(ask->call);
+        return;
+    }
+    run(c, ask, &call);
+    answer_release(&call.answer);
+}
+
+void handle_rights_control(struct controller *c, struct session_call *call, Weir__RightsControl *in)
+{
+    struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    struct form form;
+    bool is_root = call->caller.role == RPC_ROLE_ADMIN;
+    if (in->request.len == DB_REQUEST_BYTES) {
+        skip_overtaken(c, in->request.data);
+    }
+    if (form_parse(bytes_of(in->form.data, in->form.len), &arena, &form) != STATUS_OK) {
+        reply_malformed(call);
+    } else {
+        const struct rights_ask ask = {
+            .call = call,
+            .by = {.caller = is_root ? (struct rights_caller){.kind = RIGHTS_ROOT, .name = ""}
+                                     : rights_certificate(rights_now(c), call->caller.name),
+                   .is_secure = true},
+            .form = &form,
+            .operation = form_get(&form, "Action"),
+            .token = bytes_of(in->request.data, in->request.len),
+            .arena = &arena};
+        rights_ask(c, &ask);
+    }
+    arena_release(&arena);
+}
+
+void iam_requested(struct aws_request *r)
+{
+    uint8_t token[DB_REQUEST_BYTES];
+    const struct rights_ask ask = {.call = r->call,
+                                   .by = aws_rights_request(r),
+                                   .form = &r->form,
+                                   .operation = r->operation,
+                                   .id = r->id,
+                                   .token = bytes_of(token, sizeof(token)),
+                                   .arena = &r->arena};
+    if (r->protocol != AWS_QUERY) {
+        aws_refuse(r, 400, "InvalidAction", "IAM is asked with forms.");
+    } else if (!aws_request_token(r, token)) {
+        aws_refuse(r, 500, "InternalFailure", "The controller is out of memory.");
+    } else {
+        skip_overtaken(r->c, token);
+        rights_ask(r->c, &ask);
+    }
+}

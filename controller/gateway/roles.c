@@ -1,0 +1,264 @@
+#include "controller/gateway/roles.h"
+
+#include <stdio.h>
+
+#include "controller/gateway/iam/iam.h"
+#include "controller/secret/secret.h"
+#include "lib/aws/api_time.h"
+#include "lib/aws/role_token.h"
+
+enum {
+    MESSAGE_MAX = 3 * 1024,     /* clients send it with each request */
+    AROUND_MS = 15 * 60 * 1000, /* how far clients' clocks may be off */
+};
+
+#define SIGNING "signing sessions of roles"
+#define OPENING "keys for sessions of roles"
+#define SECRETS "secrets of sessions of roles"
+
+/* ---- what follows from the cluster key ---- */
+
+enum status role_verifiers_make(const struct controller *c, struct role_verifiers *out,
+                                Weir__SigningKeys *reply)
+{
+    enum status status = STATUS_OK;
+    reply->sessions = out->sessions;
+    for (size_t i = 0; i < SECRET_RING_MAX && status == STATUS_OK; i++) {
+        Weir__SigningKeys__Session *session = &out->session[i];
+        uint8_t seed[SECRET_KEY_BYTES];
+        weir__signing_keys__session__init(session);
+        status = secret_derive(c->options.secrets, i, SIGNING, &session->id, seed);
+        if (status == STATUS_OK) {
+            status = role_token_public(seed, out->verifying[i]);
+        }
+        if (status == STATUS_OK) {
+            status = secret_derive(c->options.secrets, i, OPENING, &session->id, out->opening[i]);
+        }
+        if (status == STATUS_OK) {
+            session->verifying =
+                (ProtobufCBinaryData){.data = out->verifying[i], .len = SECRET_KEY_BYTES};
+            session->opening =
+                (ProtobufCBinaryData){.data = out->opening[i], .len = SECRET_KEY_BYTES};
+            out->sessions[i] = session;
+            reply->n_sessions = i + 1;
+        }
+        secret_wipe(seed, sizeof(seed));
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* The secret is the access key's, as the cluster key has it. */
+static enum status make_secret(const struct controller *c, size_t at, const char *access_key,
+                               char out[TEMPORARY_SECRET_BYTES])
+{
+    uint8_t key[SECRET_KEY_BYTES];
+    uint32_t id;
+    enum status status = secret_derive(c->options.secrets, at, SECRETS, &id, key);
+    status = status == STATUS_OK ? session_secret(key, bytes_of_string(access_key), out) : status;
+    secret_wipe(key, sizeof(key));
+    return status;
+}
+
+/* ---- checking ---- */
+
+/* Which key of the ring it was signed with. DENIED: none. */
+static enum status find_signer(const struct controller *c, struct bytes message, uint32_t id,
+                               size_t *out)
+{
+    uint8_t seed[SECRET_KEY_BYTES], verifying[SECRET_KEY_BYTES];
+    uint32_t one;
+    enum status status = STATUS_OK;
+    for (size_t i = 0; status == STATUS_OK; i++) {
+        status = secret_derive(c->options.secrets, i, SIGNING, &one, seed);
+        if (status == STATUS_OK && one == id) {
+            status = role_token_public(seed, verifying);
+            secret_wipe(seed, sizeof(seed));
+            *out = i;
+            return status == STATUS_OK ? role_token_verify(message, verifying) : status;
+        }
+        secret_wipe(seed, sizeof(seed));
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_DENIED : status;
+}
+
+static enum sigv4_key check(const struct controller *c, struct bytes message,
+                            const Weir__RoleSession *session, const char *access_key,
+                            char secret[TEMPORARY_SECRET_BYTES])
+{
+    size_t at = 0;
+    enum status status = find_signer(c, message, session->key, &at);
+    if (status == STATUS_OK && strcmp(session->access_key, access_key) != 0) {
+        status = STATUS_DENIED;
+    }
+    if (status == STATUS_OK && session->expires_ms <= controller_clock_ms(c)) {
+        return SIGV4_KEY_EXPIRED;
+    }
+    status = status == STATUS_OK ? make_secret(c, at, access_key, secret) : status;
+    return status == STATUS_OK       ? SIGV4_KEY_FOUND
+           : status == STATUS_DENIED ? SIGV4_KEY_UNKNOWN
+                                     : SIGV4_KEY_UNAVAILABLE;
+}
+
+enum sigv4_key role_signing_key(const struct controller *c, const char *access_key,
+                                const char *date, const char *service, struct bytes token,
+                                uint8_t out[SIGNING_KEY_BYTES],
+                                char principal[SIGV4_PRINCIPAL_BYTES])
+{
+    struct arena arena = {.limit = (size_t)4 * ROLE_TOKEN_TEXT_MAX};
+    struct bytes message = {0};
+    char secret[TEMPORARY_SECRET_BYTES];
+    enum sigv4_key found = SIGV4_KEY_UNKNOWN;
+    Weir__RoleSession *session = role_token_read(token, &arena, &message) == STATUS_OK
+                                     ? weir__role_session__unpack(NULL, message.size, message.data)
+                                     : NULL;
+    if (session != NULL) {
+        found = check(c, message, session, access_key, secret);
+        (void)snprintf(principal, SIGV4_PRINCIPAL_BYTES, "%.64s/%.64s", session->role,
+                       session->name);
+    }
+    if (found == SIGV4_KEY_FOUND &&
+        signing_key_derive(bytes_of_string(secret), date, watch_settings(c->watch)->region, service,
+                           out) != STATUS_OK) {
+        found = SIGV4_KEY_UNAVAILABLE;
+    }
+    secret_wipe(secret, sizeof(secret));
+    weir__role_session__free_unpacked(session, NULL);
+    arena_release(&arena);
+    return found;
+}
+
+/* ---- making ---- */
+
+/* What brokers need of the secret: the keys of its days, for their services. */
+static enum status seal_keys(const struct controller *c, const Weir__RoleSession *session,
+                             const char *secret, uint8_t out[ROLE_KEYS_SEALED_BYTES])
+{
+    struct role_keys keys = {0};
+    uint8_t opening[SECRET_KEY_BYTES], nonce[12];
+    uint32_t id;
+    const uint64_t ends_ms[ROLE_TOKEN_DAYS] = {session->issued_ms - AROUND_MS,
+                                               session->expires_ms + AROUND_MS};
+    enum status status = secret_random(nonce, sizeof(nonce));
+    for (size_t d = 0; d < ROLE_TOKEN_DAYS; d++) {
+        sigv4_date(ends_ms[d], keys.day[d].date);
+        for (size_t s = 0; s < SIGNING_SERVICES && status == STATUS_OK; s++) {
+            status = signing_key_derive(bytes_of_string(secret), keys.day[d].date,
+                                        watch_settings(c->watch)->region, signing_services[s],
+                                        keys.day[d].key[s]);
+        }
+    }
+    if (status == STATUS_OK) {
+        status = secret_derive(c->options.secrets, 0, OPENING, &id, opening);
+    }
+    if (status == STATUS_OK) {
+        status = role_keys_seal(opening, session->access_key, nonce, &keys, out);
+    }
+    secret_wipe(&keys, sizeof(keys));
+    secret_wipe(opening, sizeof(opening));
+    return status;
+}
+
+/* *out_text: the session token. */
+static enum status make_token(struct aws_request *r, Weir__RoleSession *session,
+                              char secret[TEMPORARY_SECRET_BYTES], struct bytes *out_text)
+{
+    uint8_t noise[TEMPORARY_NOISE_BYTES], seed[SECRET_KEY_BYTES];
+    char unused[SESSION_TOKEN_BYTES];
+    struct session_token named = {.owner = "-", .date = "-"};
+    uint8_t *sealed = arena_take(&r->arena, ROLE_KEYS_SEALED_BYTES);
+    enum status status = secret_random(noise, sizeof(noise));
+    if (sealed == NULL || status != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    session_token_make(&named, noise, unused); /* its access key's id is what is wanted */
+    session->access_key =
+        (char *)(uintptr_t)arena_copy(&r->arena, bytes_of_string(named.access_key)).data;
+    status = session->access_key == NULL
+                 ? STATUS_NO_MEMORY
+                 : secret_derive(r->c->options.secrets, 0, SIGNING, &session->key, seed);
+    status = status == STATUS_OK ? make_secret(r->c, 0, session->access_key, secret) : status;
+    status = status == STATUS_OK ? seal_keys(r->c, session, secret, sealed) : status;
+    session->signing_keys = (ProtobufCBinaryData){.data = sealed, .len = ROLE_KEYS_SEALED_BYTES};
+    if (status == STATUS_OK) {
+        size_t size = weir__role_session__get_packed_size(session);
+        uint8_t *packed = arena_take(&r->arena, size);
+        status = size > MESSAGE_MAX ? STATUS_LIMIT : packed == NULL ? STATUS_NO_MEMORY : STATUS_OK;
+        if (status == STATUS_OK) {
+            (void)weir__role_session__pack(session, packed);
+            status = role_token_sign(bytes_of(packed, size), seed, &r->arena, out_text);
+        }
+    }
+    secret_wipe(seed, sizeof(seed));
+    return status;
+}
+
+static void answer_session(struct aws_request *r, const Weir__RoleSession *session,
+                           const char *role_id, const char *secret, struct bytes token)
+{
+    struct answer answer = {0};
+    char arn[RIGHTS_ARN_BYTES];
+    const struct rights_caller caller = {
+        .kind = RIGHTS_SESSION, .name = session->role, .session = session->name};
+    rights_caller_arn(&caller, r->account, arn);
+    answer_object(&answer, "Credentials");
+    answer_text(&answer, "AccessKeyId", session->access_key);
+    answer_text(&answer, "SecretAccessKey", secret);
+    answer_text(&answer, "SessionToken", (const char *)token.data);
+    answer_time(&answer, "Expiration", session->expires_ms);
+    answer_end(&answer);
+    answer_object(&answer, "AssumedRoleUser");
+    answer_text(&answer, "AssumedRoleId",
+                (const char *)arena_format(&r->arena, "%s:%s", role_id, session->name).data);
+    answer_text(&answer, "Arn", arn);
+    answer_end(&answer);
+    answer_number(&answer, "PackedPolicySize",
+                  100 * weir__role_session__get_packed_size(session) / MESSAGE_MAX);
+    if (session->source[0] != '\0') {
+        answer_text(&answer, "SourceIdentity", session->source);
+    }
+    if (answer.failed) {
+        aws_refuse(r, 500, "InternalFailure", "The controller is out of memory.");
+    } else {
+        sts_answer(r, "AssumeRole", buf_bytes(&answer.xml));
+    }
+    if (answer.xml.data != NULL) {
+        secret_wipe(answer.xml.data, answer.xml.size);
+    }
+    answer_release(&answer);
+}
+
+void assume_role(struct aws_request *r)
+{
+    Weir__RoleSession session = WEIR__ROLE_SESSION__INIT;
+    char secret[TEMPORARY_SECRET_BYTES];
+    struct bytes token = {0};
+    struct iam_call call = {.arena = &r->arena,
+                            .rights = rights_now(r->c),
+                            .by = {.caller = r->who,
+                                   .source = r->source,
+                                   .door = r->door.id[0] == '\0' ? NULL : &r->door,
+                                   .is_secure = r->is_secure,
+                                   .user_agent = r->user_agent,
+                                   .id = r->id,
+                                   .account = r->account,
+                                   .region = r->region,
+                                   .now_ms = controller_clock_ms(r->c)},
+                            .form = &r->form};
+    iam_assume_role(&call, &session);
+    if (call.http != 0) {
+        aws_refuse(r, call.http, call.code, call.text);
+        return;
+    }
+    enum status status = make_token(r, &session, secret, &token);
+    if (status == STATUS_OK) {
+        const Weir__RightsRow *role =
+            rights_find(call.rights, WEIR__RIGHTS_ROW__KIND__ROLE, session.role);
+        answer_session(r, &session, role == NULL ? "" : role->id, secret, token);
+    } else if (status == STATUS_LIMIT) {
+        aws_refuse(r, 400, "PackedPolicyTooLarge",
+                   "Policies and tags of a session must be shorter: a token has at most 3 KiB.");
+    } else {
+        aws_refuse(r, 500, "InternalFailure", status_text(status));
+    }
+    secret_wipe(secret, sizeof(secret));
+}

@@ -1,0 +1,4 @@
+# Libraries that several programs share.
+foreach(folder IN ITEMS http process aws dynamodb iam delivery)
+    add_subdirectory(${folder})
+endforeach()

@@ -1,0 +1,9 @@
+/* JSON without a shape: what clients configure comes back as it was, whatever it is. Pure. */
+#pragma once
+
+#include "base/json.h"
+#include "lib/aws/value.h"
+
+/* Any JSON object as a tree. INVALID, NO_MEMORY. */
+NODISCARD enum status tree_read(struct arena *arena, struct bytes text, const struct value **out);
+void tree_write(struct json *json, const char *name, const struct value *value);

@@ -1,0 +1,37 @@
+#include "lib/delivery/name/date.h"
+
+bool date_is_leap(int64_t year)
+{
+    return (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
+}
+
+/* Years begin in March here, so that a leap day is the last of its year; an era is 400 of them. */
+enum { ERA_DAYS = 146097, ERA_YEARS = 400, DAYS_TO_1970 = 719468 };
+
+static int64_t floor_div(int64_t a, int64_t b)
+{
+    return a / b - (a % b != 0 && (a < 0) != (b < 0));
+}
+
+int64_t date_days(int64_t year, int month, int day)
+{
+    int64_t march_year = month <= 2 ? year - 1 : year;
+    int64_t era = floor_div(march_year, ERA_YEARS), in_era = march_year - era * ERA_YEARS;
+    int64_t in_year = (153 * ((int64_t)month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
+    return era * ERA_DAYS + in_era * 365 + in_era / 4 - in_era / 100 + in_year - DAYS_TO_1970;
+}
+
+struct date date_of_days(int64_t days)
+{
+    int64_t from = days + DAYS_TO_1970;
+    int64_t era = floor_div(from, ERA_DAYS), in_era = from - era * ERA_DAYS;
+    int64_t year = (in_era - in_era / 1460 + in_era / 36524 - in_era / 146096) / 365;
+    int64_t in_year = in_era - (365 * year + year / 4 - year / 100);
+    int64_t month = (5 * in_year + 2) / 153;
+    struct date date = {.day = (int)(in_year - (153 * month + 2) / 5 + 1),
+                        .month = (int)(month < 10 ? month + 3 : month - 9)};
+    date.year = year + era * ERA_YEARS + (date.month <= 2);
+    date.weekday = (int)((days % 7 + 11) % 7); /* 1 January 1970 was a Thursday */
+    date.day_of_year = (int)(days - date_days(date.year, 1, 1)) + 1;
+    return date;
+}

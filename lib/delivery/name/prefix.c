@@ -1,0 +1,214 @@
+#include "lib/delivery/name/prefix.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/rng.h"
+#include "lib/delivery/name/pattern.h"
+
+enum { RANDOM_CHARACTERS = 11 };
+
+enum kind { TEXT, TIMESTAMP, RANDOM_STRING, ERROR_TYPE, PARTITION_KEY };
+
+struct part {
+    enum kind kind;
+    struct bytes value; /* the text, the pattern, the key */
+};
+
+static bool is_text(struct bytes bytes, const char *text)
+{
+    return bytes_equal(bytes, bytes_of_string(text));
+}
+
+/* What stands between the braces. */
+static enum status parse_expression(struct bytes all, struct part *out, struct error *error)
+{
+    const uint8_t *colon = memchr(all.data, ':', all.size);
+    struct bytes space = colon == NULL ? all : bytes_of(all.data, (size_t)(colon - all.data));
+    struct bytes value =
+        colon == NULL ? bytes_of(NULL, 0) : bytes_of(colon + 1, all.size - space.size - 1);
+    out->value = value;
+    if (is_text(space, "timestamp")) {
+        out->kind = TIMESTAMP;
+        return value.size == 0 ? error_set(error, STATUS_INVALID, "!{timestamp:} needs a pattern")
+                               : pattern_check(value, error);
+    }
+    if (is_text(space, "firehose") && is_text(value, "random-string")) {
+        out->kind = RANDOM_STRING;
+        return STATUS_OK;
+    }
+    if (is_text(space, "firehose") && is_text(value, "error-output-type")) {
+        out->kind = ERROR_TYPE;
+        return STATUS_OK;
+    }
+    if ((is_text(space, "partitionKeyFromQuery") || is_text(space, "partitionKeyFromLambda")) &&
+        value.size > 0) {
+        out->kind = PARTITION_KEY;
+        return STATUS_OK;
+    }
+    return error_set(error, STATUS_INVALID,
+                     "The prefix has an expression that nobody knows: !{%.*s}. There are "
+                     "timestamp:PATTERN, firehose:random-string, firehose:error-output-type, "
+                     "partitionKeyFromQuery:KEY and partitionKeyFromLambda:KEY",
+                     (int)(all.size > 60 ? 60 : all.size), (const char *)all.data);
+}
+
+/* The next part of a prefix that is not at its end. */
+static enum status next_part(const char **at, struct part *out, struct error *error)
+{
+    const char *begin = strstr(*at, "!{");
+    if (begin != *at) {
+        size_t length = begin == NULL ? strlen(*at) : (size_t)(begin - *at);
+        *out = (struct part){.kind = TEXT, .value = bytes_of(*at, length)};
+        *at += length;
+        return STATUS_OK;
+    }
+    const char *end = strchr(begin, '}');
+    if (end == NULL) {
+        return error_set(error, STATUS_INVALID, "The prefix has an expression without its end: %s",
+                         begin);
+    }
+    *at = end + 1;
+    return parse_expression(bytes_of(begin + 2, (size_t)(end - begin - 2)), out, error);
+}
+
+static size_t count_of(const char *prefix, enum kind kind)
+{
+    size_t count = 0;
+    struct part part = {0};
+    while (*prefix != '\0' && next_part(&prefix, &part, NULL) == STATUS_OK) {
+        count += part.kind == kind;
+    }
+    return count;
+}
+
+bool prefix_has_expressions(const char *prefix)
+{
+    return strstr(prefix, "!{") != NULL;
+}
+
+size_t prefix_key_count(const char *prefix)
+{
+    return count_of(prefix, PARTITION_KEY);
+}
+
+enum status prefix_check(const char *prefix, const struct prefix_rules *rules, struct error *error)
+{
+    if (strlen(prefix) > PREFIX_BYTES_MAX) {
+        return error_set(error, STATUS_INVALID, "A prefix has at most %d bytes", PREFIX_BYTES_MAX);
+    }
+    const char *at = prefix;
+    while (*at != '\0') {
+        struct part part = {0};
+        enum status status = next_part(&at, &part, error);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        if (part.kind == ERROR_TYPE && !rules->is_error) {
+            return error_set(error, STATUS_INVALID,
+                             "!{firehose:error-output-type} belongs into the ErrorOutputPrefix");
+        }
+        if (part.kind == PARTITION_KEY && (rules->is_error || !rules->partitions)) {
+            return error_set(error, STATUS_INVALID,
+                             rules->is_error
+                                 ? "An ErrorOutputPrefix cannot have partition keys"
+                                 : "Dynamic Partitioning Namespaces can only be part of a prefix "
+                                   "expression when Dynamic Partitioning is enabled.");
+        }
+    }
+    if (rules->is_error && prefix_has_expressions(prefix) && count_of(prefix, ERROR_TYPE) == 0) {
+        return error_set(error, STATUS_INVALID,
+                         "An ErrorOutputPrefix with expressions needs "
+                         "!{firehose:error-output-type} among them");
+    }
+    if (rules->partitions && !rules->is_error && count_of(prefix, PARTITION_KEY) == 0) {
+        return error_set(error, STATUS_INVALID,
+                         "With dynamic partitioning the prefix needs a partition key: "
+                         "!{partitionKeyFromQuery:KEY}");
+    }
+    return STATUS_OK;
+}
+
+/* ---- evaluated ---- */
+
+static enum status write_random(const uint8_t *noise, uint64_t instance, struct buf *out)
+{
+    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    char text[RANDOM_CHARACTERS];
+    struct rng rng;
+    rng_init(&rng, get_u64(noise + 16) ^ (instance * 0x9e3779b97f4a7c15U));
+    for (size_t i = 0; i < sizeof(text); i++) {
+        text[i] = alphabet[rng_below(&rng, sizeof(alphabet) - 1)];
+    }
+    return buf_append(out, text, sizeof(text));
+}
+
+static bool only_dots(struct bytes value)
+{
+    return is_text(value, ".") || is_text(value, "..");
+}
+
+static enum status write_value(struct bytes value, struct buf *out)
+{
+    bool dots = only_dots(value);
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < value.size && status == STATUS_OK; i++) {
+        uint8_t byte = value.data[i];
+        bool encoded = byte < 0x20 || byte == 0x7f || strchr("/\\%", byte) != NULL || dots;
+        char code[4];
+        (void)snprintf(code, sizeof(code), "%%%02X", byte);
+        status = encoded ? buf_append(out, code, 3) : buf_append(out, &byte, 1);
+    }
+    return status;
+}
+
+static enum status write_key(struct bytes name, const struct prefix_facts *facts, struct buf *out)
+{
+    for (size_t i = 0; i < facts->key_count; i++) {
+        if (is_text(name, facts->keys[i].name)) {
+            return write_value(facts->keys[i].value, out);
+        }
+    }
+    return STATUS_NOT_FOUND;
+}
+
+static enum status write_part(const struct part *part, const struct prefix_facts *facts,
+                              uint64_t instance, struct buf *out)
+{
+    switch (part->kind) {
+    case TIMESTAMP:
+        return pattern_write(part->value, facts->zone, facts->first_ms, out);
+    case RANDOM_STRING:
+        return write_random(facts->noise, instance, out);
+    case PARTITION_KEY:
+        return write_key(part->value, facts, out);
+    case ERROR_TYPE:
+        return facts->error_type == NULL
+                   ? STATUS_INVALID
+                   : buf_append(out, facts->error_type, strlen(facts->error_type));
+    case TEXT:
+    default:
+        return buf_append(out, part->value.data, part->value.size);
+    }
+}
+
+enum status prefix_write(const char *prefix, const struct prefix_facts *facts, struct buf *out)
+{
+    uint64_t instance = 0;
+    enum status status = STATUS_OK;
+    bool plain = !facts->exact && !prefix_has_expressions(prefix);
+    while (*prefix != '\0' && status == STATUS_OK) {
+        struct part part = {0};
+        status = next_part(&prefix, &part, NULL);
+        if (status == STATUS_OK) {
+            status = write_part(&part, facts, instance++, out);
+        }
+    }
+    if (status == STATUS_OK && plain && facts->error_type != NULL) {
+        status = buf_append(out, facts->error_type, strlen(facts->error_type));
+        status = status == STATUS_OK ? buf_append(out, "/", 1) : status;
+    }
+    return status == STATUS_OK && plain
+               ? pattern_write(bytes_of_string("yyyy/MM/dd/HH/"), facts->zone, facts->first_ms, out)
+               : status;
+}

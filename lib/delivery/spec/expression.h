@@ -1,0 +1,15 @@
+/* Expressions of jq in definitions. Paths are followed by path.h; anything else is for libjq, in a
+ * process of its own (apps/delivery/evaluate). Pure. */
+#pragma once
+
+#include <stddef.h>
+
+#include "base/status.h"
+
+/* Up to the comma behind it, or the end; what is in quotes and brackets is its own. SIZE_MAX: they do
+ * not fit. */
+size_t expression_length(const char *text);
+
+/* Whether it is one expression, whose value depends on nothing but the record. INVALID with a
+ * sentence. Whether jq understands it is for the worker to say. */
+NODISCARD enum status expression_check(const char *text, struct error *error);

@@ -1,0 +1,226 @@
+#include "lib/delivery/spec/spec.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "lib/delivery/spec/columns.h"
+#include "lib/delivery/spec/expression.h"
+#include "lib/delivery/spec/fields.h"
+#include "lib/delivery/spec/path.h"
+
+static const char *const format_words[] = {
+#define X(NAME, name, firehose, extension, encoding) name,
+    FORMATS(X)
+#undef X
+        NULL};
+static const char *const from_words[] = {"trim-horizon", "latest", "at-timestamp", NULL};
+static const char *const delimit_words[] = {"missing", "always", "never", NULL};
+static const char *const split_words[] = {"none", "json", "delimiter", NULL};
+
+static const char *const rotation_words[] = {"never", "hourly", "daily", "weekly", "monthly", NULL};
+static const char *const file_words[] = {"parquet", "orc", NULL};
+static const char *const unpack_words[] = {"nothing", "gzip", "cloudwatch-logs", NULL};
+
+#define TEXT(name)                                                                             \
+    {                                                                                          \
+#        name, FIELD_TEXT, offsetof(struct spec, name), sizeof(((struct spec *)0)->name), NULL \
+    }
+#define NUMBER(name)                                              \
+    {                                                             \
+#        name, FIELD_NUMBER, offsetof(struct spec, name), 0, NULL \
+    }
+#define FLAG(name)                                              \
+    {                                                           \
+#        name, FIELD_FLAG, offsetof(struct spec, name), 0, NULL \
+    }
+#define CHOICE(text, name, words)                                 \
+    {                                                             \
+        text, FIELD_CHOICE, offsetof(struct spec, name), 0, words \
+    }
+
+/* In the order in which they are written. */
+static const struct field fields[] = {
+    TEXT(source),
+    CHOICE("from", from, from_words),
+    NUMBER(from_ms),
+    TEXT(target),
+    TEXT(bucket),
+    TEXT(prefix),
+    TEXT(error_prefix),
+    TEXT(time_zone),
+    CHOICE("compression", format, format_words),
+    TEXT(extension),
+    TEXT(columns),
+    CHOICE("columns_as", file, file_words),
+    NUMBER(stripe_bytes),
+    NUMBER(group_rows),
+    NUMBER(dictionary_permille),
+    FLAG(no_dictionary),
+    FLAG(orc_0_11),
+    NUMBER(size),
+    NUMBER(records),
+    NUMBER(interval_ms),
+    CHOICE("split", split, split_words),
+    TEXT(splitter),
+    CHOICE("delimit", delimit, delimit_words),
+    TEXT(delimiter),
+    TEXT(table),
+    CHOICE("rotation", rotation, rotation_words),
+    FLAG(no_ids),
+    FLAG(envelopes),
+    NUMBER(retry_ms),
+    NUMBER(ack_ms),
+    TEXT(attributes),
+    TEXT(table_columns),
+    TEXT(copy_options),
+    TEXT(backup),
+    TEXT(backup_bucket),
+    TEXT(backup_prefix),
+    CHOICE("backup_compression", backup_format, format_words),
+    FLAG(backup_all),
+    CHOICE("unpack", unpack, unpack_words),
+    TEXT(function),
+    NUMBER(function_tries),
+    NUMBER(function_bytes),
+    TEXT(arn),
+    FLAG(own_target),
+    FLAG(names_are_keys),
+    {"keys", FIELD_KEYS, 0, 0, NULL},
+    {"channel", FIELD_SKIP, offsetof(struct spec, has_channel), 0, NULL},
+    {"api", FIELD_SKIP, offsetof(struct spec, has_api), 0, NULL},
+};
+enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
+
+void spec_init(struct spec *spec)
+{
+    *spec = (struct spec){.size = SPEC_SIZE_DEFAULT,
+                          .interval_ms = SPEC_INTERVAL_DEFAULT_MS,
+                          .delimiter = "\n",
+                          .time_zone = "UTC"};
+}
+
+static enum status check_prefixes(const struct spec *spec, struct error *error)
+{
+    const struct prefix_rules own = {.partitions = spec->key_count > 0},
+                              errors = {.is_error = true};
+    if (prefix_has_expressions(spec->prefix) && spec->error_prefix[0] == '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "a prefix with expressions needs an error prefix beside it");
+    }
+    const struct prefix_rules plain = {0};
+    enum status status = prefix_check(spec->prefix, &own, error);
+    status = status == STATUS_OK ? prefix_check(spec->backup_prefix, &plain, error) : status;
+    return status == STATUS_OK ? prefix_check(spec->error_prefix, &errors, error) : status;
+}
+
+enum status spec_check(const struct spec *spec, struct error *error)
+{
+    if (spec->source[0] == '\0' || spec->target[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "a delivery needs a %s",
+                         spec->source[0] == '\0' ? "stream as its source" : "target");
+    }
+    if (spec->size < 1 || spec->size > SPEC_SIZE_MAX) {
+        return error_set(error, STATUS_INVALID, "an object has between 1 byte and 1 GiB");
+    }
+    if (spec->interval_ms > SPEC_INTERVAL_MAX_MS) {
+        return error_set(error, STATUS_INVALID, "the interval is a day at most");
+    }
+    if (!zone_name_is_good(spec->time_zone)) {
+        return error_set(error, STATUS_INVALID,
+                         "'%s' is no time zone; they are called Europe/Berlin or UTC",
+                         spec->time_zone);
+    }
+    if (spec->split == SPEC_SPLIT_DELIMITER && spec->splitter[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "no delimiter is given to split records at");
+    }
+    if (spec->backup_all && spec->backup[0] == '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "a backup of all records needs a target of its own");
+    }
+    if (spec->columns[0] != '\0') {
+        enum status status = columns_parse(spec->columns, NULL, error);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        if (spec->format == FORMAT_ZIP || spec->format == FORMAT_HADOOP_SNAPPY) {
+            return error_set(error, STATUS_INVALID,
+                             "%s files are compressed by snappy, zstd, gzip or not at all",
+                             spec->file == SPEC_ORC ? "ORC" : "Parquet");
+        }
+    }
+    for (size_t i = 0; i < spec->key_count; i++) {
+        enum status status = spec->keys[i].path[0] == '\0' && spec->function[0] != '\0'
+                                 ? STATUS_OK
+                                 : expression_check(spec->keys[i].path, error);
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    return check_prefixes(spec, error);
+}
+
+/* ---- the body ---- */
+
+/* {"user": ".user.id", ...} */
+static enum status read_keys(struct json_reader *json, void *out)
+{
+    struct spec *spec = out;
+    bool more = json_take(json, '{') && !json_take(json, '}');
+    while (more) {
+        struct bytes name, path;
+        enum status status = json_read_name(json, &name);
+        if (status == STATUS_OK) {
+            status = json_peek(json) == '"' ? json_read_string(json, &path) : STATUS_INVALID;
+        }
+        if (status != STATUS_OK) {
+            return status;
+        }
+        if (spec->key_count == SPEC_KEYS_MAX || name.size >= SPEC_NAME_BYTES ||
+            path.size >= SPEC_PATH_BYTES) {
+            return STATUS_TOO_LARGE;
+        }
+        struct spec_key *key = &spec->keys[spec->key_count++];
+        memcpy(key->name, name.data, name.size);
+        memcpy(key->path, path.data, path.size);
+        key->name[name.size] = key->path[path.size] = '\0';
+        more = json_take(json, ',');
+        if (!more && !json_take(json, '}')) {
+            return STATUS_INVALID;
+        }
+    }
+    return STATUS_OK;
+}
+
+void spec_write(const struct spec *spec, struct json *json)
+{
+    json_object_begin(json, NULL);
+    fields_write(fields, FIELD_COUNT, spec, json);
+    if (spec->key_count > 0) {
+        json_object_begin(json, "keys");
+        for (size_t i = 0; i < spec->key_count; i++) {
+            json_string(json, spec->keys[i].name, spec->keys[i].path);
+        }
+        json_object_end(json);
+    }
+    json_object_end(json);
+}
+
+enum status spec_parse(struct bytes body, struct spec *out, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    struct json_reader json = {.at = body.data,
+                               .end = body.data + body.size,
+                               .arena = &arena,
+                               .depth_max = JSON_DEPTH_MAX};
+    spec_init(out);
+    out->interval_ms = 0; /* which is left out when it is written */
+    enum status status = fields_read(&json, fields, FIELD_COUNT, out, read_keys, error);
+    status = status == STATUS_OK ? spec_check(out, error) : status;
+    for (size_t i = 0; i < out->key_count && status == STATUS_OK; i++) {
+        struct spec_key *key = &out->keys[i];
+        key->is_expression = key->path[0] != '\0' && path_check(key->path, NULL) != STATUS_OK;
+        out->has_expressions |= key->is_expression;
+    }
+    return status;
+}

@@ -1,0 +1,130 @@
+/* What a definition of the kind `delivery` says, and its form: JSON, checked when it is made and
+ * again by whoever runs it. A member that is not known is refused: a newer definition must not be
+ * half followed. Any thread; nothing changes after spec_parse(). */
+#pragma once
+
+#include "base/json.h"
+#include "lib/delivery/name/prefix.h"
+#include "lib/delivery/spec/compression.h"
+
+#define SPEC_KIND      "delivery"
+#define SPEC_TEST_KIND "delivery-test" /* of its name: workers try its target, and report */
+#define SPEC_SCHEMA_KIND \
+    "schema" /* {"columns": "ts timestamp, ..."}, for conversions by their name */
+#define SPEC_REDRIVE_KIND "delivery-redrive" /* of its name: its errors are put again */
+#define SPEC_APPLICATION  "delivery."        /* and its name: the consumer application */
+
+enum {
+    SPEC_NAME_BYTES = 129,
+    SPEC_BUCKET_BYTES = 256,
+    SPEC_EXTENSION_BYTES = 129,
+    SPEC_DELIMITER_BYTES = 65,
+    SPEC_KEYS_MAX = 16,
+    SPEC_PATH_BYTES = 1025,
+    SPEC_COLUMNS_BYTES = 8192,
+    SPEC_TABLE_BYTES = 513,
+    SPEC_TEXT_BYTES = 4097, /* of what the interface of Firehose passes on as it is */
+    SPEC_SIZE_DEFAULT = 64 * 1024 * 1024,
+    SPEC_SIZE_MAX = 1024 * 1024 * 1024,
+    SPEC_INTERVAL_DEFAULT_MS = 60 * 1000,
+    SPEC_INTERVAL_MAX_MS = 24 * 60 * 60 * 1000,
+};
+
+enum spec_from { SPEC_TRIM_HORIZON, SPEC_LATEST, SPEC_AT_TIMESTAMP };
+
+/* Behind which records the delimiter is written. */
+enum spec_delimit { SPEC_DELIMIT_MISSING, SPEC_DELIMIT_ALWAYS, SPEC_DELIMIT_NEVER };
+
+/* What a record is taken apart into. */
+enum spec_split { SPEC_SPLIT_NONE, SPEC_SPLIT_JSON, SPEC_SPLIT_DELIMITER };
+
+/* What rows are written as. */
+enum spec_file { SPEC_PARQUET, SPEC_ORC };
+
+/* What is behind the name of a search index: the time of a record, in UTC. */
+enum spec_rotation {
+    SPEC_ROTATE_NEVER,
+    SPEC_ROTATE_HOURLY,
+    SPEC_ROTATE_DAILY,
+    SPEC_ROTATE_WEEKLY,
+    SPEC_ROTATE_MONTHLY,
+};
+
+/* What records are packed in when they come. */
+enum spec_unpack {
+    SPEC_UNPACK_NOTHING,
+    SPEC_UNPACK_GZIP,
+    SPEC_UNPACK_LOGS, /* gzip, and in it the messages of CloudWatch Logs, each a record */
+};
+
+/* A partition key: where its value stands in a record that is JSON; no path: the function says it. */
+struct spec_key {
+    char name[SPEC_NAME_BYTES];
+    char path[SPEC_PATH_BYTES]; /* lib/delivery/spec/path.h, or an expression: expression.h */
+    bool is_expression;         /* spec_parse() says so */
+};
+
+struct spec {
+    char source[SPEC_NAME_BYTES]; /* the stream */
+    char target[SPEC_NAME_BYTES];
+    char bucket[SPEC_BUCKET_BYTES]; /* of a store; "" for folders */
+    char prefix[PREFIX_BYTES_MAX + 1], error_prefix[PREFIX_BYTES_MAX + 1];
+    char time_zone[ZONE_NAME_BYTES];
+    char extension[SPEC_EXTENSION_BYTES]; /* "": the format's */
+    char delimiter[SPEC_DELIMITER_BYTES]; /* text without a zero in it */
+    char splitter[SPEC_DELIMITER_BYTES];  /* of SPEC_SPLIT_DELIMITER */
+    char columns[SPEC_COLUMNS_BYTES];     /* records become rows of such files: parquet/columns.h */
+    enum spec_file file;                  /* or of others */
+    uint64_t stripe_bytes, group_rows;    /* of ORC files; 0: the default */
+    uint64_t dictionary_permille;         /* ditto: how many texts may differ for a dictionary */
+    bool no_dictionary, orc_0_11;         /* ditto */
+    enum format_kind format;
+    enum spec_from from;
+    uint64_t from_ms;
+    uint64_t size, records, interval_ms; /* a window is cut when it has as much */
+    enum spec_delimit delimit;
+    enum spec_split split;
+    struct spec_key keys[SPEC_KEYS_MAX];
+    size_t key_count;
+    bool has_expressions; /* among the keys; spec_parse() says so */
+
+    /* Of targets that take records and not objects. */
+    char table[SPEC_TABLE_BYTES]; /* of a database; of a search service: the index */
+    enum spec_rotation rotation;
+    bool no_ids;       /* documents get ids of the search service's own */
+    bool envelopes;    /* to Splunk: the records are its events already */
+    uint64_t retry_ms; /* then what is refused goes to the backup; 0: it is tried for ever */
+    uint64_t ack_ms;   /* Splunk acknowledges within it; 0: 3 minutes */
+    char attributes[SPEC_TEXT_BYTES];    /* of an HTTP endpoint: a header's JSON */
+    char table_columns[SPEC_TEXT_BYTES]; /* of Redshift's COPY */
+    char copy_options[SPEC_TEXT_BYTES];  /* ditto */
+
+    /* Where errors go when the target is no store of objects, Redshift's files, and, if wanted, all
+     * records as they came. */
+    char backup[SPEC_NAME_BYTES]; /* a target; "": there is none */
+    char backup_bucket[SPEC_BUCKET_BYTES], backup_prefix[PREFIX_BYTES_MAX + 1];
+    enum format_kind backup_format;
+    bool backup_all;
+
+    enum spec_unpack unpack;
+    char function[SPEC_NAME_BYTES]; /* a target: the records pass through it */
+    uint64_t function_tries;        /* 0: for ever */
+    uint64_t function_bytes;        /* of a call; 0: 1 MiB */
+    char arn[SPEC_NAME_BYTES * 2];  /* as functions and endpoints know it; "": its name */
+    bool names_are_keys;            /* the prefix has the whole name but for its unique part */
+    bool has_channel; /* a channel of the Kinesis interface has made it, and is kept beside this */
+    bool
+        own_target; /* `target` is of the kind TARGET_OWN_KIND, made by the interface of Firehose */
+    bool
+        has_api; /* the interface of Firehose has made it, and keeps its own view of it beside this */
+};
+
+/* With all defaults. */
+void spec_init(struct spec *spec);
+
+/* INVALID with a sentence for whoever defines it. */
+NODISCARD enum status spec_check(const struct spec *spec, struct error *error);
+
+void spec_write(const struct spec *spec, struct json *json);
+/* Parses and checks. INVALID with a sentence; NO_MEMORY. */
+NODISCARD enum status spec_parse(struct bytes body, struct spec *out, struct error *error);

@@ -1,0 +1,107 @@
+#include "lib/delivery/spec/target.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "lib/delivery/spec/fields.h"
+
+static const char *const type_words[] = {"folder",   "s3",       "http",     "search", "splunk",
+                                         "postgres", "redshift", "function", NULL};
+
+#define TEXT(name)                                                                                 \
+    {                                                                                              \
+#        name, FIELD_TEXT, offsetof(struct target, name), sizeof(((struct target *)0)->name), NULL \
+    }
+
+static const struct field fields[] = {
+    {"type", FIELD_CHOICE, offsetof(struct target, type), 0, type_words},
+    TEXT(path),
+    TEXT(url),
+    TEXT(region),
+    {"path_style", FIELD_FLAG, offsetof(struct target, path_style), 0, NULL},
+    TEXT(access_key),
+    TEXT(role),
+    TEXT(authority),
+};
+enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
+
+static enum status check_url(const char *url, bool may_have_path, struct error *error)
+{
+    const char *host = strstr(url, "://");
+    bool known = strncmp(url, "https://", 8) == 0 || strncmp(url, "http://", 7) == 0;
+    if (!known || host[3] == '\0' || host[3] == '/') {
+        return error_set(error, STATUS_INVALID,
+                         "a store's address is https://HOST:PORT (or http://), not '%s'", url);
+    }
+    size_t length = strcspn(host + 3, "/?#@ ");
+    if (may_have_path && host[3 + length] != '@' && strpbrk(url, " \r\n") == NULL) {
+        return STATUS_OK;
+    }
+    if (host[3 + length] != '\0' && strcmp(host + 3 + length, "/") != 0) {
+        return error_set(error, STATUS_INVALID,
+                         "a store's address has nothing behind its host and port: '%s'", url);
+    }
+    return STATUS_OK;
+}
+
+/* postgresql://HOST[:PORT]/DATABASE[?sslmode=...]: who connects is said beside it. */
+static enum status check_database(const char *url, struct error *error)
+{
+    const char *host = strstr(url, "://");
+    bool known = strncmp(url, "postgresql://", 13) == 0 || strncmp(url, "postgres://", 11) == 0;
+    const char *path = known ? strchr(host + 3, '/') : NULL;
+    if (path == NULL || path == host + 3 || path[1] == '\0' || strchr(url, '@') != NULL ||
+        strchr(url, ',') != NULL) {
+        return error_set(error, STATUS_INVALID,
+                         "a database's address is postgresql://HOST:PORT/DATABASE, without a user, "
+                         "not '%s'",
+                         url);
+    }
+    return STATUS_OK;
+}
+
+enum status target_check(const struct target *target, struct error *error)
+{
+    if (target->type == TARGET_FOLDER) {
+        return target->path[0] == '/'
+                   ? STATUS_OK
+                   : error_set(error, STATUS_INVALID,
+                               "a folder is named from the root on: /srv/lake, not '%s'",
+                               target->path);
+    }
+    if (target_is_database(target->type)) {
+        return target->access_key[0] != '\0'
+                   ? check_database(target->url, error)
+                   : error_set(error, STATUS_INVALID, "a database needs a user's name");
+    }
+    if (target->type != TARGET_S3) {
+        return check_url(target->url, true, error);
+    }
+    if (target->region[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "a store needs a region, such as us-east-1");
+    }
+    if (target->access_key[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "a store needs an access key");
+    }
+    return check_url(target->url, false, error);
+}
+
+void target_write(const struct target *target, struct json *json)
+{
+    json_object_begin(json, NULL);
+    fields_write(fields, FIELD_COUNT, target, json);
+    json_object_end(json);
+}
+
+enum status target_parse(struct bytes body, struct target *out, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    struct json_reader json = {.at = body.data,
+                               .end = body.data + body.size,
+                               .arena = &arena,
+                               .depth_max = JSON_DEPTH_MAX};
+    memset(out, 0, sizeof(*out));
+    enum status status = fields_read(&json, fields, FIELD_COUNT, out, NULL, error);
+    return status == STATUS_OK ? target_check(out, error) : status;
+}

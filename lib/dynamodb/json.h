@@ -1,0 +1,40 @@
+/* Items as DynamoDB's clients write and read them: {"leaseKey": {"S": "shardId-0"}}. The one decoder
+ * of that. Pure. */
+#pragma once
+
+#include "base/json.h"
+#include "base/json_reader.h"
+#include "lib/dynamodb/attribute.h"
+
+/* INVALID: this is no JSON, or not of the form of an item; VALIDATION with *why: the values are not
+ * good ones; NO_MEMORY. */
+NODISCARD enum status item_from_json(struct bytes json, struct arena *arena, struct attribute *out,
+                                     struct bytes *why);
+/* The same of a value alone: {"N": "1"}. */
+NODISCARD enum status attribute_from_json(struct bytes json, struct arena *arena,
+                                          struct attribute *out, struct bytes *why);
+
+/* `key` as in base/json.h. */
+void item_to_json(struct json *json, const char *key, const struct attribute *item);
+void attribute_to_json(struct json *json, const struct attribute *attribute);
+
+/* ---- objects whose members are read later ---- */
+
+struct json_member {
+    struct bytes name, value; /* the value as it stands */
+};
+struct json_members {
+    struct json_member *member;
+    uint32_t count;
+};
+
+/* INVALID: no object. NO_MEMORY. */
+NODISCARD enum status members_from_json(struct bytes json, struct arena *arena,
+                                        struct json_members *out);
+/* The elements of an array, without names. */
+NODISCARD enum status elements_from_json(struct bytes json, struct arena *arena,
+                                         struct json_members *out);
+/* {NULL, 0}: not there, or null. Of two the last counts. */
+struct bytes member_of_json(const struct json_members *members, const char *name);
+/* INVALID: no string. */
+NODISCARD enum status text_from_json(struct bytes json, struct arena *arena, struct bytes *out);

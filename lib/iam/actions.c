@@ -1,0 +1,60 @@
+#include "lib/iam/internal.h"
+
+#define ACTIONS_OF_A_SERVICE 128
+
+static const struct service {
+    const char *name;
+    const char *actions[ACTIONS_OF_A_SERVICE];
+} services[] = {
+#define SERVICE(name, ...) {name, {__VA_ARGS__}},
+#include "lib/iam/actions.def"
+#undef SERVICE
+};
+
+/* Whether the pattern's first letters can be this service's: most patterns are ruled out here. */
+static bool may_be_of(const struct template *pattern, const char *service)
+{
+    for (uint32_t i = 0; i < pattern->count && pattern->tokens[i] < TOKEN_ANY; i++) {
+        if (service[i] == '\0') {
+            return true;
+        }
+        if (pattern->tokens[i] != (uint8_t)service[i]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_star(const struct template *pattern)
+{
+    for (uint32_t i = 0; i < pattern->count; i++) {
+        if (pattern->tokens[i] >= TOKEN_ANY) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int actions_about(const struct template *pattern)
+{
+    struct subject subject;
+    int about = ACTIONS_NONE;
+    for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++) {
+        const struct service *service = &services[i];
+        if (!may_be_of(pattern, service->name)) {
+            continue;
+        }
+        for (size_t k = 0; k < ACTIONS_OF_A_SERVICE && service->actions[k] != NULL; k++) {
+            char name[96];
+            size_t size = strlen(service->name), more = strlen(service->actions[k]);
+            memcpy(name, service->name, size);
+            memcpy(name + size, service->actions[k], more);
+            subject_set(&subject, bytes_of(name, size + more), true);
+            if (template_matches(pattern->tokens, pattern->count, &subject)) {
+                return ACTIONS_SOME;
+            }
+        }
+        about = has_star(pattern) ? ACTIONS_NONE : ACTIONS_TYPO;
+    }
+    return about;
+}

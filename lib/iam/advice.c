@@ -1,0 +1,67 @@
+/* What a policy says and its author hardly means. */
+#include <stdio.h>
+
+#include "lib/iam/internal.h"
+
+struct advising {
+    void (*say)(void *context, uint32_t statement, const char *text);
+    void *context;
+    uint32_t statement;
+};
+
+static void say(const struct advising *a, const char *before, const char *name, const char *after)
+{
+    char text[IAM_ADVICE_BYTES];
+    (void)snprintf(text, sizeof(text), "%s%s%s", before, name, after);
+    a->say(a->context, a->statement, text);
+}
+
+/* Whether a statement also holds for requests that do not have the key. */
+static bool holds_without(const struct statement *statement, enum iam_key key)
+{
+    bool asks = false;
+    for (uint32_t i = 0; i < statement->condition_count; i++) {
+        const struct condition *condition = &statement->conditions[i];
+        if (condition->key == key && !condition_holds_without(condition)) {
+            return false;
+        }
+        asks = asks || condition->key == key;
+    }
+    return asks;
+}
+
+static void look_at(const struct advising *a, const struct statement *statement)
+{
+    if (statement->denies && holds_without(statement, IAM_SOURCE_IP)) {
+        say(a, "it also denies whoever comes by a door, whose requests have no ", "aws:SourceIp",
+            "; if that is not meant, add \"Null\": {\"aws:SourceIp\": \"false\"}");
+    }
+    for (uint32_t i = 0; i < statement->condition_count; i++) {
+        const struct condition *condition = &statement->conditions[i];
+        const char *name = iam_key_name(condition->key);
+        if (condition->key == IAM_USER_AGENT || condition->key == IAM_REFERER) {
+            say(a, "", name, " is whatever a client says: it keeps nobody out");
+        }
+        if (!statement->denies && condition->set == OF_ALL &&
+            holds_without(statement, condition->key)) {
+            say(a, "ForAllValues is also true of a request without ", name,
+                "; if that is not meant, add a \"Null\" that is \"false\"");
+        }
+    }
+}
+
+void iam_advise(const struct iam_policy *policy,
+                void (*tell)(void *context, uint32_t statement, const char *text), void *context)
+{
+    struct advising a = {.say = tell, .context = context};
+    if (policy->unknown_action.size > 0) {
+        char action[80];
+        (void)snprintf(action, sizeof(action), "%.*s", PRINT_BYTES(policy->unknown_action));
+        say(&a, "no operation is called ", action, "");
+    }
+    for (; a.statement < policy->count; a.statement++) {
+        if (policy->statements[a.statement].is_ours) {
+            look_at(&a, &policy->statements[a.statement]);
+        }
+    }
+}

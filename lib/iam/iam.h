@@ -1,0 +1,140 @@
+/* Who may do what: policies in the language of AWS IAM, and the decision that follows from them.
+ *
+ * A document is compiled once, when it arrives, and never changes then: any number of threads may
+ * judge by it. Judging allocates nothing, and takes time that grows with the length of the policies,
+ * whatever their patterns are. Pure. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* ---- documents ---- */
+
+enum iam_kind {
+    IAM_MANAGED,  /* of a user, group or role, with a name of its own */
+    IAM_INLINE,   /* the same, within one of these */
+    IAM_SESSION,  /* what narrows temporary credentials */
+    IAM_RESOURCE, /* of a stream or consumer */
+    IAM_TRUST,    /* who may assume a role */
+    IAM_ENDPOINT, /* what may pass a door */
+    IAM_STORED, /* of a stream, from before there were rights: what it denies counts as it did, and
+                     what only allows need not be understood */
+    IAM_KINDS,
+};
+
+/* "managed", "resource" and so on. False: there is no such kind. */
+bool iam_kind_find(struct bytes name, enum iam_kind *out);
+
+struct iam_policy;
+
+/* INVALID: malformed, and *error says which statement, which element and what would be right.
+ * The policy keeps nothing of `document`. */
+NODISCARD enum status iam_compile(struct bytes document, enum iam_kind kind,
+                                  struct iam_policy **out, struct error *error);
+void iam_policy_free(struct iam_policy *policy); /* NULL is fine */
+
+/* The statement's own text within the document, and its Sid, which may be empty. From 0. */
+struct bytes iam_statement_text(const struct iam_policy *policy, uint32_t statement);
+struct bytes iam_statement_id(const struct iam_policy *policy, uint32_t statement);
+
+/* How long AWS says that a document is: blanks do not count. */
+size_t iam_characters(struct bytes text);
+
+/* The first action that the policy names and no operation has, for a warning; empty: none. */
+struct bytes iam_unknown_action(const struct iam_policy *policy);
+
+/* Tells what a policy says and its author hardly means: a sentence each, and the statement. */
+enum { IAM_ADVICE_BYTES = 240 };
+void iam_advise(const struct iam_policy *policy,
+                void (*tell)(void *context, uint32_t statement, const char *text), void *context);
+
+/* Whether `fits` says so of every action that is named whole, in lower case, without a pattern. */
+bool iam_names_only(const struct iam_policy *policy, bool (*fits)(const char *action));
+
+/* ---- what is asked ---- */
+
+enum iam_key {
+#define KEY(id, name, type) IAM_##id,
+#include "lib/iam/keys.def"
+#undef KEY
+    IAM_KEYS,
+};
+
+/* "aws:sourceip", in any case; IAM_KEYS: unknown. *out_tag is what follows the slash. */
+enum iam_key iam_key_find(struct bytes name, struct bytes *out_tag);
+const char *iam_key_name(enum iam_key key);
+
+struct iam_fact {
+    enum iam_key key;
+    struct bytes tag; /* of those whose name ends with a slash */
+    const struct bytes *values;
+    uint32_t count; /* 0: as if it were not there */
+};
+
+enum iam_caller_kind {
+    IAM_ROOT,   /* may do everything */
+    IAM_USER,   /* also who has a certificate and no name */
+    IAM_ASSUMED /* has temporary credentials of a role */
+};
+
+struct iam_caller {
+    enum iam_caller_kind kind;
+    struct bytes account; /* 12 digits */
+    struct bytes arn;     /* of the user or the session */
+    struct bytes role;    /* ARN of the role; empty for others */
+    struct bytes name;    /* aws:username; empty for others than users */
+};
+
+struct iam_question {
+    const struct iam_caller *caller;
+    struct bytes action;          /* "kinesis:PutRecords" */
+    struct bytes resource;        /* an ARN, or "*" */
+    const struct iam_fact *facts; /* what the caller does not say itself */
+    size_t fact_count;
+};
+
+/* ---- the decision ---- */
+
+/* In the order in which denials are looked for. */
+enum iam_source {
+    IAM_OF_ENDPOINT,
+    IAM_OF_RESOURCE,
+    IAM_OF_IDENTITY,
+    IAM_OF_BOUNDARY,
+    IAM_OF_SESSION,
+    IAM_SOURCES
+};
+
+struct iam_list {
+    const struct iam_policy *const *policies;
+    size_t count; /* 0: there is no such policy */
+};
+
+struct iam_policies {
+    struct iam_list of[IAM_SOURCES];
+};
+
+/* Whether a policy of a resource lets the caller, or the caller's account, do it. */
+bool iam_admits(const struct iam_policy *policy, const struct iam_question *question);
+
+enum iam_why {
+    IAM_ALLOWED,  /* by `source` */
+    IAM_EXPLICIT, /* a statement of `source` denies */
+    IAM_MISSING,  /* no statement of `source` allows */
+    IAM_UNJUDGED, /* longer than what can be judged: denied */
+};
+
+struct iam_decision {
+    bool is_allowed;
+    bool is_lasting; /* the same caller gets the same answer until a policy changes */
+    enum iam_why why;
+    enum iam_source source;
+    const struct iam_policy *policy; /* whose statement decided; NULL: none did */
+    uint32_t statement;
+};
+
+struct iam_decision iam_decide(const struct iam_policies *policies,
+                               const struct iam_question *question);
+
+/* "explicit identity", "no boundary", "resource": IAM_WHY_BYTES at most, with the zero. */
+enum { IAM_WHY_BYTES = 32 };
+void iam_why_text(const struct iam_decision *decision, char out[IAM_WHY_BYTES]);

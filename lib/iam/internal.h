@@ -1,0 +1,104 @@
+/* What the files of this folder share. */
+#pragma once
+
+#include "base/network.h"
+#include "lib/aws/api_error.h" /* PRINT_BYTES */
+#include "lib/iam/iam.h"
+#include "lib/iam/operand.h"
+#include "lib/iam/template.h"
+#include "lib/iam/tree.h"
+
+/* ---- keys and actions ---- */
+
+enum key_type { KEY_TEXT, KEY_LIST, KEY_ADDRESS, KEY_FLAG, KEY_TIME, KEY_NUMBER };
+
+enum key_type iam_key_type(enum iam_key key);
+
+enum {
+    ACTIONS_NONE = 0,
+    ACTIONS_SOME = 1, /* the pattern matches actions of ours */
+    ACTIONS_TYPO = 2, /* it matches none, though it is for a service of ours */
+};
+
+/* What a pattern of actions is about. */
+int actions_about(const struct template *pattern);
+
+/* ---- compiled documents ---- */
+
+struct operand {
+    struct template text;
+    union {
+        int64_t number; /* thousandths, or ms */
+        struct network network;
+        bool flag;
+    };
+};
+
+struct condition {
+    const struct operation *operation;
+    enum { OF_ANY_KIND, OF_ALL, OF_ONE } set;
+    bool if_exists;
+    enum iam_key key;
+    struct bytes tag;
+    const struct operand *values;
+    uint32_t count;
+};
+
+struct patterns {
+    const struct template *patterns;
+    uint32_t count;
+    bool is_negated; /* NotAction, NotResource, NotPrincipal */
+};
+
+struct statement {
+    struct bytes id, source;
+    bool denies;
+    bool is_ours; /* else it is never judged */
+    struct patterns actions, resources;
+    bool has_principal, names_others; /* NotPrincipal */
+    const struct bytes *principals;
+    uint32_t principal_count;
+    const struct condition *conditions;
+    uint32_t condition_count;
+};
+
+struct iam_policy {
+    struct arena arena; /* holds all of it, this struct too */
+    struct bytes unknown_action;
+    const struct statement *statements;
+    uint32_t count;
+};
+
+/* A whole Condition. INVALID with *error. */
+NODISCARD enum status conditions_compile(struct arena *arena, const struct node *node,
+                                         bool has_variables, struct statement *out,
+                                         struct error *error);
+
+/* ---- judging ---- */
+
+struct judge {
+    const struct iam_question *question;
+    bool failed;      /* something was too long to be judged */
+    bool is_fleeting; /* something was asked that the next request may answer otherwise */
+    struct subject action, resource, value;
+    uint16_t expanded[TEMPLATE_TEXT_MAX];
+};
+
+/* What the request says of a key; count 0: nothing. `room` is for one value. */
+const struct bytes *judge_values(struct judge *judge, enum iam_key key, struct bytes tag,
+                                 struct bytes *room, uint32_t *out_count);
+
+enum match { MATCH_NO, MATCH_YES, MATCH_UNKNOWN /* a variable is not in the request */ };
+
+/* The pattern with its variables filled in. */
+enum match judge_matches(struct judge *judge, const struct template *pattern,
+                         struct subject *subject);
+
+/* That pattern, as tokens in `expanded`. False: a variable is not in the request. */
+bool judge_expand(struct judge *judge, const struct template *pattern, bool is_folded,
+                  size_t *out_count);
+
+/* Whether it is true of a request that does not have its key. */
+bool condition_holds_without(const struct condition *condition);
+
+bool judge_conditions(struct judge *judge, const struct statement *statement);

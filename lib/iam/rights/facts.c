@@ -1,0 +1,113 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "lib/aws/api_time.h"
+#include "lib/iam/rights/private.h"
+
+static void add_values(struct facts *facts, enum iam_key key, struct bytes tag,
+                       const struct bytes *values, size_t count)
+{
+    if (facts->count == FACTS_MAX) {
+        facts->are_too_many = true;
+        return;
+    }
+    facts->fact[facts->count++] = (struct iam_fact){key, tag, values, (uint32_t)count};
+}
+
+static void add_one(struct facts *facts, enum iam_key key, struct bytes tag, struct bytes value)
+{
+    size_t at = facts->count;
+    add_values(facts, key, tag, &facts->single[at < FACTS_MAX ? at : 0], 1);
+    if (facts->count > at) {
+        facts->single[at] = value;
+    }
+}
+
+static void add(struct facts *facts, enum iam_key key, struct bytes value)
+{
+    if (value.size > 0) {
+        add_one(facts, key, (struct bytes){0}, value);
+    }
+}
+
+static void add_tags(struct facts *facts, enum iam_key key, Weir__Tag *const *tags, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        add_one(facts, key, bytes_of_string(tags[i]->key), bytes_of_string(tags[i]->value));
+    }
+}
+
+static void add_tag_keys(struct facts *facts, const struct rights_request *request)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < request->request_tag_count && count < FACTS_MAX; i++) {
+        facts->keys[count++] = bytes_of_string(request->request_tags[i]->key);
+    }
+    for (size_t i = 0; i < request->tag_key_count && count < FACTS_MAX; i++) {
+        facts->keys[count++] = request->tag_keys[i];
+    }
+    facts->are_too_many = facts->are_too_many || count == FACTS_MAX;
+    if (count > 0) {
+        add_values(facts, IAM_TAG_KEYS, (struct bytes){0}, facts->keys, count);
+    }
+}
+
+static struct bytes time_text(uint64_t time_ms, char out[32])
+{
+    struct moment m = moment_of(time_ms);
+    (void)snprintf(out, 32, "%04u-%02u-%02uT%02u:%02u:%02uZ", (unsigned)m.year % 10000,
+                   (unsigned)m.month % 100, (unsigned)m.day % 100, (unsigned)m.hour % 100,
+                   (unsigned)m.minute % 100, (unsigned)m.second % 100);
+    return bytes_of_string(out);
+}
+
+/* Long ones count as far as they can be judged: they are what the client says, and no control. */
+static struct bytes shortened(struct bytes text)
+{
+    return bytes_of(text.data, text.size > 512 ? 512 : text.size);
+}
+
+void facts_make(struct facts *facts, const struct rights_request *request,
+                const Weir__RightsRow *row)
+{
+    const struct rights_caller *caller = &request->caller;
+    facts->count = 0;
+    facts->are_too_many = false;
+    const struct door *door = request->door;
+    add(facts, door == NULL ? IAM_SOURCE_IP : IAM_VPC_SOURCE_IP,
+        bytes_of_string(request->source == NULL ? "" : request->source));
+    if (door != NULL) {
+        add(facts, IAM_SOURCE_VPCE, bytes_of_string(door->id));
+        add(facts, IAM_SOURCE_VPC, bytes_of_string(door->network));
+    }
+    add(facts, IAM_SECURE_TRANSPORT, bytes_of_string(request->is_secure ? "true" : "false"));
+    add(facts, IAM_PRINCIPAL_IS_SERVICE, bytes_of_string("false"));
+    add(facts, IAM_VIA_SERVICE, bytes_of_string("false"));
+    add(facts, IAM_REQUESTED_REGION, bytes_of_string(request->region));
+    add(facts, IAM_CURRENT_TIME, time_text(request->now_ms, facts->now));
+    (void)snprintf(facts->epoch, sizeof(facts->epoch), "%" PRIu64, request->now_ms / 1000);
+    add(facts, IAM_EPOCH_TIME, bytes_of_string(facts->epoch));
+    add(facts, IAM_USER_AGENT, shortened(request->user_agent));
+    add(facts, IAM_REFERER, shortened(request->referer));
+    if (caller->issued_ms != 0) {
+        add(facts, IAM_TOKEN_ISSUE_TIME, time_text(caller->issued_ms, facts->issued));
+    }
+    if (caller->source_identity != NULL) {
+        add(facts, IAM_BEHIND_SESSION, bytes_of_string(caller->source_identity));
+    }
+    if (row != NULL) {
+        (void)snprintf(facts->id, sizeof(facts->id), "%.30s%s%.30s", row->id,
+                       caller->kind == RIGHTS_SESSION ? ":" : "",
+                       caller->kind == RIGHTS_SESSION ? caller->session : "");
+        add(facts, IAM_USER_ID, bytes_of_string(facts->id));
+        add_tags(facts, IAM_PRINCIPAL_TAG, caller->tags, caller->tag_count);
+        add_tags(facts, IAM_PRINCIPAL_TAG, row->tags, row->n_tags);
+    }
+    add_tags(facts, IAM_RESOURCE_TAG, request->resource_tags, request->resource_tag_count);
+    add_tags(facts, IAM_REQUEST_TAG, request->request_tags, request->request_tag_count);
+    add_tag_keys(facts, request);
+    for (size_t i = 0; i < request->fact_count; i++) {
+        const struct iam_fact *fact = &request->facts[i];
+        add_values(facts, fact->key, fact->tag, fact->values, fact->count);
+    }
+}

@@ -1,0 +1,384 @@
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/crc32c.h"
+#include "lib/iam/rights/journal.h"
+#include "lib/iam/rights/private.h"
+
+/* ---- documents of resources and sessions ---- */
+
+enum {
+    DAY_MS = 24 * 60 * 60 * 1000,
+    DOCUMENTS = 256, /* of each use */
+    ALL_DOCUMENTS = DOCUMENT_USES * DOCUMENTS
+};
+
+struct document {
+    char *text;
+    struct iam_policy *policy;
+};
+
+static void document_release(struct document *document)
+{
+    iam_policy_free(document->policy);
+    free(document->text);
+    *document = (struct document){0};
+}
+
+void rights_documents_free(struct rights *rights)
+{
+    for (size_t i = 0; rights->documents != NULL && i < ALL_DOCUMENTS; i++) {
+        document_release(&rights->documents[i]);
+    }
+    free(rights->documents);
+}
+
+/* Each use has places of its own: what one request needs must not take another's place. */
+const struct iam_policy *rights_document(struct rights *rights, const char *text,
+                                         enum document_use use)
+{
+    static const enum iam_kind kinds[] = {
+        [DOCUMENT_OF_STREAM] = IAM_RESOURCE, [DOCUMENT_OF_CONSUMER] = IAM_RESOURCE,
+        [DOCUMENT_STORED] = IAM_STORED,      [DOCUMENT_STORED + 1] = IAM_STORED,
+        [DOCUMENT_OF_SESSION] = IAM_SESSION, [DOCUMENT_OF_ROLE] = IAM_TRUST};
+    size_t size = strlen(text);
+    if (rights->documents == NULL) {
+        rights->documents = calloc(ALL_DOCUMENTS, sizeof(*rights->documents));
+        if (rights->documents == NULL) {
+            return NULL;
+        }
+    }
+    struct document *document =
+        &rights->documents[(size_t)use * DOCUMENTS + crc32c(0, text, size) % DOCUMENTS];
+    if (document->text != NULL && strcmp(document->text, text) == 0) {
+        return document->policy;
+    }
+    struct error error;
+    document_release(document);
+    document->text = strdup(text);
+    if (document->text == NULL ||
+        iam_compile(bytes_of(text, size), kinds[use], &document->policy, &error) != STATUS_OK) {
+        document->policy = NULL;
+    }
+    return document->policy;
+}
+
+/* ---- decisions that last ---- */
+
+static struct remembered *place_of(const struct rights *rights, const struct holder *holder,
+                                   const struct rights_request *request)
+{
+    uint32_t hash = crc32c(0, &holder, sizeof(holder));
+    hash = crc32c(hash, request->action, strlen(request->action));
+    hash = crc32c(hash, request->resource, strlen(request->resource));
+    return &rights->remembered[hash % REMEMBERED];
+}
+
+/* What says what may pass the door by which somebody came; NULL: everything may. */
+static const struct holder *door_of(const struct rights *rights,
+                                    const struct rights_request *request)
+{
+    return request->door == NULL
+               ? NULL
+               : rights_holder(rights, WEIR__RIGHTS_ROW__KIND__DOOR, request->door->id);
+}
+
+static uint32_t hash_of_door(const struct rights_request *request)
+{
+    return request->door == NULL ? 0 : crc32c(0, request->door->id, strlen(request->door->id)) | 1;
+}
+
+/* Policies of resources and sessions are not among what `changes` counts; doors are not among what
+ * is looked up. */
+static bool may_remember(const struct rights *rights, const struct rights_request *request)
+{
+    return door_of(rights, request) == NULL && request->caller.policy == NULL &&
+           request->caller.kind != RIGHTS_SESSION && request->trust == NULL &&
+           strlen(request->caller.name) < REMEMBERED_NAME_BYTES &&
+           strlen(request->resource) < REMEMBERED_BYTES &&
+           strlen(request->action) < REMEMBERED_ACTION_BYTES &&
+           (request->policies[0] == NULL || request->policies[0][0] == '\0') &&
+           (request->policies[1] == NULL || request->policies[1][0] == '\0');
+}
+
+static bool is_it(const struct remembered *r, const struct rights *rights,
+                  const struct holder *holder, const struct rights_request *request)
+{
+    return r->holder == holder && r->kind == request->caller.kind &&
+           r->changes == rights->changes && strcmp(r->action, request->action) == 0 &&
+           strcmp(r->resource, request->resource) == 0 &&
+           strcmp(r->name, request->caller.name) == 0;
+}
+
+static void remember(struct remembered *r, const struct rights *rights, const struct holder *holder,
+                     const struct rights_request *request, const struct iam_decision *decision)
+{
+    r->holder = holder;
+    r->kind = request->caller.kind;
+    r->changes = rights->changes;
+    memcpy(r->action, request->action, strlen(request->action) + 1);
+    r->decision = *decision;
+    r->day = request->is_probe ? 0 : request->now_ms / DAY_MS;
+    r->door = hash_of_door(request);
+    r->is_change = rights_is_change(request->action);
+    memcpy(r->resource, request->resource, strlen(request->resource) + 1);
+    memcpy(r->name, request->caller.name, strlen(request->caller.name) + 1);
+}
+
+/* ---- callers ---- */
+
+struct rights_caller rights_certificate(const struct rights *rights, const char *name)
+{
+    const Weir__RightsRow *user = rights_find(rights, WEIR__RIGHTS_ROW__KIND__USER, name);
+    bool is_own = user != NULL && user->certificates;
+    return (struct rights_caller){.kind = is_own ? RIGHTS_USER : RIGHTS_CERTIFICATE, .name = name};
+}
+
+static struct holder *holder_of(const struct rights *rights, const struct rights_caller *caller)
+{
+    switch (caller->kind) {
+    case RIGHTS_USER:
+        return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__USER, caller->name);
+    case RIGHTS_CERTIFICATE:
+        return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__GROUP, RIGHTS_CERTIFICATES);
+    case RIGHTS_SESSION:
+        return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__ROLE, caller->name);
+    case RIGHTS_ROOT:
+        break;
+    }
+    return NULL;
+}
+
+void rights_caller_arn(const struct rights_caller *caller, const char *account,
+                       char out[RIGHTS_ARN_BYTES])
+{
+    const char *kind = caller->kind == RIGHTS_ROOT          ? "root"
+                       : caller->kind == RIGHTS_USER        ? "user/"
+                       : caller->kind == RIGHTS_CERTIFICATE ? "certificate/"
+                                                            : "assumed-role/";
+    bool is_session = caller->kind == RIGHTS_SESSION;
+    (void)snprintf(out, RIGHTS_ARN_BYTES, "arn:aws:%s::%s:%s%.64s%s%.64s",
+                   is_session ? "sts" : "iam", account, kind,
+                   caller->kind == RIGHTS_ROOT ? "" : caller->name, is_session ? "/" : "",
+                   is_session ? caller->session : "");
+}
+
+/* Its alias, alone or at the end of an ARN. */
+static bool is_usual_key(const char *key)
+{
+    static const char usual[] = "alias/aws/kinesis";
+    size_t size = strlen(key);
+    return size >= sizeof(usual) - 1 && strcmp(key + size - (sizeof(usual) - 1), usual) == 0;
+}
+
+bool rights_key_arn(const Weir__StreamAttributes *stream, const char *account, const char *region,
+                    char out[RIGHTS_ARN_BYTES])
+{
+    if (!stream->encrypted || is_usual_key(stream->key_id)) {
+        return false;
+    }
+    (void)snprintf(out, RIGHTS_ARN_BYTES, "arn:aws:kms:%.32s:%.12s:key/%.128s", region, account,
+                   stream->ring_key);
+    return true;
+}
+
+/* ---- the decision ---- */
+
+struct asking {
+    struct rights *rights;
+    const struct rights_request *request;
+    struct holder *holder;
+    struct iam_policies policies;
+    const struct iam_policy *of_resource[2], *of_session[1 + RIGHTS_SESSION_POLICIES_MAX];
+    char arn[RIGHTS_ARN_BYTES], with_path[768];
+    struct iam_caller caller;
+};
+
+static bool add(const struct iam_policy **policies, struct iam_list *list,
+                const struct iam_policy *policy)
+{
+    if (policy != NULL) {
+        policies[list->count++] = policy;
+        list->policies = policies;
+    }
+    return policy != NULL;
+}
+
+/* What narrows the caller's session. */
+static bool gather_session(struct asking *a, struct iam_list *list)
+{
+    const struct rights_caller *caller = &a->request->caller;
+    bool is_good = caller->policy_count <= RIGHTS_SESSION_POLICIES_MAX;
+    if (caller->policy != NULL) {
+        is_good = is_good && add(a->of_session, list,
+                                 rights_document(a->rights, caller->policy, DOCUMENT_OF_SESSION));
+    }
+    for (size_t i = 0; i < caller->policy_count && is_good; i++) {
+        is_good = add(a->of_session, list, rights_policy(a->rights, caller->policies[i]));
+    }
+    return is_good;
+}
+
+/* False: one of them cannot be read. */
+static bool gather(struct asking *a)
+{
+    const struct rights_request *request = a->request;
+    struct iam_list *of = a->policies.of;
+    const struct holder *door = door_of(a->rights, request);
+    if (door != NULL && door->is_broken) {
+        return false;
+    }
+    if (door != NULL) {
+        of[IAM_OF_ENDPOINT] =
+            (struct iam_list){(const struct iam_policy *const *)door->own, door->own_count};
+    }
+    if (request->trust != NULL &&
+        !add(a->of_resource, &of[IAM_OF_RESOURCE],
+             rights_document(a->rights, request->trust, DOCUMENT_OF_ROLE))) {
+        return false;
+    }
+    if (a->holder != NULL) {
+        if (!holder_gather(a->rights, a->holder)) {
+            return false;
+        }
+        of[IAM_OF_IDENTITY] = (struct iam_list){a->holder->all, a->holder->all_count};
+        of[IAM_OF_BOUNDARY] = (struct iam_list){&a->holder->boundary, a->holder->boundary != NULL};
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        const char *text = request->policies[i];
+        if (text != NULL && text[0] != '\0') {
+            unsigned use = (request->are_stored[i] ? DOCUMENT_STORED : DOCUMENT_OF_STREAM) + i;
+            if (!add(a->of_resource, &of[IAM_OF_RESOURCE],
+                     rights_document(a->rights, text, (enum document_use)use))) {
+                return false;
+            }
+        }
+    }
+    return gather_session(a, &of[IAM_OF_SESSION]);
+}
+
+/* Users and roles have a path within their ARN, "/" or "/team/"; sessions have none. */
+static struct bytes arn_with_path(struct asking *a, const char *kind)
+{
+    (void)snprintf(
+        a->with_path, sizeof(a->with_path), "arn:aws:iam::%s:%s%s%.64s", a->request->account, kind,
+        a->holder->row->path[0] == '\0' ? "/" : a->holder->row->path, a->request->caller.name);
+    return bytes_of_string(a->with_path);
+}
+
+static void name_caller(struct asking *a)
+{
+    const struct rights_caller *caller = &a->request->caller;
+    rights_caller_arn(caller, a->request->account, a->arn);
+    a->caller = (struct iam_caller){.kind = caller->kind == RIGHTS_ROOT      ? IAM_ROOT
+                                            : caller->kind == RIGHTS_SESSION ? IAM_ASSUMED
+                                                                             : IAM_USER,
+                                    .account = bytes_of_string(a->request->account),
+                                    .arn = bytes_of_string(a->arn)};
+    if (caller->kind == RIGHTS_USER) {
+        a->caller.name = bytes_of_string(caller->name);
+        a->caller.arn = a->holder == NULL ? a->caller.arn : arn_with_path(a, "user");
+    } else if (caller->kind == RIGHTS_SESSION) {
+        a->caller.role = a->holder == NULL ? (struct bytes){0} : arn_with_path(a, "role");
+    }
+}
+
+static struct iam_decision denied(enum iam_why why)
+{
+    return (struct iam_decision){.why = why, .source = IAM_OF_IDENTITY};
+}
+
+static struct iam_decision judge(struct asking *a)
+{
+    const struct rights_request *request = a->request;
+    struct facts facts;
+    if (!gather(a)) {
+        return denied(IAM_UNJUDGED);
+    }
+    name_caller(a);
+    facts_make(&facts, request, a->holder == NULL ? NULL : a->holder->row);
+    const struct iam_question question = {.caller = &a->caller,
+                                          .action = bytes_of_string(request->action),
+                                          .resource = bytes_of_string(request->resource),
+                                          .facts = facts.fact,
+                                          .fact_count = facts.count};
+    if (facts.are_too_many) {
+        return denied(IAM_UNJUDGED);
+    }
+    struct iam_decision decision = iam_decide(&a->policies, &question);
+    /* Whoever may assume all roles may do so with those that admit them. */
+    bool is_admitted = request->trust == NULL || decision.source == IAM_OF_RESOURCE ||
+                       iam_admits(a->of_resource[0], &question);
+    return decision.is_allowed && !is_admitted
+               ? (struct iam_decision){.why = IAM_MISSING, .source = IAM_OF_RESOURCE}
+               : decision;
+}
+
+/* *out_is_known: whoever watches has heard of the same today. */
+static struct iam_decision decide(struct rights *rights, const struct rights_request *request,
+                                  bool *out_is_known)
+{
+    struct asking a = {.rights = rights, .request = request};
+    const struct rights_caller *caller = &request->caller;
+    const struct iam_policy *full = rights->builtin[rights_builtin_count - 1];
+    if (rights->version == 0) {
+        a.policies.of[IAM_OF_IDENTITY] = (struct iam_list){&full, 1};
+    } else if (caller->kind != RIGHTS_ROOT) {
+        if (rights->version == RIGHTS_UNKNOWN) {
+            return denied(IAM_UNJUDGED);
+        }
+        a.holder = holder_of(rights, caller);
+        if (a.holder == NULL) {
+            return denied(IAM_MISSING);
+        }
+        if (caller->issued_ms != 0 && caller->issued_ms < a.holder->row->revoked_ms) {
+            return denied(IAM_EXPLICIT);
+        }
+    }
+    if (!may_remember(rights, request)) {
+        return judge(&a);
+    }
+    struct remembered *place = place_of(rights, a.holder, request);
+    if (is_it(place, rights, a.holder, request)) {
+        uint64_t day = request->now_ms / DAY_MS;
+        uint32_t door = hash_of_door(request);
+        *out_is_known = place->decision.is_allowed && !place->is_change && place->day == day &&
+                        place->door == door;
+        place->day = request->is_probe ? place->day : day;
+        place->door = request->is_probe ? place->door : door;
+        return place->decision;
+    }
+    struct iam_decision decision = judge(&a);
+    if (decision.is_lasting) {
+        remember(place, rights, a.holder, request, &decision);
+    }
+    return decision;
+}
+
+struct iam_decision rights_decide(struct rights *rights, const struct rights_request *request)
+{
+    bool is_known = false;
+    struct iam_decision decision = decide(rights, request, &is_known);
+    if (!is_known && !request->is_probe) {
+        rights_note(rights, request, &decision);
+    }
+    return decision;
+}
+
+void rights_note(const struct rights *rights, const struct rights_request *request,
+                 const struct iam_decision *decision)
+{
+    if (rights->note != NULL) {
+        rights->note(rights->context, request, decision);
+    }
+}
+
+void rights_watch(struct rights *rights,
+                  void (*note)(void *context, const struct rights_request *request,
+                               const struct iam_decision *decision),
+                  void *context)
+{
+    rights->note = note;
+    rights->context = context;
+}

@@ -1,0 +1,144 @@
+/* The rights of a cluster, as one process has them: its users, groups, roles and policies, and what
+ * follows for a request. Brokers and controllers judge by the same rows with the same code.
+ *
+ * Version 0 has no rows yet: whoever is known may do everything, as before there were rights.
+ *
+ * No I/O, no clock. One home thread. */
+#pragma once
+
+#include "base/arena.h"
+#include "base/door.h"
+#include "lib/iam/iam.h"
+#include "proto/schema/rights.pb-c.h"
+
+struct rights;
+
+/* NULL when out of memory. */
+struct rights *rights_new(void);
+void rights_free(struct rights *rights); /* NULL is fine */
+
+/* ---- rows ---- */
+
+/* Takes over one that is new, changed or gone. NO_MEMORY: it has what it had. */
+NODISCARD enum status rights_take(struct rights *rights, const Weir__RightsRow *row);
+/* Forgets all rows. */
+void rights_clear(struct rights *rights);
+/* All rows up to this version have been taken. RIGHTS_UNKNOWN: they have not, and nobody may do
+ * anything. */
+#define RIGHTS_UNKNOWN UINT64_MAX
+void rights_set_version(struct rights *rights, uint64_t version);
+uint64_t rights_version(const struct rights *rights);
+
+/* NULL: there is none. Borrowed until the next rights_take(). */
+const Weir__RightsRow *rights_find(const struct rights *rights, Weir__RightsRow__Kind kind,
+                                   const char *name);
+/* By name, from 0 on; NULL behind the last. */
+const Weir__RightsRow *rights_at(const struct rights *rights, Weir__RightsRow__Kind kind,
+                                 size_t index);
+size_t rights_count(const struct rights *rights, Weir__RightsRow__Kind kind);
+
+/* The name in "arn:aws:iam::ACCOUNT:policy/team/NAME"; NULL: this is no policy's ARN. */
+const char *rights_policy_name(const char *arn);
+
+/* Policies that are always there, as arn:aws:iam::aws:policy/NAME. */
+struct rights_builtin {
+    const char *name, *description, *text;
+};
+extern const struct rights_builtin rights_builtins[];
+extern const size_t rights_builtin_count;
+/* By ARN; NULL. */
+const struct rights_builtin *rights_builtin(const char *arn);
+
+#define RIGHTS_BUILTIN_ARN  "arn:aws:iam::aws:policy/"
+#define RIGHTS_CERTIFICATES "certificates" /* the group of certificates that are nobody's own */
+
+/* ---- requests ---- */
+
+enum { RIGHTS_SESSION_POLICIES_MAX = 10 }; /* by ARN */
+
+struct rights_caller {
+    enum rights_caller_kind {
+        RIGHTS_ROOT, /* the certificate of an administrator */
+        RIGHTS_USER, /* an access key, or a certificate that is a user's own */
+        RIGHTS_CERTIFICATE,
+        RIGHTS_SESSION, /* temporary credentials of a role */
+    } kind;
+    const char *name;      /* of the user, certificate or role */
+    const char *session;   /* its name */
+    const char *policy;    /* JSON that narrows temporary credentials; NULL: none */
+    char *const *policies; /* ditto, by their ARNs */
+    size_t policy_count;
+    uint64_t issued_ms;     /* when they were made; 0: these are none */
+    Weir__Tag *const *tags; /* of the session, before the role's */
+    size_t tag_count;
+    const char *source_identity; /* who is behind the session; NULL or empty: it is not said */
+};
+
+/* Who has signed a request: as the check of the signature calls them, and by what session token;
+ * empty: none. It lives in the arena. False: out of memory. */
+NODISCARD bool rights_signer(const char *principal, struct bytes token, struct arena *arena,
+                             struct rights_caller *out);
+
+/* Whose a certificate of the role `user` is. */
+struct rights_caller rights_certificate(const struct rights *rights, const char *name);
+
+struct rights_request {
+    struct rights_caller caller;
+    const char *action;   /* "kinesis:PutRecord" */
+    const char *resource; /* an ARN, or "*" */
+    const char *account, *region;
+    const char *trust; /* of a role that is to be assumed: JSON; NULL: this is about no role */
+    const char *policies[2]; /* of the resource: JSON; NULL or empty: none */
+    bool are_stored[2];      /* that policy is from before there were rights */
+    /* What conditions may ask for. */
+    const char *source;      /* the client's address */
+    const struct door *door; /* by which it came in; NULL: by one without a name */
+    bool is_secure;
+    uint64_t now_ms; /* cluster time */
+    struct bytes user_agent, referer;
+    Weir__Tag *const *resource_tags, *const *request_tags;
+    size_t resource_tag_count, request_tag_count;
+    const struct bytes *tag_keys; /* of what is being tagged or untagged, besides request_tags */
+    size_t tag_key_count;
+    const struct iam_fact *facts; /* of single services */
+    size_t fact_count;
+    /* For whoever watches. */
+    const char *id;          /* of the request; NULL: it has none */
+    struct bytes parameters; /* JSON; empty: not told */
+    bool is_probe;           /* nobody wants to do this, it is only asked whether they might */
+};
+
+/* Gives a request the policy of its stream (place 0) or consumer (1), as the metadata have it. */
+static inline void rights_add_policy(struct rights_request *request, size_t place,
+                                     const char *policy, bool binds)
+{
+    bool is_deleted = policy[0] == ' ' && policy[1] == '\0';
+    request->policies[place] = is_deleted ? NULL : policy;
+    request->are_stored[place] = !binds;
+}
+
+/* `note` hears of every decision but those that are like one before it that day, and allowed again;
+ * of changes it always hears. */
+void rights_watch(struct rights *rights,
+                  void (*note)(void *context, const struct rights_request *request,
+                               const struct iam_decision *decision),
+                  void *context);
+/* A probe has become a decision. */
+void rights_note(const struct rights *rights, const struct rights_request *request,
+                 const struct iam_decision *decision);
+
+/* Never allows what it cannot judge. Decisions that last are remembered. */
+struct iam_decision rights_decide(struct rights *rights, const struct rights_request *request);
+
+/* The key that callers need a right to, besides that to the stream whose records are encrypted under
+ * it: kms:GenerateDataKey to put, kms:Decrypt to read. False: none, as for alias/aws/kinesis. */
+enum { RIGHTS_TEXT_BYTES = 2048, RIGHTS_ARN_BYTES = 256 };
+bool rights_key_arn(const Weir__StreamAttributes *stream, const char *account, const char *region,
+                    char out[RIGHTS_ARN_BYTES]);
+
+/* What the caller is told, in AWS's words; and the statement that would allow it. */
+void rights_refusal(const struct rights_request *request, const struct iam_decision *decision,
+                    char out[RIGHTS_TEXT_BYTES]);
+/* "arn:aws:iam::111122223333:user/ann" */
+void rights_caller_arn(const struct rights_caller *caller, const char *account,
+                       char out[RIGHTS_ARN_BYTES]);

@@ -1,0 +1,48 @@
+/* A daemon whose work is done by threads of its own: the main thread shows its pages and waits for a
+ * signal. SIGTERM and SIGINT end it, SIGHUP reads log-level and log-format again.
+ *
+ * One home thread, that of main(). */
+#pragma once
+
+#include <uv.h>
+
+#include "lib/process/config.h"
+#include "lib/process/process.h"
+
+enum { DAEMON_SIGNALS = 3 };
+
+/* Rows of a table, as PROCESS_CONFIG_KEYS: who the daemon is to the cluster. */
+#define DAEMON_CONFIG_KEYS                                                                         \
+    KEY("name", CONFIG_STRING, name, "",                                                           \
+        "what this worker is called, of which there is one at a time; empty: host name, process "  \
+        "id and a random part"),                                                                   \
+        KEY("controllers", CONFIG_STRING, controllers, NULL,                                       \
+            "the cluster's controllers, any of them: host:port,host:port"),                        \
+        KEY("ca-file", CONFIG_STRING, ca_file, NULL, "PEM: the authority that signs the cluster"), \
+        KEY("cert-file", CONFIG_STRING, cert_file, NULL,                                           \
+            "PEM: this worker's certificate, of the role worker"),                                 \
+        KEY("key-file", CONFIG_STRING, key_file, NULL, "PEM: its key")
+
+struct daemon_options {
+    struct process_config *program; /* that has loaded `config` */
+    const void *config;
+    void *scratch; /* a zeroed struct of the same type: for reading it again */
+    const char *name, *log_level, *metrics_listen;
+    void *context; /* of metrics() */
+    void (*metrics)(void *context, struct metrics *m);
+};
+
+/* Embedded in its owner; zeroed, then daemon_open(). */
+struct daemon {
+    struct daemon_options options; /* all borrowed */
+    struct net_loop *loop;
+    struct process process;
+    uv_signal_t signals[DAEMON_SIGNALS];
+};
+
+/* After weir_client_open(), which silences the log of its process: this sets log_level again.
+ * NO_MEMORY, IO, and as process_open(). */
+NODISCARD enum status daemon_open(struct daemon *d, const struct daemon_options *options,
+                                  struct error *error);
+/* Returns when it is to end. */
+void daemon_wait(struct daemon *d);

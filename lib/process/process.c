@@ -1,0 +1,324 @@
+#include "lib/process/process.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/trace.h"
+#include "lib/process/log_sink.h"
+#include "proto/schema/common.pb-c.h"
+#include "proto/schema/process.pb-c.h"
+
+enum { FORMAT_MESSAGES_MAX = 32 };
+
+/* ---- metrics of any process ---- */
+
+static double seconds(struct timeval time)
+{
+    return (double)time.tv_sec + (double)time.tv_usec / 1e6;
+}
+
+static void write_usage(const struct process *p, struct metrics *m)
+{
+    struct rusage usage;
+    metrics_one(m, "process_start_time_seconds", METRIC_GAUGE, "Unix time when it began.",
+                (double)p->started_ms / 1000);
+    if (getrusage(RUSAGE_SELF, &usage) == 0) {
+        metrics_one(m, "process_cpu_seconds_total", METRIC_COUNTER, "User and system time.",
+                    seconds(usage.ru_utime) + seconds(usage.ru_stime));
+    }
+    unsigned long size = 0, resident = 0;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file != NULL) {
+        /* NOLINTNEXTLINE(cert-err34-c): the kernel prints no number that is too large for it */
+        if (fscanf(file, "%lu %lu", &size, &resident) == 2) {
+            metrics_one(m, "process_resident_memory_bytes", METRIC_GAUGE, "Memory that it has.",
+                        (double)resident * (double)sysconf(_SC_PAGESIZE));
+        }
+        (void)fclose(file);
+    }
+}
+
+static void write_certificates(const struct process *p, struct metrics *m)
+{
+    metrics_family(m, "weir_certificate_end_seconds", METRIC_GAUGE,
+                   "When a certificate that it serves with ends, in Unix seconds.");
+    const char *files[NET_RELOAD_MAX];
+    for (size_t i = 0; i < NET_RELOAD_MAX; i++) {
+        files[i] = "";
+        if (p->options.tls[i] == NULL) {
+            continue;
+        }
+        int64_t end_s = net_tls_end_s(p->options.tls[i], &files[i]);
+        size_t same = 0; /* several may have the same one */
+        while (strcmp(files[same], files[i]) != 0) {
+            same++;
+        }
+        if (same == i) {
+            metrics_put(m, (double)end_s, "file", files[i], NULL);
+        }
+    }
+}
+
+static void write_metrics(const struct process *p, struct metrics *m)
+{
+    char why[PROCESS_WHY_BYTES] = "";
+    metrics_family(m, "weir_build_info", METRIC_GAUGE, "Which process and version this is.");
+    metrics_put(m, 1, "process", p->options.name, "version", WEIR_SOFTWARE, NULL);
+    metrics_one(m, "weir_ready", METRIC_GAUGE,
+                "Whether it is safe to go on to the next process of a rolling update.",
+                p->options.ready(p->options.context, why) ? 1 : 0);
+    metrics_one(m, "weir_boot", METRIC_GAUGE, "Its boot id: rises with every start.",
+                (double)p->options.boot);
+    write_usage(p, m);
+    write_certificates(p, m);
+    net_metrics(p->options.loop, m);
+    p->options.metrics(p->options.context, m);
+    metrics_finish(m);
+}
+
+/* ---- pages ---- */
+
+static void answer_metrics(const struct process *p, struct page *out)
+{
+    struct metrics m = {0};
+    write_metrics(p, &m);
+    out->status = m.failed ? 500 : 200;
+    out->type = "text/plain; version=0.0.4; charset=utf-8";
+    if (m.failed) {
+        metrics_release(&m);
+    } else {
+        out->body = m.out;
+    }
+}
+
+static void answer_health(const struct process *p, struct page *out)
+{
+    (void)p;
+    out->status = 200; /* the loop turns: it has just answered */
+}
+
+/* 200, or 503 with the reason. */
+static void answer_whether(const struct process *p,
+                           bool (*is_so)(void *context, char why[PROCESS_WHY_BYTES]),
+                           struct page *out)
+{
+    char why[PROCESS_WHY_BYTES] = "";
+    out->status = is_so == NULL || is_so(p->options.context, why) ? 200 : 503;
+    if (out->status != 200 && (buf_append(&out->body, why, strlen(why)) != STATUS_OK ||
+                               buf_append(&out->body, "\n", 1) != STATUS_OK)) {
+        buf_release(&out->body); /* the status says it */
+    }
+}
+
+static void answer_serving(const struct process *p, struct page *out)
+{
+    answer_whether(p, p->options.serves, out);
+}
+
+static void answer_ready(const struct process *p, struct page *out)
+{
+    answer_whether(p, p->options.ready, out);
+}
+
+static const struct {
+    const char *path, *what;
+    void (*answer)(const struct process *p, struct page *out);
+} page_list[] = {
+    {"/metrics", "metrics, for Prometheus", answer_metrics},
+    {"/healthz", "200 while the process answers: for whoever restarts it", answer_health},
+    {"/serving", "200 while clients should be sent here: for load balancers", answer_serving},
+    {"/readyz", "200 when a rolling update may go on to the next process", answer_ready},
+};
+
+static void answer_index(const struct process *p, struct page *out)
+{
+    char line[256];
+    int size = snprintf(line, sizeof(line),
+                        "<!doctype html>\n<title>%s</title>\n<h1>%s</h1>\n<p>%s</p>\n<ul>\n",
+                        p->options.name, p->options.name, WEIR_SOFTWARE);
+    enum status status = buf_append(&out->body, line, (size_t)size);
+    for (size_t i = 0; i < sizeof(page_list) / sizeof(page_list[0]) && status == STATUS_OK; i++) {
+        size = snprintf(line, sizeof(line), "<li><a href=\"%s\">%s</a>: %s\n", page_list[i].path,
+                        page_list[i].path, page_list[i].what);
+        status = buf_append(&out->body, line, (size_t)size);
+    }
+    out->status = status == STATUS_OK ? 200 : 500;
+    out->type = "text/html; charset=utf-8";
+}
+
+static void answer_page(void *data, const char *path, struct page *out)
+{
+    const struct process *p = data;
+    if (strcmp(path, "/") == 0) {
+        answer_index(data, out);
+    }
+    for (size_t i = 0; i < sizeof(page_list) / sizeof(page_list[0]); i++) {
+        if (strcmp(path, page_list[i].path) == 0) {
+            page_list[i].answer(data, out);
+        }
+    }
+    if (p->options.page != NULL) {
+        p->options.page(p->options.context, path, out);
+    }
+}
+
+/* ---- calls ---- */
+
+static char *text_of(const char *text)
+{
+    return (char *)(uintptr_t)text; /* protobuf-c has no const; it is only packed */
+}
+
+static void reply(struct session_call *call, const ProtobufCMessage *body, struct bytes attachment)
+{
+    session_reply(call,
+                  (struct session_payload){.body = body, .pieces = &attachment, .piece_count = 1});
+}
+
+static void set_level(const struct process *p, struct session_call *call)
+{
+    Weir__SetLogLevel *request =
+        weir__set_log_level__unpack(NULL, call->body.size, call->body.data);
+    if (request == NULL) {
+        session_reply_error(call, STATUS_INVALID, NULL, "LOG_LEVEL: the message cannot be decoded");
+        return;
+    }
+    const char *before = trace_level_name(trace_get_level());
+    if (log_level_set(request->level) != STATUS_OK) {
+        session_reply_error(call, STATUS_INVALID, NULL,
+                            "'%.20s' is not error, warning, info or debug", request->level);
+    } else {
+        Weir__LogLevel answer;
+        weir__log_level__init(&answer);
+        answer.before = text_of(before);
+        trace(TRACE_WARNING, "process", "%s: %s sets the log level from %s to %s", p->options.name,
+              call->caller.name, before, request->level);
+        session_reply(call, (struct session_payload){.body = &answer.base});
+    }
+    weir__set_log_level__free_unpacked(request, NULL);
+}
+
+/* What of the table in base/formats.h is this process's. */
+struct format_messages {
+    Weir__FormatVersion message[FORMAT_MESSAGES_MAX], *list[FORMAT_MESSAGES_MAX];
+};
+
+static void fill_formats(const struct process *p, struct format_messages *all,
+                         Weir__ProcessState *out)
+{
+    CHECK(format_count <= FORMAT_MESSAGES_MAX);
+    for (size_t i = 0; i < format_count; i++) {
+        if ((formats[i].who & (unsigned)p->options.role) != 0) {
+            Weir__FormatVersion *message = &all->message[out->n_formats];
+            weir__format_version__init(message);
+            message->name = text_of(formats[i].name);
+            message->version = formats[i].version;
+            message->oldest = formats[i].oldest;
+            all->list[out->n_formats++] = message;
+        }
+    }
+    out->formats = all->list;
+}
+
+static void tell_metrics(const struct process *p, struct session_call *call)
+{
+    char why[PROCESS_WHY_BYTES] = "";
+    struct metrics m = {0};
+    struct format_messages all;
+    Weir__ProcessState state;
+    weir__process_state__init(&state);
+    state.name = text_of(p->options.name);
+    state.software = text_of(WEIR_SOFTWARE);
+    state.boot = p->options.boot;
+    state.ready = p->options.ready(p->options.context, why);
+    state.why = why;
+    fill_formats(p, &all, &state);
+    write_metrics(p, &m);
+    if (m.failed) {
+        session_reply_error(call, STATUS_NO_MEMORY, NULL, "%s is out of memory", p->options.name);
+    } else {
+        reply(call, &state.base, buf_bytes(&m.out));
+    }
+    metrics_release(&m);
+}
+
+static void tell_log(const struct process *p, struct session_call *call)
+{
+    struct buf log = {0}, config = {0};
+    enum status status = p->options.spec == NULL
+                             ? STATUS_OK
+                             : config_write(p->options.spec, p->options.config, &config);
+    status = status == STATUS_OK ? buf_append(&config, "", 1) : status;
+    status = status == STATUS_OK ? log_recent(&log) : status;
+    if (status != STATUS_OK) {
+        session_reply_error(call, status, NULL, "%s is out of memory", p->options.name);
+    } else {
+        Weir__ProcessConfig answer;
+        weir__process_config__init(&answer);
+        answer.name = text_of(p->options.name);
+        answer.software = text_of(WEIR_SOFTWARE);
+        answer.config = (char *)config.data;
+        reply(call, &answer.base, buf_bytes(&log));
+    }
+    buf_release(&log);
+    buf_release(&config);
+}
+
+bool process_called(struct process *p, struct session_call *call)
+{
+    if (call->method == RPC_LOG_LEVEL) {
+        set_level(p, call);
+    } else if (call->method == RPC_PROCESS_METRICS) {
+        tell_metrics(p, call);
+    } else if (call->method == RPC_PROCESS_LOG) {
+        tell_log(p, call);
+    } else if (call->method == RPC_AUDIT_LOG) {
+        audit_called(p->audit, p->options.name, call);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* ---- life ---- */
+
+/* As many descriptors as the administrator allows. By tradition a process begins with 1,024, for
+ * the sake of select(), and connections alone may be more. */
+static void allow_descriptors(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit); /* or as it was */
+    }
+}
+
+enum status process_open(struct process *p, const struct process_options *options,
+                         const char *address, struct error *error)
+{
+    p->options = *options;
+    p->started_ms = net_wall_ms();
+    allow_descriptors();
+    if (options->directory != NULL &&
+        audit_open(options->directory, options->loop, &p->audit, error) != STATUS_OK) {
+        return error->status;
+    }
+    if (address[0] == '\0') {
+        return STATUS_OK;
+    }
+    const struct pages_options pages = {.loop = options->loop, .answer = answer_page, .data = p};
+    struct error why;
+    enum status status = pages_open(&pages, address, &p->pages, &why);
+    return status == STATUS_OK ? status : error_set(error, status, "metrics-listen: %s", why.text);
+}
+
+void process_close(struct process *p)
+{
+    pages_close(p->pages);
+    audit_close(p->audit);
+    p->pages = NULL;
+    p->audit = NULL;
+}

@@ -1,0 +1,153 @@
+/* What weirctl health says of clusters that are not well. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/cli/cluster/judge.h"
+#include "tests/support/test.h"
+
+static struct weir_broker_status brokers[4];
+static struct weir_controller_status controllers[3];
+static struct weir_cluster cluster;
+static struct judge judge;
+
+static void begin(void)
+{
+    static const char *const zones[] = {"a", "b", "c", "a"};
+    memset(brokers, 0, sizeof(brokers));
+    memset(controllers, 0, sizeof(controllers));
+    for (uint32_t i = 0; i < 4; i++) {
+        brokers[i] = (struct weir_broker_status){.id = i + 1,
+                                                 .alive = true,
+                                                 .session = true,
+                                                 .disk_bytes = 100000,
+                                                 .disk_free_bytes = 50000};
+        (void)snprintf(brokers[i].name, sizeof(brokers[i].name), "broker-%u", i + 1);
+        (void)snprintf(brokers[i].zone, sizeof(brokers[i].zone), "%s", zones[i]);
+        (void)snprintf(brokers[i].disk_state, sizeof(brokers[i].disk_state), "ok");
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        (void)snprintf(controllers[i].name, sizeof(controllers[i].name), "controller-%u", i + 1);
+        (void)snprintf(controllers[i].state, sizeof(controllers[i].state), "follower");
+    }
+    cluster = (struct weir_cluster){.active_controller = 1,
+                                    .streams = 2,
+                                    .shards = 25,
+                                    .controller_count = 3,
+                                    .broker_count = 4,
+                                    .controllers = controllers,
+                                    .brokers = brokers};
+    judge = (struct judge){0};
+}
+
+static void expect(bool stops, const char *says)
+{
+    judge = (struct judge){0};
+    judge_cluster(&judge, &cluster);
+    for (size_t i = 0; i < judge.count; i++) {
+        if (strstr(judge.finding[i].what, says) != NULL) {
+            assert_int_equal(judge.finding[i].stops, stops);
+            assert_true(judge.finding[i].todo[0] != '\0');
+            return;
+        }
+    }
+    fail_msg("nothing says '%s'; the first of %zu: %s", says, judge.count, judge.finding[0].what);
+}
+
+TEST(a_cluster_that_is_well_has_no_findings)
+{
+    begin();
+    judge_cluster(&judge, &cluster);
+    assert_int_equal(judge.count, 0);
+    assert_false(judge_stops(&judge));
+}
+
+TEST(the_worst_outage_is_one_sentence_with_names)
+{
+    begin();
+    cluster.shards_without_leader = 12;
+    cluster.shards_without_majority = 25;
+    brokers[0].session = false;
+    brokers[1].alive = false;
+    brokers[3].held = true;
+    expect(true, "none of 25 shards takes records: broker-1, broker-2, broker-4 are away");
+    assert_int_equal(judge.count, 1);
+    cluster.shards_without_majority = 24;
+    expect(true, "24 of 25 shards take no records: broker-1, broker-2, broker-4 are away");
+}
+
+TEST(brokers_that_do_not_reach_each_other_take_no_records)
+{
+    begin();
+    cluster.shards_without_majority = 25;
+    expect(true, "none of 25 shards takes records: the brokers do not reach each other");
+    assert_int_equal(judge.count, 1);
+}
+
+TEST(without_an_active_controller_nobody_calls_brokers_away_that_are_there)
+{
+    begin();
+    cluster.active_controller = 0;
+    for (int i = 0; i < 4; i++) {
+        brokers[i].session = false;
+        brokers[i].disk_free_bytes = brokers[i].disk_bytes = 0;
+    }
+    expect(true, "no controller is active");
+    assert_int_equal(judge.count, 1);
+}
+
+TEST(limits_that_are_near_are_told)
+{
+    begin();
+    judge_limit(&judge, "controller-1", "shard-limit", 0.5);
+    assert_int_equal(judge.count, 0);
+    judge_limit(&judge, "controller-1", "shard-limit", 0.95);
+    judge_limit(&judge, "broker-2", "connections-max", 1);
+    assert_string_equal(judge.finding[0].what, "controller-1: 95 percent of shard-limit are used");
+    assert_false(judge.finding[0].stops);
+    assert_true(judge.finding[1].stops);
+}
+
+TEST(one_broker_away_is_a_warning)
+{
+    begin();
+    brokers[2].session = false;
+    expect(false, "broker-3 is away: shards lack a replica");
+    assert_false(judge_stops(&judge));
+}
+
+TEST(disks_clocks_zones_and_secrets_are_looked_at)
+{
+    begin();
+    brokers[0].disk_free_bytes = 3000;
+    expect(false, "broker-1 has 3 percent of its disk free");
+    (void)snprintf(brokers[1].disk_state, sizeof(brokers[1].disk_state), "full");
+    expect(true, "broker-2 refuses records: its disk is full");
+    (void)snprintf(brokers[2].unfit, sizeof(brokers[2].unfit), "clock off");
+    brokers[2].clock_offset_ms = -5000;
+    expect(false, "off by -5000 ms");
+    (void)snprintf(brokers[2].zone, sizeof(brokers[2].zone), "a");
+    expect(false, "the brokers are in 2 zones");
+    controllers[1].closed_secrets = 3;
+    expect(true, "controller-2 does not open 3 secrets");
+    (void)snprintf(controllers[2].state, sizeof(controllers[2].state), "unreachable");
+    expect(false, "controller-3 is away");
+    cluster.active_controller = 0;
+    expect(true, "no controller is active");
+    assert_non_null(strstr(judge.finding[0].todo, "start controller-3 again"));
+}
+
+TEST(applications_without_workers_and_old_certificates_are_noticed)
+{
+    begin();
+    struct weir_app app = {.name = "billing", .leases = 4, .unowned = 4};
+    const struct weir_apps apps = {.app_count = 1, .apps = &app};
+    judge_apps(&judge, &apps);
+    assert_non_null(strstr(judge.finding[0].what, "billing reads nothing of 4 of 4 shards"));
+    const uint64_t day_ms = 86400000, now_ms = 20000 * day_ms;
+    judge_certificate(&judge, "admin", now_ms + 300 * day_ms, now_ms);
+    assert_int_equal(judge.count, 1);
+    judge_certificate(&judge, "admin", now_ms + 9 * day_ms, now_ms);
+    assert_non_null(strstr(judge.finding[1].what, "ends in 9 days"));
+    judge_certificate(&judge, "admin", now_ms, now_ms);
+    assert_true(judge.finding[2].stops);
+}

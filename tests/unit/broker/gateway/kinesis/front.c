@@ -1,0 +1,474 @@
+#include "tests/unit/broker/gateway/kinesis/front.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/gateway/kinesis/internal.h"
+#include "lib/aws/event_stream.h"
+#include "tests/support/test.h"
+#include "tests/unit/broker/api/fake_net.h"
+
+enum { CREATED_S = 1700000000, LEADER = 1, SHARDS_MAX = 16 };
+
+/* ---- HTTP, instead of lib/http/http.h's functions ---- */
+
+struct http_server {
+    int unused;
+};
+
+const struct http_limits http_limits_default;
+static struct http_server the_server;
+static uint16_t answered; /* 0: not yet */
+static struct buf answer_body;
+static struct http_request *subscribed; /* whose answer has begun and not ended; or NULL */
+static uint32_t events;                 /* that came of it */
+
+struct http_server *http_server_open(const struct http_options *options)
+{
+    (void)options;
+    return &the_server;
+}
+
+enum status http_server_listen(struct http_server *server, const char *host, uint16_t port,
+                               struct net_tls *tls, const struct door *door, uint16_t *out_port,
+                               struct error *error)
+{
+    (void)server;
+    (void)host;
+    (void)port;
+    (void)tls;
+    (void)door;
+    (void)out_port;
+    (void)error;
+    return STATUS_OK;
+}
+
+void http_server_each_door(const struct http_server *server,
+                           void (*visit)(const struct door *door, void *context), void *context)
+{
+    (void)server;
+    (void)visit;
+    (void)context;
+}
+
+void http_server_warn(struct http_server *server)
+{
+    (void)server;
+}
+
+void http_server_drain(struct http_server *server, void (*drained)(void *data))
+{
+    (void)server;
+    (void)drained;
+}
+
+bool http_server_is_silent(const struct http_server *server)
+{
+    (void)server;
+    return true;
+}
+
+void http_server_close(struct http_server *server)
+{
+    (void)server;
+}
+
+struct http_stats http_server_stats(const struct http_server *server)
+{
+    (void)server;
+    return (struct http_stats){0};
+}
+
+const struct http_header *http_header_find(const struct http_request *request, const char *name,
+                                           uint32_t *out_count)
+{
+    (void)request;
+    (void)name;
+    (void)out_count;
+    return NULL;
+}
+
+enum status http_request_verified(struct http_request *request, const char *principal)
+{
+    (void)request;
+    (void)principal;
+    return STATUS_OK;
+}
+
+void http_respond(struct http_request *request, uint16_t status, const struct http_header *headers,
+                  uint32_t header_count, struct buf *body)
+{
+    (void)request;
+    (void)headers;
+    (void)header_count;
+    assert_int_equal(answered, 0);
+    answered = status;
+    answer_body = *body;
+    *body = (struct buf){0};
+}
+
+void http_respond_begin(struct http_request *request, uint16_t status,
+                        const struct http_header *headers, uint32_t header_count)
+{
+    (void)headers;
+    (void)header_count;
+    assert_int_equal(answered, 0);
+    answered = status;
+    subscribed = request;
+    events = 0;
+}
+
+enum status http_stream_write(struct http_request *request, struct buf *piece)
+{
+    assert_ptr_equal(request, subscribed);
+    struct bytes rest = buf_bytes(piece);
+    while (rest.size > 0) {
+        struct event_message message;
+        assert_int_equal(event_stream_decode(rest, &message), STATUS_OK);
+        assert_int_equal(buf_append(&answer_body, message.payload.data, message.payload.size),
+                         STATUS_OK);
+        events += message.payload.size > 2; /* not the initial response */
+        rest = bytes_of(rest.data + message.size, rest.size - message.size);
+    }
+    buf_release(piece);
+    return STATUS_OK;
+}
+
+void http_stream_end(struct http_request *request, bool aborted)
+{
+    (void)aborted;
+    assert_ptr_equal(request, subscribed);
+    subscribed = NULL;
+}
+
+/* ---- other nodes: controllers that know of metadata, brokers that answer one thing ---- */
+
+static struct {
+    struct session_request *request;
+    void (*done)(struct session_request *request, const struct session_reply *reply);
+    enum rpc_method method;
+    bool is_known; /* the stream whose metadata are wanted */
+} asked;
+
+enum status session_call(struct session *session, enum rpc_method method,
+                         struct session_payload payload, uint32_t timeout_ms,
+                         struct session_request *request,
+                         void (*done)(struct session_request *request,
+                                      const struct session_reply *reply))
+{
+    (void)session;
+    (void)timeout_ms;
+    assert_null(asked.request);
+    asked.request = request;
+    asked.done = done;
+    asked.method = method;
+    if (method == RPC_GET_METADATA) {
+        const char *name = ((const Weir__GetMetadata *)payload.body)->stream;
+        asked.is_known = strcmp(name, "") == 0 || strcmp(name, "s") == 0;
+    }
+    return STATUS_OK;
+}
+
+void session_cancel(struct session_request *request)
+{
+    (void)request;
+}
+
+static void answer_metadata(struct front *f, struct session_request *request)
+{
+    uint8_t packed[64];
+    Weir__MetadataUpdate update;
+    struct session_reply reply = {.more = true};
+    f->refresh(f);
+    weir__metadata_update__init(&update);
+    update.version = f->newest != 0 ? f->newest : route_version(f->route);
+    reply.body = bytes_of(packed, weir__metadata_update__pack(&update, packed));
+    for (uint32_t i = 0; i < f->parts; i++) {
+        asked.done(request, &reply);
+        assert_int_equal(answered, 0); /* else the next part would come to nobody */
+    }
+    reply.more = false;
+    asked.done(request, &reply);
+}
+
+static void answer_asked(struct front *f)
+{
+    struct session_request *request = asked.request;
+    asked.request = NULL;
+    if (request != NULL && asked.method == RPC_GET_METADATA && !asked.is_known) {
+        asked.done(request, &(struct session_reply){.status = STATUS_NOT_FOUND, .hint = ""});
+    } else if (request != NULL && asked.method == RPC_GET_METADATA) {
+        answer_metadata(f, request);
+    } else if (request != NULL) {
+        asked.done(request, &(struct session_reply){.status = f->elsewhere, .hint = ""});
+    }
+}
+
+static struct session *any_session(void)
+{
+    static int session; /* an address is all that matters of it */
+    return (struct session *)(void *)&session;
+}
+
+static struct session *broker(void *context, uint32_t id)
+{
+    (void)context;
+    (void)id;
+    return any_session();
+}
+
+static struct session *controller(void *context)
+{
+    (void)context;
+    return any_session();
+}
+
+static bool cut_off(void *context)
+{
+    (void)context;
+    return false;
+}
+
+static uint64_t wall_ms(void *context)
+{
+    return ((struct front *)context)->world.wall_ms;
+}
+
+static const struct token_keys *token_keys(void *context)
+{
+    static const struct token_key key = {.id = 1};
+    static const struct token_keys keys = {.keys = &key, .count = 1};
+    (void)context;
+    return &keys;
+}
+
+static void confirm(void *context, struct api_tip *tip)
+{
+    (void)context;
+    tip->done(tip, true);
+}
+
+/* ---- metadata ---- */
+
+static void fill_shard(Weir__ShardInfo *info, const struct front_shard *from, uint32_t number,
+                       uint8_t keys[2][HASH_KEY_BYTES], Weir__ReplicaId *leader)
+{
+    weir__shard_info__init(info);
+    weir__replica_id__init(leader);
+    leader->broker = from->leader == 0 ? LEADER : from->leader;
+    memset(keys[0], 0, HASH_KEY_BYTES);
+    memset(keys[1], 0xff, HASH_KEY_BYTES);
+    keys[0][0] = from->first;
+    keys[1][0] = from->last;
+    info->number = number;
+    info->created_s = CREATED_S;
+    info->phase = from->phase;
+    info->closed_ms = from->closed_ms;
+    info->hash_first = (ProtobufCBinaryData){HASH_KEY_BYTES, keys[0]};
+    info->hash_last = (ProtobufCBinaryData){HASH_KEY_BYTES, keys[1]};
+    info->leader = leader;
+    info->n_parents = from->parent_count;
+    info->parents = (uint32_t *)(uintptr_t)from->parents;
+}
+
+void front_shards(struct front *f, const struct front_shard *shards, uint32_t count)
+{
+    static char name[] = "s";
+    static uint8_t keys[SHARDS_MAX][2][HASH_KEY_BYTES];
+    static Weir__ReplicaId leaders[SHARDS_MAX];
+    static Weir__ShardInfo rows[SHARDS_MAX], *rows_at[SHARDS_MAX];
+    Weir__StreamInfo stream, *stream_at = &stream;
+    Weir__MetadataUpdate update;
+    assert_true(count <= SHARDS_MAX);
+    weir__stream_info__init(&stream);
+    weir__metadata_update__init(&update);
+    stream.id = f->stream;
+    stream.name = name;
+    stream.state = f->state;
+    stream.shard_count = count;
+    stream.retention_hours = f->retention_hours;
+    stream.created_ms = UINT64_C(1000) * CREATED_S;
+    stream.attributes = f->attributes;
+    for (uint32_t i = 0; i < count; i++) {
+        rows_at[i] = &rows[i];
+        fill_shard(&rows[i], &shards[i], i, keys[i], &leaders[i]);
+        rows[i].stream = f->stream;
+    }
+    update.full = true;
+    update.version = route_version(f->route) + 1;
+    update.n_streams = 1;
+    update.streams = &stream_at;
+    update.n_shards = count;
+    update.shards = rows_at;
+    assert_int_equal(route_apply(f->route, &update, NULL), STATUS_OK);
+}
+
+/* ---- life ---- */
+
+void front_open(struct front *f)
+{
+    front_open_limited(f, (struct api_limits){0});
+}
+
+void front_open_limited(struct front *f, struct api_limits limits)
+{
+    static const uint8_t cluster[CLUSTER_ID_BYTES];
+    *f = (struct front){.stream = (uint32_t)(SHARD_ID >> 32),
+                        .state = WEIR__STREAM_STATE__STREAM_ACTIVE,
+                        .retention_hours = 24};
+    world_open(&f->world);
+    f->route = route_new(cluster);
+    /* The world's shard is number 2; the two before it have gone. */
+    const struct front_shard shards[] = {{.phase = WEIR__SHARD_PHASE__SHARD_DELETED},
+                                         {.phase = WEIR__SHARD_PHASE__SHARD_DELETED},
+                                         {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE}};
+    front_shards(f, shards, 3);
+    const struct api_options api = {.shards = f->world.broker[LEADER].shards,
+                                    .route = f->route,
+                                    .broker = LEADER,
+                                    .confirm = confirm,
+                                    .limits = limits};
+    f->api = api_new(&api);
+    assert_non_null(f->api);
+    f->rights = rights_new();
+    assert_non_null(f->rights);
+    const struct kinesis_options options = {.api = f->api,
+                                            .rights = f->rights,
+                                            .route = f->route,
+                                            .broker = LEADER,
+                                            .broker_session = broker,
+                                            .cut_off = cut_off,
+                                            .controller_session = controller,
+                                            .wall_ms = wall_ms,
+                                            .token_keys = token_keys,
+                                            .operation_limits = "off",
+                                            .context = f};
+    f->kinesis = kinesis_new(&options);
+    assert_non_null(f->kinesis);
+    world_elect(&f->world, LEADER, 1);
+}
+
+void front_close(struct front *f)
+{
+    kinesis_close(f->kinesis);
+    api_close(f->api);
+    world_close(&f->world);
+    kinesis_free(f->kinesis);
+    rights_free(f->rights);
+    api_free(f->api);
+    route_free(f->route);
+    free(f->answer);
+}
+
+/* ---- calls ---- */
+
+static void spend(struct arena *arena, uint32_t bytes)
+{
+    for (uint32_t i = 0; i < bytes; i++) {
+        (void)arena_take_bytes(arena, 1);
+        arena->limit = arena->taken;
+    }
+}
+
+static struct request *request_new(struct front *f, struct http_request *http,
+                                   const char *operation)
+{
+    char target[128];
+    int size = snprintf(target, sizeof(target), "Kinesis_20131202.%s", operation);
+    struct request *r = calloc(1, sizeof(*r));
+    assert_non_null(r);
+    r->k = f->kinesis;
+    r->http = http;
+    r->arena.limit = ARENA_REQUEST_LIMIT;
+    spend(&r->arena, f->spent);
+    r->deadline_ms = net_now_ms(NULL) + REQUEST_MS;
+    r->refreshed = f->refresh == NULL;
+    r->operation = api_operation_find(bytes_of(target, (size_t)size));
+    assert_int_not_equal(r->operation, API_OPERATIONS);
+    list_init(&r->waiting);
+    list_push(&f->kinesis->requests, &r->node);
+    return r;
+}
+
+static void keep_answer(struct front *f)
+{
+    free(f->answer);
+    f->answer = calloc(1, answer_body.size + 1);
+    assert_non_null(f->answer);
+    if (answer_body.size > 0) {
+        memcpy(f->answer, answer_body.data, answer_body.size);
+    }
+    buf_release(&answer_body);
+}
+
+/* Lets time pass, for as long as it takes to bring an answer, or a subscription's events; or, with
+ * `left`, its end. */
+static void wait_for(struct front *f, bool left)
+{
+    for (uint64_t i = 0; i < 100; i++) {
+        bool waits = subscribed != NULL && (left || events < f->events);
+        if (answered != 0 && !waits) {
+            return;
+        }
+        answer_asked(f);
+        world_settle(&f->world);
+        fake_timers_fire(net_now_ms(NULL) + i * i); /* whatever waits does not for long */
+    }
+}
+
+uint16_t front_call(struct front *f, const char *operation, const char *format, ...)
+{
+    static char input[256 * 1024];
+    struct http_request http = {.source = "127.0.0.1"};
+    struct request *r = request_new(f, &http, operation);
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(input, sizeof(input), format, arguments);
+    va_end(arguments);
+    assert_in_range(size, 2, sizeof(input) - 1);
+    answered = 0;
+    r->running++;
+    if (api_parse(api_operations[r->operation].input, r->encoding, bytes_of(input, (size_t)size),
+                  &r->arena, &r->input, &r->error) == STATUS_OK) {
+        request_run(r);
+    } else {
+        answer_error(r);
+    }
+    r->running--;
+    request_settle(r);
+    wait_for(f, false);
+    assert_int_not_equal(answered, 0);
+    if (subscribed != NULL) {
+        http.gone = true;
+        http.cancelled(&http);
+        wait_for(f, true);
+        assert_null(subscribed);
+    }
+    keep_answer(f);
+    return answered;
+}
+
+const char *front_text(const struct front *f, const char *name)
+{
+    static char text[4096];
+    char start[128];
+    int size = snprintf(start, sizeof(start), "\"%s\":\"", name);
+    const char *at = strstr(f->answer, start);
+    size_t length = at == NULL ? 0 : strcspn(at + size, "\"");
+    assert_true(length < sizeof(text));
+    if (length > 0) {
+        memcpy(text, at + size, length);
+    }
+    text[length] = '\0';
+    return text;
+}
+
+uint32_t front_count(const struct front *f, const char *text)
+{
+    uint32_t count = 0;
+    for (const char *at = f->answer; (at = strstr(at, text)) != NULL; at++) {
+        count++;
+    }
+    return count;
+}

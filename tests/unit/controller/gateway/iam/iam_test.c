@@ -1,0 +1,370 @@
+#include "controller/gateway/iam/iam.h"
+
+#include <stdio.h>
+
+#include "tests/support/test.h"
+
+#define ORDERS "arn:aws:kinesis:us-east-1:111122223333:stream/orders"
+
+/* An account, whose administrator asks; what is answered is the code of a refusal, or the result. */
+struct world {
+    struct rights *rights;
+    struct arena arena;
+    struct iam_call call;
+    char text[4096];
+    uint8_t id;
+};
+
+static const struct iam_shared shared[] = {
+    {ORDERS,
+     "{\"Statement\":{\"Effect\":\"Deny\",\"Principal\":\"*\",\"Action\":\"kinesis:PutRecord\"}}",
+     false}};
+
+static struct iam_access_key keys[] = {{"AKIAANN", "ann", true, 0}};
+
+static int begin(void **state)
+{
+    static struct world world;
+    world = (struct world){.rights = rights_new()};
+    rights_set_version(world.rights, 1);
+    *state = &world;
+    return 0;
+}
+
+static int end(void **state)
+{
+    struct world *world = *state;
+    rights_free(world->rights);
+    arena_release(&world->arena);
+    return 0;
+}
+
+static const char *ask_as(struct world *w, struct rights_caller caller, const char *form_text)
+{
+    struct form form;
+    arena_release(&w->arena);
+    assert_int_equal(form_parse(bytes_of_string(form_text), &w->arena, &form), STATUS_OK);
+    w->call = (struct iam_call){.arena = &w->arena,
+                                .rights = w->rights,
+                                .by = {.caller = caller,
+                                       .account = "111122223333",
+                                       .region = "us-east-1",
+                                       .now_ms = 1798000000000},
+                                .form = &form,
+                                .keys = keys,
+                                .key_count = 1,
+                                .shared = shared,
+                                .shared_count = 1};
+    memset(w->call.random, ++w->id, sizeof(w->call.random));
+    iam_operate(&w->call, form_get(&form, "Action"));
+    (void)snprintf(w->text, sizeof(w->text), "%s", w->call.http == 0 ? "" : w->call.code);
+    if (w->call.http == 0) {
+        (void)snprintf(w->text, sizeof(w->text), "%.*s", PRINT_BYTES(w->call.answer.xml));
+        for (size_t i = 0; i < w->call.row_count; i++) {
+            assert_int_equal(rights_take(w->rights, w->call.rows[i]), STATUS_OK);
+        }
+    }
+    answer_release(&w->call.answer);
+    return w->text;
+}
+
+static const char *ask(struct world *w, const char *form)
+{
+    return ask_as(w, (struct rights_caller){.kind = RIGHTS_ROOT, .name = ""}, form);
+}
+
+static const char *ask_ann(struct world *w, const char *form)
+{
+    return ask_as(w, (struct rights_caller){.kind = RIGHTS_USER, .name = "ann"}, form);
+}
+
+#define DOCUMENT                                                                              \
+    "%7B%22Statement%22%3A%7B%22Effect%22%3A%22Allow%22%2C%22Action%22%3A%22iam%3AGet*%22%2C" \
+    "%22Resource%22%3A%22*%22%7D%7D"
+#define POLICY   "arn:aws:iam::111122223333:policy/Read"
+#define IN(name) TEST_IN(begin, end, name)
+
+IN(a_user_is_made_told_and_removed)
+{
+    struct world *w = *state;
+    static const char ann[] =
+        "<User><Path>/</Path><UserName>ann</UserName><UserId>AIDABBBBBBBBBBBBBBBB</UserId>"
+        "<Arn>arn:aws:iam::111122223333:user/ann</Arn><CreateDate>2026-12-23T04:26:40Z"
+        "</CreateDate><Tags><member><Key>team</Key><Value>&lt;red&gt;</Value></member></Tags>"
+        "</User>";
+    assert_string_equal(ask(w, "Action=CreateUser&UserName=ann&Tags.member.1.Key=team&"
+                               "Tags.member.1.Value=%3Cred%3E"),
+                        ann);
+    assert_string_equal(ask(w, "Action=GetUser&UserName=ann"), ann);
+    assert_string_equal(ask(w, "Action=CreateUser&UserName=Ann"), "EntityAlreadyExists");
+    assert_string_equal(ask(w, "Action=CreateUser&UserName=a%20b"), "ValidationError");
+    assert_string_equal(ask(w, "Action=DeleteUser&UserName=ann"), "DeleteConflict"); /* a key */
+    assert_string_equal(ask(w, "Action=DeleteUser&UserName=bob"), "NoSuchEntity");
+    assert_string_equal(ask(w, "Action=CreateUser&UserName=bob"), w->text);
+    assert_string_equal(ask(w, "Action=DeleteUser&UserName=bob"), "");
+    assert_string_equal(ask(w, "Action=GetUser&UserName=bob"), "NoSuchEntity");
+}
+
+IN(a_policy_counts_from_when_it_is_attached_until_it_is_detached)
+{
+    struct world *w = *state;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    assert_string_equal(ask_ann(w, "Action=GetUser"), "AccessDenied");
+    (void)ask(w, "Action=CreatePolicy&PolicyName=Read&PolicyDocument=" DOCUMENT);
+    assert_string_equal(ask(w, "Action=AttachUserPolicy&UserName=ann&PolicyArn=" POLICY), "");
+    assert_non_null(strstr(ask_ann(w, "Action=GetUser"), "<UserName>ann</UserName>"));
+    assert_string_equal(ask_ann(w, "Action=ListUsers"), "AccessDenied");
+    assert_string_equal(ask(w, "Action=DeletePolicy&PolicyArn=" POLICY), "DeleteConflict");
+    assert_string_equal(ask(w, "Action=DetachUserPolicy&UserName=ann&PolicyArn=" POLICY), "");
+    assert_string_equal(ask_ann(w, "Action=GetUser"), "AccessDenied");
+    assert_string_equal(ask(w, "Action=DetachUserPolicy&UserName=ann&PolicyArn=" POLICY),
+                        "NoSuchEntity");
+    assert_string_equal(ask(w, "Action=DeletePolicy&PolicyArn=" POLICY), "");
+}
+
+IN(rights_of_a_group_are_those_of_its_members)
+{
+    struct world *w = *state;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreateGroup&GroupName=readers");
+    assert_string_equal(
+        ask(w, "Action=PutGroupPolicy&GroupName=readers&PolicyName=p&PolicyDocument=" DOCUMENT),
+        "");
+    assert_string_equal(ask_ann(w, "Action=GetUser"), "AccessDenied");
+    assert_string_equal(ask(w, "Action=AddUserToGroup&GroupName=readers&UserName=ann"), "");
+    assert_non_null(strstr(ask_ann(w, "Action=GetUser"), "ann"));
+    assert_string_equal(ask(w, "Action=DeleteGroup&GroupName=readers"), "DeleteConflict");
+    assert_string_equal(ask(w, "Action=RemoveUserFromGroup&GroupName=readers&UserName=ann"), "");
+    assert_string_equal(ask_ann(w, "Action=GetUser"), "AccessDenied");
+}
+
+IN(the_details_of_an_account_come_in_pages)
+{
+    struct world *w = *state;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreateGroup&GroupName=readers");
+    (void)ask(w, "Action=AddUserToGroup&GroupName=readers&UserName=ann");
+    static const char details[] = "Action=GetAccountAuthorizationDetails&MaxItems=1";
+    assert_non_null(strstr(ask(w, details), "<GroupList><member>readers</member></GroupList>"));
+    assert_non_null(strstr(w->text, "<GroupDetailList></GroupDetailList>"));
+    assert_non_null(strstr(w->text, "<IsTruncated>true</IsTruncated><Marker>1/ann</Marker>"));
+    (void)ask(w, "Action=GetAccountAuthorizationDetails&MaxItems=1&Marker=1%2Fann");
+    assert_non_null(strstr(w->text, "<UserDetailList></UserDetailList>"));
+    assert_non_null(strstr(w->text, "<GroupName>readers</GroupName>"));
+    assert_non_null(strstr(w->text, "<IsTruncated>false</IsTruncated>"));
+    (void)ask(w, "Action=GetAccountAuthorizationDetails&Filter.member.1=Role");
+    assert_null(strstr(w->text, "ann"));
+}
+
+IN(the_default_version_is_in_force)
+{
+    struct world *w = *state;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreatePolicy&PolicyName=Read&PolicyDocument=" DOCUMENT);
+    (void)ask(w, "Action=AttachUserPolicy&UserName=ann&PolicyArn=" POLICY);
+    static const char none[] =
+        "Action=CreatePolicyVersion&PolicyArn=" POLICY
+        "&PolicyDocument=%7B%22Statement%22%3A%7B%22Effect%22%3A%22Allow%22%2C"
+        "%22Action%22%3A%22s3%3A*%22%2C%22Resource%22%3A%22*%22%7D%7D";
+    assert_non_null(strstr(ask(w, none), "<VersionId>v2</VersionId><IsDefaultVersion>false"));
+    assert_non_null(strstr(ask_ann(w, "Action=GetUser"), "ann"));
+    assert_string_equal(ask(w, "Action=SetDefaultPolicyVersion&VersionId=v2&PolicyArn=" POLICY),
+                        "");
+    assert_string_equal(ask_ann(w, "Action=GetUser"), "AccessDenied");
+    assert_string_equal(ask(w, "Action=DeletePolicyVersion&VersionId=v2&PolicyArn=" POLICY),
+                        "DeleteConflict");
+    assert_string_equal(ask(w, "Action=DeletePolicyVersion&VersionId=v1&PolicyArn=" POLICY), "");
+    assert_non_null(strstr(ask(w, "Action=GetPolicy&PolicyArn=" POLICY),
+                           "<DefaultVersionId>v2</DefaultVersionId>"));
+}
+
+IN(a_policy_that_cannot_be_understood_is_refused)
+{
+    struct world *w = *state;
+    assert_string_equal(ask(w, "Action=CreatePolicy&PolicyName=p&PolicyDocument=%7B%7D"),
+                        "MalformedPolicyDocument");
+    assert_string_equal(w->call.text, "there is no Statement");
+}
+
+IN(lists_come_in_pages)
+{
+    struct world *w = *state;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreateUser&UserName=bob");
+    assert_non_null(strstr(ask(w, "Action=ListUsers&MaxItems=1"),
+                           "<IsTruncated>true</IsTruncated><Marker>ann</Marker>"));
+    const char *rest = ask(w, "Action=ListUsers&MaxItems=1&Marker=ann");
+    assert_non_null(strstr(rest, "bob"));
+    assert_non_null(strstr(rest, "<IsTruncated>false</IsTruncated>"));
+    assert_non_null(strstr(ask(w, "Action=ListPolicies&Scope=AWS"), "WeirFullAccess"));
+}
+
+IN(keys_are_changed_for_their_own_user_only)
+{
+    struct world *w = *state;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreateUser&UserName=bob");
+    (void)ask(w, "Action=DeleteAccessKey&UserName=ann&AccessKeyId=AKIAANN");
+    assert_int_equal(w->call.key_change, IAM_KEY_DELETE);
+    assert_string_equal(ask(w, "Action=DeleteAccessKey&UserName=bob&AccessKeyId=AKIAANN"),
+                        "NoSuchEntity");
+    (void)ask(w, "Action=CreateAccessKey&UserName=bob");
+    assert_int_equal(w->call.key_change, IAM_KEY_CREATE);
+    assert_string_equal(ask(w, "Action=ListAccessKeys&UserName=bob"),
+                        "<AccessKeyMetadata></AccessKeyMetadata><IsTruncated>false</IsTruncated>");
+}
+
+/* ---- roles ---- */
+
+#define ROLE "arn:aws:iam::111122223333:role/reader"
+#define ANN  "arn:aws:iam::111122223333:user/ann"
+
+/* What comes of AssumeRole with these parameters: the code of its refusal, or "". */
+static const char *assume(struct world *w, struct rights_caller caller, const char *more,
+                          Weir__RoleSession *out)
+{
+    char text[1024];
+    struct form form;
+    (void)snprintf(text, sizeof(text), "RoleArn=" ROLE "&RoleSessionName=job1%s", more);
+    arena_release(&w->arena);
+    assert_int_equal(form_parse(bytes_of_string(text), &w->arena, &form), STATUS_OK);
+    w->call = (struct iam_call){.arena = &w->arena,
+                                .rights = w->rights,
+                                .by = {.caller = caller,
+                                       .account = "111122223333",
+                                       .region = "us-east-1",
+                                       .now_ms = 1798000000000},
+                                .form = &form};
+    weir__role_session__init(out);
+    iam_assume_role(&w->call, out);
+    return w->call.http == 0 ? "" : w->call.code;
+}
+
+static void trust(struct world *w, const char *principal)
+{
+    char form[1024];
+    (void)snprintf(form, sizeof(form),
+                   "Action=UpdateAssumeRolePolicy&RoleName=reader&PolicyDocument="
+                   "{\"Statement\":{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":\"%s\"},"
+                   "\"Action\":\"sts:AssumeRole\"}}",
+                   principal);
+    assert_string_equal(ask(w, form), "");
+}
+
+IN(a_role_is_assumed_by_whom_it_trusts)
+{
+    struct world *w = *state;
+    const struct rights_caller ann = {.kind = RIGHTS_USER, .name = "ann"},
+                               bob = {.kind = RIGHTS_USER, .name = "bob"};
+    Weir__RoleSession session;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreateUser&UserName=bob");
+    assert_string_equal(assume(w, ann, "", &session), "AccessDenied"); /* there is no such role */
+    (void)ask(w, "Action=CreateRole&RoleName=reader&AssumeRolePolicyDocument={\"Statement\":{"
+                 "\"Effect\":\"Allow\",\"Principal\":{\"AWS\":\"" ANN "\"},"
+                 "\"Action\":\"sts:AssumeRole\"}}");
+    assert_string_equal(assume(w, ann, "", &session), "");
+    assert_string_equal(session.role, "reader");
+    assert_string_equal(session.name, "job1");
+    assert_int_equal(session.expires_ms - session.issued_ms, 3600000);
+    assert_string_equal(assume(w, bob, "", &session), "AccessDenied");
+    /* Tags need a right of their own. */
+    assert_string_equal(assume(w, ann, "&Tags.member.1.Key=team&Tags.member.1.Value=red", &session),
+                        "AccessDenied");
+    assert_string_equal(assume(w, ann, "&DurationSeconds=3601", &session), "ValidationError");
+    assert_string_equal(assume(w, ann, "&DurationSeconds=899", &session), "ValidationError");
+    assert_string_equal(assume(w, ann, "&Policy={}", &session), "MalformedPolicyDocument");
+    assert_string_equal(assume(w, ann, "&SerialNumber=arn:aws:iam::1:mfa/ann", &session),
+                        "ValidationError");
+}
+
+IN(who_may_assume_all_roles_needs_their_trust_all_the_same)
+{
+    struct world *w = *state;
+    const struct rights_caller ann = {.kind = RIGHTS_USER, .name = "ann"};
+    Weir__RoleSession session;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreateRole&RoleName=reader&AssumeRolePolicyDocument={\"Statement\":{"
+                 "\"Effect\":\"Allow\",\"Principal\":{\"AWS\":\"arn:aws:iam::111122223333:root\"},"
+                 "\"Action\":\"sts:AssumeRole\"}}");
+    assert_string_equal(assume(w, ann, "", &session), "AccessDenied");
+    (void)ask(w, "Action=AttachUserPolicy&UserName=ann&PolicyArn=" RIGHTS_BUILTIN_ARN
+                 "AdministratorAccess");
+    assert_string_equal(assume(w, ann, "", &session), "");
+    trust(w, "arn:aws:iam::111122223333:user/bob");
+    assert_string_equal(assume(w, ann, "", &session), "AccessDenied");
+}
+
+IN(a_role_assumes_another_for_an_hour)
+{
+    struct world *w = *state;
+    const struct rights_caller loader = {
+        .kind = RIGHTS_SESSION, .name = "loader", .session = "x", .issued_ms = 1798000000000};
+    Weir__RoleSession session;
+#define TRUST                                                                                 \
+    "&MaxSessionDuration=7200&AssumeRolePolicyDocument={\"Statement\":{\"Effect\":\"Allow\"," \
+    "\"Principal\":{\"AWS\":\"arn:aws:iam::111122223333:role/loader\"},"                      \
+    "\"Action\":\"sts:AssumeRole\"}}"
+    (void)ask(w, "Action=CreateRole&RoleName=reader" TRUST);
+    (void)ask(w, "Action=CreateRole&RoleName=loader" TRUST);
+    assert_string_equal(assume(w, loader, "", &session), "");
+    assert_string_equal(assume(w, loader, "&DurationSeconds=7200", &session), "ValidationError");
+    /* Its sessions of before are over. */
+    (void)ask(w, "Action=UpdateRole&RoleName=loader&RevokeSessions=true");
+    assert_string_equal(assume(w, loader, "", &session), "AccessDenied");
+}
+
+IN(a_door_gets_a_policy_and_loses_it)
+{
+    struct world *w = *state;
+#define PASSES                                                                             \
+    "&PolicyDocument={\"Statement\":{\"Effect\":\"Allow\",\"Principal\":\"*\",\"Action\":" \
+    "\"kinesis:Put*\",\"Resource\":\"*\"}}"
+    const char *list = "Action=ListEndpointPolicies";
+    assert_string_equal(ask(w, "Action=PutEndpointPolicy&EndpointId=vpce-1" PASSES), "");
+    assert_non_null(strstr(ask(w, list), "<EndpointId>vpce-1</EndpointId>"));
+    assert_string_equal(ask(w, "Action=PutEndpointPolicy&EndpointId=vpce%201" PASSES),
+                        "ValidationError");
+    assert_string_equal(ask(w, "Action=PutEndpointPolicy&EndpointId=vpce-1&PolicyDocument={}"),
+                        "MalformedPolicyDocument");
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    assert_string_equal(ask_ann(w, "Action=PutEndpointPolicy&EndpointId=vpce-1"), "AccessDenied");
+    (void)ask(w, "Action=PutEndpointPolicy&EndpointId=vpce-1&PolicyDocument=");
+    assert_null(strstr(ask(w, list), "vpce-1"));
+}
+
+IN(policies_are_checked_for_what_is_hardly_meant)
+{
+    struct world *w = *state;
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    const char *before = ask(w, "Action=CheckPolicies");
+    assert_non_null(strstr(before, "<Where>" ORDERS "</Where><Finding>this policy is from before"));
+    assert_non_null(strstr(before, "<FindingCount>1</FindingCount>"));
+    (void)ask(w, "Action=PutUserPolicy&UserName=ann&PolicyName=p&PolicyDocument={\"Statement\":{"
+                 "\"Effect\":\"Allow\",\"Action\":\"kinesis:PutRecrod\",\"Resource\":\"*\"}}");
+    const char *found = ask(w, "Action=CheckPolicies");
+    assert_non_null(strstr(found, "<Where>user ann, policy p</Where>"));
+    assert_non_null(strstr(found, "no operation is called kinesis:PutRecrod"));
+}
+
+IN(a_team_manages_only_users_within_its_boundary)
+{
+    struct world *w = *state;
+    ask(w, "Action=CreatePolicy&PolicyName=Read&PolicyDocument=" DOCUMENT);
+    ask(w, "Action=CreateUser&UserName=ann");
+    ask(w, "Action=CreateUser&UserName=free");
+    assert_string_equal(
+        ask(w, "Action=PutUserPolicy&UserName=ann&PolicyName=team&PolicyDocument={\"Statement\":"
+               "{\"Effect\":\"Allow\",\"Action\":[\"iam:CreateUser\",\"iam:PutUserPolicy\"],"
+               "\"Resource\":\"*\",\"Condition\":{\"StringEquals\":"
+               "{\"iam:PermissionsBoundary\":\"" POLICY "\"}}}}"),
+        "");
+    assert_string_equal(ask_ann(w, "Action=CreateUser&UserName=bob"), "AccessDenied");
+    assert_non_null(
+        strstr(ask_ann(w, "Action=CreateUser&UserName=bob&PermissionsBoundary=" POLICY), "<User>"));
+    assert_string_equal(
+        ask_ann(w, "Action=PutUserPolicy&UserName=bob&PolicyName=p&PolicyDocument=" DOCUMENT), "");
+    assert_string_equal(ask_ann(w, "Action=PutUserPolicy&UserName=free&PermissionsBoundary=" POLICY
+                                   "&PolicyName=p&PolicyDocument=" DOCUMENT),
+                        "AccessDenied");
+}

@@ -1,0 +1,35 @@
+#include "lib/delivery/spec/expression.h"
+
+#include <stdint.h>
+#include <string.h>
+
+#include "tests/support/test.h"
+
+TEST(an_expression_ends_at_a_comma_of_its_own)
+{
+    static const char text[] = "[.a, (.b, \"c,\\\"\\(.d, \")\")\")] | join(\",\") # a, b\n, next";
+    assert_int_equal(expression_length(text), strlen(text) - strlen(", next"));
+    assert_int_equal(expression_length(".a"), 2);
+    assert_true(expression_length("(.a") == SIZE_MAX);
+    assert_true(expression_length(".a]") == SIZE_MAX);
+    assert_true(expression_length("\"a") == SIZE_MAX);
+}
+
+TEST(what_follows_from_more_than_the_record_is_refused)
+{
+    static const char *const good[] = {".user.id", ".now", "if .a then \"now\" else .input end",
+                                       "[.a, .b] | join(\",\")", ".env.b|tostring"};
+    static const char *const bad[] = {"",      "now",         "\"\\(env.HOME)\"", ".a | $ENV.b",
+                                      ".a, b", "[.a, input]", "include \"x\"; .a"};
+    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+        struct error error = {0};
+        if (expression_check(good[i], &error) != STATUS_OK) {
+            fail_msg("%s", error.text);
+        }
+    }
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        if (expression_check(bad[i], NULL) != STATUS_INVALID) {
+            fail_msg("%s is taken", bad[i]);
+        }
+    }
+}
