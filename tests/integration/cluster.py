@@ -22,6 +22,10 @@ class Failed(Exception):
     """What a test found wrong, as a sentence."""
 
 
+class Skipped(Exception):
+    """What this machine lacks for a test. It is counted and listed as skipped, never as passed."""
+
+
 def expect(condition, sentence):
     if not condition:
         raise Failed(sentence)
@@ -240,18 +244,34 @@ class Cluster:
         return {row["shard"]: row for row in json.loads(out)["shards"]}
 
 
-TOTAL = {"passed": 0, "failed": 0}  # of all calls of run_all()
+TOTAL = {"passed": 0, "failed": 0, "skipped": 0}  # of all calls of run_all()
+
+
+def print_totals():
+    skipped = f", {TOTAL['skipped']} skipped" if TOTAL["skipped"] else ""
+    print(f"{TOTAL['passed']} passed, {TOTAL['failed']} failed{skipped}", flush=True)
+
+
+def skip_all(name, reason):
+    """Reports a whole program as skipped, and returns its exit code."""
+    TOTAL["skipped"] += 1
+    print(f"skipped {name}: {reason}")
+    print_totals()
+    return 0
 
 
 def run_all(tests):
     """Runs (name, function) pairs and prints the closing line that tests/run counts: the last one has all."""
-    passed = failed = 0
+    passed = failed = skipped = 0
     for name, function in tests:
         begin = time.monotonic()
         try:
             said = function()
             passed += 1
             print(f"ok      {name}{': ' + said if said else ''} ({time.monotonic() - begin:.1f} s)", flush=True)
+        except Skipped as reason:
+            skipped += 1
+            print(f"skipped {name}: {reason}", flush=True)
         except (Failed, subprocess.SubprocessError, OSError, ValueError, KeyError) as problem:
             failed += 1
             for cluster in Cluster.up_now:
@@ -259,5 +279,6 @@ def run_all(tests):
             print(f"FAILED  {name}: {problem} ({time.monotonic() - begin:.1f} s)", flush=True)
     TOTAL["passed"] += passed
     TOTAL["failed"] += failed
-    print(f"{TOTAL['passed']} passed, {TOTAL['failed']} failed")
-    return 1 if failed or not passed else 0
+    TOTAL["skipped"] += skipped
+    print_totals()
+    return 1 if failed or not passed + skipped else 0
