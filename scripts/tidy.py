@@ -30,7 +30,7 @@ LAYERS = {
     "lib/dynamodb": "",
     "lib/delivery/name": "",
     "lib/delivery/spec": "lib/delivery/name",
-    "lib/process": "proto/net proto/schema",
+    "lib/process": "lib/http proto/net proto/schema",
     "broker/disk": "",
     "broker/health": "",
     "broker/replica": "",
