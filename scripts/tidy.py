@@ -15,7 +15,10 @@ InTree = Iterator[tuple[str, int, str]]  # path, line, sentence
 
 FILE_LINES_MAX, FUNCTION_LINES_MAX, COLUMNS_MAX = 600, 70, 100
 
+# The folders at the top of the tree, apart from hidden ones.
+TOP = ("apps", "base", "broker", "client", "controller", "deploy", "docs", "lib", "proto", "scripts", "tests")
 # A folder may include its own headers, those of base, and the public header of each folder named here.
+# A/* stands for every folder directly in A.
 LAYERS = {
     "base": "",
     "proto/wire": "",
@@ -43,20 +46,17 @@ LAYERS = {
     "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
     "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt proto/route broker/shard",
     "broker/keys": "lib/aws proto/schema",
-    "broker/gateway": "lib/iam/rights lib/aws lib/http proto/wire proto/net proto/schema proto/route",
-    "broker/gateway/cloudwatch": "lib/aws broker/gateway",
-    "broker/gateway/dynamodb": "lib/dynamodb proto/net proto/schema broker/gateway",
-    "broker/gateway/kinesis": "lib/iam lib/iam/rights lib/aws lib/http proto/wire proto/codec proto/net proto/schema broker/api "
-                              "broker/kept broker/keys proto/route broker/gateway lib/delivery/name lib/delivery/spec",
-    "broker/gateway/firehose": "lib/aws lib/http proto/wire proto/net proto/schema broker/api broker/kept proto/route broker/gateway "
-                               "lib/delivery/name lib/delivery/spec",
+    "broker/gateway": "lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
+                      "broker/api broker/kept broker/keys",
+    # The AWS services. None uses another.
+    "broker/gateway/*": "lib/aws lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* "
+                        "broker/api broker/gateway broker/kept broker/keys",
     "broker/peers": "proto/net proto/schema broker/api broker/health proto/route broker/shard broker/tip",
     "broker/controllers": "lib/iam/rights proto/net proto/schema broker/crypt broker/health broker/keys broker/peers proto/route "
                           "broker/shard",
     "broker/repair": "proto/net proto/schema broker/peers proto/route broker/shard",
     "broker/server": "lib/iam/rights lib/process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
-                     "broker/gateway/firehose broker/gateway/kinesis broker/gateway/cloudwatch broker/peers broker/repair proto/route broker/gateway "
-                     "broker/shard broker/gateway/dynamodb broker/tip",
+                     "broker/gateway broker/gateway/* broker/peers broker/repair proto/route broker/shard broker/tip",
     "controller/election": "",
     "controller/fitness": "",
     "controller/lag": "",
@@ -136,9 +136,14 @@ def part_of(folder: str) -> str:
     return "/".join(folder.split("/")[:2])
 
 
+def names_of(folder: str) -> set[str]:
+    """The entries of a list that stand for this folder."""
+    return {folder, os.path.dirname(folder) + "/*"}
+
+
 def allowed_of(folder: str) -> list[str] | None:
     """The folders that one may include from; None when nobody knows it."""
-    allowed = LAYERS.get(folder, PARTS.get(part_of(folder)))
+    allowed = LAYERS.get(folder, LAYERS.get(os.path.dirname(folder) + "/*", PARTS.get(part_of(folder))))
     return None if allowed is None else allowed.split()
 
 
@@ -148,7 +153,7 @@ def layer_findings(path: str, number: int, folder: str, name: str) -> InFile:
     if path.startswith("tests/") or allowed is None or folder in (home, "base"):
         return
     same_part = part_of(home) in PARTS and part_of(folder) == part_of(home)
-    if folder not in allowed and not same_part:
+    if names_of(folder).isdisjoint(allowed) and not same_part:
         yield number, f"{home} may not depend on {folder}"
     elif (home, name) == ("controller/active", "engine.h"):
         yield number, "a duty gets what context.h has, and not the engine"
@@ -160,6 +165,25 @@ def unknown_folders(paths: list[str]) -> InTree:
     for folder in sorted({os.path.dirname(p) for p in paths if p.endswith((".c", ".h")) and not p.startswith("tests/")}):
         if allowed_of(folder) is None:
             yield folder, 1, "scripts/tidy.py does not know this folder: say in LAYERS what it may use"
+
+
+def top_level(paths: list[str]) -> InTree:
+    found = {path.split("/")[0] for path in paths if "/" in path and not path.startswith(".")}
+    for folder in sorted(found - set(TOP)):
+        yield folder, 1, f"the top level has only these folders: {' '.join(TOP)}"
+
+
+def stale_entries(paths: list[str]) -> InTree:
+    """Entries of this file's lists that match nothing: after a move, their rule would silently apply to no file."""
+    sources = [path for path in paths if path.endswith((".c", ".h", ".def", ".proto"))]
+    folders = {name for path in sources for name in names_of(os.path.dirname(path))}
+    exact = {"LAYERS": [*LAYERS, *" ".join(LAYERS.values()).split()], "PARTS": " ".join(PARTS.values()).split(), "OPEN": list(OPEN)}
+    stale = {(name, entry) for name, entries in exact.items() for entry in entries if entry not in folders}
+    for name, prefixes, among in (("TOP", [top + "/" for top in TOP], paths), ("PARTS", [part + "/" for part in PARTS], sources),
+                                  ("PURE", list(PURE), sources), ("WRAPPED", list(WRAPPED), [p for p in paths if p.endswith(".md")])):
+        stale |= {(name, prefix) for prefix in prefixes if not any(path.startswith(prefix) for path in among)}
+    for name, entry in sorted(stale):
+        yield "scripts/tidy.py", 1, f"{name} names {entry}, which matches nothing"
 
 
 def circles(paths: list[str]) -> InTree:
@@ -258,7 +282,7 @@ def main() -> int:
         if path.endswith(".md") and path.startswith(WRAPPED):
             found += [(path, number, what) for number, what in long_lines(path, lines)]
     if not sys.argv[1:]:
-        found += [*unknown_folders(paths), *circles(paths), *unknown_actions()]
+        found += [*top_level(paths), *stale_entries(paths), *unknown_folders(paths), *circles(paths), *unknown_actions()]
     for path, number, what in found:
         print(f"{path}:{number}: {what}")
     return bool(found)
