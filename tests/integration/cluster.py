@@ -1,4 +1,7 @@
-"""A local cluster under test: started by deploy/local/weir-local, on loopback, ended by process id."""
+"""What process tests share: a local cluster (started by deploy/local/weir-local, on loopback, ended by process id), waiting for
+conditions, and running and counting cases.
+
+WEIR_TEST_PATIENCE=3 gives a slow machine three times as long for everything that a test waits for."""
 import argparse
 import contextlib
 import fcntl
@@ -16,6 +19,9 @@ import time
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FAKETIME = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/faketime/libfaketime.so.1"
 LOCAL = os.path.join(TREE, "deploy", "local", "weir-local")
+VENV = os.path.join(TREE, "build", "venv")
+TOOLS = os.path.join(TREE, "build", "tools", "bin")
+PATIENCE = float(os.environ.get("WEIR_TEST_PATIENCE") or 1)
 
 
 class Failed(Exception):
@@ -31,18 +37,26 @@ def expect(condition, sentence):
         raise Failed(sentence)
 
 
-def wait_until(what, seconds, sentence):
-    """Until what() gives something true; returns it."""
-    end = time.monotonic() + seconds
-    while not (found := what()):
-        if time.monotonic() >= end:
+def patient(seconds):
+    """A time limit that only keeps a test from hanging, scaled for this machine."""
+    return seconds * PATIENCE
+
+
+def wait_until(what, seconds, sentence, every=0.1):
+    """Calls what() every so many seconds until it returns something true, and returns that. Fails with `sentence`, a string or a
+    function that returns one, if a call that began after patient(seconds) still returns nothing."""
+    end = time.monotonic() + patient(seconds)
+    while True:
+        last = time.monotonic() >= end
+        if found := what():
+            return found
+        if last:
             raise Failed(sentence() if callable(sentence) else sentence)
-        time.sleep(0.1)
-    return found
+        time.sleep(every)
 
 
 def wait_for(what, seconds, condition):
-    return wait_until(condition, seconds, f"not within {seconds} s: {what}")
+    return wait_until(condition, seconds, f"not within {patient(seconds):g} s: {what}")
 
 
 @contextlib.contextmanager
@@ -54,35 +68,52 @@ def making(folder):
         yield
 
 
+def not_installed(what, tier="--full"):
+    """The sentence for something that scripts/setup installs and that is missing. That is a failure, not a skip."""
+    return f"{what} is not installed: run scripts/setup {tier}"
+
+
+def need_program(name, tier="--full"):
+    """The path of a program that scripts/setup installs. Fails without it."""
+    path = shutil.which(name, path=os.pathsep.join([os.path.join(VENV, "bin"), TOOLS, os.environ["PATH"], "/usr/sbin", "/sbin"]))
+    expect(path, not_installed(name, tier))
+    return path
+
+
 def with_modules(modules, packages):
-    """Runs this program again in a Python that has the modules, of pip's packages. Returns why there is none, or None."""
-    try:
-        for module in modules:
+    """Runs this program again in build/venv, which has the pinned packages, if that exists and is not in use yet. Installs nothing:
+    if one of `modules` is missing, the program fails with the names of pip's `packages` and the command that installs them."""
+    python = os.path.join(VENV, "bin", "python")
+    if os.path.exists(python) and os.path.realpath(sys.prefix) != os.path.realpath(VENV) and not os.environ.get("WEIR_TEST_VENV"):
+        path = os.pathsep.join([os.path.dirname(python), TOOLS, os.environ["PATH"]])
+        sys.stdout.flush()
+        os.execve(python, [python, *sys.argv], dict(os.environ, WEIR_TEST_VENV="1", PATH=path))
+    for module in modules:
+        try:
             importlib.import_module(module)
-        return None
-    except ImportError:
-        pass
-    if os.environ.get("WEIR_TEST_VENV"):
-        return f"the virtual environment lacks one of {', '.join(packages)}"
-    venv = os.path.join(TREE, "build", "venv")
-    python = os.path.join(venv, "bin", "python")
-    try:
-        with making(venv):
-            if not os.path.exists(python):
-                subprocess.run([sys.executable, "-m", "venv", venv], check=True, capture_output=True, timeout=120)
-            subprocess.run([python, "-m", "pip", "install", "--quiet", *packages], check=True, capture_output=True, timeout=300)
-    except (OSError, subprocess.SubprocessError) as problem:
-        return f"{', '.join(packages)} cannot be installed: {problem}"
-    os.execve(python, [python, *sys.argv], dict(os.environ, WEIR_TEST_VENV="1"))
+        except ImportError as problem:
+            with open(os.path.join(TREE, "tests", "requirements.txt"), encoding="utf-8") as file:
+                default = {line.split("==")[0].lower() for line in file}
+            tier = "--tests" if default.issuperset(packages) else "--full"
+            sys.exit(fail_all("setup", f"{not_installed(' or '.join(packages), tier)} ({problem})"))
 
 
-def arguments_of(text, *more):
-    """What a test is told on its command line: --bin DIR, and the options `more`, "" for what is not given. `text` is its --help."""
+SELECTED = set()  # with --main, the names of the cases to run; empty: all
+
+
+def arguments_of(text, *more, main=()):
+    """Parses a test's command line: --bin DIR, and the options `more`, "" for what is not given. `text` is its --help.
+    A program that lists its `main` cases (functions, or names as run_all() gets them) also takes --main, to run only those."""
     parser = argparse.ArgumentParser(description=text, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", required=True)
     for option in more:
         parser.add_argument(option, default="")
-    return parser.parse_args()
+    if main:
+        parser.add_argument("--main", action="store_true", help="only the main cases")
+    arguments = parser.parse_args()
+    if main and arguments.main:
+        SELECTED.update(getattr(case, "__name__", case) for case in main)
+    return arguments
 
 
 def propagation():
@@ -94,13 +125,19 @@ def propagation():
 
 def alone():
     """Runs this program again in a network that has only loopback: the AWS SDKs look for metadata addresses and for AWS by
-    themselves. What has to be downloaded must be there before. Without root it goes on as it is."""
+    themselves. An ordinary user gets one through a user namespace, and stays that user. Where the kernel allows neither, the
+    program says so and goes on. Does nothing if WEIR_TEST_ALONE says that it is in such a network already."""
     if os.environ.get("WEIR_TEST_ALONE"):
         return
     os.environ.update(WEIR_TEST_ALONE="1", AWS_EC2_METADATA_DISABLED="true")
-    if os.geteuid() == 0 and shutil.which("unshare") and shutil.which("ip"):
-        sys.stdout.flush()
-        os.execvp("unshare", ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, *sys.argv])
+    loopback = ["sh", "-c", 'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$@"', "sh"]
+    as_root = ["unshare", "--net", *loopback]
+    as_user = ["unshare", "--net", "--map-current-user", "--keep-caps", *loopback, "setpriv", "--inh-caps=-all", "--ambient-caps=-all"]
+    for command in (as_root, as_user) if shutil.which("unshare") else ():
+        if subprocess.run([*command, "true"], capture_output=True, check=False).returncode == 0:
+            sys.stdout.flush()
+            os.execvp("unshare", [*command, sys.executable, *sys.argv])
+    print("note: no network namespace can be made here, so this test runs in the machine's network", flush=True)
 
 
 class Cluster:
@@ -162,7 +199,7 @@ class Cluster:
             command += ["--set", line]
         for line in self.controller_settings:
             command += ["--set-controller", line]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=120)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=patient(120))
         expect(result.returncode == 0, f"weir-local up failed: {result.stdout}{result.stderr}")
         self.load_env()
 
@@ -176,12 +213,13 @@ class Cluster:
         self.env["PATH"] = self.bin + ":" + self.env["PATH"]
 
     def local(self, *arguments):
-        result = subprocess.run([LOCAL, *arguments, "--dir", self.dir], capture_output=True, text=True, timeout=120)
+        result = subprocess.run([LOCAL, *arguments, "--dir", self.dir], capture_output=True, text=True, timeout=patient(120))
         expect(result.returncode == 0, f"weir-local {' '.join(arguments)}: {result.stderr}")
         return result.stdout
 
     def run(self, *command, check=True, timeout=120, stdin=None, env=None):
-        result = subprocess.run(command, capture_output=True, text=True, timeout=timeout, env=env or self.env, input=stdin)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=timeout and patient(timeout), env=env or self.env,
+                                input=stdin)
         if check:
             expect(result.returncode == 0, f"{' '.join(command)} exited {result.returncode}: {result.stdout}{result.stderr}")
         return result
@@ -226,17 +264,14 @@ class Cluster:
 
     def wait_in_sync(self, stream, seconds=60):
         """Until all three replicas of every shard have all that is committed."""
-        end = time.monotonic() + seconds
         shards = []
-        while time.monotonic() < end:
-            try:
-                shards = self.shards(stream)
-                if all(s["leader"] and all(r["in_sync"] for r in s["replicas"]) for s in shards):
-                    return
-            except Failed:
-                pass
-            time.sleep(0.2)
-        raise Failed(f"{stream}: not all replicas are in sync after {seconds} s: {shards}")
+
+        def in_sync():
+            with contextlib.suppress(Failed):
+                shards[:] = self.shards(stream)
+                return all(s["leader"] and all(r["in_sync"] for r in s["replicas"]) for s in shards)
+
+        wait_until(in_sync, seconds, lambda: f"{stream}: not all replicas are in sync after {seconds} s: {shards}", every=0.2)
 
     def inspect(self, broker):
         """What the offline inspector says of a stopped broker's disk: {shard: facts}."""
@@ -260,10 +295,25 @@ def skip_all(name, reason):
     return 0
 
 
-def run_all(tests):
-    """Runs (name, function) pairs and prints the closing line that tests/run counts: the last one has all."""
+def fail_all(name, reason):
+    """Reports that a program cannot begin, and returns its exit code."""
+    TOTAL["failed"] += 1
+    print(f"FAILED  {name}: {reason}")
+    print_totals()
+    return 1
+
+
+def run_all(tests, only=""):
+    """Runs (name, function) pairs and prints the closing line that tests/run counts: the last one has all.
+    Cases without `only` in their names, and those that --main leaves out, are not counted at all. A program with main cases
+    passes all of its cases in one call, so that a main case that was renamed is noticed."""
+    tests = list(tests)
+    if unknown := SELECTED - {name for name, _ in tests}:
+        return fail_all("--main", f"there are no such cases: {sorted(unknown)}")
     passed = failed = skipped = 0
     for name, function in tests:
+        if only not in name or (SELECTED and name not in SELECTED):
+            continue
         begin = time.monotonic()
         try:
             said = function()
