@@ -7,22 +7,6 @@
 
 #include "base/sha256.h"
 
-const char *const signing_services[SIGNING_SERVICES] = {
-    [SIGNING_KINESIS] = "kinesis",
-    [SIGNING_DYNAMODB] = "dynamodb",
-    [SIGNING_MONITORING] = "monitoring",
-    [SIGNING_FIREHOSE] = "firehose",
-};
-
-enum signing_service signing_service_of(const char *name)
-{
-    enum signing_service service = SIGNING_KINESIS;
-    while (service < SIGNING_SERVICES && strcmp(name, signing_services[service]) != 0) {
-        service++;
-    }
-    return service;
-}
-
 /* What no string to sign begins with: those begin with the algorithm's name. */
 #define SESSION_PURPOSE "temporary credentials\n"
 

@@ -25,19 +25,6 @@ enum {
     TEMPORARY_SECONDS_MAX = 24 * 60 * 60, /* signing keys are known for a day more than their own */
 };
 
-/* The services whose requests brokers check. Signing keys are of one service each; temporary
- * credentials are derived from those of Kinesis, and sign for all. */
-enum signing_service {
-    SIGNING_KINESIS,
-    SIGNING_DYNAMODB,
-    SIGNING_MONITORING,
-    SIGNING_FIREHOSE,
-    SIGNING_SERVICES,
-};
-extern const char *const signing_services[SIGNING_SERVICES]; /* as scopes name them */
-/* SIGNING_SERVICES: none of these. */
-enum signing_service signing_service_of(const char *name);
-
 /* HMACs of date, region, service and "aws4_request". NO_MEMORY. */
 NODISCARD enum status signing_key_derive(struct bytes secret, const char *date, const char *region,
                                          const char *service, uint8_t out[SIGNING_KEY_BYTES]);

@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/credentials.h"
+#include "lib/aws/services.h"
 
 enum {
     ROLE_TOKEN_KEY_BYTES = 32, /* of each kind below */

@@ -9,6 +9,7 @@
 
 #include "base/credentials.h"
 #include "lib/aws/api_error.h"
+#include "lib/aws/services.h"
 
 enum {
     SIGV4_KEY_BYTES = SIGNING_KEY_BYTES,

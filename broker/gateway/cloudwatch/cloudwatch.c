@@ -257,7 +257,7 @@ struct monitoring *monitoring_new(struct services *services, uint32_t series_max
         return NULL;
     }
     m->services = services;
-    m->service = (struct service){.name = signing_services[SIGNING_MONITORING],
+    m->service = (struct service){.name = signing_services[SIGNING_CLOUDWATCH],
                                   .requested = requested,
                                   .context = m,
                                   .shape_prefix = "com.amazonaws.cloudwatch.v2010_08_01#",
