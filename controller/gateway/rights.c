@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "controller/gateway/requests.h"
 #include "controller/secret/secret.h"
+#include "lib/aws/xml.h"
 
 #define PURPOSE_ACCESS_KEY "access key"
 #define NAMESPACE          "https://iam.amazonaws.com/doc/2010-05-08/"
@@ -141,17 +142,14 @@ static bool wrap(struct answer *answer, const char *operation, const char *id, s
         answer->json.out = (struct buf){0};
         return !answer->json.failed;
     }
-    char head[256], tail[320];
-    int before = snprintf(head, sizeof(head), "<%sResponse xmlns=\"" NAMESPACE "\"><%sResult>",
-                          operation, operation);
-    int after = snprintf(tail, sizeof(tail),
-                         "</%sResult><ResponseMetadata><RequestId>%s</RequestId>"
-                         "</ResponseMetadata></%sResponse>",
-                         operation, id, operation);
-    return !answer->failed && buf_append(out, head, (size_t)before) == STATUS_OK &&
-           (answer->xml.size == 0 ||
-            buf_append(out, answer->xml.data, answer->xml.size) == STATUS_OK) &&
-           buf_append(out, tail, (size_t)after) == STATUS_OK;
+    struct xml xml = xml_writer(out);
+    xml_response_begin(&xml, operation, NAMESPACE);
+    xml_result_begin(&xml, operation);
+    xml_fragment(&xml, buf_bytes(&answer->xml));
+    xml_end(&xml);
+    xml_response_end(&xml, id);
+    xml.failed = xml.failed || answer->failed;
+    return xml_finish(&xml) == STATUS_OK;
 }
 
 static void under_way_free(struct under_way *u)

@@ -6,44 +6,62 @@
 #include "controller/gateway/requests.h"
 #include "controller/gateway/roles.h"
 #include "controller/secret/secret.h"
-#include "lib/aws/api_time.h"
+#include "lib/aws/xml.h"
 
 enum { SESSION_SECONDS = 12 * 60 * 60 };
 
 #define NAMESPACE "https://sts.amazonaws.com/doc/2011-06-15/"
 
-void sts_answer(struct aws_request *r, const char *operation, struct bytes result)
+static struct xml begin_response(struct buf *body, const char *operation)
 {
-    struct bytes body =
-        arena_format(&r->arena,
-                     "<%sResponse xmlns=\"" NAMESPACE "\">\n  <%sResult>\n%.*s  </%sResult>\n"
-                     "  <ResponseMetadata><RequestId>%s</RequestId></ResponseMetadata>\n"
-                     "</%sResponse>\n",
-                     operation, operation, PRINT_BYTES(result), operation, r->id, operation);
-    if (r->arena.failed) {
+    struct xml xml = xml_writer(body);
+    xml.indented = true;
+    xml_response_begin(&xml, operation, NAMESPACE);
+    xml_result_begin(&xml, operation);
+    return xml;
+}
+
+/* Ends and sends the response, then wipes and releases its buffer: it may hold credentials. */
+static void send_response(struct aws_request *r, struct xml *xml)
+{
+    xml_end(xml);
+    xml_response_end(xml, r->id);
+    size_t written = xml->out->size;
+    if (xml_finish(xml) != STATUS_OK || r->arena.failed) {
         aws_refuse(r, 500, "InternalFailure", "The controller is out of memory.");
     } else {
-        aws_answer(r, 200, body);
+        aws_answer(r, 200, buf_bytes(xml->out));
     }
+    if (written > 0) {
+        secret_wipe(xml->out->data, written);
+    }
+    buf_release(xml->out);
+}
+
+void sts_answer(struct aws_request *r, const char *operation, struct bytes result)
+{
+    struct buf body = {0};
+    struct xml xml = begin_response(&body, operation);
+    xml_fragment(&xml, result);
+    send_response(r, &xml);
 }
 
 static void get_caller_identity(struct aws_request *r)
 {
     char arn[RIGHTS_ARN_BYTES];
-    struct buf text = {0};
+    struct buf body = {0};
     const Weir__RightsRow *role =
         r->who.kind == RIGHTS_SESSION
             ? rights_find(rights_now(r->c), WEIR__RIGHTS_ROW__KIND__ROLE, r->who.name)
             : NULL;
     rights_caller_arn(&r->who, r->account, arn);
-    enum status status = xml_text(&text, bytes_of_string(arn));
-    struct bytes result = arena_format(
-        &r->arena, "    <Arn>%.*s</Arn>\n    <UserId>%s%s%s</UserId>\n    <Account>%s</Account>\n",
-        PRINT_BYTES(buf_bytes(&text)), role == NULL ? r->caller.access_key : role->id,
-        role == NULL ? "" : ":", role == NULL ? "" : r->who.session, r->account);
-    r->arena.failed = r->arena.failed || status != STATUS_OK;
-    buf_release(&text);
-    sts_answer(r, "GetCallerIdentity", result);
+    struct xml xml = begin_response(&body, "GetCallerIdentity");
+    xml_string(&xml, "Arn", arn);
+    xml_text(&xml, "UserId",
+             role == NULL ? bytes_of_string(r->caller.access_key)
+                          : arena_format(&r->arena, "%s:%s", role->id, r->who.session));
+    xml_string(&xml, "Account", r->account);
+    send_response(r, &xml);
 }
 
 /* A number of seconds; 0: not one that we give. */
@@ -104,16 +122,16 @@ static void get_session_token(struct aws_request *r)
         aws_refuse(r, 500, "InternalFailure", status_text(status));
         return;
     }
-    struct moment end = moment_of(token.expires_s * 1000);
-    struct bytes result = arena_format(
-        &r->arena,
-        "    <Credentials>\n      <AccessKeyId>%s</AccessKeyId>\n"
-        "      <SecretAccessKey>%s</SecretAccessKey>\n      <SessionToken>%s</SessionToken>\n"
-        "      <Expiration>%04d-%02d-%02dT%02d:%02d:%02dZ</Expiration>\n    </Credentials>\n",
-        token.access_key, secret, text, end.year, end.month, end.day, end.hour, end.minute,
-        end.second);
+    struct buf body = {0};
+    struct xml xml = begin_response(&body, "GetSessionToken");
+    xml_begin(&xml, "Credentials");
+    xml_string(&xml, "AccessKeyId", token.access_key);
+    xml_string(&xml, "SecretAccessKey", secret);
+    xml_string(&xml, "SessionToken", text);
+    xml_time(&xml, "Expiration", token.expires_s * 1000);
+    xml_end(&xml);
     secret_wipe(secret, sizeof(secret));
-    sts_answer(r, "GetSessionToken", result);
+    send_response(r, &xml);
 }
 
 void sts_requested(struct aws_request *r)

@@ -1,5 +1,7 @@
 #include "lib/aws/api_time.h"
 
+#include <stdio.h>
+
 /* Days since 1970-01-01 of a day of the proleptic Gregorian calendar. */
 static int64_t days_of(int year, int month, int day)
 {
@@ -27,6 +29,13 @@ struct moment moment_of(uint64_t unix_ms)
                             .second = left % 60};
     moment.year = (int)((year + era * 400 + (moment.month <= 2)) % 10000);
     return moment;
+}
+
+void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES])
+{
+    struct moment m = moment_of(unix_ms);
+    (void)snprintf(out, MOMENT_TEXT_BYTES, "%04d-%02d-%02dT%02d:%02d:%02dZ", m.year, m.month, m.day,
+                   m.hour, m.minute, m.second);
 }
 
 bool moment_unix_ms(const struct moment *moment, uint64_t *out)

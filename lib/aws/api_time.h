@@ -10,5 +10,10 @@ struct moment {
 
 struct moment moment_of(uint64_t unix_ms);
 
+enum { MOMENT_TEXT_BYTES = 80 };
+
+/* Rounded down to the second: "2026-12-23T04:00:00Z". */
+void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES]);
+
 /* False: there is no such moment. February has 29 days here. */
 bool moment_unix_ms(const struct moment *moment, uint64_t *out);

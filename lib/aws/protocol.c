@@ -4,8 +4,8 @@
 #include <strings.h>
 
 #include "base/json.h"
-#include "base/text.h"
 #include "lib/aws/cbor.h"
+#include "lib/aws/xml.h"
 
 static const char *const types[] = {
     [AWS_JSON_1_0] = "application/x-amz-json-1.0",
@@ -81,52 +81,20 @@ struct aws_fault aws_fault_of(enum aws_protocol protocol, const struct api_error
     };
 }
 
-enum status xml_text(struct buf *out, struct bytes text)
-{
-    enum status status = STATUS_OK;
-    for (size_t at = 0; at < text.size && status == STATUS_OK;) {
-        size_t good = utf8_valid(bytes_of(text.data + at, text.size - at));
-        for (size_t end = at + good; at < end && status == STATUS_OK; at++) {
-            uint8_t c = text.data[at];
-            const char *escaped = c == '<'                                         ? "&lt;"
-                                  : c == '>'                                       ? "&gt;"
-                                  : c == '&'                                       ? "&amp;"
-                                  : c == '"'                                       ? "&quot;"
-                                  : c < ' ' && c != '\t' && c != '\n' && c != '\r' ? "?"
-                                                                                   : NULL;
-            status = escaped == NULL ? buf_append(out, &c, 1)
-                                     : buf_append(out, escaped, strlen(escaped));
-        }
-        if (at < text.size && status == STATUS_OK) {
-            status = buf_append(out, "?", 1);
-            at++;
-        }
-    }
-    return status;
-}
-
-static enum status append(struct buf *out, const char *text)
-{
-    return buf_append(out, text, strlen(text));
-}
-
 static enum status encode_query(const struct aws_fault *fault, const char *request_id,
                                 struct buf *out)
 {
-    size_t before = out->size;
-    bool ok = append(out, "<ErrorResponse>\n  <Error>\n    <Type>") == STATUS_OK &&
-              append(out, fault->http >= 500 ? "Receiver" : "Sender") == STATUS_OK &&
-              append(out, "</Type>\n    <Code>") == STATUS_OK &&
-              append(out, fault->code) == STATUS_OK &&
-              append(out, "</Code>\n    <Message>") == STATUS_OK &&
-              xml_text(out, fault->text) == STATUS_OK &&
-              append(out, "</Message>\n  </Error>\n  <RequestId>") == STATUS_OK &&
-              append(out, request_id) == STATUS_OK &&
-              append(out, "</RequestId>\n</ErrorResponse>\n") == STATUS_OK;
-    if (!ok) {
-        out->size = before;
-    }
-    return ok ? STATUS_OK : STATUS_NO_MEMORY;
+    struct xml xml = xml_writer(out);
+    xml.indented = true;
+    xml_begin(&xml, "ErrorResponse");
+    xml_begin(&xml, "Error");
+    xml_string(&xml, "Type", fault->http >= 500 ? "Receiver" : "Sender");
+    xml_string(&xml, "Code", fault->code);
+    xml_text(&xml, "Message", fault->text);
+    xml_end(&xml);
+    xml_string(&xml, "RequestId", request_id);
+    xml_end(&xml);
+    return xml_finish(&xml);
 }
 
 static enum status encode_json(const struct aws_fault *fault, const char *type, struct buf *out)

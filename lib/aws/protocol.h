@@ -34,10 +34,6 @@ NODISCARD enum status aws_fault_encode(enum aws_protocol protocol, const char *s
                                        const struct aws_fault *fault, const char *request_id,
                                        struct buf *out);
 
-/* Appends text as XML has it between tags; characters that XML cannot have become '?'. NO_MEMORY.
- */
-NODISCARD enum status xml_text(struct buf *out, struct bytes text);
-
 /* ---- forms ---- */
 
 struct form_field {

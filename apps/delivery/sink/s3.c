@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "lib/aws/sigv4_sign.h"
+#include "lib/aws/xml.h"
 
 enum {
     HOST_BYTES = 512,
@@ -322,15 +323,16 @@ static enum status complete(CURL *curl, const struct upload *upload, struct erro
     AUTO(request_release)
     struct request r = {.method = "POST", .target = upload->target, .object = *upload->object};
     AUTO(buf_release) struct buf body = {0};
-    enum status status = add(&body, "<CompleteMultipartUpload>");
-    for (size_t i = 0; i < upload->parts && status == STATUS_OK; i++) {
-        char text[TAG_BYTES + 80];
-        (void)snprintf(text, sizeof(text),
-                       "<Part><PartNumber>%zu</PartNumber><ETag>%s</ETag></Part>", i + 1,
-                       upload->tags[i]);
-        status = add(&body, text);
+    struct xml xml = xml_writer(&body);
+    xml_begin(&xml, "CompleteMultipartUpload");
+    for (size_t i = 0; i < upload->parts; i++) {
+        xml_begin(&xml, "Part");
+        xml_number(&xml, "PartNumber", i + 1);
+        xml_string(&xml, "ETag", upload->tags[i]);
+        xml_end(&xml);
     }
-    status = status == STATUS_OK ? add(&body, "</CompleteMultipartUpload>") : status;
+    xml_end(&xml);
+    enum status status = xml_finish(&xml);
     if (status != STATUS_OK) {
         return error_set(error, status, "out of memory");
     }

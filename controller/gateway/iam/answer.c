@@ -1,32 +1,35 @@
 #include "controller/gateway/iam/answer.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "lib/aws/api_time.h"
-#include "lib/aws/protocol.h"
 
-static void put(struct answer *answer, const char *text)
+/* A zeroed answer is ready for use, so its writer gets the buffer here. */
+static struct xml *writer(struct answer *answer)
 {
-    answer->failed = buf_append(&answer->xml, text, strlen(text)) != STATUS_OK || answer->failed;
+    answer->writer.out = &answer->xml;
+    return &answer->writer;
 }
 
-static void tag(struct answer *answer, const char *before, const char *name)
+static void note_failure(struct answer *answer)
 {
-    put(answer, before);
-    put(answer, name == NULL ? "member" : name);
-    put(answer, ">");
+    answer->failed = answer->failed || answer->writer.failed;
+}
+
+static const char *element(const char *name)
+{
+    return name == NULL ? "member" : name;
 }
 
 static void begin(struct answer *answer, const char *name, bool is_list)
 {
     CHECK(answer->depth < ANSWER_DEPTH_MAX);
-    answer->open[answer->depth].name = name;
-    answer->open[answer->depth++].is_list = is_list;
+    answer->is_list[answer->depth++] = is_list;
     if (!answer->is_json) {
-        tag(answer, "<", name);
+        xml_begin(writer(answer), element(name));
+        note_failure(answer);
     } else if (is_list) {
         json_array_begin(&answer->json, name);
     } else {
@@ -49,8 +52,9 @@ void answer_end(struct answer *answer)
     CHECK(answer->depth > 0);
     answer->depth--;
     if (!answer->is_json) {
-        tag(answer, "</", answer->open[answer->depth].name);
-    } else if (answer->open[answer->depth].is_list) {
+        xml_end(writer(answer));
+        note_failure(answer);
+    } else if (answer->is_list[answer->depth]) {
         json_array_end(&answer->json);
     } else {
         json_object_end(&answer->json);
@@ -63,20 +67,18 @@ void answer_text(struct answer *answer, const char *name, const char *text)
         json_string(&answer->json, name, text);
         return;
     }
-    tag(answer, "<", name);
-    answer->failed = xml_text(&answer->xml, bytes_of_string(text)) != STATUS_OK || answer->failed;
-    tag(answer, "</", name);
+    xml_string(writer(answer), element(name), text);
+    note_failure(answer);
 }
 
 void answer_number(struct answer *answer, const char *name, uint64_t value)
 {
-    char text[24];
     if (answer->is_json) {
         json_number(&answer->json, name, value);
         return;
     }
-    (void)snprintf(text, sizeof(text), "%" PRIu64, value);
-    answer_text(answer, name, text);
+    xml_number(writer(answer), element(name), value);
+    note_failure(answer);
 }
 
 void answer_bool(struct answer *answer, const char *name, bool value)
@@ -90,10 +92,8 @@ void answer_bool(struct answer *answer, const char *name, bool value)
 
 void answer_time(struct answer *answer, const char *name, uint64_t time_ms)
 {
-    char text[80];
-    struct moment m = moment_of(time_ms);
-    (void)snprintf(text, sizeof(text), "%04d-%02d-%02dT%02d:%02d:%02dZ", m.year, m.month, m.day,
-                   m.hour, m.minute, m.second);
+    char text[MOMENT_TEXT_BYTES];
+    moment_text(time_ms, text);
     answer_text(answer, name, text);
 }
 
@@ -105,18 +105,17 @@ void answer_document(struct answer *answer, const char *name, const char *text)
         json_raw(&answer->json, name, bytes_of_string(text));
         return;
     }
-    tag(answer, "<", name);
-    while (*text != '\0') {
-        size_t size = strspn(text, plain);
-        answer->failed = buf_append(&answer->xml, text, size) != STATUS_OK || answer->failed;
-        text += size;
-        if (*text != '\0') {
-            char code[4];
-            (void)snprintf(code, sizeof(code), "%%%02X", (unsigned char)*text++);
-            put(answer, code);
+    struct buf encoded = {0};
+    for (; *text != '\0' && !answer->failed; text++) {
+        char code[4] = {*text};
+        if (strchr(plain, *text) == NULL) {
+            (void)snprintf(code, sizeof(code), "%%%02X", (unsigned char)*text);
         }
+        answer->failed = buf_append(&encoded, code, strlen(code)) != STATUS_OK;
     }
-    tag(answer, "</", name);
+    xml_text(writer(answer), element(name), buf_bytes(&encoded));
+    note_failure(answer);
+    buf_release(&encoded);
 }
 
 void answer_release(struct answer *answer)

@@ -3,17 +3,16 @@
 #pragma once
 
 #include "base/json.h"
+#include "lib/aws/xml.h"
 
 enum { ANSWER_DEPTH_MAX = 12 };
 
 struct answer {
     bool is_json, failed;
-    struct buf xml;
+    struct buf xml;    /* the elements of the result, without the envelope */
+    struct xml writer; /* of `xml` */
     struct json json;
-    struct {
-        const char *name;
-        bool is_list;
-    } open[ANSWER_DEPTH_MAX];
+    bool is_list[ANSWER_DEPTH_MAX];
     unsigned depth;
 };
 
