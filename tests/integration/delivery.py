@@ -4,15 +4,16 @@
 Numbered lines are put while workers are killed at random moments and frozen beyond their term, shards are split and merged, the
 definitions change and requests arrive late. One worker's clock is an hour ahead, the other's an hour behind. Then every object is read.
 
-Once into a folder, and once into a real S3 store, which runs in a network of its
-own that has only loopback: garage, which ignores conditions, or with --store minio or seaweedfs another one. Where it cannot be
-had, that is said and skipped.
+Once into a directory, and once into a real S3 store: garage, which ignores conditions. --store garage, minio or seaweedfs runs only
+the case with that store. It all runs in a network that has only loopback.
+
+--main runs the main cases: into a directory, with the machine's own clock. They need nothing but Python.
 
 --kills N goes on until workers were killed so often, and --servers yes kills controllers and brokers as well: for long runs. With
 --store, --large yes puts objects that are uploaded in parts instead, and kills workers between those. --formats yes adds a
 delivery for each other format, and needs pyarrow.
 
-usage: delivery.py --bin DIR [--seconds N | --kills N] [--store NAME [--large yes]] [--servers yes] [--formats yes]"""
+usage: delivery.py --bin DIR [--main] [--only WORDS] [--seconds N | --kills N] [--store NAME [--large yes]] [--servers yes] [--formats yes]"""
 import collections
 import contextlib
 import glob
@@ -30,17 +31,18 @@ import time
 import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import TREE, Cluster, Failed, arguments_of, expect, run_all, wait_until
-from objects import FORMATS, find_pyarrow, rows_of
+from cluster import Cluster, Failed, Skipped, alone, arguments_of, expect, not_installed, run_all, wait_until, with_modules
+from objects import FORMATS, rows_of
+from tools import tool
 from way import Way
 
 WORKERS = 2
 KEY, SECRET = "GK" + "01234567" * 3, "0123456789abcdef" * 4
-NAMESPACE = "WEIR_DELIVERY_NAMESPACE"
 SERVERS = []  # not empty: they are killed, too
+SKEWED = []  # not empty: the workers' clocks are wrong
 DELIVERIES = {"plain": ("--interval", "0ms"), "parts": ("--interval", "300ms", "--compression", "gzip", "--partition", "k=.k")}
 FAKETIME = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-STORES = {"garage": "garage", "minio": "minio-server", "seaweedfs": "seaweedfs"}  # and their packages of conda-forge
+PROGRAMS = {"garage": "garage", "minio": "minio", "seaweedfs": "weed"}  # of the S3 stores
 
 
 # ---- where objects go ----
@@ -185,7 +187,7 @@ class Workers(threading.Thread):
     def begin(self, number):
         home = os.path.join(self.cluster.dir, f"delivery-{number}")
         clock = {"LD_PRELOAD": FAKETIME[0], "FAKETIME": "+1h" if number == 1 else "-1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-                 "DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"} if FAKETIME else {}
+                 "DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"} if SKEWED else {}
         with open(os.path.join(home, "log"), "ab") as log:
             self.processes[number] = subprocess.Popen([os.path.join(self.cluster.bin, "weir-delivery"), "--config", os.path.join(home, "config")],
                                                       stdout=log, stderr=log, env=os.environ | clock)
@@ -238,8 +240,9 @@ def put_lines(cluster, first, goes_on):
 @contextlib.contextmanager
 def old_cluster(bin_dir):
     """Its certificates are valid since two hours ago."""
+    expect(FAKETIME or not SKEWED, not_installed("faketime"))
     with tempfile.TemporaryDirectory() as shim:
-        if FAKETIME:
+        if SKEWED:
             with open(os.path.join(shim, "openssl"), "w", encoding="utf-8") as file:
                 file.write(f'#!/bin/sh\nLD_PRELOAD={FAKETIME[0]} FAKETIME=-2h exec {shutil.which("openssl")} "$@"\n')
             os.chmod(file.name, 0o755)
@@ -413,8 +416,8 @@ def refused_upload(cluster, store, way):
     way.refuses, way.garbles = lambda *_: False, lambda _: True
 
 
-def into_a_store(bin_dir, seconds, kills, name, program, large):
-    store = {"garage": Garage, "minio": Minio, "seaweedfs": Seaweedfs}[name](program)
+def into_a_store(bin_dir, seconds, kills, name, large):
+    store = {"garage": Garage, "minio": Minio, "seaweedfs": Seaweedfs}[name](tool(PROGRAMS[name]))
     try:
         with old_cluster(bin_dir) as cluster, Way(store.port) as way:
             store.define(cluster, port=None if large else way.port)
@@ -428,43 +431,33 @@ def into_a_store(bin_dir, seconds, kills, name, program, large):
 
 
 def store_program(name="garage"):
-    """Where it is; else the reason why it is not."""
-    command = "weed" if name == "seaweedfs" else name
-    found = os.environ.get(f"WEIR_TEST_{name.upper()}") or shutil.which(command)
-    if found:
-        return found, ""
-    home = os.path.join(TREE, "build", name)
-    program = os.path.join(home, "bin", command)
-    if not os.path.exists(program) and shutil.which("micromamba"):
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", home, "-c", "conda-forge", STORES[name]], capture_output=True, check=False,
-                       timeout=300)
-    return (program, "") if os.path.exists(program) else (None, f"{name} is not here, and conda-forge cannot be reached")
+    """For benchmarks: (path, "") or (None, the reason why it is not here)."""
+    try:
+        return tool(PROGRAMS[name]), ""
+    except (Failed, Skipped) as reason:
+        return None, str(reason)
 
 
 def main():
-    arguments = arguments_of(__doc__, "--seconds", "--kills", "--store", "--servers", "--large", "--formats")
+    once_each, errors, operations = "each record once in a folder", "errors stay with their delivery", "little memory, many partitions, trouble, a rewind"
+    arguments = arguments_of(__doc__, "--only", "--seconds", "--kills", "--store", "--servers", "--large", "--formats",
+                             main=(once_each, errors, operations))
     seconds, kills, name = float(arguments.seconds or 14), int(arguments.kills or 0), arguments.store or "garage"
     SERVERS.extend([arguments.servers] if arguments.servers else [])
+    if not arguments.main:
+        SKEWED.append(True)
+        with_modules(["boto3"], ["boto3"])
     if arguments.formats:
-        find_pyarrow()
+        with_modules(["pyarrow"], ["pyarrow"])
         DELIVERIES.update({name: ("--interval", "500ms", *words) for name, words in FORMATS.items()})
-    if os.environ.get(NAMESPACE):  # the second half, inside a network that has only loopback
-        return run_all([(f"each record once in a real store, {name}",
-                         lambda: into_a_store(arguments.bin, seconds, kills, name, os.environ[NAMESPACE], arguments.large))])
-    tests = [("each record once in a folder", lambda: into_a_folder(arguments.bin, seconds, kills)),
-             ("little memory, many partitions, trouble, a rewind", lambda: operated(arguments.bin)),
-             ("errors stay with their delivery", lambda: errors_stay_with_their_delivery(arguments.bin)),
-             ("a delivery goes on beside those whose targets are dead", lambda: beside_dead_targets(arguments.bin))]
-    code = 0 if arguments.store else run_all(tests)
-    program, why = store_program(name)
-    if program and os.geteuid() != 0:
-        program, why = None, "a network namespace needs root"
-    if not program:
-        print(f"skipped each record once in a real store: {why}")
-        return code
-    inside = subprocess.run(["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, __file__, *sys.argv[1:]],
-                            env={**os.environ, NAMESPACE: program, "AWS_EC2_METADATA_DISABLED": "true"}, check=False)
-    return code or inside.returncode
+    alone()
+    tests = [] if arguments.store else [
+        (once_each, lambda: into_a_folder(arguments.bin, seconds, kills)),
+        (operations, lambda: operated(arguments.bin)),
+        (errors, lambda: errors_stay_with_their_delivery(arguments.bin)),
+        ("a delivery goes on beside those whose targets are dead", lambda: beside_dead_targets(arguments.bin))]
+    tests.append((f"each record once in a real store, {name}", lambda: into_a_store(arguments.bin, seconds, kills, name, arguments.large)))
+    return run_all(tests, arguments.only)
 
 
 if __name__ == "__main__":

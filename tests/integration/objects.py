@@ -2,24 +2,12 @@
 import gzip
 import io
 import json
-import subprocess
-import sys
 import zipfile
-
-from cluster import expect
-from delivery_formats import python_with_readers
 
 # Names of deliveries, none of which begins like another, and their options.
 FORMATS = {"zip": ("--compression", "zip"), "zstd": ("--compression", "zstd"), "snappy": ("--compression", "snappy"),
            "hadoop": ("--compression", "hadoop-snappy"), "parquet": ("--columns", "k int, n bigint"),
            "orc": ("--columns", "k int, n bigint", "--columns-as", "orc")}
-
-
-def find_pyarrow():
-    python = python_with_readers()
-    expect(python, "pyarrow cannot be had")
-    sys.path.append(subprocess.run([python, "-c", "import pyarrow; print(pyarrow.__path__[0] + '/..')"], capture_output=True, text=True,
-                                   check=True).stdout.strip())
 
 
 def snappy_blocks(body):
