@@ -108,12 +108,16 @@ static void on_deadline(struct net_timer *timer)
 {
     struct http_connection *connection = CONTAINER_OF(timer, struct http_connection, timer);
     uint64_t now = http_now(connection);
-    uint64_t next_ms = UINT64_MAX;
+    uint64_t next_ms = connection->ends_ms;
+    if (connection->ends_ms <= now) {
+        connection_abort(connection, STATUS_TIMEOUT, "the connection has reached its time limit");
+        return;
+    }
     if (connection->goodbye_ms != 0 && connection->goodbye_ms <= now) {
         connection->goodbye_ms = 0;
         http2_say_last_goodbye(connection);
     } else if (connection->goodbye_ms != 0) {
-        next_ms = connection->goodbye_ms;
+        next_ms = min_u64(next_ms, connection->goodbye_ms);
     }
     if (network_is_stalled(connection, now, &next_ms)) {
         connection_abort(connection, STATUS_TIMEOUT, "the client does not read");
@@ -217,9 +221,11 @@ static bool admit(struct http_server *server, struct http_connection *connection
     static const char late[] = "no place is left, and nobody had signed a request on it";
     const char *address = stream_source(connection->stream);
     uint64_t now_ms = net_now_ms(server->loop);
-    struct guest *leaves;
+    struct guest *leaves = NULL;
     const char *why =
-        admission_take(&server->admission, address, now_ms, &connection->guest, &leaves);
+        server->limits.never_evicts && admission_is_full(&server->admission)
+            ? "no place is left"
+            : admission_take(&server->admission, address, now_ms, &connection->guest, &leaves);
     if (why != NULL) {
         turn_away(server, address, why);
         return false;
@@ -227,6 +233,9 @@ static bool admit(struct http_server *server, struct http_connection *connection
     connection->source = connection->guest.source;
     if (admission_knows(&server->admission, address, now_ms)) {
         stream_prefer(connection->stream);
+    }
+    if (server->limits.never_evicts) {
+        admission_know(&server->admission, &connection->guest, now_ms);
     }
     if (leaves != NULL) {
         struct http_connection *stranger = CONTAINER_OF(leaves, struct http_connection, guest);
@@ -252,6 +261,8 @@ static bool on_accepted(struct stream *stream, void *listener_data)
         free(connection);
         return false;
     }
+    uint32_t life_ms = server->limits.connection_ms;
+    connection->ends_ms = life_ms == 0 ? UINT64_MAX : http_now(connection) + life_ms;
     list_init(&connection->exchanges);
     net_turn_init(&connection->pump, on_pump);
     http1_init(&connection->http1, &server->limits);
@@ -284,9 +295,10 @@ static void on_opened(struct stream *stream)
     connection->idle_since_ms = http_now(connection);
     if (bytes_equal(protocol, bytes_of("h2", 2))) {
         become_http2(connection);
-    } else if (protocol.size > 0) {
+    } else if (protocol.size > 0 || connection->server->limits.head_only) {
         connection->kind = HTTP_IS_1;
     }
+    connection_arm(connection, connection->ends_ms);
     connection_arm(connection, connection->idle_since_ms + connection->server->limits.idle_ms);
     if (connection->is_leaving) {
         connection_pump_soon(connection);

@@ -88,6 +88,9 @@ size_t http_stream_queued(const struct http_request *request);
  * is missing (RST_STREAM, or a connection that ends inside a chunk). */
 void http_stream_end(struct http_request *request, bool aborted);
 
+/* The reason phrase of a status, such as "Not Found"; "" for a status that we do not use. */
+const char *http_reason(uint16_t status);
+
 /* ---- the server ---- */
 
 /* Each with its reason in http_limits_default. Times are in milliseconds, sizes in bytes. */
@@ -113,6 +116,14 @@ struct http_limits {
     uint32_t streams_max;              /* HTTP/2 streams of one connection */
     uint32_t resets_max, controls_max; /* RST_STREAM; PING, SETTINGS, PRIORITY, empty DATA: both in
                                           10 s */
+
+    /* For a port on which nobody authenticates; all three are off by default. */
+    uint32_t connection_ms; /* a connection is closed at this age, whatever it does; 0: never */
+    /* Every connection keeps its place, and those beyond connections_max are rejected. */
+    bool never_evicts;
+    /* Cleartext HTTP/1.0 and 1.1 only, one request a connection. The handler gets it when its head is
+     * complete; its body is not read, and the value of its Host header is not checked. */
+    bool head_only;
 };
 extern const struct http_limits http_limits_default;
 

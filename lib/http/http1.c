@@ -122,8 +122,13 @@ static enum http1_event head_is_complete(struct http1 *http1)
     if (http1_head_parse(head) != STATUS_OK || head->header_count != http1->head_lines) {
         return refuse(http1, 400, "The request's head is not well formed.");
     }
-    if (http1_head_check(head, &refusal) != STATUS_OK) {
+    if (http1_head_check(head, http1->limits, &refusal) != STATUS_OK) {
         return refuse(http1, refusal.status, refusal.why);
+    }
+    if (http1->limits->head_only) {
+        head->closes = true;
+        head->is_chunked = head->expects_continue = false;
+        head->body_bytes = 0;
     }
     if (!head->is_chunked && head->body_bytes > http1->limits->body_max) {
         return refuse(http1, 413, "The request's body is too large.");

@@ -42,7 +42,8 @@ NODISCARD enum status http1_version_check(const struct http1_head *head,
                                           struct http_refusal *out_refusal);
 
 /* Checks a parsed head and fills the rest of it. OK, or INVALID with *out_refusal. */
-NODISCARD enum status http1_head_check(struct http1_head *head, struct http_refusal *out_refusal);
+NODISCARD enum status http1_head_check(struct http1_head *head, const struct http_limits *limits,
+                                       struct http_refusal *out_refusal);
 
 /* Whether a request target (or HTTP/2's :path) is one that we serve. */
 bool http_target_is_valid(struct bytes target);
@@ -86,6 +87,3 @@ void http1_stop(struct http1 *http1);
 
 /* Whether a head has begun and is not complete. */
 bool http1_is_in_head(const struct http1 *http1);
-
-/* "HTTP/1.1 200 OK": the phrase, "" for a status we do not use. */
-const char *http_reason(uint16_t status);

@@ -160,7 +160,7 @@ enum status http1_version_check(const struct http1_head *head, struct http_refus
         return refuse(400, "The request line is not well formed.", out_refusal);
     }
     if (version[5] != '1' || (version[7] != '1' && version[7] != '0')) {
-        return refuse(505, "HTTP/1.1 and HTTP/2 are spoken here.", out_refusal);
+        return refuse(505, "This version of HTTP is not supported.", out_refusal);
     }
     return STATUS_OK;
 }
@@ -217,7 +217,8 @@ static enum status check_encoding(const struct http1_head *head, const struct fr
     return STATUS_OK;
 }
 
-enum status http1_head_check(struct http1_head *head, struct http_refusal *out_refusal)
+enum status http1_head_check(struct http1_head *head, const struct http_limits *limits,
+                             struct http_refusal *out_refusal)
 {
     struct framing framing = {0};
     struct bytes host = {0};
@@ -233,7 +234,7 @@ enum status http1_head_check(struct http1_head *head, struct http_refusal *out_r
         }
         note_header(head, &framing, &head->headers[i]);
     }
-    if (framing.hosts > 1 || (framing.hosts == 1 && !framing.is_host_valid) ||
+    if (framing.hosts > 1 || (framing.hosts == 1 && !framing.is_host_valid && !limits->head_only) ||
         (framing.hosts == 0 && head->version == HTTP_VERSION_1_1)) {
         return refuse(400, "There must be exactly one valid Host header.", out_refusal);
     }

@@ -76,6 +76,9 @@ static void end_request(struct http_connection *connection)
     struct http_exchange *exchange = connection->incoming;
     connection->incoming = NULL;
     connection->is_leaving = connection->is_leaving || exchange->closes;
+    if (connection->server->limits.head_only) {
+        stream_pause(connection->stream); /* a client that half-closes still gets its response */
+    }
     exchange_deliver(exchange);
 }
 

@@ -110,6 +110,7 @@ struct http_connection {
     uint32_t busy_count; /* exchanges that were told BUSY */
     struct net_timer timer;
     struct net_turn pump; /* moves answers into the stream */
+    uint64_t ends_ms;     /* by limits.connection_ms; UINT64_MAX: never */
     uint64_t idle_since_ms;
     uint64_t head_since_ms;   /* 0 = no head is under way */
     uint64_t taken, taken_ms; /* what the stream's network had taken, and since when */

@@ -109,6 +109,7 @@ enum status http_server_listen(struct http_server *server, const char *host, uin
         .relays = server->relays,
         .doors = server->doors,
     };
+    CHECK(tls == NULL || !server->limits.head_only); /* ALPN would offer HTTP/2 */
     if (server->listener_count == HTTP_LISTENERS_MAX || server->is_draining) {
         return error_set(error, STATUS_BUSY, "%s:%u: no more than %u addresses are served", host,
                          (unsigned)port, (unsigned)HTTP_LISTENERS_MAX);

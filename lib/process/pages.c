@@ -1,161 +1,82 @@
 #include "lib/process/pages.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/config.h"
-#include "base/list.h"
-#include "lib/process/page_request.h"
-#include "proto/net/stream.h"
+#include "lib/http/http.h"
 
-enum { ADDRESS_BYTES = HOST_BYTES + 8, HEAD_BYTES = 256 };
+enum { ADDRESS_BYTES = HOST_BYTES + 8 };
 
 struct pages {
     struct pages_options options;
-    struct stream_listener *listener;
-    struct list visitors;
-    uint32_t count;
-    bool closing;
+    struct http_server *server;
+    uint16_t port;
 };
 
-struct visitor {
-    struct list node;
-    struct pages *pages;
-    struct stream *stream;
-    struct net_timer deadline;
-    bool answered;
-};
-
-static void free_if_done(struct pages *pages)
+static struct http_limits page_limits(void)
 {
-    if (pages->closing && pages->count == 0) {
-        free(pages);
+    struct http_limits limits = http_limits_default;
+    limits.connections_max = PAGES_CONNECTIONS_MAX;
+    limits.connection_ms = PAGES_MS;
+    limits.never_evicts = limits.head_only = true;
+    limits.request_line_max = limits.head_max = limits.headers_max = PAGE_HEAD_MAX;
+    return limits;
+}
+
+static bool has_body(const struct http_request *request)
+{
+    const struct http_header *length = http_header_find(request, "content-length", NULL);
+    return http_header_find(request, "transfer-encoding", NULL) != NULL ||
+           (length != NULL && !bytes_equal(length->value, bytes_of_string("0")));
+}
+
+/* The status to reject the request with; 0: it asks for a page. */
+static uint16_t rejection(const struct http_request *request)
+{
+    if (request->path.data[0] != '/') {
+        return 400;
     }
-}
-
-static void too_slow(struct net_timer *timer)
-{
-    struct visitor *visitor = CONTAINER_OF(timer, struct visitor, deadline);
-    stream_close(visitor->stream, STATUS_TIMEOUT, "too slow");
-}
-
-static bool accepted(struct stream *stream, void *listener_data)
-{
-    struct pages *pages = listener_data;
-    struct visitor *visitor = pages->closing || pages->count >= PAGES_CONNECTIONS_MAX
-                                  ? NULL
-                                  : calloc(1, sizeof(*visitor));
-    struct net_loop *loop = pages->options.loop;
-    if (visitor == NULL || net_timer_start(loop, &visitor->deadline, net_now_ms(loop) + PAGES_MS,
-                                           too_slow) != STATUS_OK) {
-        free(visitor);
-        return false;
+    if (!bytes_equal(request->method, bytes_of_string("GET")) &&
+        !bytes_equal(request->method, bytes_of_string("HEAD"))) {
+        return 405;
     }
-    visitor->pages = pages;
-    visitor->stream = stream;
-    stream_set_data(stream, visitor);
-    list_push(&pages->visitors, &visitor->node);
-    pages->count++;
-    return true;
+    if (request->path.size >= PAGE_PATH_BYTES) {
+        return 414;
+    }
+    return has_body(request) ? 400 : 0;
 }
 
-static const char *reason(uint16_t status)
+static void send_page(struct http_request *request, struct page *page)
 {
-    static const struct {
-        uint16_t status;
-        const char *text;
-    } reasons[] = {
-        {200, "OK"},
-        {400, "Bad Request"},
-        {404, "Not Found"},
-        {405, "Method Not Allowed"},
-        {414, "URI Too Long"},
-        {431, "Request Header Fields Too Large"},
-        {500, "Internal Server Error"},
-        {503, "Service Unavailable"},
-        {505, "HTTP Version Not Supported"},
+    const char *reason = http_reason(page->status);
+    const char *type = page->type == NULL ? "text/plain; charset=utf-8" : page->type;
+    const struct http_header headers[] = {
+        {bytes_of_string("Content-Type"), bytes_of_string(type)},
+        {bytes_of_string("Cache-Control"), bytes_of_string("no-store")},
+        {bytes_of_string("Allow"), bytes_of_string("GET, HEAD")},
     };
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
-        if (reasons[i].status == status) {
-            return reasons[i].text;
-        }
+    if (page->body.size == 0 && (buf_append(&page->body, reason, strlen(reason)) != STATUS_OK ||
+                                 buf_append(&page->body, "\n", 1) != STATUS_OK)) {
+        buf_release(&page->body); /* the status says enough */
     }
-    return "Status";
+    http_respond(request, page->status, headers, page->status == 405 ? 3 : 2, &page->body);
 }
 
-static void send_page(struct visitor *visitor, struct page *page, bool is_head)
+static void on_request(struct http_request *request, void *data)
 {
-    char head[HEAD_BYTES];
-    if (page->body.size == 0) {
-        const char *text = reason(page->status);
-        if (buf_append(&page->body, text, strlen(text)) != STATUS_OK ||
-            buf_append(&page->body, "\n", 1) != STATUS_OK) {
-            stream_close(visitor->stream, STATUS_NO_MEMORY, "out of memory");
-            return;
-        }
-    }
-    int size = snprintf(head, sizeof(head),
-                        "HTTP/1.1 %u %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n"
-                        "Cache-Control: no-store\r\nConnection: close\r\n%s\r\n",
-                        (unsigned)page->status, reason(page->status),
-                        page->type == NULL ? "text/plain; charset=utf-8" : page->type,
-                        page->body.size, page->status == 405 ? "Allow: GET, HEAD\r\n" : "");
-    stream_send(visitor->stream, bytes_of(head, (size_t)size));
-    if (!is_head) {
-        stream_send(visitor->stream, buf_bytes(&page->body));
-    }
-    stream_finish(visitor->stream, "answered");
-}
-
-static size_t received(struct stream *stream, struct bytes bytes)
-{
-    struct visitor *visitor = stream_data(stream);
-    char path[PAGE_PATH_BYTES];
-    if (visitor->answered) {
-        return bytes.size;
-    }
-    struct page page = {.status = page_request_parse(bytes, path)};
+    const struct pages *pages = data;
+    struct page page = {.status = rejection(request)};
     if (page.status == 0) {
-        return 0;
-    }
-    visitor->answered = true;
-    if (page.status == 200) {
+        char path[PAGE_PATH_BYTES] = "";
+        memcpy(path, request->path.data, request->path.size);
         page.status = 404;
-        visitor->pages->options.answer(visitor->pages->options.data, path, &page);
+        pages->options.answer(pages->options.data, path, &page);
     }
-    send_page(visitor, &page, page_request_is_head(bytes));
-    buf_release(&page.body);
-    return bytes.size;
+    send_page(request, &page);
 }
 
-static void opened(struct stream *stream)
-{
-    (void)stream;
-}
-
-static void drained(struct stream *stream)
-{
-    (void)stream;
-}
-
-static void closed(struct stream *stream, const struct error *why)
-{
-    (void)why;
-    struct visitor *visitor = stream_data(stream);
-    struct pages *pages = visitor->pages;
-    net_timer_stop(pages->options.loop, &visitor->deadline);
-    list_remove(&visitor->node);
-    pages->count--;
-    free(visitor);
-    free_if_done(pages);
-}
-
-static const struct stream_handlers handlers = {.accepted = accepted,
-                                                .opened = opened,
-                                                .received = received,
-                                                .drained = drained,
-                                                .closed = closed};
+static const struct http_handlers handlers = {.requested = on_request};
 
 NODISCARD static enum status split_address(const char *address, char host[ADDRESS_BYTES],
                                            uint16_t *out_port)
@@ -194,12 +115,13 @@ enum status pages_open(const struct pages_options *options, const char *address,
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     pages->options = *options;
-    list_init(&pages->visitors);
-    const struct stream_options streams = {
-        .loop = options->loop, .handlers = &handlers, .listener_data = pages};
-    enum status status = stream_listen(&streams, host, port, &pages->listener, error);
+    pages->server = http_server_open(&(struct http_options){
+        .loop = options->loop, .limits = page_limits(), .handlers = &handlers, .data = pages});
+    enum status status = pages->server == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+                                               : http_server_listen(pages->server, host, port, NULL,
+                                                                    NULL, &pages->port, error);
     if (status != STATUS_OK) {
-        free(pages);
+        pages_close(pages);
         return status;
     }
     *out = pages;
@@ -208,19 +130,13 @@ enum status pages_open(const struct pages_options *options, const char *address,
 
 uint16_t pages_port(const struct pages *pages)
 {
-    return stream_listener_port(pages->listener);
+    return pages->port;
 }
 
 void pages_close(struct pages *pages)
 {
-    if (pages == NULL || pages->closing) {
-        return;
+    if (pages != NULL) {
+        http_server_close(pages->server);
+        free(pages);
     }
-    pages->closing = true;
-    stream_listener_close(pages->listener);
-    LIST_FOR_EACH_SAFE (node, &pages->visitors) {
-        stream_close(CONTAINER_OF(node, struct visitor, node)->stream, STATUS_CLOSING,
-                     "the process is ending");
-    }
-    free_if_done(pages);
 }

@@ -1,14 +1,19 @@
-/* Small pages over HTTP in the clear, for whoever watches a process (process.h has them).
+/* The monitoring pages of a process (process.h has them), served by lib/http in the clear.
  *
- * GET and HEAD only, one request a connection, at most PAGES_CONNECTIONS_MAX connections and PAGES_MS for
- * each. It knows nobody: whoever reaches the address may read the pages. One home thread, that of
- * the loop. */
+ * Nobody authenticates: whoever reaches the address may read them. So the limits are tight: GET and
+ * HEAD only (else 405), no request body (400), one request a connection, at most
+ * PAGES_CONNECTIONS_MAX connections and PAGES_MS for each. One home thread, that of the loop. */
 #pragma once
 
 #include "base/bytes.h"
 #include "proto/net/net.h"
 
-enum { PAGES_CONNECTIONS_MAX = 16, PAGES_MS = 5000 };
+enum {
+    PAGES_CONNECTIONS_MAX = 16,
+    PAGES_MS = 5000,
+    PAGE_HEAD_MAX = 4096,  /* bytes of the request line (else 414), and of the headers (431) */
+    PAGE_PATH_BYTES = 128, /* a path without its query is shorter (else 414) */
+};
 
 struct page {
     uint16_t status; /* 404 at first */
@@ -29,5 +34,5 @@ struct pages;
 NODISCARD enum status pages_open(const struct pages_options *options, const char *address,
                                  struct pages **out, struct error *error);
 uint16_t pages_port(const struct pages *pages);
-/* Ends the connections; the memory goes with the last of them. NULL is fine. */
+/* Ends the connections; `answer` is not called again. NULL is fine. */
 void pages_close(struct pages *pages);

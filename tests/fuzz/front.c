@@ -1,15 +1,14 @@
 /* A whole connection to the HTTP front, in the clear: HTTP/1.1, HTTP/2 and what is neither.
  * Whatever comes, requests are well formed, each is answered once, and the connection ends with the
  * client. */
-#include <errno.h>
 #include <string.h>
 
-#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <uv.h>
 
 #include "lib/http/http1.h"
+#include "tests/fuzz/dial.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { TURNS_MAX = 400, QUIET_TURNS = 12 };
@@ -68,22 +67,6 @@ static void turn(void)
     (void)uv_run(net_loop_uv(loop), UV_RUN_NOWAIT);
 }
 
-static int dial(void)
-{
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port)};
-    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    struct linger hard = {.l_onoff = 1}; /* no TIME_WAIT: ports would run out */
-    for (;;) {
-        int fd = socket(AF_INET, SOCK_STREAM, 0);
-        CHECK(fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_LINGER, &hard, sizeof(hard)) == 0);
-        if (connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0) {
-            return fd;
-        }
-        CHECK(errno == EINTR); /* the fuzzer's clock */
-        (void)close(fd);
-    }
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (server == NULL) {
@@ -94,7 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     /* The first byte says how the rest is cut. */
     size_t piece = data[0] == 0 ? size : 1 + data[0] * 5U;
-    int fd = dial();
+    int fd = fuzz_dial(port);
     for (size_t at = 1; at < size; at += piece) {
         size_t left = size - at;
         (void)!send(fd, data + at, left < piece ? left : piece, MSG_NOSIGNAL | MSG_DONTWAIT);

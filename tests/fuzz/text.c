@@ -1,21 +1,28 @@
 /* Small texts that people, files and other programs give: the first byte says which. What can be
  * read and written again is the same. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include <sys/socket.h>
+#include <unistd.h>
+#include <uv.h>
 
 #include "apps/cli/cluster/prom.h"
 #include "apps/cli/common/args.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/data/multilang.h"
 #include "base/hash_key.h"
+#include "base/minmax.h"
 #include "base/moment.h"
 #include "base/quantity.h"
 #include "client/cluster/bootstrap.h"
 #include "controller/backup/backup.h"
 #include "controller/rpc/starts.h"
 #include "controller/server/server.h"
-#include "lib/process/page_request.h"
+#include "lib/process/pages.h"
 #include "proto/wire/seqnum.h"
+#include "tests/fuzz/dial.h"
 #include "tests/fuzz/fuzz.h"
 
 static void endpoints(const char *text)
@@ -120,16 +127,60 @@ static void samples(const char *text)
     (void)prom_max(text, "weir_a");
 }
 
+/* What the page server made of a request. */
+struct outcome {
+    long status;                /* 0: no response */
+    char path[PAGE_PATH_BYTES]; /* empty: no page was asked for */
+};
+
+static struct outcome outcome;
+
+static void on_page(void *data, const char *path, struct page *out)
+{
+    (void)data;
+    CHECK(outcome.path[0] == '\0');
+    CHECK(path[0] == '/' && strlen(path) < sizeof(outcome.path));
+    memcpy(outcome.path, path, strlen(path));
+    out->status = 200;
+}
+
+/* Sends the bytes, half-closes, and reads until the server closes. */
+static struct outcome ask_for_page(struct bytes request)
+{
+    static struct net_loop *loop;
+    static struct pages *pages;
+    if (pages == NULL) {
+        struct error error;
+        loop = net_loop_new(NULL);
+        const struct pages_options options = {.loop = loop, .answer = on_page};
+        CHECK(loop != NULL && pages_open(&options, "0", &pages, &error) == STATUS_OK);
+    }
+    char response[1024] = "";
+    size_t size = 0;
+    outcome = (struct outcome){0};
+    int fd = fuzz_dial(pages_port(pages));
+    (void)!send(fd, request.data, request.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    (void)shutdown(fd, SHUT_WR);
+    for (ssize_t got = 1; got > 0 || (got < 0 && errno == EAGAIN);) {
+        (void)uv_run(net_loop_uv(loop), UV_RUN_NOWAIT);
+        got = recv(fd, response + size, sizeof(response) - 1 - size, MSG_DONTWAIT);
+        size += got > 0 ? (size_t)got : 0;
+    }
+    (void)close(fd);
+    CHECK(size == 0 || strncmp(response, "HTTP/1.1 ", 9) == 0);
+    outcome.status = strtol(response + 9, NULL, 10);
+    return outcome;
+}
+
 static void page(struct bytes head)
 {
-    char path[PAGE_PATH_BYTES];
-    uint16_t status = page_request_parse(head, path);
-    CHECK(status == 0 || status == 200 || (status >= 400 && status <= 505));
-    CHECK(status != 200 || (path[0] == '/' && strnlen(path, sizeof(path)) < sizeof(path)));
-    for (size_t cut = 0; status == 200 && cut < head.size; cut += 1 + head.size / 16) {
-        char other[PAGE_PATH_BYTES];
-        uint16_t part = page_request_parse(bytes_of(head.data, cut), other);
-        CHECK(part == 0 || (part == 200 && strcmp(path, other) == 0));
+    head.size = min_u64(head.size, (uint64_t)3 * PAGE_HEAD_MAX); /* beyond both limits */
+    const struct outcome whole = ask_for_page(head);
+    CHECK(whole.status == 0 || whole.status == 200 || (whole.status >= 400 && whole.status <= 505));
+    CHECK((whole.status == 200) == (whole.path[0] == '/'));
+    for (size_t cut = 0; whole.status == 200 && cut < head.size; cut += 1 + head.size / 16) {
+        const struct outcome part = ask_for_page(bytes_of(head.data, cut));
+        CHECK(part.status == 0 || (part.status == 200 && strcmp(whole.path, part.path) == 0));
     }
 }
 
