@@ -1,4 +1,4 @@
-/* The calendar, without the time zones and locales of libc: UTC from 1970 to 9999. Pure. */
+/* Times as AWS's APIs write them, on the calendar of base/date.h: UTC from 1970 to 9999. Pure. */
 #pragma once
 
 #include <stdbool.h>

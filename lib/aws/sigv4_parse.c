@@ -1,6 +1,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/date.h"
 #include "lib/aws/api_time.h"
 #include "lib/aws/sigv4_private.h"
 
@@ -81,7 +82,6 @@ static bool is_utc(const uint8_t *at, size_t size)
 /* Sun, 30 Aug 2015 12:36:00 GMT: the form of RFC 9110 that is not obsolete. */
 static bool parse_http_date(struct bytes text, uint64_t *out)
 {
-    static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
     struct moment m = {0};
     const uint8_t *at = text.data;
     if (text.size < 25 || !is_utc(at + 25, text.size - 25) || memcmp(at + 3, ", ", 2) != 0 ||
@@ -89,7 +89,7 @@ static bool parse_http_date(struct bytes text, uint64_t *out)
         return false;
     }
     for (int i = 0; i < 12; i++) {
-        if (memcmp(at + 8, months + i * 3, 3) == 0) {
+        if (memcmp(at + 8, date_month_names[i], 3) == 0) {
             m.month = i + 1;
         }
     }

@@ -2,12 +2,7 @@
 #include <stdio.h>
 
 #include "apps/analytics/operator/functions.h"
-
-static const char *const month_names[] = {"January",   "February", "March",    "April",
-                                          "May",       "June",     "July",     "August",
-                                          "September", "October",  "November", "December"};
-static const char *const day_names[] = {"Thursday", "Friday",  "Saturday", "Sunday",
-                                        "Monday",   "Tuesday", "Wednesday"}; /* 1970 began so */
+#include "base/date.h"
 
 enum fault scalar_to_timestamp(struct scalar *s, const union cell *a, union cell *out)
 {
@@ -136,14 +131,15 @@ static bool print_part(const struct part *part, int64_t ms, char out[32])
         break;
     case 'M':
         if (part->count > 2) {
-            (void)snprintf(out, 32, "%.*s", part->count == 3 ? 3 : 9, month_names[c.month - 1]);
+            (void)snprintf(out, 32, "%.*s", part->count == 3 ? 3 : 9,
+                           date_month_names[c.month - 1]);
             return true;
         }
         value = c.month;
         break;
     case 'E':
         (void)snprintf(out, 32, "%.*s", part->count < 4 ? 3 : 9,
-                       day_names[(floor_to(ms, MS_DAY) / MS_DAY % 7 + 7) % 7]);
+                       date_weekday_names[date_of_days(floor_to(ms, MS_DAY) / MS_DAY).weekday]);
         return true;
     case 'a':
         (void)snprintf(out, 32, "%s", c.hour < 12 ? "AM" : "PM");
@@ -281,10 +277,10 @@ static bool read_part(struct reading *r, const struct part *part)
         r->time.year = part->count == 2 ? value + (value < 70 ? 2000 : 1900) : value;
         return true;
     case 'M':
-        return part->count > 2 ? read_name(r, month_names, 12, &r->time.month)
+        return part->count > 2 ? read_name(r, date_month_names, 12, &r->time.month)
                                : read_digits(r, most, &r->time.month);
     case 'E':
-        return read_name(r, day_names, 7, &ignored);
+        return read_name(r, date_weekday_names, 7, &ignored);
     case 'a':
         r->has_half = true;
         r->is_afternoon = read_word(r, "PM", 2);

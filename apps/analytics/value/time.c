@@ -1,29 +1,15 @@
 #include "apps/analytics/value/value.h"
-
-/* Days since 1970 of the proleptic Gregorian calendar, by years that begin in March. */
-static int64_t days_of(int64_t year, int month, int day)
-{
-    year -= month <= 2;
-    int64_t era = (year >= 0 ? year : year - 399) / 400;
-    int64_t of_era = year - era * 400;
-    int64_t of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
-}
+#include "base/date.h"
 
 struct civil civil_of(int64_t ms)
 {
     int64_t start = floor_to(ms, MS_DAY);
-    int64_t days = start / MS_DAY + 719468;
-    int64_t era = (days >= 0 ? days : days - 146096) / 146097;
-    int64_t of_era = days - era * 146097;
-    int64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
-    int64_t of_year = of_era - (365 * year + year / 4 - year / 100);
-    int month = (int)((5 * of_year + 2) / 153);
+    struct date date = date_of_days(start / MS_DAY);
     int rest = (int)(ms - start);
     struct civil civil = {
-        .year = year + era * 400 + (month >= 10),
-        .month = month < 10 ? month + 3 : month - 9,
-        .day = (int)(of_year - (153 * month + 2) / 5 + 1),
+        .year = date.year,
+        .month = date.month,
+        .day = date.day,
         .hour = rest / MS_HOUR,
         .minute = rest / MS_MINUTE % 60,
         .second = rest / MS_SECOND % 60,
@@ -36,7 +22,7 @@ int64_t civil_ms(const struct civil *c)
 {
     int64_t of_day = (int64_t)c->hour * MS_HOUR + (int64_t)c->minute * MS_MINUTE +
                      (int64_t)c->second * MS_SECOND + c->ms;
-    return days_of(c->year, c->month, c->day) * MS_DAY + of_day;
+    return date_days(c->year, c->month, c->day) * MS_DAY + of_day;
 }
 
 static char *put_number(char *at, int value, int digits)
@@ -104,18 +90,14 @@ static bool take_digits(struct scan *scan, int most, int *out)
 
 static bool take_date(struct scan *scan, struct civil *c)
 {
-    static const int lengths[] = {31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
     int year;
     if (!take_digits(scan, 4, &year) || !take_byte(scan, '-') || !take_digits(scan, 2, &c->month) ||
         !take_byte(scan, '-') || !take_digits(scan, 2, &c->day)) {
         return false;
     }
     c->year = year;
-    if (c->month < 1 || c->month > 12 || c->day < 1 || c->day > lengths[c->month - 1]) {
-        return false;
-    }
-    bool is_leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-    return is_leap || c->month != 2 || c->day < 29;
+    return c->month >= 1 && c->month <= 12 && c->day >= 1 &&
+           c->day <= date_month_days(year, c->month);
 }
 
 static bool take_clock(struct scan *scan, struct civil *c)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lib/delivery/name/date.h"
+#include "base/date.h"
 
 struct moment {
     struct date date;
@@ -15,11 +15,6 @@ struct moment {
     struct zone_at at;
 };
 
-static const char *const months[] = {"January",   "February", "March",    "April",
-                                     "May",       "June",     "July",     "August",
-                                     "September", "October",  "November", "December"};
-static const char *const weekdays[] = {"Sunday",   "Monday", "Tuesday", "Wednesday",
-                                       "Thursday", "Friday", "Saturday"};
 static const char *const quarters[] = {"1st", "2nd", "3rd", "4th"};
 
 /* How many of a letter there may be; 0: it has no meaning (here). */
@@ -173,7 +168,7 @@ static void write_day(char out[FIELD_BYTES], char letter, unsigned count, const 
     } else if (letter == 'e' && count < 3) {
         write_number(out, count, date->weekday + 1);
     } else {
-        write_word(out, count < 3 ? 3 : count, weekdays[date->weekday]);
+        write_word(out, count < 3 ? 3 : count, date_weekday_names[date->weekday]);
     }
 }
 
@@ -197,7 +192,7 @@ static void write_field(char out[FIELD_BYTES], char letter, unsigned count, cons
         if (count < 3) {
             write_number(out, count, date->month);
         } else {
-            write_word(out, count, months[date->month - 1]);
+            write_word(out, count, date_month_names[date->month - 1]);
         }
         break;
     case 'd':

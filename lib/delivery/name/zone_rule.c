@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "lib/delivery/name/date.h"
+#include "base/date.h"
 
 /* "CET" or "<+0530>". */
 static bool take_name(const char **at, char out[ZONE_SHORT_BYTES])

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/arena.h"
+#include "base/date.h"
 #include "base/json_reader.h"
-#include "lib/delivery/name/date.h"
 
 static const char *const type_names[COLUMN_TYPES] = {
     [COLUMN_BOOLEAN] = "boolean", [COLUMN_TINYINT] = "tinyint",     [COLUMN_SMALLINT] = "smallint",

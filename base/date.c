@@ -1,8 +1,23 @@
-#include "lib/delivery/name/date.h"
+#include "base/date.h"
+
+#include "base/check.h"
+
+const char *const date_month_names[12] = {"January",   "February", "March",    "April",
+                                          "May",       "June",     "July",     "August",
+                                          "September", "October",  "November", "December"};
+const char *const date_weekday_names[7] = {"Sunday",   "Monday", "Tuesday", "Wednesday",
+                                           "Thursday", "Friday", "Saturday"};
 
 bool date_is_leap(int64_t year)
 {
     return (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
+}
+
+int date_month_days(int64_t year, int month)
+{
+    static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    CHECK(month >= 1 && month <= 12);
+    return days[month - 1] + (month == 2 && date_is_leap(year));
 }
 
 /* Years begin in March here, so that a leap day is the last of its year; an era is 400 of them. */
