@@ -1,5 +1,34 @@
 # Under a sanitizer optimising takes longer than a test's run of most code. Not of these libraries.
-set(weir_busy_libraries "^(base|proto_|http|aws|iam$|dynamodb|analytics_|broker_(journal|log|replica|shard)|controller_(balance|command|db|election|lease|placement|raft|watch))")
+set(weir_busy_libraries
+    base proto_.* http aws iam dynamodb analytics_.* broker_journal broker_log broker_replica broker_shard
+    controller_balance controller_command controller_db controller_election controller_lease controller_placement
+    controller_raft.* controller_watch)
+
+# weir_matches(OUT NAME PATTERN...): whether one of the regular expressions matches the whole name.
+function(weir_matches out name)
+    list(JOIN ARGN "|" any)
+    set(${out} FALSE PARENT_SCOPE)
+    if(name MATCHES "^(${any})$")
+        set(${out} TRUE PARENT_SCOPE)
+    endif()
+endfunction()
+
+# weir_require_matches(LIST NAME...): fails if a pattern in the variable LIST matches none of the names, as after a move.
+function(weir_require_matches list)
+    foreach(pattern IN LISTS ${list})
+        set(names ${ARGN})
+        list(FILTER names INCLUDE REGEX "^(${pattern})$")
+        if(NOT names)
+            message(FATAL_ERROR "${list} names ${pattern}, which matches nothing")
+        endif()
+    endforeach()
+endfunction()
+
+function(weir_check_busy_libraries)
+    get_property(libraries GLOBAL PROPERTY weir_libraries)
+    weir_require_matches(weir_busy_libraries ${libraries})
+endfunction()
+cmake_language(DEFER CALL weir_check_busy_libraries) # when all folders have been read
 
 # weir_library(NAME SOURCES a.c b.c [LINK x y]): one folder, one static library, includes from the root.
 function(weir_library name)
@@ -7,7 +36,9 @@ function(weir_library name)
     add_library(${name} STATIC ${ARG_SOURCES})
     target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name} PUBLIC ${ARG_LINK} PRIVATE warnings)
-    if(SANITIZE AND NOT name MATCHES "${weir_busy_libraries}")
+    set_property(GLOBAL APPEND PROPERTY weir_libraries ${name})
+    weir_matches(busy ${name} ${weir_busy_libraries})
+    if(SANITIZE AND NOT busy)
         target_compile_options(${name} PRIVATE -O0)
     endif()
 endfunction()

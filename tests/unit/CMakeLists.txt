@@ -98,10 +98,12 @@ endfunction()
 
 # For ThreadSanitizer only tests of what has more than one thread are built.
 set(threaded
-    "^(apps/cli|client|lib/(http|process)|proto/net|broker/(api|disk|journal|log|server|shard/shard)|controller/(backup|raft/(node|store)|rpc|server))")
+    apps/cli/.* client/.* lib/http/.* lib/process/.* proto/net/.* broker/api/.* broker/journal/.* broker/log/.*
+    broker/shard/shard.* controller/backup/.* controller/raft/node.* controller/raft/store.* controller/rpc/.*
+    controller/server/.*)
 # One at a time: a link that redials a port which its test has given back would disturb whoever was
 # given that port next.
-set(listening "^(lib/http/server|lib/process|proto/net|controller/raft/node|controller/rpc|client/handle)")
+set(listening lib/http/server.* lib/process/.* proto/net/.* controller/raft/node.* controller/rpc/.* client/handle/.*)
 
 function(weir_unit_test path)
     get_filename_component(folder ${path} DIRECTORY)
@@ -142,13 +144,15 @@ function(weir_unit_test path)
     list(TRANSFORM wraps PREPEND -Wl,--wrap=)
     target_link_options(${program}_test PRIVATE ${wraps})
     set_target_properties(${program}_test PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    if(SANITIZE STREQUAL thread AND NOT path MATCHES "${threaded}")
+    weir_matches(has_threads ${path} ${threaded})
+    if(SANITIZE STREQUAL thread AND NOT has_threads)
         set_target_properties(${program}_test PROPERTIES EXCLUDE_FROM_ALL ON)
         return()
     endif()
     add_test(NAME unit/${path} COMMAND ${program}_test)
     set_tests_properties(unit/${path} PROPERTIES TIMEOUT 900)
-    if(path MATCHES "${listening}")
+    weir_matches(listens ${path} ${listening})
+    if(listens)
         set_tests_properties(unit/${path} PROPERTIES RESOURCE_LOCK loopback)
     endif()
 endfunction()
@@ -160,6 +164,8 @@ foreach(test IN LISTS tests)
 endforeach()
 
 # What is said above must mean something.
+weir_require_matches(threaded ${tests})
+weir_require_matches(listening ${tests})
 get_property(paths GLOBAL PROPERTY weir_test_paths)
 foreach(path IN LISTS paths)
     if(NOT IS_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/${path} AND NOT path IN_LIST tests)
@@ -167,12 +173,8 @@ foreach(path IN LISTS paths)
     endif()
 endforeach()
 
-# Skipped where no botocore of today can be had: it is no dependency of the build.
-find_package(Python3 COMPONENTS Interpreter)
-if(Python3_FOUND)
-    add_test(NAME unit/lib/aws/model COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/aws/model_test.py)
-    set_tests_properties(unit/lib/aws/model PROPERTIES SKIP_RETURN_CODE 77)
-endif()
+# Tests in Python run in the environment of scripts/setup --tests, which has the pinned botocore. Without it they fail.
+add_test(NAME unit/lib/aws/model COMMAND ${CMAKE_SOURCE_DIR}/tests/support/python ${CMAKE_CURRENT_SOURCE_DIR}/lib/aws/model_test.py)
 
 # What policies decide, by the command that users have for their own.
 if(NOT SANITIZE) # sanitizers take functions of libraries over on purpose
@@ -181,6 +183,6 @@ if(NOT SANITIZE) # sanitizers take functions of libraries over on purpose
         $<TARGET_FILE:weir-delivery> $<TARGET_FILE:weir-analyst> $<TARGET_FILE:weir_inspect>)
 endif()
 add_test(NAME unit/lib/iam/cases COMMAND weirctl iam test ${CMAKE_CURRENT_SOURCE_DIR}/lib/iam/cases.json)
-if(Python3_FOUND AND NOT SANITIZE STREQUAL thread)
-    add_test(NAME unit/lib/iam/second COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/iam/second.py $<TARGET_FILE:weirctl> 4000)
+if(NOT SANITIZE STREQUAL thread)
+    add_test(NAME unit/lib/iam/second COMMAND ${CMAKE_SOURCE_DIR}/tests/support/python ${CMAKE_CURRENT_SOURCE_DIR}/lib/iam/second.py $<TARGET_FILE:weirctl> 4000)
 endif()
