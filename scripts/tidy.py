@@ -233,6 +233,8 @@ def code_findings(path: str, lines: list[str]) -> InFile:
         if BANNED_CALL.search(line) and not line.lstrip().startswith(("*", "/*")):
             for word in BANNED_CALL.findall(re.sub(r'"(\\.|[^"\\])*"', '""', line)):
                 yield number, f"{word}() is banned, use {BANNED[word]}"
+        if path.startswith("tests/unit/") and re.search(r"(?<![\w.>])skip\(\)", line):
+            yield number, "ctest counts a program with a skipped test as passed: fail, and name what is missing"
         if line == "{":
             start = number
         elif line == "}" and start:

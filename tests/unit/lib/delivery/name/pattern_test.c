@@ -12,6 +12,7 @@ static struct zone *load(const char *name)
     (void)snprintf(path, sizeof(path), "/usr/share/zoneinfo/%s", name);
     FILE *file = fopen(path, "rb");
     if (file == NULL) {
+        fail_msg("%s is missing: run scripts/setup --tests", path);
         return NULL;
     }
     static uint8_t data[ZONE_FILE_MAX];
@@ -40,9 +41,6 @@ TEST(patterns_give_what_java_gives)
         if (zone == NULL || strcmp(zone_name(zone), row->zone) != 0) {
             zone_free(zone);
             zone = strcmp(row->zone, "UTC") == 0 ? zone_utc() : load(row->zone);
-            if (zone == NULL) {
-                skip(); /* no tz database */
-            }
         }
         AUTO(buf_release) struct buf out = {0};
         assert_int_equal(pattern_write(bytes_of_string(row->pattern), zone, row->unix_ms, &out),
@@ -92,10 +90,6 @@ TEST(the_rule_in_words_says_what_the_table_says)
                                            {"Asia/Kolkata", "IST-5:30"}};
     for (size_t i = 0; i < sizeof(zones) / sizeof(zones[0]); i++) {
         struct zone *table = load(zones[i][0]), *rule = only_rule(zones[i][1]);
-        if (table == NULL) {
-            zone_free(rule);
-            skip();
-        }
         for (int64_t at = 1735689600; at < 2051222400; at += 1799) { /* 2025 to 2034 */
             struct zone_at a, b;
             zone_find(table, at, &a);
