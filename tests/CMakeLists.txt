@@ -16,3 +16,7 @@ if(NOT SANITIZE STREQUAL thread)
     add_subdirectory(crash ${when_named})
     add_subdirectory(fuzz)
 endif()
+
+# Process tests compile these themselves. The target gives scripts/lint their compile commands.
+add_library(compiled_by_tests OBJECT EXCLUDE_FROM_ALL integration/c/producer_cases.c support/bad_disk.c support/fail_io.c)
+target_link_libraries(compiled_by_tests PRIVATE weir_headers)

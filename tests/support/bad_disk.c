@@ -277,23 +277,23 @@ static int open_at(int at, const char *name, int flags, mode_t mode)
 }
 
 #define OPEN(name)                                                       \
-    int name(const char *path, int flags, ...)                           \
+    int name(const char *file, int oflag, ...)                           \
     {                                                                    \
         va_list more;                                                    \
-        va_start(more, flags);                                           \
-        mode_t mode = (flags & O_CREAT) != 0 ? va_arg(more, mode_t) : 0; \
+        va_start(more, oflag);                                           \
+        mode_t mode = (oflag & O_CREAT) != 0 ? va_arg(more, mode_t) : 0; \
         va_end(more);                                                    \
-        return open_at(AT_FDCWD, path, flags, mode);                     \
+        return open_at(AT_FDCWD, file, oflag, mode);                     \
     }
 
 #define OPENAT(name)                                                     \
-    int name(int at, const char *path, int flags, ...)                   \
+    int name(int fd, const char *file, int oflag, ...)                   \
     {                                                                    \
         va_list more;                                                    \
-        va_start(more, flags);                                           \
-        mode_t mode = (flags & O_CREAT) != 0 ? va_arg(more, mode_t) : 0; \
+        va_start(more, oflag);                                           \
+        mode_t mode = (oflag & O_CREAT) != 0 ? va_arg(more, mode_t) : 0; \
         va_end(more);                                                    \
-        return open_at(at, path, flags, mode);                           \
+        return open_at(fd, file, oflag, mode);                           \
     }
 
 OPEN(open)
@@ -340,31 +340,31 @@ static ssize_t write_at(int fd, const struct iovec *from, int count, off_t at)
     return put;
 }
 
-ssize_t pwritev(int fd, const struct iovec *from, int count, off_t at)
+ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 {
-    return write_at(fd, from, count, at);
+    return write_at(fd, iovec, count, offset);
 }
 
-ssize_t pwritev64(int fd, const struct iovec *from, int count, off_t at)
+ssize_t pwritev64(int fd, const struct iovec *iovec, int count, off_t offset)
 {
-    return write_at(fd, from, count, at);
+    return write_at(fd, iovec, count, offset);
 }
 
-ssize_t pwrite(int fd, const void *from, size_t size, off_t at)
+ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
-    return write_at(fd, &(struct iovec){.iov_base = (void *)from, .iov_len = size}, 1, at);
+    return write_at(fd, &(struct iovec){.iov_base = (void *)buf, .iov_len = n}, 1, offset);
 }
 
-ssize_t pwrite64(int fd, const void *from, size_t size, off_t at)
+ssize_t pwrite64(int fd, const void *buf, size_t n, off_t offset)
 {
-    return write_at(fd, &(struct iovec){.iov_base = (void *)from, .iov_len = size}, 1, at);
+    return write_at(fd, &(struct iovec){.iov_base = (void *)buf, .iov_len = n}, 1, offset);
 }
 
-ssize_t write(int fd, const void *from, size_t size)
+ssize_t write(int fd, const void *buf, size_t n)
 {
     REAL("write", write_fn)
     if (!is_watched(fd)) {
-        return real(fd, from, size);
+        return real(fd, buf, n);
     }
     if (is_out("eio-write")) {
         return -1;
@@ -373,9 +373,9 @@ ssize_t write(int fd, const void *from, size_t size)
     (void)pthread_mutex_lock(&disk.lock);
     off_t at = lseek(fd, 0, append ? SEEK_END : SEEK_CUR);
     if (at >= 0) {
-        note_old(fd, KIND_WRITE, (uint64_t)at, size);
+        note_old(fd, KIND_WRITE, (uint64_t)at, n);
     }
-    ssize_t put = real(fd, from, size);
+    ssize_t put = real(fd, buf, n);
     (void)pthread_mutex_unlock(&disk.lock);
     return put;
 }
@@ -398,14 +398,14 @@ static int resize(int fd, off_t size)
     return result;
 }
 
-int ftruncate(int fd, off_t size)
+int ftruncate(int fd, off_t length)
 {
-    return resize(fd, size);
+    return resize(fd, length);
 }
 
-int ftruncate64(int fd, off_t size)
+int ftruncate64(int fd, off_t length)
 {
-    return resize(fd, size);
+    return resize(fd, length);
 }
 
 static int sync_it(int fd, fd_fn *real, uint32_t kind)
@@ -437,10 +437,10 @@ static int sync_it(int fd, fd_fn *real, uint32_t kind)
     return result;
 }
 
-int fdatasync(int fd)
+int fdatasync(int fildes)
 {
     REAL("fdatasync", fd_fn)
-    return sync_it(fd, real, KIND_SYNC);
+    return sync_it(fildes, real, KIND_SYNC);
 }
 
 int fsync(int fd)
@@ -472,14 +472,14 @@ static int rename_at(int from_dir, const char *from, int to_dir, const char *to)
     return result;
 }
 
-int renameat(int from_dir, const char *from, int to_dir, const char *to)
+int renameat(int oldfd, const char *old, int newfd, const char *new)
 {
-    return rename_at(from_dir, from, to_dir, to);
+    return rename_at(oldfd, old, newfd, new);
 }
 
-int rename(const char *from, const char *to)
+int rename(const char *old, const char *new)
 {
-    return rename_at(AT_FDCWD, from, AT_FDCWD, to);
+    return rename_at(AT_FDCWD, old, AT_FDCWD, new);
 }
 
 static int remove_at(int dir, const char *name, int flags)
@@ -501,14 +501,14 @@ static int remove_at(int dir, const char *name, int flags)
     return result;
 }
 
-int unlinkat(int dir, const char *name, int flags)
+int unlinkat(int fd, const char *name, int flag)
 {
-    return remove_at(dir, name, flags);
+    return remove_at(fd, name, flag);
 }
 
-int unlink(const char *path)
+int unlink(const char *name)
 {
-    return remove_at(AT_FDCWD, path, 0);
+    return remove_at(AT_FDCWD, name, 0);
 }
 
 int mkdir(const char *path, mode_t mode)

@@ -30,18 +30,18 @@ static void next(const char *name, void *out_function)
     *(void **)out_function = dlsym(RTLD_NEXT, name);
 }
 
-ssize_t pwritev(int fd, const struct iovec *from, int count, off_t at)
+ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 {
     pwritev_fn *real;
     next("pwritev", &real);
-    return is_out() ? -1 : real(fd, from, count, at);
+    return is_out() ? -1 : real(fd, iovec, count, offset);
 }
 
-int fdatasync(int fd)
+int fdatasync(int fildes)
 {
     sync_fn *real;
     next("fdatasync", &real);
-    return is_out() ? -1 : real(fd);
+    return is_out() ? -1 : real(fildes);
 }
 
 int syncfs(int fd)
