@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 Named = dict[str, dict[str, Any]]
-AWS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../aws")
+AWS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/aws")
 
 
 def statements(text: str) -> Iterator[tuple[str, list[str]]]:

@@ -139,6 +139,7 @@ static const char *wanted(enum shape_type type)
     case SHAPE_STRUCTURE:
     case SHAPE_LIST:
     case SHAPE_MAP:
+    case SHAPE_DOCUMENT:
         break;
     }
     return "null";
@@ -200,7 +201,7 @@ static bool kind_fits(enum value_kind kind, enum shape_type type)
         [SHAPE_LONG] = VALUE_INT,         [SHAPE_BOOLEAN] = VALUE_BOOL,
         [SHAPE_TIMESTAMP] = VALUE_TIME,   [SHAPE_DOUBLE] = VALUE_REAL,
     };
-    return kinds[type] == kind;
+    return type == SHAPE_DOCUMENT || kinds[type] == kind;
 }
 
 static bool fault(char *where, size_t size, const char *what, struct bytes name)

@@ -50,5 +50,7 @@ bool api_conforms(const struct shape *shape, const struct value *value, char *wh
 enum {
     API_DEPTH_MAX = 16,
     API_LIST_ITEMS_MAX = 10000,
-    API_MAP_ITEMS_MAX = 1000, /* five times what any shape allows */
+    /* Five times what any shape of Kinesis allows. In JSON, a shape with a larger maximum has that
+     * as its bound, and keeps both entries of a name that comes twice. */
+    API_MAP_ITEMS_MAX = 1000,
 };

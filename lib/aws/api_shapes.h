@@ -1,6 +1,7 @@
 /* The interface, described once: api.def names every shape and every operation, and from it follow
  * decoding, validation, encoding and the table of docs/kinesis.md. Adding an operation is one
- * description there and one handler.
+ * description there and one handler. That file is Kinesis's; other services have one in their own
+ * folder, in the same language (api_begin.def).
  *
  * Constant data: any thread. */
 #pragma once
@@ -18,6 +19,7 @@ enum shape_type {
     SHAPE_BOOLEAN,
     SHAPE_TIMESTAMP,
     SHAPE_DOUBLE,
+    SHAPE_DOCUMENT, /* any value, not validated; in JSON only */
 };
 
 /* What a string must look like; the text of each is in validate_pattern.c. */
@@ -44,6 +46,12 @@ enum pattern {
     PATTERN_LOG_STREAM,
 };
 
+/* A pattern that one service defines for itself. */
+struct own_pattern {
+    const char *text;                   /* the regular expression, as messages show it */
+    bool (*matches)(struct bytes text); /* all of the text; must be linear in its length */
+};
+
 struct shape;
 
 struct shape_member {
@@ -58,6 +66,7 @@ struct shape {
     const char *name;
     enum shape_type type;
     enum pattern pattern;
+    const struct own_pattern *own_pattern; /* instead of `pattern`; may be NULL */
     int64_t min, max;         /* of the value, the characters, bytes or items; or SHAPE_NO_LIMIT */
     const char *const *words; /* what an enumeration allows, up to NULL; NULL: not one */
     const struct shape *key, *element; /* of a map, of a map or a list */
@@ -65,6 +74,8 @@ struct shape {
      * without braces and name. */
     bool may_be_alone;
     bool is_literal; /* of a string: numbers and truth values are taken as they are written */
+    bool is_raw;     /* of a document: decoded as a VALUE_BLOB with its JSON text, not as a tree */
+    const char *package; /* of a structure: messages put it before the name; may be NULL */
     const struct shape_member *members; /* of a structure */
     uint32_t member_count;
 };
@@ -108,17 +119,9 @@ enum api_operation_id {
 extern const struct api_operation api_operations[API_OPERATIONS];
 
 /* api_shape_PutRecordInput */
-#define STRING(name, min, max, pattern)   extern const struct shape api_shape_##name;
-#define ENUM(name, ...)                   extern const struct shape api_shape_##name;
-#define BLOB(name, min, max)              extern const struct shape api_shape_##name;
-#define INTEGER(name, min, max)           extern const struct shape api_shape_##name;
-#define LONG(name, min, max)              extern const struct shape api_shape_##name;
-#define BOOLEAN(name)                     extern const struct shape api_shape_##name;
-#define TIMESTAMP(name)                   extern const struct shape api_shape_##name;
-#define LIST(name, element, min, max)     extern const struct shape api_shape_##name;
-#define MAP(name, key, element, min, max) extern const struct shape api_shape_##name;
-#define STRUCTURE(name, ...)              extern const struct shape api_shape_##name;
-#define NO_MEMBERS(name)                  extern const struct shape api_shape_##name;
+#define API_SHAPE(name) api_shape_##name
+#include "lib/aws/api_declare.def"
+
 #include "lib/aws/api.def"
 
 /* The operation that X-Amz-Target names ("Kinesis_20131202.PutRecord"); API_OPERATIONS when the

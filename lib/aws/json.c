@@ -5,6 +5,7 @@
 #include "base/json_reader.h"
 #include "base/text.h"
 #include "lib/aws/api_decode.h"
+#include "lib/aws/tree.h"
 
 /* A body that is read, and where to say what does not fit its shape. */
 struct body {
@@ -106,10 +107,13 @@ static enum status read_map_item(struct body *in, const struct shape *shape, str
         item = value_new(in->json.arena, VALUE_NULL);
         status = item ? STATUS_OK : STATUS_NO_MEMORY;
     }
-    if (status == STATUS_OK && map->count >= API_MAP_ITEMS_MAX) {
+    bool is_large = shape->max > API_MAP_ITEMS_MAX;
+    if (status == STATUS_OK && map->count >= (is_large ? shape->max : API_MAP_ITEMS_MAX)) {
         status = STATUS_INVALID;
     }
-    if (status == STATUS_OK) {
+    if (status == STATUS_OK && is_large) {
+        value_append(map, name, item); /* looking for each name would take quadratic time */
+    } else if (status == STATUS_OK) {
         (void)value_put(map, name, item);
     }
     return status;
@@ -265,10 +269,31 @@ static enum status read_literal(struct body *in, struct value *value)
     return status;
 }
 
+/* Its parser has its own limit of depth: DynamoDB's items go deeper than API_DEPTH_MAX. */
+static enum status read_raw(struct body *in, struct value **out)
+{
+    struct json_reader json = in->json;
+    json.depth_max = JSON_DEPTH_MAX;
+    enum status status = json_skip(&json);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    *out = value_new(json.arena, VALUE_BLOB);
+    if (!*out) {
+        return STATUS_NO_MEMORY;
+    }
+    (*out)->bytes = bytes_of(in->json.at, (size_t)(json.at - in->json.at));
+    in->json.at = json.at;
+    return STATUS_OK;
+}
+
 /* *out stays NULL for null. As deep as the shape, which is not recursive. */
 static enum status read_value(struct body *in, const struct shape *shape, struct value **out)
 {
     uint8_t first = json_peek(&in->json);
+    if (shape->type == SHAPE_DOCUMENT && first != 'n') {
+        return shape->is_raw ? read_raw(in, out) : tree_read_value(&in->json, out);
+    }
     if (shape->may_be_alone && first != (shape->type == SHAPE_LIST ? '[' : '{')) {
         return read_alone(in, shape, out);
     }

@@ -8,8 +8,6 @@
 
 enum { DIGITS = 48 };
 
-static enum status read_value(struct json_reader *json, struct value **out);
-
 static enum status read_items(struct json_reader *json, struct value *into, uint8_t end)
 {
     json->at++;
@@ -20,7 +18,7 @@ static enum status read_items(struct json_reader *json, struct value *into, uint
         struct bytes name = {0};
         struct value *item = NULL;
         enum status status = end == '}' ? json_read_name(json, &name) : STATUS_OK;
-        status = status == STATUS_OK ? read_value(json, &item) : status;
+        status = status == STATUS_OK ? tree_read_value(json, &item) : status;
         if (status != STATUS_OK) {
             return status;
         }
@@ -45,6 +43,9 @@ static enum status read_scalar(struct json_reader *json, uint8_t first, struct v
     if (first == 'n') {
         return json_take_word(json, "null") ? STATUS_OK : STATUS_INVALID;
     }
+    if (first != '-' && (first < '0' || first > '9')) { /* also at the end of the text */
+        return STATUS_INVALID;
+    }
     struct json_decimal number;
     enum status status = json_read_number(json, &number);
     out->kind = VALUE_INT;
@@ -62,7 +63,7 @@ static enum status read_scalar(struct json_reader *json, uint8_t first, struct v
     return status;
 }
 
-static enum status read_value(struct json_reader *json, struct value **out)
+enum status tree_read_value(struct json_reader *json, struct value **out)
 {
     uint8_t first = json_peek(json);
     struct value *value = value_new(json->arena, first == '{'   ? VALUE_STRUCT
@@ -89,7 +90,7 @@ enum status tree_read(struct arena *arena, struct bytes text, const struct value
     struct json_reader json = {
         .at = text.data, .end = text.data + text.size, .arena = arena, .depth_max = 16};
     struct value *value = NULL;
-    enum status status = read_value(&json, &value);
+    enum status status = tree_read_value(&json, &value);
     if (status == STATUS_OK && (value->kind != VALUE_STRUCT || json_peek(&json) != 0)) {
         status = STATUS_INVALID;
     }

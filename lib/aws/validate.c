@@ -5,13 +5,14 @@
 
 #include "base/text.h"
 
-enum { QUOTED_MAX = 4096 };
+enum { QUOTED_MAX = 4096, KEY_SHOWN_MAX = 256 };
 
 /* Where a value is: its member, or its place in a list, and what that is part of. */
 struct place {
     const struct place *parent;
-    const char *member; /* NULL in a list */
-    uint32_t number;    /* in a list, from 1 */
+    const char *member; /* NULL in a list or a map */
+    uint32_t number;    /* in a list, from 1; 0 in a map */
+    struct bytes key;   /* in a map */
 };
 
 /* What has been found so far. A text that does not fit in memory is noted and given up. */
@@ -52,6 +53,9 @@ static void add_place(struct faults *faults, const struct place *place)
         char lower = first >= 'A' && first <= 'Z' ? (char)(first + 'a' - 'A') : first;
         add(faults, bytes_of(&lower, 1));
         add_text(faults, place->member + 1);
+    } else if (place->number == 0) {
+        add(faults, utf8_cut(place->key, KEY_SHOWN_MAX));
+        add_text(faults, ".member");
     } else {
         add_number(faults, place->number);
         add_text(faults, ".member");
@@ -92,6 +96,10 @@ static void add_quoted(struct faults *faults, const struct shape *shape, const s
                        size_t limit)
 {
     char text[96];
+    if (shape->type == SHAPE_DOCUMENT) { /* it may hold secrets */
+        add_text(faults, shape->name);
+        return;
+    }
     switch (value->kind) {
     case VALUE_NULL:
         add_text(faults, "null");
@@ -118,7 +126,10 @@ static void add_quoted(struct faults *faults, const struct shape *shape, const s
         add_text(faults, text);
         return;
     case VALUE_STRUCT:
-        add_text(faults, "com.amazonaws.kinesis.v20131202.");
+        if (shape->package) {
+            add_text(faults, shape->package);
+            add_text(faults, ".");
+        }
         add_text(faults, shape->name);
         return;
     case VALUE_LIST:
@@ -205,7 +216,13 @@ static void add_words(struct faults *faults, const struct shape *shape)
 static void add_pattern(struct faults *faults, const struct shape *shape)
 {
     add_text(faults, "Member must satisfy regular expression pattern: ");
-    add_text(faults, pattern_text(shape->pattern));
+    add_text(faults, shape->own_pattern ? shape->own_pattern->text : pattern_text(shape->pattern));
+}
+
+static bool matches(const struct shape *shape, struct bytes text)
+{
+    return shape->own_pattern ? shape->own_pattern->matches(text)
+                              : pattern_matches(shape->pattern, text);
 }
 
 static void add_bound(struct faults *faults, const struct shape *shape, bool upper)
@@ -220,7 +237,7 @@ static bool fits(const struct shape *shape, struct bytes text)
 {
     int64_t length = utf8_length(text);
     return !too_small(shape, length) && !too_large(shape, length) &&
-           (!shape->words || is_word(shape, text)) && pattern_matches(shape->pattern, text);
+           (!shape->words || is_word(shape, text)) && matches(shape, text);
 }
 
 /* All that a string must satisfy, as the texts of lists and maps have it. */
@@ -238,7 +255,7 @@ static void add_all(struct faults *faults, const char *what, const struct shape 
         add_bound(faults, shape, false);
         between = ", ";
     }
-    if (shape->pattern != PATTERN_NONE) {
+    if (shape->pattern != PATTERN_NONE || shape->own_pattern) {
         add_text(faults, between);
         add_pattern(faults, shape);
     }
@@ -267,12 +284,22 @@ static void check_bounds(struct faults *faults, const struct place *place,
 static void check_string(struct faults *faults, const struct place *place,
                          const struct shape *shape, const struct value *value)
 {
-    if (!pattern_matches(shape->pattern, value->bytes) && fault(faults, place, shape, value)) {
+    if (!matches(shape, value->bytes) && fault(faults, place, shape, value)) {
         add_pattern(faults, shape);
     }
     check_bounds(faults, place, shape, value);
     if (shape->words && !is_word(shape, value->bytes) && fault(faults, place, shape, value)) {
         add_words(faults, shape);
+    }
+}
+
+static void check_item(struct faults *faults, const struct place *place, const struct shape *shape,
+                       const struct value *item)
+{
+    if (item->kind != VALUE_NULL) {
+        check_value(faults, place, shape, item);
+    } else if (fault(faults, place, shape, item)) {
+        add_text(faults, "Member must not be null");
     }
 }
 
@@ -289,14 +316,10 @@ static void check_list(struct faults *faults, const struct place *place, const s
     VALUE_FOR_EACH(item, list)
     {
         item_place.number++;
-        if (item->kind == VALUE_NULL) {
-            if (fault(faults, &item_place, shape->element, item)) {
-                add_text(faults, "Member must not be null");
-            }
-        } else if (item->kind == VALUE_STRING) {
+        if (item->kind == VALUE_STRING) {
             all_fit = all_fit && fits(shape->element, item->bytes);
         } else {
-            check_value(faults, &item_place, shape->element, item);
+            check_item(faults, &item_place, shape->element, item);
         }
     }
     if (!all_fit && fault(faults, place, shape, list)) {
@@ -313,7 +336,13 @@ static void check_map(struct faults *faults, const struct place *place, const st
     VALUE_FOR_EACH(item, map)
     {
         keys_fit = keys_fit && fits(shape->key, item->name);
-        values_fit = values_fit && item->kind == VALUE_STRING && fits(shape->element, item->bytes);
+        if (shape->element->type == SHAPE_STRING) {
+            values_fit =
+                values_fit && item->kind == VALUE_STRING && fits(shape->element, item->bytes);
+        } else {
+            const struct place item_place = {.parent = place, .key = item->name};
+            check_item(faults, &item_place, shape->element, item);
+        }
     }
     if (!keys_fit && fault(faults, place, shape, map)) {
         add_all(faults, "Map keys", shape->key);
@@ -362,6 +391,7 @@ static void check_value(struct faults *faults, const struct place *place, const 
     case SHAPE_BOOLEAN:
     case SHAPE_TIMESTAMP:
     case SHAPE_DOUBLE:
+    case SHAPE_DOCUMENT:
         return;
     }
 }
@@ -381,4 +411,20 @@ enum status validate(const struct shape *shape, const struct value *value, struc
     }
     buf_release(&faults.text);
     return status;
+}
+
+enum status validate_reject(struct api_error *error, struct arena *arena, const char *shown,
+                            const char *path, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    struct bytes rule = arena_format_list(arena, format, arguments);
+    va_end(arguments);
+    if (!rule.data) {
+        return api_error_of_status(error, STATUS_NO_MEMORY);
+    }
+    return api_error_set(error, arena, EXCEPTION_VALIDATION,
+                         "1 validation error detected: Value %s%sat '%s' failed to satisfy "
+                         "constraint: Member must %.*s",
+                         shown ? shown : "", shown ? " " : "", path, PRINT_BYTES(rule));
 }

@@ -12,6 +12,14 @@ enum { VALIDATE_FAULTS_MAX = 10 };
 NODISCARD enum status validate(const struct shape *shape, const struct value *value,
                                struct arena *arena, struct api_error *error);
 
+/* For a rule that no shape can express: fills *error with the ValidationException that validate()
+ * would give, and returns what validate() would. `shown` is the value as the message has it ("null",
+ * "'x'"), or NULL to leave it out; `path` is the member's ("records.2.member.data"); the format
+ * continues "Member must " ("not be null"). */
+enum status validate_reject(struct api_error *error, struct arena *arena, const char *shown,
+                            const char *path, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+
 /* The regular expression of a pattern, as the texts show it. */
 const char *pattern_text(enum pattern pattern);
 

@@ -52,6 +52,9 @@ static struct value *random_value(struct rng *rng, struct arena *arena, const st
 {
     struct value *value = value_new(arena, VALUE_NULL);
     switch (shape->type) {
+    case SHAPE_DOCUMENT:
+        fail_msg("Kinesis has no documents: CBOR could not carry %s", shape->name);
+        break;
     case SHAPE_STRING:
         value->kind = VALUE_STRING;
         value->bytes = random_text(rng, arena);
