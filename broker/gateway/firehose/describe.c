@@ -4,7 +4,7 @@
 
 #include "broker/gateway/firehose/internal.h"
 
-enum { LIST_DEFAULT = 10, LIST_MAX = 10000, TAGS_MAX = 50 };
+enum { LIST_DEFAULT = 10, TAGS_MAX = 50 };
 
 static void write_default_object(struct json *json, const char *name, const char *member,
                                  const char *text)
@@ -235,14 +235,6 @@ static void on_listed(struct call *call, const Weir__DefinitionReply *reply)
 
 void firehose_list(struct call *call)
 {
-    int64_t limit = value_int(call->in, "Limit", LIST_DEFAULT);
-    if (limit < 1 || limit > LIST_MAX) {
-        call_refuse(
-            call, "ValidationException",
-            "1 validation error detected: Value at 'limit' failed to satisfy constraint: Member "
-            "must have value between 1 and 10000");
-        return;
-    }
     call->control.bodies = true;
     call_ask(call, WEIR__DEFINITION_CONTROL__ACTION__LIST, on_listed);
 }

@@ -7,7 +7,10 @@
 
 #include <openssl/rand.h>
 
+#include "base/check.h"
 #include "broker/gateway/firehose/internal.h"
+#include "broker/gateway/firehose/shapes.h"
+#include "lib/aws/api.h"
 
 /* ---- answers ---- */
 
@@ -163,54 +166,20 @@ bool firehose_owns(const struct route_stream *stream)
 static const struct operation {
     const char *name;
     void (*run)(struct call *call);
-    bool has_no_name;
+    const struct shape *input;
 } operations[] = {
-    {"CreateDeliveryStream", firehose_create, false},
-    {"DeleteDeliveryStream", firehose_delete, false},
-    {"DescribeDeliveryStream", firehose_describe, false},
-    {"ListDeliveryStreams", firehose_list, true},
-    {"PutRecord", firehose_put_record, false},
-    {"PutRecordBatch", firehose_put_record_batch, false},
-    {"UpdateDestination", firehose_update, false},
-    {"StartDeliveryStreamEncryption", firehose_start_encryption, false},
-    {"StopDeliveryStreamEncryption", firehose_stop_encryption, false},
-    {"TagDeliveryStream", firehose_tag, false},
-    {"UntagDeliveryStream", firehose_untag, false},
-    {"ListTagsForDeliveryStream", firehose_list_tags, false},
+#define OPERATION(name, handler, input) {#name, firehose_##handler, &firehose_shape_##input},
+#include "broker/gateway/firehose/api.def"
 };
-
-/* False: answered. */
-static bool take_name(struct call *call)
-{
-    struct bytes name = value_bytes(call->in, "DeliveryStreamName");
-    bool good = name.size >= 1 && name.size < sizeof(call->name);
-    for (size_t i = 0; i < name.size && good; i++) {
-        good = strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-",
-                      name.data[i]) != NULL &&
-               name.data[i] != '\0';
-    }
-    if (!good) {
-        call_refuse(call, "ValidationException",
-                    "1 validation error detected: Value at 'deliveryStreamName' failed to satisfy "
-                    "constraint: Member must %s",
-                    name.size == 0                    ? "not be null"
-                    : name.size >= sizeof(call->name) ? "have length less than or equal to 64"
-                                                      : "satisfy regular expression pattern: "
-                                                        "[a-zA-Z0-9_.-]+");
-        return false;
-    }
-    memcpy(call->name, name.data, name.size);
-    return true;
-}
 
 static void run(struct call *call, const struct operation *operation)
 {
     char action[80], arn[FIREHOSE_ARN_BYTES] = "*";
+    struct bytes name = value_bytes(call->in, "DeliveryStreamName");
+    CHECK(name.size < sizeof(call->name)); /* its shape allows 64 ASCII characters */
     (void)snprintf(action, sizeof(action), "firehose:%s", operation->name);
-    if (!operation->has_no_name) {
-        if (!take_name(call)) {
-            return;
-        }
+    if (name.size > 0) {
+        memcpy(call->name, name.data, name.size);
         call_arn(call, arn);
     }
     if (service_allows(call->r, action, arn)) {
@@ -241,11 +210,13 @@ static void requested(struct service_request *r, void *context)
     weir__definition_control__init(&call->control);
     weir__definition__init(&call->definition);
     call->definition.kind = (char *)(uintptr_t)SPEC_KIND;
-    enum status status = tree_read(&r->arena, r->http->body, &call->in);
-    if (status == STATUS_INVALID) {
-        service_refuse(r, 400, "SerializationException", "%s", "The request is not valid JSON.");
-    } else if (status != STATUS_OK) {
-        service_refuse_status(r, status);
+    struct api_error error;
+    if (api_parse(found->input, API_JSON, r->http->body, &r->arena, &call->in, &error) !=
+        STATUS_OK) {
+        if (error.exception == EXCEPTION_SERIALIZATION && error.text.size == 0) {
+            error.text = bytes_of_string("The request is not valid JSON.");
+        }
+        service_refuse_error(r, &error);
     } else {
         run(call, found);
     }

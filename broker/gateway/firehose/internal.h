@@ -42,7 +42,7 @@ struct config {
 struct call {
     struct firehose *f;
     struct service_request *r;
-    const struct value *in;
+    const struct value *in;         /* the body, valid by its shape in api.def */
     char name[FIREHOSE_NAME_BYTES]; /* DeliveryStreamName */
     /* What goes to the controllers. */
     Weir__DefinitionControl control;

@@ -10,7 +10,6 @@
 #include "base/hash_key.h"
 #include "base/hex.h"
 #include "base/sha256.h"
-#include "base/text.h"
 #include "broker/gateway/firehose/internal.h"
 #include "broker/kept/kept.h"
 #include "proto/schema/data.pb-c.h"
@@ -19,7 +18,6 @@
 #include "proto/wire/seqnum.h"
 
 enum {
-    RECORD_MAX = 1024000,
     BATCH_MAX = 4 * 1024 * 1024,
     RECORDS_MAX = 500,
     ATTEMPT_MS = 2000,
@@ -303,7 +301,7 @@ static bool mark(struct put *put)
     return true;
 }
 
-/* NULL: answered. The data is decoded into the arena. */
+/* NULL: answered. */
 static struct record *take_records(struct call *call, const struct value *list, uint32_t count)
 {
     struct record *records = arena_take(&call->r->arena, count * sizeof(*records));
@@ -311,28 +309,13 @@ static struct record *take_records(struct call *call, const struct value *list, 
     uint32_t at = 0;
     VALUE_FOR_EACH(item, list)
     {
-        struct bytes text = value_bytes(item, "Data");
-        uint8_t *data = arena_take_bytes(&call->r->arena, base64_decoded_max(text.size) + 1);
-        size_t size = 0;
-        if (records == NULL || data == NULL) {
+        struct bytes data = value_bytes(item, "Data");
+        if (records == NULL) {
             service_refuse_status(call->r, STATUS_NO_MEMORY);
             return NULL;
         }
-        if (!value_has(item, "Data") || base64_decode(text, data, &size) != BASE64_OK) {
-            call_refuse(call, "SerializationException", "%s",
-                        "The data of a record is not base64.");
-            return NULL;
-        }
-        if (size > RECORD_MAX) {
-            call_refuse(
-                call, "ValidationException",
-                "1 validation error detected: Value at '%s' failed to satisfy constraint: Member "
-                "must have length less than or equal to 1024000",
-                count == 1 ? "record.data" : "records.member.data");
-            return NULL;
-        }
-        all += size;
-        records[at++] = (struct record){.data = bytes_of(data, size)};
+        all += data.size;
+        records[at++] = (struct record){.data = data};
     }
     if (all > BATCH_MAX) {
         call_refuse(call, INVALID_ARGUMENT, "Records size exceeds 4 MB limit");
