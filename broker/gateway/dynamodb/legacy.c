@@ -57,8 +57,8 @@ static bool add_value(struct call *c, struct bytes json, struct buf *out)
 }
 
 /* {"ComparisonOperator": "NE", "Value": …}, or with an AttributeValueList. */
-static bool read_operator(struct call *c, struct bytes name, const struct json_members *in,
-                          const char *operator, struct buf * out)
+static bool read_operator(struct call *c, struct bytes name, const struct value *in,
+                          struct buf *out)
 {
     enum { ANY = 100 };
     static const struct {
@@ -80,23 +80,24 @@ static bool read_operator(struct call *c, struct bytes name, const struct json_m
                      {"BETWEEN", 2, STEP_BETWEEN, false},
                      {"IN", ANY, STEP_IN, false}};
     enum { OPERATORS = sizeof(operators) / sizeof(*operators) };
-    struct json_members values;
-    struct bytes one = member_of_json(in, "Value");
+    const struct value *values = value_get(in, "AttributeValueList");
+    struct bytes one = value_bytes(in, "Value");
     size_t at = 0;
-    while (at < OPERATORS && strcmp(operator, operators[at].name) != 0) {
+    while (at < OPERATORS && !value_is(in, "ComparisonOperator", operators[at].name)) {
         at++;
     }
-    if (!read_list(c, member_of_json(in, "AttributeValueList"), &values)) {
-        return false;
-    }
-    uint32_t count = values.count + (one.size > 0);
+    uint32_t count = value_count(values) + (one.size > 0);
     if (at == OPERATORS ||
         (operators[at].values == ANY ? count == 0 || count > ANY : count != operators[at].values)) {
         return refuse_expected(c, name, "Invalid ComparisonOperator, or number of its values,");
     }
     note(c, add_name(out, name));
-    for (uint32_t i = 0; i < count; i++) {
-        if (!add_value(c, one.size > 0 ? one : values.member[i].value, out)) {
+    if (one.size > 0 && !add_value(c, one, out)) {
+        return false;
+    }
+    VALUE_FOR_EACH(value, values)
+    {
+        if (!add_value(c, one.size > 0 ? one : value->bytes, out)) {
             return false;
         }
     }
@@ -110,20 +111,13 @@ static bool read_operator(struct call *c, struct bytes name, const struct json_m
     return true;
 }
 
-static bool read_one_expected(struct call *c, const struct json_member *member, struct buf *out)
+static bool read_one_expected(struct call *c, const struct value *member, struct buf *out)
 {
-    struct json_members in;
-    const char *operator;
-    bool exists = true;
-    if (!read_object(c, member->value, &in) ||
-        !read_text(c, &in, "ComparisonOperator", &operator) ||
-        (member_of_json(&in, "Exists").size > 0 && !read_truth(c, &in, "Exists", &exists))) {
-        return false;
+    bool exists = value_bool(member, "Exists", true);
+    if (value_has(member, "ComparisonOperator")) {
+        return read_operator(c, member->name, member, out);
     }
-    if (operator[0] != '\0') {
-        return read_operator(c, member->name, &in, operator, out);
-    }
-    struct bytes json = member_of_json(&in, "Value");
+    struct bytes json = value_bytes(member, "Value");
     if (exists && json.size == 0) {
         return refuse_expected(c, member->name, "Value must be provided when Exists is true");
     }
@@ -138,20 +132,12 @@ static bool read_one_expected(struct call *c, const struct json_member *member, 
     return true;
 }
 
-bool read_expected(struct call *c, const struct json_members *in, ProtobufCBinaryData *out)
+bool read_expected(struct call *c, const struct value *in, ProtobufCBinaryData *out)
 {
-    struct json_members all;
-    const char *operator;
+    const struct value *all = value_get(in, "Expected");
+    enum program_step join = value_is(in, "ConditionalOperator", "OR") ? STEP_OR : STEP_AND;
     struct buf program = {0};
-    struct bytes json = member_of_json(in, "Expected");
-    if (!read_object(c, json, &all) || !read_text(c, in, "ConditionalOperator", &operator)) {
-        return false;
-    }
-    if (operator[0] != '\0' && strcmp(operator, "AND") != 0 && strcmp(operator, "OR") != 0) {
-        table_call_refuse(c, VALIDATION, "ConditionalOperator is AND or OR, not '%s'", operator);
-        return false;
-    }
-    if (json.size > 0 && member_of_json(in, "ConditionExpression").size > 0) {
+    if (all != NULL && value_has(in, "ConditionExpression")) {
         table_call_refuse(
             c, VALIDATION,
             "Can not use both expression and non-expression parameters in the same request: "
@@ -159,17 +145,17 @@ bool read_expected(struct call *c, const struct json_members *in, ProtobufCBinar
             "{ConditionExpression}");
         return false;
     }
-    for (uint32_t i = 0; i < all.count; i++) {
-        if (!read_one_expected(c, &all.member[i], &program)) {
+    VALUE_FOR_EACH(member, all)
+    {
+        if (!read_one_expected(c, member, &program)) {
             buf_release(&program);
             return false;
         }
-        if (i > 0 &&
-            add_step(&program, strcmp(operator, "OR") == 0 ? STEP_OR : STEP_AND) != STATUS_OK) {
-            c->r->arena.failed = true;
+        if (member != all->items.first) {
+            note(c, add_step(&program, join));
         }
     }
-    if (all.count > 0) {
+    if (value_count(all) > 0) {
         *out = call_keep(c, &program);
     }
     return true;
@@ -177,13 +163,14 @@ bool read_expected(struct call *c, const struct json_members *in, ProtobufCBinar
 
 /* ---- AttributeUpdates ---- */
 
-static bool add_change(struct call *c, const struct path *path, const char *action,
+static bool add_change(struct call *c, const struct path *path, const struct value *update,
                        const struct attribute *value, struct buf *out)
 {
     struct buf program = {0};
+    bool deletes = value_is(update, "Action", "DELETE");
     bool has_value = value->kind != ATTRIBUTE_KINDS;
     enum status status;
-    if (strcmp(action, "DELETE") == 0 && !has_value) {
+    if (deletes && !has_value) {
         status = change_remove(out, path);
     } else if (!has_value) {
         table_call_refuse(
@@ -191,42 +178,32 @@ static bool add_change(struct call *c, const struct path *path, const char *acti
             "One or more parameter values were invalid: Only DELETE action is allowed when "
             "no attribute value is specified");
         return false;
-    } else if (strcmp(action, "DELETE") == 0 || strcmp(action, "ADD") == 0) {
-        status = change_by(out, action[0] == 'A' ? CHANGE_ADD : CHANGE_DELETE, path, value);
-    } else if (action[0] == '\0' || strcmp(action, "PUT") == 0) {
+    } else if (deletes || value_is(update, "Action", "ADD")) {
+        status = change_by(out, deletes ? CHANGE_DELETE : CHANGE_ADD, path, value);
+    } else {
         status = add_step(&program, STEP_VALUE);
         status = status == STATUS_OK ? attribute_encode(value, &program) : status;
         status = status == STATUS_OK ? change_set(out, path, buf_bytes(&program)) : status;
         buf_release(&program);
-    } else {
-        table_call_refuse(c, VALIDATION,
-                          "An action of AttributeUpdates is PUT, ADD or DELETE, not '%s'", action);
-        return false;
     }
     c->r->arena.failed = c->r->arena.failed || status != STATUS_OK;
     return true;
 }
 
-static bool read_update(struct call *c, const struct json_member *member, struct buf *out)
+static bool read_update(struct call *c, const struct value *member, struct buf *out)
 {
     const struct path path = {.count = 1, .element[0].name = member->name};
     struct attribute value = {.kind = ATTRIBUTE_KINDS};
-    struct json_members in;
-    const char *action;
-    if (!read_object(c, member->value, &in) || !read_text(c, &in, "Action", &action)) {
-        return false;
-    }
-    struct bytes json = member_of_json(&in, "Value");
+    struct bytes json = value_bytes(member, "Value");
     return (json.size == 0 || read_value(c, json, &value)) &&
-           add_change(c, &path, action, &value, out);
+           add_change(c, &path, member, &value, out);
 }
 
-bool read_attribute_updates(struct call *c, const struct json_members *in, ProtobufCBinaryData *out)
+bool read_attribute_updates(struct call *c, const struct value *in, ProtobufCBinaryData *out)
 {
-    struct json_members all;
+    const struct value *all = value_get(in, "AttributeUpdates");
     struct buf changes = {0};
-    struct bytes json = member_of_json(in, "AttributeUpdates");
-    if (json.size > 0 && member_of_json(in, "UpdateExpression").size > 0) {
+    if (all != NULL && value_has(in, "UpdateExpression")) {
         table_call_refuse(
             c, VALIDATION,
             "Can not use both expression and non-expression parameters in the same request: "
@@ -234,38 +211,29 @@ bool read_attribute_updates(struct call *c, const struct json_members *in, Proto
             "{UpdateExpression}");
         return false;
     }
-    bool good = read_object(c, json, &all);
-    for (uint32_t i = 0; i < all.count && good; i++) {
-        good = read_update(c, &all.member[i], &changes);
+    bool good = true;
+    VALUE_FOR_EACH(member, all)
+    {
+        good = good && read_update(c, member, &changes);
     }
     if (!good) {
         buf_release(&changes);
-    } else if (all.count > 0) {
+    } else if (value_count(all) > 0) {
         *out = call_keep(c, &changes);
     }
     return good;
 }
 
-bool read_attributes_to_get(struct call *c, const struct json_members *in, ProtobufCBinaryData *out)
+void read_attributes_to_get(struct call *c, const struct value *in, ProtobufCBinaryData *out)
 {
-    struct json_members names;
+    const struct value *names = value_get(in, "AttributesToGet");
     struct buf paths = {0};
-    struct bytes json = member_of_json(in, "AttributesToGet");
-    bool good = read_list(c, json, &names);
-    for (uint32_t i = 0; i < names.count && good; i++) {
-        struct path path = {.count = 1};
-        good =
-            text_from_json(names.member[i].value, &c->r->arena, &path.element[0].name) == STATUS_OK;
-        if (!good) {
-            call_fail(c, STATUS_INVALID, "AttributesToGet is a list of names.");
-        } else if (item_path_encode(&paths, &path) != STATUS_OK) {
-            c->r->arena.failed = true;
-        }
+    VALUE_FOR_EACH(name, names)
+    {
+        const struct path path = {.count = 1, .element[0].name = name->bytes};
+        note(c, item_path_encode(&paths, &path));
     }
-    if (good && names.count > 0) {
+    if (names != NULL) {
         *out = call_keep(c, &paths);
-    } else {
-        buf_release(&paths);
     }
-    return good;
 }

@@ -6,7 +6,7 @@
 
 #define VALIDATION "com.amazon.coral.validate#ValidationException"
 
-enum { INDEXES_MAX = 2, TAGS_MAX = 50, NAMES_MAX = 100, UNITS_MAX = 1000000000 };
+enum { INDEXES_MAX = 2, NAMES_MAX = 100 };
 
 /* ---- calls ---- */
 
@@ -15,6 +15,7 @@ struct managing {
     Weir__TableInfo table;
     Weir__TableRead read;
     uint8_t request[16];
+    char *dropped_index;
     const char *status; /* as the answer tells the table's */
 };
 
@@ -76,22 +77,13 @@ static void done(struct service_request *request, enum status status, const char
 
 /* ---- keys and indexes ---- */
 
-static bool read_kind(struct call *c, const struct json_members *definitions, const char *name,
-                      uint32_t *out)
+static bool read_kind(struct call *c, const char *name, uint32_t *out)
 {
-    for (uint32_t i = 0; i < definitions->count; i++) {
-        struct json_members in;
-        const char *defined, *kind;
-        if (!read_object(c, definitions->member[i].value, &in) ||
-            !read_text(c, &in, "AttributeName", &defined) ||
-            !read_text(c, &in, "AttributeType", &kind)) {
-            return false;
-        }
-        if (strcmp(defined, name) == 0) {
-            *out = attribute_kind_of(bytes_of_string(kind));
-            if (*out <= ATTRIBUTE_B) {
-                return true;
-            }
+    VALUE_FOR_EACH(definition, value_get(c->in, "AttributeDefinitions"))
+    {
+        if (value_is(definition, "AttributeName", name)) {
+            *out = attribute_kind_of(value_bytes(definition, "AttributeType"));
+            return true;
         }
     }
     table_call_refuse(
@@ -102,35 +94,26 @@ static bool read_kind(struct call *c, const struct json_members *definitions, co
     return false;
 }
 
-static bool read_key(struct call *c, const struct json_members *in,
-                     const struct json_members *definitions, Weir__TableKey **out)
+static bool read_key(struct call *c, const struct value *in, Weir__TableKey **out)
 {
-    struct json_members schema;
+    const struct value *schema = value_get(in, "KeySchema");
     Weir__TableKey *key = arena_take(&c->r->arena, sizeof(*key));
-    if (key == NULL || !read_list(c, member_of_json(in, "KeySchema"), &schema)) {
+    if (key == NULL) {
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
         return false;
     }
     weir__table_key__init(key);
-    for (uint32_t i = 0; i < schema.count; i++) {
-        struct json_members element;
-        const char *name, *type;
-        if (!read_object(c, schema.member[i].value, &element) ||
-            !read_text(c, &element, "AttributeName", &name) ||
-            !read_text(c, &element, "KeyType", &type)) {
-            return false;
-        }
-        bool is_hash = strcmp(type, "HASH") == 0;
-        if (is_hash) {
-            key->hash = (char *)(uintptr_t)name;
-        } else {
-            key->range = (char *)(uintptr_t)name;
-        }
-        if (!read_kind(c, definitions, name, is_hash ? &key->hash_kind : &key->range_kind)) {
+    VALUE_FOR_EACH(element, schema)
+    {
+        bool is_hash = value_is(element, "KeyType", "HASH");
+        char **name = is_hash ? &key->hash : &key->range;
+        if (!read_text(c, element, "AttributeName", name) ||
+            !read_kind(c, *name, is_hash ? &key->hash_kind : &key->range_kind)) {
             return false;
         }
     }
-    if (key->hash[0] == '\0' || schema.count > 2 || strcmp(key->hash, key->range) == 0 ||
-        schema.count != 1U + (key->range[0] != '\0')) {
+    if (key->hash[0] == '\0' || strcmp(key->hash, key->range) == 0 ||
+        value_count(schema) != 1U + (key->range[0] != '\0')) {
         table_call_refuse(c, VALIDATION, "Invalid KeySchema: a HASH key, and perhaps a RANGE key");
         return false;
     }
@@ -138,123 +121,81 @@ static bool read_key(struct call *c, const struct json_members *in,
     return true;
 }
 
-static bool read_units(struct call *c, const struct json_members *in, uint64_t *out_read,
-                       uint64_t *out_write)
+static void read_units(const struct value *in, uint64_t *out_read, uint64_t *out_write)
 {
-    struct json_members units;
-    uint32_t read_units, write_units;
-    if (!read_object(c, member_of_json(in, "ProvisionedThroughput"), &units) ||
-        !read_count(c, &units, "ReadCapacityUnits", UNITS_MAX, &read_units) ||
-        !read_count(c, &units, "WriteCapacityUnits", UNITS_MAX, &write_units)) {
-        return false;
-    }
-    *out_read = read_units;
-    *out_write = write_units;
-    return true;
+    const struct value *units = value_get(in, "ProvisionedThroughput");
+    *out_read = (uint64_t)value_int(units, "ReadCapacityUnits", 0);
+    *out_write = (uint64_t)value_int(units, "WriteCapacityUnits", 0);
 }
 
-static bool read_projection(struct call *c, const struct json_members *in, Weir__TableIndex *out)
+static bool read_projection(struct call *c, const struct value *in, Weir__TableIndex *out)
 {
-    struct json_members projection, names;
-    const char *type;
-    if (!read_object(c, member_of_json(in, "Projection"), &projection) ||
-        !read_text(c, &projection, "ProjectionType", &type) ||
-        !read_list(c, member_of_json(&projection, "NonKeyAttributes"), &names)) {
-        return false;
-    }
-    out->projection = strcmp(type, "KEYS_ONLY") == 0 ? WEIR__TABLE_INDEX__PROJECTION__KEYS_ONLY
-                      : strcmp(type, "INCLUDE") == 0 ? WEIR__TABLE_INDEX__PROJECTION__INCLUDE
-                                                     : WEIR__TABLE_INDEX__PROJECTION__ALL;
-    out->attributes = arena_take(&c->r->arena, (names.count + 1) * sizeof(*out->attributes));
-    for (uint32_t i = 0; i < names.count && out->attributes != NULL; i++) {
-        struct bytes name = {0};
-        if (text_from_json(names.member[i].value, &c->r->arena, &name) != STATUS_OK) {
-            call_fail(c, STATUS_INVALID, "NonKeyAttributes is a list of names.");
-            return false;
-        }
-        out->attributes[out->n_attributes++] = call_text(c, name);
-    }
-    return true;
+    const struct value *projection = value_get(in, "Projection");
+    out->projection = value_is(projection, "ProjectionType", "KEYS_ONLY")
+                          ? WEIR__TABLE_INDEX__PROJECTION__KEYS_ONLY
+                      : value_is(projection, "ProjectionType", "INCLUDE")
+                          ? WEIR__TABLE_INDEX__PROJECTION__INCLUDE
+                          : WEIR__TABLE_INDEX__PROJECTION__ALL;
+    return read_texts(c, value_get(projection, "NonKeyAttributes"), &out->attributes,
+                      &out->n_attributes);
 }
 
-static bool read_index(struct call *c, struct bytes json, const struct json_members *definitions,
-                       Weir__TableInfo *table)
+static bool read_index(struct call *c, const struct value *in, Weir__TableInfo *table)
 {
-    struct json_members in;
-    const char *name;
-    Weir__TableIndex *index = arena_take(&c->r->arena, sizeof(*index));
     if (table->n_indexes == INDEXES_MAX) {
         table_call_refuse(c, VALIDATION, "A table of this cluster has at most %d indexes",
                           INDEXES_MAX);
         return false;
     }
-    if (index == NULL || !read_object(c, json, &in)) {
-        return false;
-    }
-    weir__table_index__init(index);
-    if (!read_text(c, &in, "IndexName", &name) || !read_key(c, &in, definitions, &index->key) ||
-        !read_projection(c, &in, index) ||
-        !read_units(c, &in, &index->read_units, &index->write_units)) {
-        return false;
-    }
-    index->name = (char *)(uintptr_t)name;
+    Weir__TableIndex *index = arena_take(&c->r->arena, sizeof(*index));
     if (table->indexes == NULL) {
         table->indexes = arena_take(&c->r->arena, INDEXES_MAX * sizeof(*table->indexes));
     }
-    if (table->indexes != NULL) {
-        table->indexes[table->n_indexes++] = index;
+    if (index == NULL || table->indexes == NULL) {
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
+        return false;
     }
-    return !c->r->arena.failed;
+    weir__table_index__init(index);
+    table->indexes[table->n_indexes++] = index;
+    read_units(in, &index->read_units, &index->write_units);
+    return read_text(c, in, "IndexName", &index->name) && read_key(c, in, &index->key) &&
+           read_projection(c, in, index);
 }
 
 /* ---- settings ---- */
 
 static bool read_tags(struct call *c, Weir__TableInfo *table)
 {
-    struct json_members list;
-    if (!read_list(c, member_of_json(&c->in, "Tags"), &list)) {
+    const struct value *list = value_get(c->in, "Tags");
+    Weir__Tag *tag = arena_take(&c->r->arena, (value_count(list) + 1) * sizeof(*tag));
+    table->tags = arena_take(&c->r->arena, (value_count(list) + 1) * sizeof(*table->tags));
+    if (tag == NULL || table->tags == NULL) {
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
         return false;
     }
-    if (list.count > TAGS_MAX) {
-        table_call_refuse(c, VALIDATION, "Too many tags: at most %d", TAGS_MAX);
-        return false;
-    }
-    Weir__Tag *tag = arena_take(&c->r->arena, (list.count + 1) * sizeof(*tag));
-    table->tags = arena_take(&c->r->arena, (list.count + 1) * sizeof(*table->tags));
-    for (uint32_t i = 0; i < list.count && table->tags != NULL; i++) {
-        struct json_members in;
-        const char *key, *value;
-        if (!read_object(c, list.member[i].value, &in) || !read_text(c, &in, "Key", &key) ||
-            !read_text(c, &in, "Value", &value)) {
+    VALUE_FOR_EACH(item, list)
+    {
+        weir__tag__init(tag);
+        if (!read_text(c, item, "Key", &tag->key) || !read_text(c, item, "Value", &tag->value)) {
             return false;
         }
-        weir__tag__init(&tag[i]);
-        tag[i].key = (char *)(uintptr_t)key;
-        tag[i].value = (char *)(uintptr_t)value;
-        table->tags[table->n_tags++] = &tag[i];
+        table->tags[table->n_tags++] = tag++;
     }
     return true;
 }
 
 /* Billing and protection, where they are given. */
-static bool read_settings(struct call *c, struct managing *m)
+static void read_settings(const struct call *c, struct managing *m)
 {
-    const char *billing;
-    bool is_protected;
-    if (!read_text(c, &c->in, "BillingMode", &billing) ||
-        !read_units(c, &c->in, &m->table.read_units, &m->table.write_units) ||
-        !read_truth(c, &c->in, "DeletionProtectionEnabled", &is_protected)) {
-        return false;
-    }
-    m->table.on_demand = strcmp(billing, "PAY_PER_REQUEST") == 0;
-    m->table.is_protected = is_protected;
-    if (billing[0] != '\0' || m->table.read_units > 0) {
+    read_units(c->in, &m->table.read_units, &m->table.write_units);
+    m->table.on_demand = value_is(c->in, "BillingMode", "PAY_PER_REQUEST");
+    m->table.is_protected = value_bool(c->in, "DeletionProtectionEnabled", false);
+    if (value_has(c->in, "BillingMode") || m->table.read_units > 0) {
         m->message.settings |= WEIR__TABLE_CONTROL__SETTING__BILLING;
     }
-    if (member_of_json(&c->in, "DeletionProtectionEnabled").size > 0) {
+    if (value_has(c->in, "DeletionProtectionEnabled")) {
         m->message.settings |= WEIR__TABLE_CONTROL__SETTING__PROTECTION;
     }
-    return true;
 }
 
 /* ---- operations ---- */
@@ -264,9 +205,8 @@ static bool has_refused_members(struct call *c)
     static const char *const members[] = {"LocalSecondaryIndexes", "StreamSpecification",
                                           "ReplicaUpdates", "ImportSourceSpecification"};
     for (size_t i = 0; i < sizeof(members) / sizeof(*members); i++) {
-        struct bytes json = member_of_json(&c->in, members[i]);
-        bool is_off = memmem(json.data, json.size, "false", 5) != NULL;
-        if (json.size > 2 && !is_off) {
+        struct bytes json = value_bytes(c->in, members[i]);
+        if (json.size > 2 && memmem(json.data, json.size, "false", 5) == NULL) {
             table_call_refuse(c, VALIDATION,
                               "%s is not served here: tables of this cluster are for leases",
                               members[i]);
@@ -278,18 +218,15 @@ static bool has_refused_members(struct call *c)
 
 void run_create_table(struct call *c)
 {
-    struct json_members definitions, indexes;
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__CREATE);
-    if (m == NULL || !read_table(c, &c->in, "TableName", &m->table.name) ||
-        has_refused_members(c) ||
-        !read_list(c, member_of_json(&c->in, "AttributeDefinitions"), &definitions) ||
-        !read_key(c, &c->in, &definitions, &m->table.key) || !read_settings(c, m) ||
-        !read_tags(c, &m->table) ||
-        !read_list(c, member_of_json(&c->in, "GlobalSecondaryIndexes"), &indexes)) {
+    if (m == NULL || !read_table(c, c->in, "TableName", &m->table.name) || has_refused_members(c) ||
+        !read_key(c, c->in, &m->table.key) || !read_tags(c, &m->table)) {
         return;
     }
-    for (uint32_t i = 0; i < indexes.count; i++) {
-        if (!read_index(c, indexes.member[i].value, &definitions, &m->table)) {
+    read_settings(c, m);
+    VALUE_FOR_EACH(index, value_get(c->in, "GlobalSecondaryIndexes"))
+    {
+        if (!read_index(c, index, &m->table)) {
             return;
         }
     }
@@ -299,46 +236,30 @@ void run_create_table(struct call *c)
     service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
 }
 
-/* True: the one change of an index that was asked for is in the message, or it is answered. */
-static bool read_index_update(struct call *c, struct managing *m, bool *good)
+/* The first change of an index, if there is any. */
+static bool read_index_update(struct call *c, struct managing *m)
 {
-    struct json_members definitions, updates, update, in;
-    *good = read_list(c, member_of_json(&c->in, "GlobalSecondaryIndexUpdates"), &updates) &&
-            read_list(c, member_of_json(&c->in, "AttributeDefinitions"), &definitions);
-    if (!*good || updates.count == 0) {
-        return !*good;
-    }
-    *good = read_object(c, updates.member[0].value, &update);
-    struct bytes create = member_of_json(&update, "Create");
-    struct bytes delete = member_of_json(&update, "Delete");
-    if (*good && create.size > 0) {
+    const struct value *updates = value_get(c->in, "GlobalSecondaryIndexUpdates");
+    const struct value *update = updates == NULL ? NULL : updates->items.first;
+    if (value_has(update, "Create")) {
         m->message.action = WEIR__TABLE_CONTROL__ACTION__ADD_INDEX;
-        *good = read_index(c, create, &definitions, &m->table);
-    } else if (*good && delete.size > 0) {
-        char **names = arena_take(&c->r->arena, sizeof(*names));
-        const char *name;
+        return read_index(c, value_get(update, "Create"), &m->table);
+    }
+    if (value_has(update, "Delete")) {
         m->message.action = WEIR__TABLE_CONTROL__ACTION__DROP_INDEX;
-        *good =
-            names != NULL && read_object(c, delete, &in) && read_text(c, &in, "IndexName", &name);
-        if (*good) {
-            names[0] = (char *)(uintptr_t)name;
-            m->message.names = names;
-            m->message.n_names = 1;
-        }
-    } /* else another throughput of an index: there is nothing to it */
-    return true;
+        m->message.names = &m->dropped_index;
+        m->message.n_names = 1;
+        return read_text(c, value_get(update, "Delete"), "IndexName", &m->dropped_index);
+    }
+    return true; /* another throughput of an index: there is nothing to it */
 }
 
 void run_update_table(struct call *c)
 {
-    bool good;
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__SETTINGS);
-    if (m == NULL || !read_table(c, &c->in, "TableName", &m->table.name) ||
-        has_refused_members(c) || !read_settings(c, m)) {
-        return;
-    }
-    (void)read_index_update(c, m, &good);
-    if (good) {
+    if (m != NULL && read_table(c, c->in, "TableName", &m->table.name) && !has_refused_members(c) &&
+        read_index_update(c, m)) {
+        read_settings(c, m);
         service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
     }
 }
@@ -346,7 +267,7 @@ void run_update_table(struct call *c)
 void run_delete_table(struct call *c)
 {
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__DELETE);
-    if (m != NULL && read_table(c, &c->in, "TableName", &m->table.name)) {
+    if (m != NULL && read_table(c, c->in, "TableName", &m->table.name)) {
         m->status = "DELETING";
         service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
     }
@@ -355,7 +276,7 @@ void run_delete_table(struct call *c)
 void run_tag_resource(struct call *c)
 {
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__TAG);
-    if (m != NULL && read_table(c, &c->in, "ResourceArn", &m->table.name) &&
+    if (m != NULL && read_table(c, c->in, "ResourceArn", &m->table.name) &&
         read_tags(c, &m->table)) {
         service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, done);
     }
@@ -363,22 +284,11 @@ void run_tag_resource(struct call *c)
 
 void run_untag_resource(struct call *c)
 {
-    struct json_members keys;
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__UNTAG);
-    if (m == NULL || !read_table(c, &c->in, "ResourceArn", &m->table.name) ||
-        !read_list(c, member_of_json(&c->in, "TagKeys"), &keys)) {
-        return;
+    if (m != NULL && read_table(c, c->in, "ResourceArn", &m->table.name) &&
+        read_texts(c, value_get(c->in, "TagKeys"), &m->message.names, &m->message.n_names)) {
+        service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, done);
     }
-    m->message.names = arena_take(&c->r->arena, (keys.count + 1) * sizeof(char *));
-    for (uint32_t i = 0; i < keys.count && m->message.names != NULL; i++) {
-        struct bytes key = {0};
-        if (text_from_json(keys.member[i].value, &c->r->arena, &key) != STATUS_OK) {
-            call_fail(c, STATUS_INVALID, "TagKeys is a list of texts.");
-            return;
-        }
-        m->message.names[m->message.n_names++] = call_text(c, key);
-    }
-    service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, done);
 }
 
 /* ---- reading them ---- */
@@ -433,7 +343,7 @@ static void described(struct service_request *request, enum status status, const
 static void describe(struct call *c, const char *member)
 {
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__NONE);
-    if (m != NULL && read_table(c, &c->in, member, &m->read.describe)) {
+    if (m != NULL && read_table(c, c->in, member, &m->read.describe)) {
         service_ask(c->r, RPC_TABLE_READ, &m->read.base, described);
     }
 }
@@ -476,13 +386,10 @@ static void listed(struct service_request *request, enum status status, const ch
 
 void run_list_tables(struct call *c)
 {
-    const char *after;
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__NONE);
     if (m != NULL && service_allows(c->r, c->action, "*") &&
-        read_text(c, &c->in, "ExclusiveStartTableName", &after) &&
-        read_count(c, &c->in, "Limit", NAMES_MAX, &m->read.list)) {
-        m->read.list = m->read.list == 0 ? NAMES_MAX : m->read.list;
-        m->read.list_after = (char *)(uintptr_t)after;
+        read_text(c, c->in, "ExclusiveStartTableName", &m->read.list_after)) {
+        m->read.list = (uint32_t)value_int(c->in, "Limit", NAMES_MAX);
         service_ask(c->r, RPC_TABLE_READ, &m->read.base, listed);
     }
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/gateway/dynamodb/dynamodb.h"
+#include "lib/aws/api.h"
 #include "lib/dynamodb/change.h"
 #include "lib/dynamodb/expression.h"
 #include "lib/dynamodb/json.h"
@@ -30,7 +31,7 @@ struct call {
     struct tables *tables;
     const struct operation *operation;
     const char *action;     /* that needs a right: the operation's, in a transaction each part's */
-    struct json_members in; /* the body's */
+    const struct value *in; /* the body, valid by its shape in api.def */
     struct bytes why;       /* of VALIDATION */
     void *state;            /* the operation's */
 };
@@ -38,31 +39,11 @@ struct call {
 struct operation {
     const char *name, *action; /* "PutItem", "dynamodb:PutItem" */
     void (*run)(struct call *c);
+    const struct shape *input;
 };
 
-#define OPERATIONS(X)                            \
-    X(PutItem, put_item)                         \
-    X(UpdateItem, update_item)                   \
-    X(DeleteItem, delete_item)                   \
-    X(GetItem, get_item)                         \
-    X(Query, query)                              \
-    X(Scan, scan)                                \
-    X(BatchGetItem, batch_get_item)              \
-    X(BatchWriteItem, batch_write_item)          \
-    X(TransactGetItems, transact_get_items)      \
-    X(TransactWriteItems, transact_write_items)  \
-    X(CreateTable, create_table)                 \
-    X(DescribeTimeToLive, describe_time_to_live) \
-    X(DescribeTable, describe_table)             \
-    X(UpdateTable, update_table)                 \
-    X(DeleteTable, delete_table)                 \
-    X(ListTables, list_tables)                   \
-    X(TagResource, tag_resource)                 \
-    X(UntagResource, untag_resource)             \
-    X(ListTagsOfResource, list_tags_of_resource)
-#define X(name, handler) void run_##handler(struct call *c);
-OPERATIONS(X)
-#undef X
+#define OPERATION(name, handler, input) void run_##handler(struct call *c);
+#include "broker/gateway/dynamodb/api.def"
 
 /* ---- service.c: reading members, and answers ---- */
 
@@ -70,22 +51,20 @@ void table_call_refuse(struct call *c, const char *code, const char *format, ...
     __attribute__((format(printf, 3, 4)));
 /* A status with the sentence in c->why, or that of a controller: exceptions as AWS has them. */
 void call_fail(struct call *c, enum status status, const char *text);
+/* The same for an error of lib/aws's decoder or validator. */
+void call_reject(struct call *c, const struct api_error *error);
 /* Answers with an object that json_object_begin() began. */
 void table_call_answer(struct call *c, struct json *json);
 
-/* Members of any object. Absent ones are "", 0 or false; of a wrong type: answered, false. */
-bool read_text(struct call *c, const struct json_members *in, const char *name, const char **out);
-bool read_count(struct call *c, const struct json_members *in, const char *name, uint32_t most,
-                uint32_t *out);
-bool read_truth(struct call *c, const struct json_members *in, const char *name, bool *out);
-/* An empty one when it is absent. */
-bool read_object(struct call *c, struct bytes json, struct json_members *out);
-bool read_list(struct call *c, struct bytes json, struct json_members *out);
-/* An item or a key. Absent: refused. */
-bool read_item(struct call *c, const struct json_members *in, const char *name,
-               struct attribute *out);
+/* A string member for a message to the controllers; "" when it is absent. One that holds a zero
+ * character is rejected. */
+bool read_text(struct call *c, const struct value *in, const char *name, char **out);
+/* The items of a list of strings, which may be NULL, for such a message. */
+bool read_texts(struct call *c, const struct value *list, char ***out, size_t *out_count);
+/* An item or a key that is present. */
+bool read_item(struct call *c, const struct value *in, const char *name, struct attribute *out);
 /* The table's name, also out of an ARN, and whether the caller may do this to it. */
-bool read_table(struct call *c, const struct json_members *in, const char *member, char **out);
+bool read_table(struct call *c, const struct value *in, const char *member, char **out);
 
 /* Bytes into the arena, as messages want them. */
 ProtobufCBinaryData call_keep(struct call *c, struct buf *bytes);
@@ -94,11 +73,11 @@ char *call_text(struct call *c, struct bytes text);
 bool call_decode(struct call *c, ProtobufCBinaryData from, struct attribute *out);
 
 /* Names and values that the expressions of an object share. */
-bool read_placeholders(struct call *c, const struct json_members *in, struct placeholders *out);
+bool read_placeholders(struct call *c, const struct value *in, struct placeholders *out);
 /* Everything that was given is used. */
 bool check_placeholders(struct call *c, const struct placeholders *placeholders);
 /* Compiles the expression of that name, if there is one, by `compile`. */
-bool read_expression(struct call *c, const struct json_members *in, const char *name,
+bool read_expression(struct call *c, const struct value *in, const char *name,
                      struct placeholders *placeholders,
                      enum status (*compile)(const struct expression *expression, struct buf *out),
                      ProtobufCBinaryData *out);
@@ -106,17 +85,15 @@ bool read_expression(struct call *c, const struct json_members *in, const char *
 /* ---- legacy.c ---- */
 
 /* Expected as a condition; nothing when it is absent. */
-bool read_expected(struct call *c, const struct json_members *in, ProtobufCBinaryData *out);
-bool read_attribute_updates(struct call *c, const struct json_members *in,
-                            ProtobufCBinaryData *out);
+bool read_expected(struct call *c, const struct value *in, ProtobufCBinaryData *out);
+bool read_attribute_updates(struct call *c, const struct value *in, ProtobufCBinaryData *out);
 /* AttributesToGet as paths. */
-bool read_attributes_to_get(struct call *c, const struct json_members *in,
-                            ProtobufCBinaryData *out);
+void read_attributes_to_get(struct call *c, const struct value *in, ProtobufCBinaryData *out);
 
 /* ---- write.c ---- */
 
 /* One write out of an object with TableName, its item or key, and its condition. */
-bool read_write(struct call *c, const struct json_members *in, enum write_kind kind,
+bool read_write(struct call *c, const struct value *in, enum write_kind kind,
                 Weir__TableWrite *out);
 
 /* ---- writer.c ---- */

@@ -4,7 +4,7 @@
 
 #define VALIDATION "com.amazon.coral.validate#ValidationException"
 
-enum { GETS_MAX = 100, SEGMENTS_MAX = 1000000, LIMIT_MAX = 1000000 };
+enum { GETS_MAX = 100, LIMIT_MAX = 1000000 };
 
 struct reading {
     Weir__TableRead message;
@@ -34,11 +34,11 @@ static struct reading *reading_new(struct call *c, size_t gets)
 }
 
 /* ProjectionExpression or AttributesToGet. */
-static bool read_paths(struct call *c, const struct json_members *in, struct placeholders *all,
+static bool read_paths(struct call *c, const struct value *in, struct placeholders *all,
                        ProtobufCBinaryData *out)
 {
-    return read_attributes_to_get(c, in, out) &&
-           read_expression(c, in, "ProjectionExpression", all, expression_paths, out);
+    read_attributes_to_get(c, in, out);
+    return read_expression(c, in, "ProjectionExpression", all, expression_paths, out);
 }
 
 static void tell_item(struct call *c, struct json *json, const char *key,
@@ -85,7 +85,7 @@ static bool add_get(struct call *c, struct reading *r, char *table, const struct
     return true;
 }
 
-static bool read_get(struct call *c, const struct json_members *in, struct reading *r)
+static bool read_get(struct call *c, const struct value *in, struct reading *r)
 {
     struct placeholders all;
     struct attribute key;
@@ -137,7 +137,7 @@ static void got_one(struct service_request *request, enum status status, const c
 void run_get_item(struct call *c)
 {
     struct reading *r = reading_new(c, 1);
-    if (r != NULL && read_get(c, &c->in, r)) {
+    if (r != NULL && read_get(c, c->in, r)) {
         service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_one);
     }
 }
@@ -166,21 +166,16 @@ static void got_each(struct service_request *request, enum status status, const 
 
 void run_transact_get_items(struct call *c)
 {
-    struct json_members list, one, in;
     struct reading *r = reading_new(c, GETS_MAX);
     c->action = "dynamodb:GetItem";
-    if (r == NULL || !read_list(c, member_of_json(&c->in, "TransactItems"), &list)) {
+    if (r == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < list.count; i++) {
-        if (!read_object(c, list.member[i].value, &one) ||
-            !read_object(c, member_of_json(&one, "Get"), &in) || !read_get(c, &in, r)) {
+    VALUE_FOR_EACH(item, value_get(c->in, "TransactItems"))
+    {
+        if (!read_get(c, value_get(item, "Get"), r)) {
             return;
         }
-    }
-    if (r->message.n_gets == 0) {
-        table_call_refuse(c, VALIDATION, "TransactItems has no actions");
-        return;
     }
     service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_each);
 }
@@ -218,43 +213,42 @@ static void got_batch(struct service_request *request, enum status status, const
     weir__table_items__free_unpacked(items, NULL);
 }
 
-static bool read_keys(struct call *c, const struct json_member *table, struct reading *r)
+static bool read_keys(struct call *c, const struct value *table, struct reading *r)
 {
-    struct json_members in, keys;
     struct placeholders all;
     struct attribute key;
     ProtobufCBinaryData paths = {0};
     char *name = call_text(c, table->name);
-    bool good = service_allows(c->r, c->action, table_arn(c, name)) &&
-                read_object(c, table->value, &in) && read_placeholders(c, &in, &all) &&
-                read_paths(c, &in, &all, &paths) && check_placeholders(c, &all) &&
-                read_list(c, member_of_json(&in, "Keys"), &keys);
-    for (uint32_t i = 0; good && i < keys.count; i++) {
-        enum status status = item_from_json(keys.member[i].value, &c->r->arena, &key, &c->why);
+    if (!service_allows(c->r, c->action, table_arn(c, name)) ||
+        !read_placeholders(c, table, &all) || !read_paths(c, table, &all, &paths) ||
+        !check_placeholders(c, &all)) {
+        return false;
+    }
+    VALUE_FOR_EACH(json, value_get(table, "Keys"))
+    {
+        enum status status = item_from_json(json->bytes, &c->r->arena, &key, &c->why);
         if (status != STATUS_OK) {
             call_fail(c, status, status == STATUS_INVALID ? "Keys is a list of keys." : NULL);
             return false;
         }
-        good = add_get(c, r, name, &key, paths);
+        if (!add_get(c, r, name, &key, paths)) {
+            return false;
+        }
     }
-    return good;
+    return true;
 }
 
 void run_batch_get_item(struct call *c)
 {
-    struct json_members tables;
     struct reading *r = reading_new(c, GETS_MAX);
-    if (r == NULL || !read_object(c, member_of_json(&c->in, "RequestItems"), &tables)) {
+    if (r == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < tables.count; i++) {
-        if (!read_keys(c, &tables.member[i], r)) {
+    VALUE_FOR_EACH(table, value_get(c->in, "RequestItems"))
+    {
+        if (!read_keys(c, table, r)) {
             return;
         }
-    }
-    if (r->message.n_gets == 0) {
-        table_call_refuse(c, VALIDATION, "RequestItems has no keys");
-        return;
     }
     service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_batch);
 }
@@ -321,11 +315,7 @@ static void got_range(struct service_request *request, enum status status, const
 
 static bool read_select(struct call *c, struct reading *r)
 {
-    const char *select;
-    if (!read_text(c, &c->in, "Select", &select)) {
-        return false;
-    }
-    r->counts_only = strcmp(select, "COUNT") == 0;
+    r->counts_only = value_is(c->in, "Select", "COUNT");
     if (r->counts_only && r->paths[0].len > 0) {
         table_call_refuse(c, VALIDATION,
                           "Cannot specify the AttributesToGet when choosing to get only "
@@ -337,11 +327,7 @@ static bool read_select(struct call *c, struct reading *r)
 
 static bool read_consistency(struct call *c, const struct reading *r)
 {
-    bool consistent;
-    if (!read_truth(c, &c->in, "ConsistentRead", &consistent)) {
-        return false;
-    }
-    if (consistent && r->range.index[0] != '\0') {
+    if (value_bool(c->in, "ConsistentRead", false) && r->range.index[0] != '\0') {
         table_call_refuse(c, VALIDATION,
                           "Consistent reads are not supported on global secondary indexes");
         return false;
@@ -353,33 +339,25 @@ static bool read_consistency(struct call *c, const struct reading *r)
 static struct reading *read_range(struct call *c, struct placeholders *all)
 {
     struct reading *r = reading_new(c, 1);
-    const char *index;
     struct attribute start;
     if (r == NULL) {
         return NULL;
     }
     weir__table_range__init(&r->range);
     r->message.range = &r->range;
-    if (!read_table(c, &c->in, "TableName", &r->range.table) ||
-        !read_text(c, &c->in, "IndexName", &index) ||
-        !read_count(c, &c->in, "Limit", LIMIT_MAX, &r->range.limit) ||
-        !read_placeholders(c, &c->in, all) || !read_paths(c, &c->in, all, &r->paths[0]) ||
-        !read_expression(c, &c->in, "FilterExpression", all, expression_condition, &r->filter)) {
+    if (!read_table(c, c->in, "TableName", &r->range.table) ||
+        !read_text(c, c->in, "IndexName", &r->range.index) || !read_placeholders(c, c->in, all) ||
+        !read_paths(c, c->in, all, &r->paths[0]) ||
+        !read_expression(c, c->in, "FilterExpression", all, expression_condition, &r->filter)) {
         return NULL;
     }
-    r->range.index = (char *)(uintptr_t)index;
-    if (member_of_json(&c->in, "ExclusiveStartKey").size > 0) {
-        if (!read_item(c, &c->in, "ExclusiveStartKey", &start)) {
+    int64_t limit = value_int(c->in, "Limit", 0);
+    r->range.limit = limit < LIMIT_MAX ? (uint32_t)limit : LIMIT_MAX;
+    if (value_has(c->in, "ExclusiveStartKey")) {
+        if (!read_item(c, c->in, "ExclusiveStartKey", &start)) {
             return NULL;
         }
         r->range.start = call_encode(c, &start);
-    }
-    if (member_of_json(&c->in, "Limit").size > 0 && r->range.limit == 0) {
-        table_call_refuse(c, VALIDATION,
-                          "1 validation error detected: Value '0' at 'limit' failed to "
-                          "satisfy constraint: Member must have value greater than or "
-                          "equal to 1");
-        return NULL;
     }
     return read_select(c, r) && read_consistency(c, r) ? r : NULL;
 }
@@ -388,12 +366,12 @@ void run_scan(struct call *c)
 {
     struct placeholders all;
     struct reading *r = read_range(c, &all);
-    if (r == NULL || !check_placeholders(c, &all) ||
-        !read_count(c, &c->in, "Segment", SEGMENTS_MAX, &r->range.segment) ||
-        !read_count(c, &c->in, "TotalSegments", SEGMENTS_MAX, &r->range.segments)) {
+    if (r == NULL || !check_placeholders(c, &all)) {
         return;
     }
-    bool has_segment = member_of_json(&c->in, "Segment").size > 0;
+    r->range.segment = (uint32_t)value_int(c->in, "Segment", 0);
+    r->range.segments = (uint32_t)value_int(c->in, "TotalSegments", 0);
+    bool has_segment = value_has(c->in, "Segment");
     if (has_segment != (r->range.segments > 0) ||
         (has_segment && r->range.segment >= r->range.segments)) {
         table_call_refuse(
@@ -408,12 +386,12 @@ void run_scan(struct call *c)
 static bool read_key_condition(struct call *c, struct placeholders *all, struct reading *r)
 {
     struct key_condition key;
-    struct bytes json = member_of_json(&c->in, "KeyConditionExpression");
     struct expression expression = {.kind = "KeyConditionExpression",
+                                    .text = value_bytes(c->in, "KeyConditionExpression"),
                                     .placeholders = all,
                                     .arena = &c->r->arena,
                                     .why = &c->why};
-    if (json.size == 0 || text_from_json(json, &c->r->arena, &expression.text) != STATUS_OK) {
+    if (!value_has(c->in, "KeyConditionExpression")) {
         table_call_refuse(
             c, VALIDATION,
             "Either the KeyConditions or KeyConditionExpression parameter must be specified "
@@ -439,13 +417,10 @@ static bool read_key_condition(struct call *c, struct placeholders *all, struct 
 void run_query(struct call *c)
 {
     struct placeholders all;
-    bool forward = true;
     struct reading *r = read_range(c, &all);
-    if (r == NULL || !read_key_condition(c, &all, r) || !check_placeholders(c, &all) ||
-        (member_of_json(&c->in, "ScanIndexForward").size > 0 &&
-         !read_truth(c, &c->in, "ScanIndexForward", &forward))) {
+    if (r == NULL || !read_key_condition(c, &all, r) || !check_placeholders(c, &all)) {
         return;
     }
-    r->range.backwards = !forward;
+    r->range.backwards = !value_bool(c->in, "ScanIndexForward", true);
     service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_range);
 }

@@ -1,12 +1,14 @@
 /* From a request to its operation, and what operations share. */
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "broker/gateway/dynamodb/private.h"
+#include "broker/gateway/dynamodb/shapes.h"
 
 static const struct operation operations[] = {
-#define X(name, handler) {#name, "dynamodb:" #name, run_##handler},
-    OPERATIONS(X)
-#undef X
+#define OPERATION(name, handler, input) \
+    {#name, "dynamodb:" #name, run_##handler, &dynamodb_shape_##input},
+#include "broker/gateway/dynamodb/api.def"
 };
 
 /* ---- answers ---- */
@@ -43,6 +45,18 @@ void call_fail(struct call *c, enum status status, const char *text)
     }
 }
 
+void call_reject(struct call *c, const struct api_error *error)
+{
+    c->why = error->text;
+    if (error->exception == EXCEPTION_VALIDATION) {
+        call_fail(c, STATUS_VALIDATION, NULL);
+    } else if (error->exception == EXCEPTION_SERIALIZATION) {
+        call_fail(c, STATUS_INVALID, c->why.size > 0 ? NULL : "The body is no JSON object.");
+    } else {
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
+    }
+}
+
 void table_call_answer(struct call *c, struct json *json)
 {
     json_object_end(json);
@@ -69,80 +83,32 @@ char *call_text(struct call *c, struct bytes text)
     return copy.data == NULL ? (char *)(uintptr_t) "" : (char *)(uintptr_t)copy.data;
 }
 
-bool read_text(struct call *c, const struct json_members *in, const char *name, const char **out)
+bool read_text(struct call *c, const struct value *in, const char *name, char **out)
 {
-    struct bytes json = member_of_json(in, name), text = {0};
-    *out = "";
-    if (json.size == 0) {
-        return true;
-    }
-    if (text_from_json(json, &c->r->arena, &text) != STATUS_OK ||
-        (text.size > 0 && memchr(text.data, 0, text.size) != NULL)) {
-        return is_wrong(c, name);
-    }
+    struct bytes text = value_bytes(in, name);
     *out = call_text(c, text);
+    return text.size == 0 || memchr(text.data, 0, text.size) == NULL || is_wrong(c, name);
+}
+
+bool read_texts(struct call *c, const struct value *list, char ***out, size_t *out_count)
+{
+    *out = arena_take(&c->r->arena, ((size_t)value_count(list) + 1) * sizeof(**out));
+    *out_count = 0;
+    if (*out == NULL) {
+        call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
+        return false;
+    }
+    VALUE_FOR_EACH(item, list)
+    {
+        (*out)[(*out_count)++] = call_text(c, item->bytes);
+    }
     return true;
 }
 
-bool read_count(struct call *c, const struct json_members *in, const char *name, uint32_t most,
-                uint32_t *out)
+bool read_item(struct call *c, const struct value *in, const char *name, struct attribute *out)
 {
-    struct bytes json = member_of_json(in, name);
-    struct json_reader reader = {.at = json.data, .end = json.data + json.size, .depth_max = 1};
-    struct json_decimal number;
-    *out = 0;
-    if (json.size == 0) {
-        return true;
-    }
-    if (*json.data == '"' || json_read_number(&reader, &number) != STATUS_OK) {
-        return is_wrong(c, name);
-    }
-    int64_t value = json_integer(&number, 0);
-    if (value < 0 || value > most) {
-        table_call_refuse(c, VALIDATION,
-                          "1 validation error detected: Value '%lld' at '%s' failed to satisfy "
-                          "constraint: Member must be between 0 and %u",
-                          (long long)value, name, most);
-        return false;
-    }
-    *out = (uint32_t)value;
-    return true;
-}
-
-bool read_truth(struct call *c, const struct json_members *in, const char *name, bool *out)
-{
-    struct bytes json = member_of_json(in, name);
-    *out = bytes_equal(json, bytes_of_string("true"));
-    return json.size == 0 || *out || bytes_equal(json, bytes_of_string("false")) ||
-           is_wrong(c, name);
-}
-
-bool read_object(struct call *c, struct bytes json, struct json_members *out)
-{
-    *out = (struct json_members){0};
-    return json.size == 0 || members_from_json(json, &c->r->arena, out) == STATUS_OK ||
-           is_wrong(c, "of an object");
-}
-
-bool read_list(struct call *c, struct bytes json, struct json_members *out)
-{
-    *out = (struct json_members){0};
-    return json.size == 0 || elements_from_json(json, &c->r->arena, out) == STATUS_OK ||
-           is_wrong(c, "of a list");
-}
-
-bool read_item(struct call *c, const struct json_members *in, const char *name,
-               struct attribute *out)
-{
-    struct bytes json = member_of_json(in, name);
-    if (json.size == 0) {
-        table_call_refuse(
-            c, VALIDATION,
-            "1 validation error detected: Value null at '%s' failed to satisfy constraint: "
-            "Member must not be null",
-            name);
-        return false;
-    }
+    struct bytes json = value_bytes(in, name);
+    CHECK(json.size > 0);
     enum status status = item_from_json(json, &c->r->arena, out, &c->why);
     if (status == STATUS_INVALID) {
         return is_wrong(c, name);
@@ -153,32 +119,10 @@ bool read_item(struct call *c, const struct json_members *in, const char *name,
     return status == STATUS_OK;
 }
 
-static bool is_name(const char *name)
+bool read_table(struct call *c, const struct value *in, const char *member, char **out)
 {
-    size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-");
-    return size >= 3 && size <= 255 && name[size] == '\0';
-}
-
-bool read_table(struct call *c, const struct json_members *in, const char *member, char **out)
-{
-    const char *name;
-    if (!read_text(c, in, member, &name)) {
-        return false;
-    }
-    if (strncmp(name, "arn:", 4) == 0) {
-        const char *table = strstr(name, ":table/");
-        name = table == NULL ? "" : table + strlen(":table/");
-    }
-    if (!is_name(name)) {
-        table_call_refuse(
-            c, VALIDATION,
-            "Invalid %s: a table's name has 3 to 255 characters of a-z, A-Z, 0-9, '_', '-' "
-            "and '.'",
-            member);
-        return false;
-    }
-    *out = (char *)(uintptr_t)name;
-    return service_allows(c->r, c->action, table_arn(c, name));
+    *out = call_text(c, table_name_of(value_bytes(in, member)));
+    return service_allows(c->r, c->action, table_arn(c, *out));
 }
 
 /* ---- bytes ---- */
@@ -212,35 +156,34 @@ bool call_decode(struct call *c, ProtobufCBinaryData from, struct attribute *out
 
 /* ---- expressions ---- */
 
-bool read_placeholders(struct call *c, const struct json_members *in, struct placeholders *out)
+bool read_placeholders(struct call *c, const struct value *in, struct placeholders *out)
 {
-    struct json_members names;
+    const struct value *names = value_get(in, "ExpressionAttributeNames");
+    uint32_t name_count = 0;
     struct attribute values = {.kind = ATTRIBUTE_M};
     *out = (struct placeholders){0};
-    if (!read_object(c, member_of_json(in, "ExpressionAttributeNames"), &names) ||
-        (member_of_json(in, "ExpressionAttributeValues").size > 0 &&
-         !read_item(c, in, "ExpressionAttributeValues", &values))) {
+    if (value_has(in, "ExpressionAttributeValues") &&
+        !read_item(c, in, "ExpressionAttributeValues", &values)) {
         return false;
     }
     struct placeholder *list =
-        arena_take(&c->r->arena, ((size_t)names.count + values.count + 1) * sizeof(*list));
+        arena_take(&c->r->arena, ((size_t)value_count(names) + values.count + 1) * sizeof(*list));
     if (list == NULL) {
         call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
         return false;
     }
-    for (uint32_t i = 0; i < names.count; i++) {
-        list[i].token = names.member[i].name;
-        if (text_from_json(names.member[i].value, &c->r->arena, &list[i].name) != STATUS_OK) {
-            return is_wrong(c, "ExpressionAttributeNames");
-        }
+    VALUE_FOR_EACH(name, names)
+    {
+        list[name_count].token = name->name;
+        list[name_count++].name = name->bytes;
     }
     for (uint32_t i = 0; i < values.count; i++) {
-        list[names.count + i].token = values.items[i].name;
-        list[names.count + i].value = &values.items[i];
+        list[name_count + i].token = values.items[i].name;
+        list[name_count + i].value = &values.items[i];
     }
     *out = (struct placeholders){.names = list,
-                                 .name_count = names.count,
-                                 .values = list + names.count,
+                                 .name_count = name_count,
+                                 .values = list + name_count,
                                  .value_count = values.count};
     return true;
 }
@@ -254,7 +197,7 @@ bool check_placeholders(struct call *c, const struct placeholders *placeholders)
     return status == STATUS_OK;
 }
 
-bool read_expression(struct call *c, const struct json_members *in, const char *name,
+bool read_expression(struct call *c, const struct value *in, const char *name,
                      struct placeholders *placeholders,
                      enum status (*compile)(const struct expression *expression, struct buf *out),
                      ProtobufCBinaryData *out)
@@ -262,13 +205,10 @@ bool read_expression(struct call *c, const struct json_members *in, const char *
     struct buf program = {0};
     struct expression expression = {
         .kind = name, .placeholders = placeholders, .arena = &c->r->arena, .why = &c->why};
-    struct bytes json = member_of_json(in, name);
-    if (json.size == 0) {
+    if (!value_has(in, name)) {
         return true;
     }
-    if (text_from_json(json, &c->r->arena, &expression.text) != STATUS_OK) {
-        return is_wrong(c, name);
-    }
+    expression.text = value_bytes(in, name);
     enum status status = compile(&expression, &program);
     *out = call_keep(c, &program);
     if (status != STATUS_OK) {
@@ -281,6 +221,7 @@ bool read_expression(struct call *c, const struct json_members *in, const char *
 
 static void requested(struct service_request *r, void *context)
 {
+    struct api_error error;
     struct bytes name = service_target(r);
     struct call *c = arena_take(&r->arena, sizeof(*c));
     if (c == NULL) {
@@ -301,8 +242,9 @@ static void requested(struct service_request *r, void *context)
             "This cluster's tables have no operation '%.*s'. Backups of the controllers "
             "hold the tables.",
             (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
-    } else if (members_from_json(r->http->body, &r->arena, &c->in) != STATUS_OK) {
-        call_fail(c, STATUS_INVALID, "The body is no JSON object.");
+    } else if (api_parse(c->operation->input, API_JSON, r->http->body, &r->arena, &c->in, &error) !=
+               STATUS_OK) {
+        call_reject(c, &error);
     } else {
         c->operation->run(c);
     }

@@ -1,9 +1,11 @@
 /* Several writes in one request: all or nothing, or each for itself. */
+#include "base/check.h"
 #include "broker/gateway/dynamodb/private.h"
+#include "lib/aws/validate.h"
 
 #define VALIDATION "com.amazon.coral.validate#ValidationException"
 
-enum { TRANSACTION_MAX = 100, BATCH_MAX = 25 };
+enum { BATCH_MAX = 25 };
 
 struct many {
     Weir__TableWrite *write, **writes;
@@ -26,24 +28,16 @@ static struct many *many_new(struct call *c, uint32_t most)
     return m;
 }
 
-/* NULL: answered. */
-static Weir__TableWrite *next_write(struct call *c, struct many *m, const char *member)
+static Weir__TableWrite *next_write(struct many *m)
 {
-    if (m->count == m->most) {
-        table_call_refuse(
-            c, VALIDATION,
-            "1 validation error detected: Value at '%s' failed to satisfy constraint: "
-            "Member must have length less than or equal to %u",
-            member, m->most);
-        return NULL;
-    }
+    CHECK(m->count < m->most);
     m->writes[m->count] = &m->write[m->count];
     return &m->write[m->count++];
 }
 
 /* ---- transactions ---- */
 
-static bool read_action(struct call *c, struct bytes json, struct many *m)
+static bool read_action(struct call *c, const struct value *action, struct many *m)
 {
     static const struct {
         const char *name, *action;
@@ -52,17 +46,11 @@ static bool read_action(struct call *c, struct bytes json, struct many *m)
                  {"Update", "dynamodb:UpdateItem", WRITE_UPDATE},
                  {"Delete", "dynamodb:DeleteItem", WRITE_DELETE},
                  {"ConditionCheck", "dynamodb:ConditionCheckItem", WRITE_CHECK}};
-    struct json_members action, in;
-    if (!read_object(c, json, &action)) {
-        return false;
-    }
     for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
-        struct bytes found = member_of_json(&action, kinds[i].name);
-        if (found.size > 0) {
-            Weir__TableWrite *write = next_write(c, m, "transactItems");
+        const struct value *found = value_get(action, kinds[i].name);
+        if (found != NULL) {
             c->action = kinds[i].action;
-            return write != NULL && read_object(c, found, &in) &&
-                   read_write(c, &in, kinds[i].kind, write);
+            return read_write(c, found, kinds[i].kind, next_write(m));
         }
     }
     table_call_refuse(c, VALIDATION,
@@ -175,51 +163,42 @@ static void transacted(struct call *c, enum status status, const Weir__TableAnsw
 
 void run_transact_write_items(struct call *c)
 {
-    struct json_members items;
-    const char *token;
-    struct many *m = many_new(c, TRANSACTION_MAX);
-    if (m == NULL || !read_list(c, member_of_json(&c->in, "TransactItems"), &items) ||
-        !read_text(c, &c->in, "ClientRequestToken", &token)) {
+    const struct value *items = value_get(c->in, "TransactItems");
+    struct many *m = many_new(c, value_count(items));
+    if (m == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < items.count; i++) {
-        if (!read_action(c, items.member[i].value, m)) {
+    VALUE_FOR_EACH(item, items)
+    {
+        if (!read_action(c, item, m)) {
             return;
         }
     }
-    if (m->count == 0) {
-        table_call_refuse(c, VALIDATION, "TransactItems has no actions");
-        return;
-    }
-    writer_submit(c, m->writes, m->count, true, bytes_of_string(token), transacted);
+    writer_submit(c, m->writes, m->count, true, value_bytes(c->in, "ClientRequestToken"),
+                  transacted);
 }
 
 /* ---- batches ---- */
 
-static bool read_batched(struct call *c, char *table, struct bytes json, struct many *m)
+static bool read_batched(struct call *c, char *table, const struct value *request, struct many *m)
 {
-    struct json_members request, in;
     struct attribute item;
-    if (!read_object(c, json, &request)) {
-        return false;
-    }
-    struct bytes put = member_of_json(&request, "PutRequest");
-    struct bytes delete = member_of_json(&request, "DeleteRequest");
-    if ((put.size > 0) == (delete.size > 0)) {
+    const struct value *put = value_get(request, "PutRequest");
+    const struct value *delete = value_get(request, "DeleteRequest");
+    if ((put != NULL) == (delete != NULL)) {
         table_call_refuse(
             c, VALIDATION,
             "Supplied AttributeValue has more than one datatypes set, must contain exactly "
             "one of the supported datatypes");
         return false;
     }
-    Weir__TableWrite *write = next_write(c, m, "requestItems");
-    if (write == NULL || !read_object(c, put.size > 0 ? put : delete, &in) ||
-        !read_item(c, &in, put.size > 0 ? "Item" : "Key", &item)) {
+    if (!read_item(c, put != NULL ? put : delete, put != NULL ? "Item" : "Key", &item)) {
         return false;
     }
+    Weir__TableWrite *write = next_write(m);
     weir__table_write__init(write);
     write->table = table;
-    write->kind = put.size > 0 ? WRITE_PUT : WRITE_DELETE;
+    write->kind = put != NULL ? WRITE_PUT : WRITE_DELETE;
     write->item = call_encode(c, &item);
     return true;
 }
@@ -248,28 +227,35 @@ static void batched(struct call *c, enum status status, const Weir__TableAnswer 
 
 void run_batch_write_item(struct call *c)
 {
-    struct json_members tables, requests;
-    struct many *m = many_new(c, BATCH_MAX);
-    if (m == NULL || !read_object(c, member_of_json(&c->in, "RequestItems"), &tables)) {
+    const struct value *tables = value_get(c->in, "RequestItems");
+    uint32_t count = 0;
+    VALUE_FOR_EACH(table, tables)
+    {
+        count += value_count(table);
+    }
+    if (count > BATCH_MAX) { /* the shape limits each table's list, not their sum */
+        struct api_error error;
+        validate_reject(&error, &c->r->arena, NULL, "requestItems",
+                        "have length less than or equal to %d", BATCH_MAX);
+        call_reject(c, &error);
         return;
     }
-    for (uint32_t i = 0; i < tables.count; i++) {
-        char *name = call_text(c, tables.member[i].name);
-        if (!service_allows(c->r, c->action, table_arn(c, name)) ||
-            !read_list(c, tables.member[i].value, &requests)) {
+    struct many *m = many_new(c, count);
+    if (m == NULL) {
+        return;
+    }
+    VALUE_FOR_EACH(table, tables)
+    {
+        char *name = call_text(c, table->name);
+        if (!service_allows(c->r, c->action, table_arn(c, name))) {
             return;
         }
-        for (uint32_t k = 0; k < requests.count; k++) {
-            if (!read_batched(c, name, requests.member[k].value, m)) {
+        VALUE_FOR_EACH(request, table)
+        {
+            if (!read_batched(c, name, request, m)) {
                 return;
             }
         }
-    }
-    if (m->count == 0) {
-        table_call_refuse(c, VALIDATION,
-                          "The batch write request list for a table cannot be null or "
-                          "empty");
-        return;
     }
     writer_submit(c, m->writes, m->count, false, (struct bytes){0}, batched);
 }

@@ -22,39 +22,29 @@ struct item_call {
 static bool read_returned(struct call *c, enum write_kind kind, enum returned *out)
 {
     static const char *const names[] = {"NONE", "ALL_OLD", "UPDATED_OLD", "ALL_NEW", "UPDATED_NEW"};
-    const char *name;
-    if (!read_text(c, &c->in, "ReturnValues", &name)) {
-        return false;
+    *out = RETURN_UPDATED_NEW;
+    while (*out > RETURN_NONE && !value_is(c->in, "ReturnValues", names[*out])) {
+        (*out)--;
     }
-    *out = RETURN_NONE;
-    while (name[0] != '\0' && *out <= RETURN_UPDATED_NEW && strcmp(name, names[*out]) != 0) {
-        (*out)++;
-    }
-    if (*out > RETURN_UPDATED_NEW || (kind != WRITE_UPDATE && *out > RETURN_ALL_OLD)) {
-        table_call_refuse(c, VALIDATION, "ReturnValues can only be %s, not '%s'",
-                          kind == WRITE_UPDATE
-                              ? "NONE, ALL_OLD, UPDATED_OLD, ALL_NEW or UPDATED_NEW"
-                              : "ALL_OLD or NONE",
-                          name);
+    if (kind != WRITE_UPDATE && *out > RETURN_ALL_OLD) {
+        table_call_refuse(c, VALIDATION, "ReturnValues can only be ALL_OLD or NONE, not '%s'",
+                          names[*out]);
         return false;
     }
     return true;
 }
 
-bool read_write(struct call *c, const struct json_members *in, enum write_kind kind,
-                Weir__TableWrite *out)
+bool read_write(struct call *c, const struct value *in, enum write_kind kind, Weir__TableWrite *out)
 {
     struct placeholders all;
     struct attribute item;
-    const char *on_failure;
     weir__table_write__init(out);
     out->kind = kind;
-    bool good = read_table(c, in, "TableName", &out->table) &&
-                read_item(c, in, kind == WRITE_PUT ? "Item" : "Key", &item) &&
-                read_placeholders(c, in, &all) && read_expected(c, in, &out->condition) &&
-                read_expression(c, in, "ConditionExpression", &all, expression_condition,
-                                &out->condition) &&
-                read_text(c, in, "ReturnValuesOnConditionCheckFailure", &on_failure);
+    bool good =
+        read_table(c, in, "TableName", &out->table) &&
+        read_item(c, in, kind == WRITE_PUT ? "Item" : "Key", &item) &&
+        read_placeholders(c, in, &all) && read_expected(c, in, &out->condition) &&
+        read_expression(c, in, "ConditionExpression", &all, expression_condition, &out->condition);
     if (good && kind == WRITE_UPDATE) {
         good = read_attribute_updates(c, in, &out->changes) &&
                read_expression(c, in, "UpdateExpression", &all, expression_changes, &out->changes);
@@ -63,7 +53,7 @@ bool read_write(struct call *c, const struct json_members *in, enum write_kind k
         return false;
     }
     out->item = call_encode(c, &item);
-    out->wants_old_on_failure = strcmp(on_failure, "ALL_OLD") == 0;
+    out->wants_old_on_failure = value_is(in, "ReturnValuesOnConditionCheckFailure", "ALL_OLD");
     return true;
 }
 
@@ -152,7 +142,7 @@ static void run(struct call *c, enum write_kind kind)
     struct item_call *own = arena_take(&c->r->arena, sizeof(*own));
     if (own == NULL) {
         call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
-    } else if (read_write(c, &c->in, kind, &own->write) && read_returned(c, kind, &own->returned)) {
+    } else if (read_write(c, c->in, kind, &own->write) && read_returned(c, kind, &own->returned)) {
         own->write.wants_old =
             own->returned == RETURN_ALL_OLD || own->returned == RETURN_UPDATED_OLD;
         own->write.wants_new =
