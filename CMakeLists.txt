@@ -19,6 +19,11 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME libweir-dev) # scripts/cmake/packaging.
 
 enable_testing()
 
+# The folders of broker/gateway that are AWS services.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS lib/aws/services.def)
+file(STRINGS lib/aws/services.def weir_services REGEX "^SERVICE\\(")
+list(TRANSFORM weir_services REPLACE "^SERVICE\\([A-Z0-9_]+, *([a-z0-9_]+),.*" "\\1")
+
 add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(lib)

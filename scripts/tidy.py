@@ -55,7 +55,7 @@ LAYERS = {
     "broker/controllers": "lib/iam/rights proto/net proto/schema broker/crypt broker/health broker/keys broker/peers proto/route "
                           "broker/shard",
     "broker/repair": "proto/net proto/schema broker/peers proto/route broker/shard",
-    "broker/server": "lib/iam/rights lib/process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
+    "broker/server": "lib/aws lib/iam/rights lib/process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
                      "broker/gateway broker/gateway/* broker/peers broker/repair proto/route broker/shard broker/tip",
     "controller/election": "",
     "controller/fitness": "",
@@ -212,13 +212,15 @@ def circles(paths: list[str]) -> InTree:
 
 
 def unknown_actions() -> InTree:
-    """A statement about an action that lib/iam/actions.def lacks is kept unread, and would deny nothing."""
-    with open("lib/iam/actions.def", encoding="utf-8") as file:
-        known = set(re.findall(r'"(\w+)"', file.read()))
-    for path in ("lib/aws/api.def", "controller/gateway/iam/internal.h"):
+    """A statement about an action that no actions.def has is kept unread, and would deny nothing."""
+    for path, actions in (("lib/aws/api.def", "broker/gateway/kinesis/actions.def"),
+                          ("broker/gateway/firehose/api.def", "broker/gateway/firehose/actions.def"),
+                          ("controller/gateway/iam/internal.h", "lib/iam/actions.def")):
+        with open(actions, encoding="utf-8") as file:
+            known = set(re.findall(r'"(\w+)"', file.read()))
         with open(path, encoding="utf-8") as file:
             for name in sorted(set(re.findall(r"\b(?:X|OPERATION)\(([A-Z][a-z]\w+),", file.read())) - known):
-                yield path, 1, f"lib/iam/actions.def lacks the action {name}"
+                yield path, 1, f"{actions} lacks the action {name}"
 
 
 def code_findings(path: str, lines: list[str]) -> InFile:

@@ -1,7 +1,12 @@
 weir_require(ZLIB zlib)
-weir_library(broker_gateway SOURCES services.c invocation.c answer.c ask.c forward.c verify.c
-    LINK proto_route iam_rights http aws proto_net proto_schema proto_rpc PkgConfig::OPENSSL PkgConfig::ZLIB)
+weir_library(broker_gateway
+    SOURCES attempt.c authorize.c controller_call.c dispatch.c forward.c gateway.c invocation.c leader_call.c metrics.c request.c
+            response.c verify.c
+    LINK broker_api proto_route iam iam_rights http aws proto_net proto_schema proto_rpc PkgConfig::OPENSSL PkgConfig::ZLIB)
 
-foreach(service IN ITEMS kinesis firehose dynamodb cloudwatch)
+# Each service is a folder here with the library broker_gateway_FOLDER.
+add_library(broker_gateway_services INTERFACE)
+foreach(service IN LISTS weir_services)
     add_subdirectory(${service})
+    target_link_libraries(broker_gateway_services INTERFACE broker_gateway_${service})
 endforeach()

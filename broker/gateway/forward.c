@@ -1,6 +1,8 @@
 /* Requests about identities and keys go whole to the active controller, which checks their
  * signature itself: a broker that was taken over can forge none. */
+#include "broker/gateway/controller_call.h"
 #include "broker/gateway/private.h"
+#include "lib/iam/iam.h"
 #include "proto/schema/service.pb-c.h"
 
 enum {
@@ -8,18 +10,7 @@ enum {
     FORWARDED_BODY_MAX = 256 * 1024, /* the largest policies have 10 KiB */
 };
 
-bool forward_is_for(struct bytes service)
-{
-    static const char *const whole[] = {"iam", "sts", "kms"};
-    for (size_t i = 0; i < sizeof(whole) / sizeof(*whole); i++) {
-        if (bytes_equal(service, bytes_of_string(whole[i]))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void take_answer(struct service_request *r, const Weir__ServiceAnswer *answer)
+static void take_answer(struct gateway_request *r, const Weir__ServiceAnswer *answer)
 {
     struct buf body = {0};
     if (answer->principal[0] != '\0') {
@@ -30,25 +21,25 @@ static void take_answer(struct service_request *r, const Weir__ServiceAnswer *an
         (answer->body.len > 0 &&
          buf_append(&body, answer->body.data, answer->body.len) != STATUS_OK)) {
         buf_release(&body);
-        service_refuse_status(r, answer->status < 200 ? STATUS_INTERNAL : STATUS_NO_MEMORY);
+        gateway_reject_status(r, answer->status < 200 ? STATUS_INTERNAL : STATUS_NO_MEMORY, NULL);
     } else {
-        service_answer(r, (uint16_t)answer->status, &body);
+        gateway_respond(r, (uint16_t)answer->status, &body);
     }
 }
 
-static void answered(struct service_request *r, enum status status, const char *text,
+static void answered(struct gateway_request *r, enum status status, const char *text,
                      struct bytes body)
 {
-    r->services->forwarded--;
+    r->gateway->forwarded--;
     if (status != STATUS_OK) {
         bool is_old = status == STATUS_UNSUPPORTED || status == STATUS_DENIED;
-        service_refuse(r, 503, "ServiceUnavailable", "%s",
-                       is_old ? "The controllers do not know this service yet." : text);
+        gateway_reject_code(r, 503, "ServiceUnavailable", "%s",
+                            is_old ? "The controllers do not know this service yet." : text);
         return;
     }
     Weir__ServiceAnswer *answer = weir__service_answer__unpack(NULL, body.size, body.data);
     if (answer == NULL) {
-        service_refuse_status(r, STATUS_INTERNAL);
+        gateway_reject_status(r, STATUS_INTERNAL, NULL);
     } else {
         take_answer(r, answer);
     }
@@ -61,7 +52,7 @@ static ProtobufCBinaryData binary(struct bytes bytes)
 }
 
 /* NULL: no memory. */
-static Weir__ServiceRequest *pack(struct service_request *r)
+static Weir__ServiceRequest *pack(struct gateway_request *r)
 {
     const struct http_request *http = r->http;
     Weir__ServiceRequest *message = arena_take(&r->arena, sizeof(*message));
@@ -92,17 +83,46 @@ static Weir__ServiceRequest *pack(struct service_request *r)
     return message;
 }
 
-void forward_request(struct service_request *r)
+static void forward_request(struct gateway_request *r)
 {
     Weir__ServiceRequest *message = NULL;
     if (r->http->body.size > FORWARDED_BODY_MAX) {
-        service_refuse(r, 413, "RequestEntityTooLarge", "The request has more than 256 KiB.");
-    } else if (r->services->forwarded >= FORWARDED_MAX) {
-        service_refuse(r, 503, "ServiceUnavailable", "Too many requests at a time: try again.");
+        gateway_reject_code(r, 413, "RequestEntityTooLarge", "The request has more than 256 KiB.");
+    } else if (r->gateway->forwarded >= FORWARDED_MAX) {
+        gateway_reject_code(r, 503, "ServiceUnavailable",
+                            "Too many requests at a time: try again.");
     } else if ((message = pack(r)) == NULL) {
-        service_refuse_status(r, STATUS_NO_MEMORY);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     } else {
-        r->services->forwarded++;
-        service_ask(r, RPC_SERVICE_REQUEST, &message->base, answered);
+        r->gateway->forwarded++;
+        gateway_ask_controller(r, RPC_SERVICE_REQUEST, &message->base, answered);
     }
 }
+
+static const char *iam_operation(uint32_t operation)
+{
+    return iam_action_name("iam:", operation);
+}
+
+static const char *sts_operation(uint32_t operation)
+{
+    return iam_action_name("sts:", operation);
+}
+
+static const char *kms_operation(uint32_t operation)
+{
+    return iam_action_name("kms:", operation);
+}
+
+/* Their operations are named after their actions. */
+const struct gateway_service forwarded_services[FORWARDED_SERVICES] = {
+    {.name = "iam",
+     .operation_name = iam_operation,
+     .on_request = forward_request,
+     .is_neighbour = true},
+    {.name = "sts",
+     .operation_name = sts_operation,
+     .on_request = forward_request,
+     .is_neighbour = true},
+    {.name = "kms", .operation_name = kms_operation, .on_request = forward_request},
+};

@@ -1,22 +1,74 @@
-/* Between the files of this folder. */
+/* What the files of the gateway share, and its services do not see. */
 #pragma once
 
-#include "broker/gateway/services.h"
+#include "broker/gateway/service.h"
 
-struct services {
-    struct services_options options;
-    const struct service *registered[SERVICES_MAX];
-    uint32_t count;
-    struct list requests; /* service_request.node */
-    uint32_t forwarded;   /* under way at the active controller */
-    bool closing;
+enum {
+    FORWARDED_SERVICES = 3, /* IAM, STS and KMS */
+    GATEWAY_ENTRIES = SIGNING_SERVICES + FORWARDED_SERVICES,
 };
 
-/* Goes on with `step` after VERIFY_WAIT_MS, or answers when that cannot be. */
-void service_wait(struct service_request *r, void (*step)(struct service_request *r));
+struct operation_stats {
+    uint64_t responses[3]; /* 2xx, 4xx, 5xx */
+    struct histogram duration;
+};
 
-/* ---- forward.c ---- */
+/* A service at this gateway. */
+struct service_entry {
+    const struct gateway_service *service; /* NULL: there is none */
+    const char *scope;                     /* its name in signatures */
+    enum signing_service signing;          /* SIGNING_SERVICES: the controllers verify */
+    bool is_open;                          /* false: it is turned off */
+    void *state;
+    uint32_t operation_count;
+    struct operation_stats *operations;
+};
 
-/* "iam", "sts" or "kms". */
-bool forward_is_for(struct bytes service);
-void forward_request(struct service_request *r);
+struct gateway {
+    struct gateway_options options;
+    struct http_server *server; /* NULL once closed */
+    struct service_entry entries[GATEWAY_ENTRIES];
+    struct list requests;         /* gateway_request.node */
+    struct list waiting;          /* gateway_request.waiting */
+    struct list leader_calls;     /* leader_call.node: those between two attempts */
+    struct list controller_calls; /* controller_call.node: the same */
+    uint32_t forwarded;           /* requests in flight at the active controller */
+    bool draining, closing;
+};
+
+/* The first service at or after `entry` that is turned on; NULL if there is none. */
+static inline struct service_entry *open_service_from(struct gateway *g,
+                                                      struct service_entry *entry)
+{
+    while (entry < g->entries + GATEWAY_ENTRIES && !entry->is_open) {
+        entry++;
+    }
+    return entry < g->entries + GATEWAY_ENTRIES ? entry : NULL;
+}
+
+/* A loop whose variable is `entry`. */
+#define FOR_EACH_OPEN_SERVICE(g)                                                            \
+    for (struct service_entry *entry = open_service_from((g), (g)->entries); entry != NULL; \
+         entry = open_service_from((g), entry + 1))
+
+/* dispatch.c: the HTTP server's callback; `data` is the gateway. */
+void gateway_on_request(struct http_request *http, void *data);
+
+/* request.c: a new request, held once. NULL when out of memory. */
+struct gateway_request *request_new(struct gateway *gateway, struct service_entry *entry,
+                                    struct http_request *http);
+void requests_reject_waiting(struct gateway *gateway);
+void requests_free(struct gateway *gateway);
+
+/* response.c: to a browser's OPTIONS. */
+void respond_to_preflight(struct gateway_request *r);
+
+/* These fail the calls that are between two attempts. */
+void leader_calls_close(struct gateway *gateway);
+void controller_calls_close(struct gateway *gateway);
+
+/* metrics.c */
+void metrics_count_response(const struct gateway_request *r, uint16_t http_status);
+
+/* forward.c */
+extern const struct gateway_service forwarded_services[FORWARDED_SERVICES];

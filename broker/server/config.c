@@ -104,7 +104,7 @@ static const struct config_key keys[] = {
     KEY("kinesis-clock-skew", CONFIG_DURATION, kinesis_clock_skew_ms, "5m",
         "how far a client's clock may be off when it signs, 1 to 15 minutes"),
     KEY("neighbours", CONFIG_BOOL, neighbours, "true",
-        "answer what AWS's clients ask of DynamoDB, CloudWatch, STS and IAM on the same ports"),
+        "serve the DynamoDB, CloudWatch, STS and IAM APIs beside Kinesis, Firehose and KMS"),
     KEY("client-metrics", CONFIG_U32, client_metrics, "20000",
         "series of the metrics that clients send; 0: taken, and dropped"),
     KEY("limit-write-bytes", CONFIG_BYTES, limit_write_bytes, "1MiB",

@@ -51,7 +51,7 @@ NODISCARD static enum status open_certificate(struct entrances *e, uint32_t i, s
     return net_tls_open_public(path, path, &e->tls[i], error);
 }
 
-enum status entrances_listen(struct entrances *e, struct kinesis *kinesis, struct net_tls *tls,
+enum status entrances_listen(struct entrances *e, struct gateway *gateway, struct net_tls *tls,
                              struct error *error)
 {
     enum status status = STATUS_OK;
@@ -60,7 +60,7 @@ enum status entrances_listen(struct entrances *e, struct kinesis *kinesis, struc
         status = open_certificate(e, i, error);
         if (status == STATUS_OK) {
             status =
-                kinesis_listen(kinesis, at->host, at->port, e->tls[i] != NULL ? e->tls[i] : tls,
+                gateway_listen(gateway, at->host, at->port, e->tls[i] != NULL ? e->tls[i] : tls,
                                &e->kinesis.door[i], error);
         }
     }
@@ -123,13 +123,13 @@ static void count_configured(struct counted *all, const struct doors *doors)
     }
 }
 
-void entrances_metrics(const struct entrances *e, const struct kinesis *kinesis,
+void entrances_metrics(const struct entrances *e, const struct gateway *gateway,
                        struct net_listener *listener, struct metrics *m)
 {
     struct counted all = {.native = &e->native};
     count_configured(&all, &e->kinesis);
     count_configured(&all, &e->native);
-    kinesis_each_door(kinesis, count_client, &all);
+    gateway_each_door(gateway, count_client, &all);
     if (e->native.count > 0) {
         net_listener_each(listener, count_session, &all);
     }

@@ -5,7 +5,7 @@
 
 #include "base/door.h"
 #include "base/metrics.h"
-#include "broker/gateway/kinesis/kinesis.h"
+#include "broker/gateway/gateway.h"
 
 struct server_config;
 
@@ -20,10 +20,10 @@ struct entrances {
 NODISCARD enum status entrances_read(struct entrances *entrances,
                                      const struct server_config *config, struct error *error);
 /* Opens those to the Kinesis interface. `tls` (borrowed) is for doors without a certificate. */
-NODISCARD enum status entrances_listen(struct entrances *entrances, struct kinesis *kinesis,
+NODISCARD enum status entrances_listen(struct entrances *entrances, struct gateway *gateway,
                                        struct net_tls *tls, struct error *error);
 void entrances_close(struct entrances *entrances);
 
 /* How many came by each door, and are there. */
-void entrances_metrics(const struct entrances *entrances, const struct kinesis *kinesis,
+void entrances_metrics(const struct entrances *entrances, const struct gateway *gateway,
                        struct net_listener *listener, struct metrics *m);

@@ -1,4 +1,4 @@
-/* The Kinesis interface within the broker: what it needs of the rest, and where it listens. */
+/* The AWS gateway within the broker: what it needs of the rest, and where it listens. */
 #include "base/trace.h"
 #include "broker/server/server_internal.h"
 #include "proto/net/stream.h"
@@ -82,15 +82,15 @@ static const struct token_keys *token_keys(void *context)
 size_t server_tell_calls(void *context, Weir__CallCount ***out)
 {
     struct server *s = context;
-    return s->kinesis == NULL ? 0 : kinesis_tell_calls(s->kinesis, out);
+    return s->gateway == NULL ? 0 : gateway_call_counts(s->gateway, out);
 }
 
 void server_hear_calls(void *context, uint32_t broker, uint64_t boot, Weir__CallCount *const *list,
                        size_t count)
 {
     struct server *s = context;
-    if (s->kinesis != NULL) {
-        kinesis_hear_calls(s->kinesis, broker, boot, list, count);
+    if (s->gateway != NULL) {
+        gateway_on_call_counts(s->gateway, broker, boot, list, count);
     }
 }
 
@@ -102,52 +102,53 @@ NODISCARD static enum status listen_tls(struct server *s, const char *host, stru
     enum status status = net_tls_open_public(cert, key, &s->public_tls, error);
     if (status == STATUS_OK && c->kinesis_listen_port != 0) {
         status =
-            kinesis_listen(s->kinesis, host, c->kinesis_listen_port, s->public_tls, NULL, error);
+            gateway_listen(s->gateway, host, c->kinesis_listen_port, s->public_tls, NULL, error);
     }
-    return status == STATUS_OK ? entrances_listen(&s->entrances, s->kinesis, s->public_tls, error)
+    return status == STATUS_OK ? entrances_listen(&s->entrances, s->gateway, s->public_tls, error)
                                : status;
 }
 
-static struct verify_source signatures(struct server *s)
-{
-    return (struct verify_source){.wall_ms = wall_ms,
-                                  .signing_key = signing_key,
-                                  .knows_metadata = knows_metadata,
-                                  .ask_keys = ask_keys,
-                                  .skew_ms = (uint32_t)s->config->kinesis_clock_skew_ms,
-                                  .context = s};
-}
+#define SERVICE(ID, folder, scope) extern const struct gateway_service folder##_service;
+#include "lib/aws/services.def"
+#undef SERVICE
 
-/* What is served beside Kinesis. */
-NODISCARD static enum status open_services(struct server *s)
+NODISCARD static enum status open_gateway(struct server *s, struct error *error)
 {
-    const struct services_options options = {.loop = s->loop,
-                                             .route = s->route,
-                                             .rights = s->rights,
-                                             .source = signatures(s),
-                                             .controller_session = controller_session,
-                                             .context = s};
-    s->services = services_new(&options);
-    if (s->services == NULL) {
-        return STATUS_NO_MEMORY;
-    }
-    const struct firehose_options firehose = {.loop = s->loop,
-                                              .services = s->services,
-                                              .api = s->api,
-                                              .kept = shards_kept(s->shards),
-                                              .route = s->route,
-                                              .broker = s->config->id,
-                                              .broker_session = broker_session,
-                                              .context = s};
-    s->firehose = firehose_new(&firehose);
-    const struct tables_options tables = {.loop = s->loop,
-                                          .services = s->services,
-                                          .controller_session = controller_session,
-                                          .context = s};
-    s->tables = tables_new(&tables);
-    s->monitoring = monitoring_new(s->services, s->config->client_metrics);
-    return s->firehose == NULL || s->tables == NULL || s->monitoring == NULL ? STATUS_NO_MEMORY
-                                                                             : STATUS_OK;
+    const struct server_config *c = s->config;
+    const struct gateway_options options = {
+        .services =
+            {
+#define SERVICE(ID, folder, scope) [SIGNING_##ID] = &folder##_service,
+#include "lib/aws/services.def"
+#undef SERVICE
+            },
+        .neighbours = c->neighbours,
+        .loop = s->loop,
+        .broker = c->id,
+        .api = s->api,
+        .route = s->route,
+        .rights = s->rights,
+        .kept = shards_kept(s->shards),
+        .signatures = {.wall_ms = wall_ms,
+                       .signing_key = signing_key,
+                       .knows_metadata = knows_metadata,
+                       .ask_keys = ask_keys,
+                       .skew_ms = (uint32_t)c->kinesis_clock_skew_ms,
+                       .context = s},
+        .broker_session = broker_session,
+        .controller_session = controller_session,
+        .cut_off = cut_off,
+        .token_keys = token_keys,
+        .context = s,
+        .deduplicate = c->kinesis_deduplicate,
+        .operation_limits = c->limit_operations,
+        .client_metrics = c->client_metrics,
+        .source_connections = c->source_connections,
+        .source_handshakes = c->source_handshakes,
+        .relays = &s->entrances.relays,
+        .doors = &s->entrances.kinesis,
+    };
+    return gateway_open(&options, &s->gateway, error);
 }
 
 enum status server_open_front(struct server *s, struct error *error)
@@ -161,35 +162,9 @@ enum status server_open_front(struct server *s, struct error *error)
     if (!is_tls && c->kinesis_cleartext_port == 0) {
         return STATUS_OK;
     }
-    if (c->neighbours && open_services(s) != STATUS_OK) {
-        return error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    const struct kinesis_options options = {.loop = s->loop,
-                                            .api = s->api,
-                                            .rights = s->rights,
-                                            .route = s->route,
-                                            .broker = c->id,
-                                            .kept = shards_kept(s->shards),
-                                            .broker_session = broker_session,
-                                            .cut_off = cut_off,
-                                            .controller_session = controller_session,
-                                            .wall_ms = wall_ms,
-                                            .signatures = signatures(s),
-                                            .services = s->services,
-                                            .token_keys = token_keys,
-                                            .deduplicate = c->kinesis_deduplicate,
-                                            .source_connections = c->source_connections,
-                                            .source_handshakes = c->source_handshakes,
-                                            .relays = &s->entrances.relays,
-                                            .doors = &s->entrances.kinesis,
-                                            .operation_limits = c->limit_operations,
-                                            .context = s};
-    if (!kinesis_limits_are_good(c->limit_operations, error)) {
-        return error->status;
-    }
-    s->kinesis = kinesis_new(&options);
-    if (s->kinesis == NULL) {
-        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    status = open_gateway(s, error);
+    if (status != STATUS_OK) {
+        return status;
     }
     const char *host = c->kinesis_listen_host[0] == '\0' ? c->listen_host : c->kinesis_listen_host;
     if (is_tls) {
@@ -198,7 +173,7 @@ enum status server_open_front(struct server *s, struct error *error)
     if (status == STATUS_OK && c->kinesis_cleartext_port != 0) {
         trace(TRACE_WARNING, "server", "the Kinesis interface is served in the clear on port %u",
               c->kinesis_cleartext_port);
-        status = kinesis_listen(s->kinesis, host, c->kinesis_cleartext_port, NULL, NULL, error);
+        status = gateway_listen(s->gateway, host, c->kinesis_cleartext_port, NULL, NULL, error);
     }
     return status;
 }

@@ -2,7 +2,7 @@
 
 #include "base/trace.h"
 #include "broker/controllers/controllers.h"
-#include "broker/gateway/kinesis/kinesis.h"
+#include "broker/gateway/gateway.h"
 
 enum {
     LEAVE_EVERY_MS = 10,
@@ -70,9 +70,9 @@ static void drain(struct leave *l, uint64_t now_ms)
 {
     if (l->drain_until_ms == 0) {
         l->drain_until_ms = now_ms + l->drain_ms;
-        kinesis_drain(l->kinesis);
+        gateway_drain(l->gateway);
     }
-    if (l->silent_ms == 0 && kinesis_is_drained(l->kinesis)) {
+    if (l->silent_ms == 0 && gateway_is_drained(l->gateway)) {
         l->silent_ms = now_ms;
     }
     bool is_silent = l->silent_ms != 0 && now_ms >= l->silent_ms + LEAVE_SILENT_MS;
@@ -98,7 +98,7 @@ static void leave_fired(struct net_timer *timer)
         return;
     }
     bool has_clients =
-        l->kinesis != NULL && l->drain_ms != 0 && kinesis_connections(l->kinesis) > 0;
+        l->gateway != NULL && l->drain_ms != 0 && gateway_connections(l->gateway) > 0;
     /* Leaderships may come back as long as we are there. */
     if (!has_handed_over(l, now_ms) || (has_clients && now_ms < l->notice_ms)) {
         look_again(l);
@@ -121,10 +121,10 @@ void leave_begin(struct leave *l)
     l->leading = leading;
     l->progress_ms = now_ms;
     l->until_ms = now_ms + l->handover_ms;
-    if (l->kinesis != NULL && l->drain_ms != 0 && controllers_session(l->controllers) != NULL) {
+    if (l->gateway != NULL && l->drain_ms != 0 && controllers_session(l->controllers) != NULL) {
         /* Without controllers the whole cluster ends, and nobody has anywhere to go. */
         l->notice_ms = now_ms + LEAVE_NOTICE_MS;
-        kinesis_warn(l->kinesis);
+        gateway_warn(l->gateway);
     }
     if (leading > 0) {
         trace(TRACE_INFO, "server", "hands %u leaderships over", leading);

@@ -7,7 +7,7 @@
 #include "proto/net/net.h"
 
 struct controllers;
-struct kinesis;
+struct gateway;
 struct shards;
 struct store;
 
@@ -17,7 +17,7 @@ struct leave {
     struct store *store;
     struct shards *shards;
     struct controllers *controllers;
-    struct kinesis *kinesis;        /* NULL: not served here */
+    struct gateway *gateway;        /* NULL: not served here */
     uint64_t handover_ms, drain_ms; /* as configured */
 
     struct net_timer timer;

@@ -134,8 +134,8 @@ void server_rights_changed(void *context)
 {
     struct server *s = context;
     api_rights_changed(s->api);
-    if (s->kinesis != NULL) {
-        kinesis_rights_changed(s->kinesis);
+    if (s->gateway != NULL) {
+        gateway_on_rights_changed(s->gateway);
     }
 }
 
@@ -164,7 +164,7 @@ void server_connect_parts(struct server *s)
                               .store = s->store,
                               .shards = s->shards,
                               .controllers = s->controllers,
-                              .kinesis = s->kinesis,
+                              .gateway = s->gateway,
                               .handover_ms = s->config->shutdown_handover_ms,
                               .drain_ms = s->config->shutdown_drain_ms};
     s->loads = (struct loads){

@@ -51,8 +51,10 @@ static bool is_serving(void *context, char why[PROCESS_WHY_BYTES])
 static void answer_page(void *context, const char *path, struct page *out)
 {
     const struct server *s = context;
-    if (s->monitoring != NULL && strcmp(path, "/metrics/clients") == 0) {
-        out->status = monitoring_write_page(s->monitoring, &out->body) == STATUS_OK ? 200 : 500;
+    enum status status =
+        s->gateway == NULL ? STATUS_NOT_FOUND : gateway_write_page(s->gateway, path, &out->body);
+    if (status != STATUS_NOT_FOUND) {
+        out->status = status == STATUS_OK ? 200 : 500;
         out->type = "text/plain; version=0.0.4; charset=utf-8";
     }
 }
@@ -71,12 +73,9 @@ static void write_metrics(void *context, struct metrics *m)
                                       .health = &s->health,
                                       .mend = &s->mend};
     measured_write(&measured, m);
-    if (s->kinesis != NULL) {
-        kinesis_metrics(s->kinesis, m);
-        entrances_metrics(&s->entrances, s->kinesis, s->listener, m);
-    }
-    if (s->monitoring != NULL) {
-        monitoring_metrics(s->monitoring, m);
+    if (s->gateway != NULL) {
+        gateway_write_metrics(s->gateway, m);
+        entrances_metrics(&s->entrances, s->gateway, s->listener, m);
     }
 }
 

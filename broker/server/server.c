@@ -149,8 +149,8 @@ static void route_changed(void *context)
         open_children(s);
         set_floors(s);
     }
-    if (s->kinesis != NULL) {
-        kinesis_route_changed(s->kinesis);
+    if (s->gateway != NULL) {
+        gateway_on_route_changed(s->gateway);
     }
 }
 
@@ -476,15 +476,8 @@ static void close_traffic(struct server *s)
 {
     s->closing = true;
     server_close_pages(s);
-    if (s->kinesis != NULL) {
-        kinesis_close(s->kinesis);
-    }
-    if (s->tables != NULL) {
-        tables_close(s->tables);
-    }
-    if (s->services != NULL) {
-        firehose_close(s->firehose);
-        services_close(s->services);
+    if (s->gateway != NULL) {
+        gateway_close(s->gateway);
     }
     mend_close(&s->mend);
     tips_close(s->tips);
@@ -529,11 +522,7 @@ void server_close(struct server *s)
     }
     store_close(s->store); /* ends the reads that are under way: their calls are answered here */
     net_loop_free(s->loop);
-    kinesis_free(s->kinesis);
-    tables_free(s->tables);
-    monitoring_free(s->monitoring);
-    services_free(s->services);
-    firehose_free(s->firehose);
+    gateway_free(s->gateway);
     shards_free(s->shards);
     api_free(s->api);
     tips_free(s->tips);

@@ -6,10 +6,7 @@
 
 #include "broker/api/api.h"
 #include "broker/controllers/controllers.h"
-#include "broker/gateway/cloudwatch/cloudwatch.h"
-#include "broker/gateway/dynamodb/dynamodb.h"
-#include "broker/gateway/firehose/firehose.h"
-#include "broker/gateway/kinesis/kinesis.h"
+#include "broker/gateway/gateway.h"
 #include "broker/peers/peers.h"
 #include "broker/peers/tips.h"
 #include "broker/server/counts.h"
@@ -40,14 +37,10 @@ struct server {
     struct controllers *controllers;
     struct mend mend;
     struct api *api;
-    struct rights *rights;     /* who may do what */
-    struct doubts doubts;      /* whether that still holds */
-    struct judge judge;        /* ... and what native clients may */
-    struct kinesis *kinesis;   /* NULL: not served here */
-    struct services *services; /* beside it, on the same port; or NULL */
-    struct firehose *firehose; /* these are some of them */
-    struct tables *tables;
-    struct monitoring *monitoring;
+    struct rights *rights;      /* who may do what */
+    struct doubts doubts;       /* whether that still holds */
+    struct judge judge;         /* ... and what native clients may */
+    struct gateway *gateway;    /* NULL: not served here */
     struct net_tls *public_tls; /* its certificate */
     struct entrances entrances; /* besides, with names */
     struct net_listener *listener;

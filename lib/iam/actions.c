@@ -8,6 +8,7 @@ static const struct service {
 } services[] = {
 #define SERVICE(name, ...) {name, {__VA_ARGS__}},
 #include "lib/iam/actions.def"
+#include "service_actions.def"
 #undef SERVICE
 };
 
@@ -57,4 +58,14 @@ int actions_about(const struct template *pattern)
         about = has_star(pattern) ? ACTIONS_NONE : ACTIONS_TYPO;
     }
     return about;
+}
+
+const char *iam_action_name(const char *prefix, uint32_t index)
+{
+    for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++) {
+        if (strcmp(prefix, services[i].name) == 0) {
+            return index < ACTIONS_OF_A_SERVICE ? services[i].actions[index] : NULL;
+        }
+    }
+    return NULL;
 }

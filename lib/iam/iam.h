@@ -138,3 +138,6 @@ struct iam_decision iam_decide(const struct iam_policies *policies,
 /* "explicit identity", "no boundary", "resource": IAM_WHY_BYTES at most, with the zero. */
 enum { IAM_WHY_BYTES = 32 };
 void iam_why_text(const struct iam_decision *decision, char out[IAM_WHY_BYTES]);
+
+/* The known actions of a service ("sts:") without that prefix, numbered from 0; NULL after the last. */
+const char *iam_action_name(const char *prefix, uint32_t index);

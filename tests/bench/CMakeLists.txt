@@ -19,6 +19,7 @@ target_link_libraries(weir_bench_sql PRIVATE analytics_task warnings)
 add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c
     ${CMAKE_SOURCE_DIR}/tests/support/store_fixture.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/api/fake_net.c
+    ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/fake_server.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/kinesis/front.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/shard/world.c)
 target_include_directories(weir_bench_paths PRIVATE ${CMAKE_SOURCE_DIR})

@@ -7,6 +7,7 @@
 #include "broker/gateway/cloudwatch/series.h"
 #include "lib/aws/cbor.h"
 #include "lib/aws/json.h"
+#include "lib/aws/xml.h"
 
 enum {
     DATA_MAX = 1000, /* of a call */
@@ -16,9 +17,10 @@ enum {
     INFLATED_FACTOR = 64,
 };
 
+enum { PUT_METRIC_DATA }; /* the only operation */
+
 struct monitoring {
-    struct service service;
-    struct services *services;
+    struct gateway *gateway;
     struct all_series *series;
 };
 
@@ -120,7 +122,7 @@ static const char *take(struct monitoring *m, struct arena *arena, const struct 
 {
     const struct value *items = value_get(in, "MetricData");
     struct bytes name_space = value_bytes(in, "Namespace");
-    uint64_t now_ms = services_wall_ms(m->services);
+    uint64_t now_ms = gateway_wall_ms(m->gateway);
     if (name_space.size == 0) {
         return "The parameter Namespace is required.";
     }
@@ -167,7 +169,7 @@ static enum status inflate_body(struct bytes body, struct arena *arena, struct b
     return code == Z_STREAM_END ? STATUS_OK : STATUS_INVALID;
 }
 
-static enum status decode(struct service_request *r, struct bytes body, const struct value **out)
+static enum status decode(struct gateway_request *r, struct bytes body, const struct value **out)
 {
     struct api_error error;
     struct form form;
@@ -182,40 +184,42 @@ static enum status decode(struct service_request *r, struct bytes body, const st
 }
 
 /* The last part of the path, the target, or the form's Action. */
-static bool is_put(struct service_request *r, struct bytes body)
+static bool is_put(struct gateway_request *r, struct bytes body)
 {
     static const char action[] = "Action=PutMetricData";
-    static const char path[] = "/operation/PutMetricData";
-    struct bytes asked = r->http->path;
-    if (r->protocol == AWS_CBOR) {
-        return asked.size >= sizeof(path) - 1 &&
-               memcmp(asked.data + asked.size - (sizeof(path) - 1), path, sizeof(path) - 1) == 0;
-    }
     return r->protocol == AWS_QUERY
                ? memmem(body.data, body.size, action, sizeof(action) - 1) != NULL
-               : bytes_equal(service_target(r), bytes_of_string("PutMetricData"));
+               : bytes_equal(gateway_target(r), bytes_of_string("PutMetricData"));
 }
 
-static void answer(struct service_request *r)
+/* The operation has no output. */
+static void answer(struct gateway_request *r)
 {
     struct buf body = {0};
-    const char *text = r->protocol == AWS_QUERY
-                           ? "<PutMetricDataResponse xmlns=\"http://monitoring."
-                             "amazonaws.com/doc/2010-08-01/\"/>\n"
-                       : r->protocol == AWS_CBOR ? "\xa0"
-                                                 : "{}";
-    if (buf_append(&body, text, strlen(text)) != STATUS_OK) {
-        service_refuse_status(r, STATUS_NO_MEMORY);
+    enum status status = STATUS_OK;
+    if (r->protocol == AWS_QUERY) {
+        struct xml xml = xml_writer(&body);
+        xml_response_begin(&xml, "PutMetricData",
+                           "http://monitoring.amazonaws.com/doc/2010-08-01/");
+        xml_response_end(&xml, r->id);
+        status = xml_finish(&xml);
     } else {
-        service_answer(r, 200, &body);
+        const char *empty = r->protocol == AWS_CBOR ? "\xa0" : "{}";
+        status = buf_append(&body, empty, strlen(empty));
+    }
+    if (status != STATUS_OK) {
+        buf_release(&body);
+        gateway_reject_status(r, status, NULL);
+    } else {
+        gateway_respond(r, 200, &body);
     }
 }
 
-static void requested(struct service_request *r, void *context)
+static void on_request(struct gateway_request *r)
 {
-    struct monitoring *m = context;
+    struct monitoring *m = r->service_state;
     struct bytes body = r->http->body;
-    struct bytes encoding = service_header(r, "content-encoding");
+    struct bytes encoding = gateway_header(r, "content-encoding");
     const struct value *in = NULL;
     enum status status = STATUS_OK;
     if (bytes_equal(encoding, bytes_of_string("gzip"))) {
@@ -224,24 +228,25 @@ static void requested(struct service_request *r, void *context)
         status = STATUS_INVALID;
     }
     if (status == STATUS_OK && !is_put(r, body)) {
-        service_refuse(
+        gateway_reject_code(
             r, 400, r->protocol == AWS_QUERY ? "InvalidAction" : "UnknownOperationException",
             "Of CloudWatch this cluster takes PutMetricData only: its own metrics are on "
             "the pages that Prometheus reads.");
         return;
     }
-    if (status == STATUS_OK && !service_allows(r, "cloudwatch:PutMetricData", "*")) {
+    r->operation = status == STATUS_OK ? PUT_METRIC_DATA : r->operation; /* if it was compressed */
+    if (status == STATUS_OK && !gateway_allows(r, "cloudwatch:PutMetricData", "*")) {
         return;
     }
     status = status == STATUS_OK ? decode(r, body, &in) : status;
     const char *wrong = status == STATUS_OK ? take(m, &r->arena, in) : "The body cannot be read.";
     if (status == STATUS_NO_MEMORY || r->arena.failed) {
-        service_refuse_status(r, STATUS_NO_MEMORY);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     } else if (wrong != NULL) {
-        service_refuse(r, 400,
-                       r->protocol == AWS_QUERY ? "InvalidParameterValue"
-                                                : "InvalidParameterValueException",
-                       "%s", wrong);
+        gateway_reject_code(r, 400,
+                            r->protocol == AWS_QUERY ? "InvalidParameterValue"
+                                                     : "InvalidParameterValueException",
+                            "%s", wrong);
     } else {
         answer(r);
     }
@@ -249,41 +254,41 @@ static void requested(struct service_request *r, void *context)
 
 /* ---- life ---- */
 
-struct monitoring *monitoring_new(struct services *services, uint32_t series_max)
+static const char *operation_name(uint32_t operation)
+{
+    return operation == PUT_METRIC_DATA ? "PutMetricData" : NULL;
+}
+
+static enum status monitoring_open(struct gateway *gateway, void **out_state, struct error *error)
 {
     struct monitoring *m = calloc(1, sizeof(*m));
-    if (m == NULL || (m->series = series_new(series_max)) == NULL) {
+    if (m == NULL || (m->series = series_new(gateway_options(gateway)->client_metrics)) == NULL) {
         free(m);
-        return NULL;
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    m->services = services;
-    m->service = (struct service){.name = signing_services[SIGNING_CLOUDWATCH],
-                                  .requested = requested,
-                                  .context = m,
-                                  .shape_prefix = "com.amazonaws.cloudwatch.v2010_08_01#",
-                                  .any_path = true,
-                                  .any_encoding = true};
-    services_register(services, &m->service);
-    return m;
+    m->gateway = gateway;
+    *out_state = m;
+    return STATUS_OK;
 }
 
-void monitoring_free(struct monitoring *m)
+static void monitoring_free(void *state)
 {
-    if (m != NULL) {
-        series_free(m->series);
-        free(m);
-    }
+    struct monitoring *m = state;
+    series_free(m->series);
+    free(m);
 }
 
-enum status monitoring_write_page(struct monitoring *m, struct buf *out)
+static enum status write_page(void *state, struct buf *out)
 {
-    uint64_t now_ms = services_wall_ms(m->services);
+    struct monitoring *m = state;
+    uint64_t now_ms = gateway_wall_ms(m->gateway);
     series_tidy(m->series, now_ms);
     return series_write(m->series, now_ms, out);
 }
 
-void monitoring_metrics(const struct monitoring *monitoring, struct metrics *m)
+static void write_metrics(void *state, struct metrics *m)
 {
+    const struct monitoring *monitoring = state;
     metrics_one(m, "weir_client_metrics", METRIC_GAUGE,
                 "Series of metrics that clients sent, on the page /metrics/clients.",
                 series_count(monitoring->series));
@@ -291,3 +296,18 @@ void monitoring_metrics(const struct monitoring *monitoring, struct metrics *m)
                 "Data of clients' metrics beyond client-metrics.",
                 (double)series_dropped(monitoring->series));
 }
+
+const struct gateway_service cloudwatch_service = {
+    .name = "cloudwatch",
+    .operation_name = operation_name,
+    .on_request = on_request,
+    .error_prefix = "com.amazonaws.cloudwatch.v2010_08_01#",
+    .any_path = true,
+    .any_encoding = true,
+    .is_neighbour = true,
+    .open = monitoring_open,
+    .free = monitoring_free,
+    .write_metrics = write_metrics,
+    .page = "/metrics/clients",
+    .write_page = write_page,
+};

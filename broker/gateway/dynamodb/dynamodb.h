@@ -12,21 +12,6 @@
  * One home thread, that of the loop. */
 #pragma once
 
-#include "broker/gateway/services.h"
+#include "broker/gateway/service.h"
 
-struct tables;
-
-struct tables_options {
-    struct net_loop *loop;
-    struct services *services;
-    struct session *(*controller_session)(void *context); /* as struct services_options has it */
-    void *context;
-};
-
-/* Registers the service "dynamodb". NULL when out of memory. */
-struct tables *tables_new(const struct tables_options *options);
-
-/* Answers whoever waits. */
-void tables_close(struct tables *tables);
-/* After the loop's sessions are closed. NULL is fine. */
-void tables_free(struct tables *tables);
+extern const struct gateway_service dynamodb_service;

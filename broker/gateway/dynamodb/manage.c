@@ -39,7 +39,7 @@ static struct managing *managing_new(struct call *c, Weir__TableControl__Action 
     return m;
 }
 
-static void changed(struct service_request *request, enum status status, const char *text,
+static void changed(struct gateway_request *request, enum status status, const char *text,
                     struct bytes body)
 {
     struct call *c = request->state;
@@ -61,7 +61,7 @@ static void changed(struct service_request *request, enum status status, const c
 }
 
 /* For what is answered by an empty object. */
-static void done(struct service_request *request, enum status status, const char *text,
+static void done(struct gateway_request *request, enum status status, const char *text,
                  struct bytes body)
 {
     struct call *c = request->state;
@@ -233,7 +233,7 @@ void run_create_table(struct call *c)
     char id[REQUEST_ID_BYTES];
     request_id_make(id);
     m->table.id = call_text(c, bytes_of_string(id));
-    service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
+    gateway_ask_controller(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
 }
 
 /* The first change of an index, if there is any. */
@@ -260,7 +260,7 @@ void run_update_table(struct call *c)
     if (m != NULL && read_table(c, c->in, "TableName", &m->table.name) && !has_refused_members(c) &&
         read_index_update(c, m)) {
         read_settings(c, m);
-        service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
+        gateway_ask_controller(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
     }
 }
 
@@ -269,7 +269,7 @@ void run_delete_table(struct call *c)
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__DELETE);
     if (m != NULL && read_table(c, c->in, "TableName", &m->table.name)) {
         m->status = "DELETING";
-        service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
+        gateway_ask_controller(c->r, RPC_TABLE_CONTROL, &m->message.base, changed);
     }
 }
 
@@ -278,7 +278,7 @@ void run_tag_resource(struct call *c)
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__TAG);
     if (m != NULL && read_table(c, c->in, "ResourceArn", &m->table.name) &&
         read_tags(c, &m->table)) {
-        service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, done);
+        gateway_ask_controller(c->r, RPC_TABLE_CONTROL, &m->message.base, done);
     }
 }
 
@@ -287,7 +287,7 @@ void run_untag_resource(struct call *c)
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__UNTAG);
     if (m != NULL && read_table(c, c->in, "ResourceArn", &m->table.name) &&
         read_texts(c, value_get(c->in, "TagKeys"), &m->message.names, &m->message.n_names)) {
-        service_ask(c->r, RPC_TABLE_CONTROL, &m->message.base, done);
+        gateway_ask_controller(c->r, RPC_TABLE_CONTROL, &m->message.base, done);
     }
 }
 
@@ -308,7 +308,7 @@ static Weir__TableItems *unpack(struct call *c, enum status status, const char *
     return items;
 }
 
-static void described(struct service_request *request, enum status status, const char *text,
+static void described(struct gateway_request *request, enum status status, const char *text,
                       struct bytes body)
 {
     struct call *c = request->state;
@@ -344,7 +344,7 @@ static void describe(struct call *c, const char *member)
 {
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__NONE);
     if (m != NULL && read_table(c, c->in, member, &m->read.describe)) {
-        service_ask(c->r, RPC_TABLE_READ, &m->read.base, described);
+        gateway_ask_controller(c->r, RPC_TABLE_READ, &m->read.base, described);
     }
 }
 
@@ -363,7 +363,7 @@ void run_list_tags_of_resource(struct call *c)
     describe(c, "ResourceArn");
 }
 
-static void listed(struct service_request *request, enum status status, const char *text,
+static void listed(struct gateway_request *request, enum status status, const char *text,
                    struct bytes body)
 {
     struct call *c = request->state;
@@ -387,9 +387,9 @@ static void listed(struct service_request *request, enum status status, const ch
 void run_list_tables(struct call *c)
 {
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__NONE);
-    if (m != NULL && service_allows(c->r, c->action, "*") &&
+    if (m != NULL && gateway_allows(c->r, c->action, "*") &&
         read_text(c, c->in, "ExclusiveStartTableName", &m->read.list_after)) {
         m->read.list = (uint32_t)value_int(c->in, "Limit", NAMES_MAX);
-        service_ask(c->r, RPC_TABLE_READ, &m->read.base, listed);
+        gateway_ask_controller(c->r, RPC_TABLE_READ, &m->read.base, listed);
     }
 }

@@ -1,6 +1,7 @@
 /* A call on its way. Private to broker/gateway/dynamodb. */
 #pragma once
 
+#include "broker/gateway/controller_call.h"
 #include "broker/gateway/dynamodb/dynamodb.h"
 #include "lib/aws/api.h"
 #include "lib/dynamodb/change.h"
@@ -13,12 +14,16 @@
     "The table is written to more often than it may be (table-writes, tables-writes): tables of " \
     "this cluster are for leases, not for data"
 
+enum { WRITES_MAX = 512 }; /* of one call to the controllers */
+
 struct tables {
-    struct tables_options options;
-    struct service service;
+    struct gateway *gateway;
     struct list waiting, flying; /* pending_write.node */
     uint32_t waiting_count;
-    struct session_request call;
+    /* The call that carries `flying`. */
+    struct controller_call call;
+    Weir__TableWrites message;
+    Weir__TableRequest *requests[WRITES_MAX];
     uint64_t next_call_ms; /* no call begins before */
     struct net_timer again;
     bool in_flight, closing;
@@ -27,7 +32,7 @@ struct tables {
 /* In the arena of its request. Whoever fails has answered: functions that return a bool say whether
  * to go on. */
 struct call {
-    struct service_request *r;
+    struct gateway_request *r;
     struct tables *tables;
     const struct operation *operation;
     const char *action;     /* that needs a right: the operation's, in a transaction each part's */

@@ -121,7 +121,7 @@ static void finish(struct call *c, bool good, struct json *json)
     }
 }
 
-static void got_one(struct service_request *request, enum status status, const char *text,
+static void got_one(struct gateway_request *request, enum status status, const char *text,
                     struct bytes body)
 {
     struct call *c = request->state;
@@ -138,13 +138,13 @@ void run_get_item(struct call *c)
 {
     struct reading *r = reading_new(c, 1);
     if (r != NULL && read_get(c, c->in, r)) {
-        service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_one);
+        gateway_ask_controller(c->r, RPC_TABLE_READ, &r->message.base, got_one);
     }
 }
 
 /* ---- transactions of gets: consistent, as all reads here are ---- */
 
-static void got_each(struct service_request *request, enum status status, const char *text,
+static void got_each(struct gateway_request *request, enum status status, const char *text,
                      struct bytes body)
 {
     struct call *c = request->state;
@@ -177,12 +177,12 @@ void run_transact_get_items(struct call *c)
             return;
         }
     }
-    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_each);
+    gateway_ask_controller(c->r, RPC_TABLE_READ, &r->message.base, got_each);
 }
 
 /* ---- batches ---- */
 
-static void got_batch(struct service_request *request, enum status status, const char *text,
+static void got_batch(struct gateway_request *request, enum status status, const char *text,
                       struct bytes body)
 {
     struct call *c = request->state;
@@ -219,7 +219,7 @@ static bool read_keys(struct call *c, const struct value *table, struct reading 
     struct attribute key;
     ProtobufCBinaryData paths = {0};
     char *name = call_text(c, table->name);
-    if (!service_allows(c->r, c->action, table_arn(c, name)) ||
+    if (!gateway_allows(c->r, c->action, table_arn(c, name)) ||
         !read_placeholders(c, table, &all) || !read_paths(c, table, &all, &paths) ||
         !check_placeholders(c, &all)) {
         return false;
@@ -250,7 +250,7 @@ void run_batch_get_item(struct call *c)
             return;
         }
     }
-    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_batch);
+    gateway_ask_controller(c->r, RPC_TABLE_READ, &r->message.base, got_batch);
 }
 
 /* ---- ranges ---- */
@@ -284,7 +284,7 @@ static bool tell_range(struct call *c, const Weir__TableItems *items, struct ran
     return true;
 }
 
-static void got_range(struct service_request *request, enum status status, const char *text,
+static void got_range(struct gateway_request *request, enum status status, const char *text,
                       struct bytes body)
 {
     struct call *c = request->state;
@@ -380,7 +380,7 @@ void run_scan(struct call *c)
             "TotalSegments");
         return;
     }
-    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_range);
+    gateway_ask_controller(c->r, RPC_TABLE_READ, &r->message.base, got_range);
 }
 
 static bool read_key_condition(struct call *c, struct placeholders *all, struct reading *r)
@@ -422,5 +422,5 @@ void run_query(struct call *c)
         return;
     }
     r->range.backwards = !value_bool(c->in, "ScanIndexForward", true);
-    service_ask(c->r, RPC_TABLE_READ, &r->message.base, got_range);
+    gateway_ask_controller(c->r, RPC_TABLE_READ, &r->message.base, got_range);
 }

@@ -19,7 +19,7 @@ void table_call_refuse(struct call *c, const char *code, const char *format, ...
     va_start(arguments, format);
     struct bytes text = arena_format_list(&c->r->arena, format, arguments);
     va_end(arguments);
-    service_refuse(c->r, 400, code, "%.*s", PRINT_BYTES(text));
+    gateway_reject_code(c->r, 400, code, "%.*s", PRINT_BYTES(text));
 }
 
 #define VALIDATION "com.amazon.coral.validate#ValidationException"
@@ -37,11 +37,11 @@ void call_fail(struct call *c, enum status status, const char *text)
                        : status == STATUS_TOO_LARGE  ? VALIDATION
                                                      : NULL;
     if (code != NULL) {
-        service_refuse(c->r, 400, code, "%.*s", PRINT_BYTES(why));
+        gateway_reject_code(c->r, 400, code, "%.*s", PRINT_BYTES(why));
     } else if (status == STATUS_UNSUPPORTED) {
-        service_refuse(c->r, 503, "ServiceUnavailable", "%.*s", PRINT_BYTES(why));
+        gateway_reject_code(c->r, 503, "ServiceUnavailable", "%.*s", PRINT_BYTES(why));
     } else {
-        service_refuse(c->r, 500, "InternalServerError", "%.*s", PRINT_BYTES(why));
+        gateway_reject_code(c->r, 500, "InternalServerError", "%.*s", PRINT_BYTES(why));
     }
 }
 
@@ -65,7 +65,7 @@ void table_call_answer(struct call *c, struct json *json)
         call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
         return;
     }
-    service_answer(c->r, 200, &json->out);
+    gateway_respond(c->r, 200, &json->out);
 }
 
 /* ---- members ---- */
@@ -122,7 +122,7 @@ bool read_item(struct call *c, const struct value *in, const char *name, struct 
 bool read_table(struct call *c, const struct value *in, const char *member, char **out)
 {
     *out = call_text(c, table_name_of(value_bytes(in, member)));
-    return service_allows(c->r, c->action, table_arn(c, *out));
+    return gateway_allows(c->r, c->action, table_arn(c, *out));
 }
 
 /* ---- bytes ---- */
@@ -219,22 +219,25 @@ bool read_expression(struct call *c, const struct value *in, const char *name,
 
 /* ---- life ---- */
 
-static void requested(struct service_request *r, void *context)
+static const char *operation_name(uint32_t operation)
+{
+    return operation < sizeof(operations) / sizeof(*operations) ? operations[operation].name : NULL;
+}
+
+static void on_request(struct gateway_request *r)
 {
     struct api_error error;
-    struct bytes name = service_target(r);
+    struct bytes name = gateway_target(r);
     struct call *c = arena_take(&r->arena, sizeof(*c));
     if (c == NULL) {
-        service_refuse_status(r, STATUS_NO_MEMORY);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
-    *c = (struct call){.r = r, .tables = context};
+    *c = (struct call){.r = r, .tables = r->service_state};
     r->state = c;
-    for (size_t i = 0; i < sizeof(operations) / sizeof(*operations); i++) {
-        if (bytes_equal(name, bytes_of_string(operations[i].name))) {
-            c->operation = &operations[i];
-            c->action = operations[i].action;
-        }
+    if (r->operation != GATEWAY_NO_OPERATION) {
+        c->operation = &operations[r->operation];
+        c->action = c->operation->action;
     }
     if (c->operation == NULL) {
         table_call_refuse(
@@ -250,30 +253,32 @@ static void requested(struct service_request *r, void *context)
     }
 }
 
-struct tables *tables_new(const struct tables_options *options)
+static enum status tables_open(struct gateway *gateway, void **out_state, struct error *error)
 {
     struct tables *t = calloc(1, sizeof(*t));
     if (t == NULL) {
-        return NULL;
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    t->options = *options;
-    t->service = (struct service){.name = signing_services[SIGNING_DYNAMODB],
-                                  .requested = requested,
-                                  .context = t,
-                                  .shape_prefix = "com.amazonaws.dynamodb.v20120810#",
-                                  .has_checksum = true};
+    t->gateway = gateway;
     list_init(&t->waiting);
     list_init(&t->flying);
-    services_register(options->services, &t->service);
-    return t;
+    *out_state = t;
+    return STATUS_OK;
 }
 
-void tables_close(struct tables *t)
+static void on_close(void *state)
 {
-    writer_close(t);
+    writer_close(state);
 }
 
-void tables_free(struct tables *t)
-{
-    free(t);
-}
+const struct gateway_service dynamodb_service = {
+    .name = "dynamodb",
+    .operation_name = operation_name,
+    .on_request = on_request,
+    .error_prefix = "com.amazonaws.dynamodb.v20120810#",
+    .has_checksum = true,
+    .is_neighbour = true,
+    .open = tables_open,
+    .on_close = on_close,
+    .free = free,
+};

@@ -110,7 +110,7 @@ static void refuse_transaction(struct call *c, const Weir__TableAnswer *answer)
         json_release(&json);
         call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
     } else {
-        service_answer(c->r, 400, &json.out);
+        gateway_respond(c->r, 400, &json.out);
     }
 }
 
@@ -247,7 +247,7 @@ void run_batch_write_item(struct call *c)
     VALUE_FOR_EACH(table, tables)
     {
         char *name = call_text(c, table->name);
-        if (!service_allows(c->r, c->action, table_arn(c, name))) {
+        if (!gateway_allows(c->r, c->action, table_arn(c, name))) {
             return;
         }
         VALUE_FOR_EACH(request, table)

@@ -79,7 +79,7 @@ static void refuse_condition(struct call *c, const Weir__TableOutcome *outcome)
         json_release(&json);
         call_fail(c, STATUS_NO_MEMORY, "The broker is out of memory.");
     } else {
-        service_answer(c->r, 400, &json.out);
+        gateway_respond(c->r, 400, &json.out);
     }
 }
 

@@ -9,11 +9,8 @@
 #include "broker/gateway/dynamodb/private.h"
 
 enum {
-    WRITES_MAX = 512, /* of one call … */
     CALL_BYTES_MAX = 900 * 1024,
     WAITING_MAX = 16384,
-    CALL_MS = 2500,
-    AGAIN_MS = 50,
     CALL_EVERY_MS = 5,
 };
 
@@ -41,8 +38,8 @@ static void feed(struct sha256 *digest, struct bytes bytes)
  * that may be somebody else's, too, so it counts for less. */
 static void sign(struct pending_write *p, struct bytes token)
 {
-    const struct service_request *r = p->c->r;
-    struct bytes id = token.size > 0 ? token : service_invocation(r).id;
+    const struct gateway_request *r = p->c->r;
+    struct bytes id = token.size > 0 ? token : gateway_invocation(r).id;
     struct sha256 digest = sha256_begin();
     feed(&digest, bytes_of_string(r->caller.access_key));
     feed(&digest, bytes_of_string(p->c->operation->name));
@@ -58,13 +55,13 @@ static void sign(struct pending_write *p, struct bytes token)
 static void answer(struct pending_write *p, enum status status, const char *text,
                    const Weir__TableAnswer *with)
 {
-    struct service_request *r = p->c->r;
+    struct gateway_request *r = p->c->r;
     list_remove(&p->node);
     if (status != STATUS_OK) {
         p->c->why = bytes_of_string(call_text(p->c, bytes_of_string(text)));
     }
     p->done(p->c, status, with);
-    service_release(r);
+    gateway_release(r);
 }
 
 static void answer_all(struct list *writes, enum status status, const char *text)
@@ -89,27 +86,21 @@ static void take_answers(struct list *flown, struct bytes body)
 
 /* ---- calls ---- */
 
-static bool may_retry(enum status status)
-{
-    return status == STATUS_NOT_ACTIVE || status == STATUS_UNAVAILABLE || status == STATUS_BUSY ||
-           status == STATUS_TIMEOUT || status == STATUS_CLOSING || status == STATUS_UNCERTAIN ||
-           status == STATUS_NO_QUORUM;
-}
-
 static void waited(struct net_timer *timer)
 {
     flush(CONTAINER_OF(timer, struct tables, again));
 }
 
-/* They go before what has come since, in their order; whose time is over is told so. */
+/* After a call that reached no controller before the deadline of its oldest write. The writes whose
+ * time is over are rejected; the others go before those that came since, in their order. */
 static void put_back(struct tables *t, struct list *flown)
 {
-    uint64_t now_ms = net_now_ms(t->options.loop);
+    uint64_t next_ms = gateway_now_ms(t->gateway) + CONTROLLER_RETRY_MS;
     struct list later;
     list_move(&later, &t->waiting);
     while (!list_empty(flown)) {
         struct pending_write *p = CONTAINER_OF(flown->next, struct pending_write, node);
-        if (now_ms + AGAIN_MS >= p->c->r->deadline_ms) {
+        if (next_ms >= p->c->r->deadline_ms) {
             answer(p, STATUS_UNAVAILABLE, "The controllers cannot be reached: try again.", NULL);
         } else {
             list_push(&t->waiting, list_pop(flown));
@@ -119,28 +110,31 @@ static void put_back(struct tables *t, struct list *flown)
     while (!list_empty(&later)) {
         list_push(&t->waiting, list_pop(&later));
     }
-    if (t->closing ||
-        net_timer_start(t->options.loop, &t->again, now_ms + AGAIN_MS, waited) != STATUS_OK) {
+    if (t->closing || net_timer_start(gateway_options(t->gateway)->loop, &t->again, next_ms,
+                                      waited) != STATUS_OK) {
         answer_all(&t->waiting, STATUS_UNAVAILABLE, "The broker is closing: try again.");
+        t->waiting_count = 0;
     }
 }
 
-static void called(struct session_request *request, const struct session_reply *reply)
+static void on_writes_reply(struct controller_call *call, enum status status, const char *text,
+                            struct bytes body)
 {
-    struct tables *t = CONTAINER_OF(request, struct tables, call);
+    struct tables *t = CONTAINER_OF(call, struct tables, call);
     struct list flown;
     t->in_flight = false;
     list_move(&flown, &t->flying);
-    if (reply->status == STATUS_OK) {
-        take_answers(&flown, reply->body);
-    } else if (may_retry(reply->status)) {
+    if (status == STATUS_OK) {
+        take_answers(&flown, body);
+    } else if (status == STATUS_UNAVAILABLE) {
         put_back(t, &flown);
         return;
     } else {
-        answer_all(&flown, reply->status, reply->error.text);
+        answer_all(&flown, status, text);
     }
-    if (t->in_flight || t->closing || net_now_ms(t->options.loop) >= t->next_call_ms ||
-        net_timer_start(t->options.loop, &t->again, t->next_call_ms, waited) != STATUS_OK) {
+    if (t->in_flight || t->closing || gateway_now_ms(t->gateway) >= t->next_call_ms ||
+        net_timer_start(gateway_options(t->gateway)->loop, &t->again, t->next_call_ms, waited) !=
+            STATUS_OK) {
         flush(t);
     }
 }
@@ -166,24 +160,15 @@ static void flush(struct tables *t)
     if (t->in_flight || t->closing || list_empty(&t->waiting)) {
         return;
     }
-    Weir__TableRequest *requests[WRITES_MAX];
-    Weir__TableWrites writes = WEIR__TABLE_WRITES__INIT;
-    struct session *session = t->options.controller_session(t->options.context);
-    enum status status = STATUS_UNAVAILABLE;
-    writes.requests = requests;
-    writes.n_requests = gather(t, requests);
-    t->next_call_ms = writes.n_requests > 1 ? net_now_ms(t->options.loop) + CALL_EVERY_MS : 0;
-    if (session != NULL) {
-        status =
-            session_call(session, RPC_TABLE_WRITES, (struct session_payload){.body = &writes.base},
-                         CALL_MS, &t->call, called);
-    }
-    t->in_flight = status == STATUS_OK;
-    if (status != STATUS_OK) {
-        struct list flown;
-        list_move(&flown, &t->flying);
-        put_back(t, &flown);
-    }
+    weir__table_writes__init(&t->message);
+    t->message.requests = t->requests;
+    t->message.n_requests = gather(t, t->requests);
+    t->next_call_ms = t->message.n_requests > 1 ? gateway_now_ms(t->gateway) + CALL_EVERY_MS : 0;
+    t->call = (struct controller_call){
+        .method = RPC_TABLE_WRITES, .message = &t->message.base, .done = on_writes_reply};
+    t->in_flight = true;
+    const struct pending_write *oldest = CONTAINER_OF(t->flying.next, struct pending_write, node);
+    gateway_call_controller_until(t->gateway, &t->call, oldest->c->r->deadline_ms);
 }
 
 void writer_submit(struct call *c, Weir__TableWrite **writes, size_t count, bool all_or_nothing,
@@ -210,7 +195,7 @@ void writer_submit(struct call *c, Weir__TableWrite **writes, size_t count, bool
     } else if (t->closing || t->waiting_count >= WAITING_MAX) {
         call_fail(c, STATUS_UNAVAILABLE, "Too many writes wait at this broker: try again.");
     } else {
-        service_hold(c->r);
+        gateway_hold(c->r);
         list_push(&t->waiting, &p->node);
         t->waiting_count++;
         if (!net_timer_is_set(&t->again)) {
@@ -222,6 +207,6 @@ void writer_submit(struct call *c, Weir__TableWrite **writes, size_t count, bool
 void writer_close(struct tables *t)
 {
     t->closing = true;
-    net_timer_stop(t->options.loop, &t->again);
+    net_timer_stop(gateway_options(t->gateway)->loop, &t->again);
     answer_all(&t->waiting, STATUS_UNAVAILABLE, "The broker is closing: try again.");
 }

@@ -174,12 +174,12 @@ static void define(struct call *call)
     json_release(&json);
 }
 
-static void stream_created(struct service_request *r, enum status status, const char *text,
+static void stream_created(struct gateway_request *r, enum status status, const char *text,
                            struct bytes body)
 {
     struct call *call = r->state;
     const struct route_stream *there =
-        route_stream_by_name(call->f->options.route, call->spec.source);
+        route_stream_by_name(call->r->options->route, call->spec.source);
     bool ours = firehose_owns(there) && there->state != WEIR__STREAM_STATE__STREAM_DELETING;
     (void)body;
     if (status == STATUS_OK || (status == STATUS_EXISTS && ours)) { /* of a call that was cut off */
@@ -202,15 +202,15 @@ static void create_source(struct call *call)
 {
     Weir__CreateStream *message = arena_take(&call->r->arena, sizeof(*message));
     if (message == NULL) {
-        service_refuse_status(call->r, STATUS_NO_MEMORY);
+        gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
         return;
     }
     weir__create_stream__init(message);
     message->name = call->spec.source;
     message->shards = 1;
     message->for_firehose = true;
-    message->request = call_request_id(call);
-    service_ask(call->r, RPC_CREATE_STREAM, &message->base, stream_created);
+    message->request = gateway_retry_id(call->r);
+    gateway_ask_controller(call->r, RPC_CREATE_STREAM, &message->base, stream_created);
 }
 
 /* All that it names is there. */
@@ -233,7 +233,7 @@ static void configure(struct call *call)
 {
     struct error error = {0};
     if (call->is_update && !call_is_direct(call) &&
-        !service_allows_reading(call->r, call->spec.source)) {
+        !gateway_allows_reading(call->r, call->spec.source)) {
         return;
     }
     call->config.spec = &call->spec;
@@ -242,7 +242,7 @@ static void configure(struct call *call)
     if (config_read(call->kind, call->merged, &call->config, &error) != STATUS_OK) {
         call_refuse(call, INVALID_ARGUMENT, "%s", error.text);
     } else if (call->kind != DESTINATION_REDSHIFT || /* its COPY has the keys of that target */
-               service_allows_passing(call->r, call->spec.backup, "firehose.amazonaws.com")) {
+               gateway_allows_passing(call->r, call->spec.backup, "firehose.amazonaws.com")) {
         firehose_prepare(call, prepared);
     }
 }
@@ -272,13 +272,14 @@ static bool take_source(struct call *call)
     (void)snprintf(call->spec.source, sizeof(call->spec.source), "%.*s",
                    (int)(name.size > 128 ? 128 : name.size), (const char *)name.data);
     call->spec.from = SPEC_AT_TIMESTAMP;
-    call->spec.from_ms = services_wall_ms(call->f->options.services);
-    if (!service_allows_reading(call->r, call->spec.source)) { /* it goes where the caller says */
+    call->spec.from_ms = gateway_wall_ms(call->r->gateway);
+    if (!gateway_allows_reading(call->r, call->spec.source)) { /* it goes where the caller says */
         return false;
     }
-    if (name.size == 0 || route_stream_by_name(call->f->options.route, call->spec.source) == NULL) {
+    if (name.size == 0 ||
+        route_stream_by_name(call->r->options->route, call->spec.source) == NULL) {
         call_refuse(call, "ResourceNotFoundException", "Stream %s under account %s not found.",
-                    call->spec.source, services_account(call->f->options.services));
+                    call->spec.source, gateway_account(call->r->gateway));
         return false;
     }
     return true;
@@ -399,7 +400,7 @@ void firehose_update(struct call *call)
 
 /* ---- delete ---- */
 
-static void stream_deleted(struct service_request *r, enum status status, const char *text,
+static void stream_deleted(struct gateway_request *r, enum status status, const char *text,
                            struct bytes body)
 {
     struct call *call = r->state;
@@ -414,23 +415,23 @@ static void stream_deleted(struct service_request *r, enum status status, const 
 static void delete_stream(struct call *call)
 {
     const struct route_stream *stream =
-        route_stream_by_name(call->f->options.route, call->spec.source);
+        route_stream_by_name(call->r->options->route, call->spec.source);
     if (!call_is_direct(call) || (stream != NULL && !firehose_owns(stream))) {
         call_answer_nothing(call);
         return;
     }
     Weir__DeleteStream *message = arena_take(&call->r->arena, sizeof(*message));
     if (message == NULL) {
-        service_refuse_status(call->r, STATUS_NO_MEMORY);
+        gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
         return;
     }
     weir__delete_stream__init(message);
     message->name = call->spec.source;
-    message->request = call_request_id(call);
-    service_ask(call->r, RPC_DELETE_STREAM, &message->base, stream_deleted);
+    message->request = gateway_retry_id(call->r);
+    gateway_ask_controller(call->r, RPC_DELETE_STREAM, &message->base, stream_deleted);
 }
 
-static void own_target_deleted(struct service_request *r, enum status status, const char *text,
+static void own_target_deleted(struct gateway_request *r, enum status status, const char *text,
                                struct bytes body)
 {
     (void)status; /* it is of no use to anybody; a delivery stream of the same name replaces it */
@@ -450,10 +451,10 @@ static void definition_deleted(struct call *call, const Weir__DefinitionReply *r
     weir__definition__init(&call->wanted);
     call->look.definition = &call->wanted;
     call->look.action = WEIR__DEFINITION_CONTROL__ACTION__DELETE;
-    call->look.request = call_request_id(call);
+    call->look.request = gateway_retry_id(call->r);
     call->wanted.kind = (char *)(uintptr_t)TARGET_OWN_KIND;
     call->wanted.name = call->name;
-    service_ask(call->r, RPC_DEFINITION_CONTROL, &call->look.base, own_target_deleted);
+    gateway_ask_controller(call->r, RPC_DEFINITION_CONTROL, &call->look.base, own_target_deleted);
 }
 
 static void delete_definition(struct call *call)

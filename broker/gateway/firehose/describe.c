@@ -143,7 +143,7 @@ static void write_source(struct json *json, const struct call *call, uint64_t cr
 static void write_encryption(struct json *json, const struct call *call)
 {
     const struct route_stream *stream =
-        call_is_direct(call) ? route_stream_by_name(call->f->options.route, call->spec.source)
+        call_is_direct(call) ? route_stream_by_name(call->r->options->route, call->spec.source)
                              : NULL;
     json_object_begin(json, "DeliveryStreamEncryptionConfiguration");
     bool encrypted = stream != NULL && stream->attributes->encrypted;

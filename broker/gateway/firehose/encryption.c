@@ -2,7 +2,7 @@
 #include "broker/gateway/firehose/internal.h"
 #include "proto/schema/metadata.pb-c.h"
 
-static void encrypted(struct service_request *r, enum status status, const char *text,
+static void encrypted(struct gateway_request *r, enum status status, const char *text,
                       struct bytes body)
 {
     struct call *call = r->state;
@@ -26,7 +26,7 @@ static void change_encryption(struct call *call, bool encrypt)
     Weir__StreamControl *message = arena_take(&call->r->arena, sizeof(*message));
     Weir__StreamControl__Encryption *part = arena_take(&call->r->arena, sizeof(*part));
     if (message == NULL || part == NULL) {
-        service_refuse_status(call->r, STATUS_NO_MEMORY);
+        gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
         return;
     }
     if (value_is(input, "KeyType", "CUSTOMER_MANAGED_CMK") && key == NULL) {
@@ -45,10 +45,10 @@ static void change_encryption(struct call *call, bool encrypt)
     part->encrypt = encrypt;
     part->key_id = (char *)(uintptr_t)(key != NULL ? key : FIREHOSE_KEY);
     message->name = call->spec.source;
-    message->request = call_request_id(call);
+    message->request = gateway_retry_id(call->r);
     message->kind_case = WEIR__STREAM_CONTROL__KIND_ENCRYPTION;
     message->encryption = part;
-    service_ask(call->r, RPC_STREAM_CONTROL, &message->base, encrypted);
+    gateway_ask_controller(call->r, RPC_STREAM_CONTROL, &message->base, encrypted);
 }
 
 static void encrypt_it(struct call *call)

@@ -2,10 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-
-#include <openssl/rand.h>
 
 #include "base/check.h"
 #include "broker/gateway/firehose/internal.h"
@@ -22,27 +19,27 @@ void call_refuse(struct call *call, const char *code, const char *format, ...)
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     bool ours = strcmp(code, "ServiceUnavailableException") == 0;
-    service_refuse(call->r, ours ? 503 : 400, code, "%s", text);
+    gateway_reject_code(call->r, ours ? 503 : 400, code, "%s", text);
 }
 
 void call_not_found(struct call *call)
 {
     call_refuse(call, "ResourceNotFoundException", "Firehose %s under account %s not found.",
-                call->name, services_account(call->f->options.services));
+                call->name, gateway_account(call->r->gateway));
 }
 
 void call_exists(struct call *call)
 {
     call_refuse(call, "ResourceInUseException", "Firehose %s under accountId %s already exists",
-                call->name, services_account(call->f->options.services));
+                call->name, gateway_account(call->r->gateway));
 }
 
 void call_answer(struct call *call, struct json *json)
 {
     if (json->failed) {
-        service_refuse_status(call->r, STATUS_NO_MEMORY);
+        gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
     } else {
-        service_answer(call->r, 200, &json->out);
+        gateway_respond(call->r, 200, &json->out);
     }
     json_release(json);
 }
@@ -57,21 +54,14 @@ void call_answer_nothing(struct call *call)
 
 void call_arn(const struct call *call, char out[FIREHOSE_ARN_BYTES])
 {
-    const struct services *services = call->f->options.services;
+    const struct gateway *gateway = call->r->gateway;
     (void)snprintf(out, FIREHOSE_ARN_BYTES, "arn:aws:firehose:%s:%s:deliverystream/%s",
-                   services_region(services), services_account(services), call->name);
+                   gateway_region(gateway), gateway_account(gateway), call->name);
 }
 
 /* ---- definitions ---- */
 
-ProtobufCBinaryData call_request_id(struct call *call)
-{
-    uint8_t *id = arena_take(&call->r->arena, 16);
-    bool there = id != NULL && RAND_bytes(id, 16) == 1;
-    return (ProtobufCBinaryData){.data = id, .len = there ? 16 : 0};
-}
-
-static void answered(struct service_request *r, enum status status, const char *text,
+static void answered(struct gateway_request *r, enum status status, const char *text,
                      struct bytes body)
 {
     struct call *call = r->state;
@@ -100,9 +90,9 @@ void call_ask(struct call *call, Weir__DefinitionControl__Action action,
     call->control.action = action;
     call->control.definition = &call->definition;
     if (action < WEIR__DEFINITION_CONTROL__ACTION__LIST) {
-        call->control.request = call_request_id(call);
+        call->control.request = gateway_retry_id(call->r);
     }
-    service_ask(call->r, RPC_DEFINITION_CONTROL, &call->control.base, answered);
+    gateway_ask_controller(call->r, RPC_DEFINITION_CONTROL, &call->control.base, answered);
 }
 
 bool call_read_row(struct call *call, const Weir__Definition *row)
@@ -151,7 +141,7 @@ bool call_set_body(struct call *call, const struct json *view)
     call->definition.body =
         (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)body.data, .len = body.size};
     if (body.data == NULL) {
-        service_refuse_status(call->r, STATUS_NO_MEMORY);
+        gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
     }
     return body.data != NULL;
 }
@@ -182,30 +172,29 @@ static void run(struct call *call, const struct operation *operation)
         memcpy(call->name, name.data, name.size);
         call_arn(call, arn);
     }
-    if (service_allows(call->r, action, arn)) {
+    if (gateway_allows(call->r, action, arn)) {
         operation->run(call);
     }
 }
 
-static void requested(struct service_request *r, void *context)
+static const char *operation_name(uint32_t operation)
 {
-    struct firehose *f = context;
-    struct bytes target = service_target(r);
+    return operation < sizeof(operations) / sizeof(*operations) ? operations[operation].name : NULL;
+}
+
+static void on_request(struct gateway_request *r)
+{
     struct call *call = arena_take(&r->arena, sizeof(*call));
-    const struct operation *found = NULL;
-    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
-        found = bytes_equal(target, bytes_of_string(operations[i].name)) ? &operations[i] : found;
-    }
     if (call == NULL) {
-        service_refuse_status(r, STATUS_NO_MEMORY);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
-    if (found == NULL) {
-        service_refuse(r, 400, "UnknownOperationException", "%s", "");
+    if (r->operation == GATEWAY_NO_OPERATION) {
+        gateway_reject_code(r, 400, "UnknownOperationException", "%s", "");
         return;
     }
+    const struct operation *found = &operations[r->operation];
     r->state = call;
-    call->f = f;
     call->r = r;
     weir__definition_control__init(&call->control);
     weir__definition__init(&call->definition);
@@ -216,35 +205,14 @@ static void requested(struct service_request *r, void *context)
         if (error.exception == EXCEPTION_SERIALIZATION && error.text.size == 0) {
             error.text = bytes_of_string("The request is not valid JSON.");
         }
-        service_refuse_error(r, &error);
+        gateway_reject_error(r, &error);
     } else {
         run(call, found);
     }
 }
 
-/* ---- life ---- */
-
-struct firehose *firehose_new(const struct firehose_options *options)
-{
-    struct firehose *f = calloc(1, sizeof(*f));
-    if (f != NULL) {
-        f->options = *options;
-        list_init(&f->puts);
-        f->service = (struct service){.name = "firehose", .requested = requested, .context = f};
-        services_register(options->services, &f->service);
-    }
-    return f;
-}
-
-void firehose_close(struct firehose *firehose)
-{
-    if (firehose != NULL) {
-        firehose->closing = true;
-        puts_close(firehose);
-    }
-}
-
-void firehose_free(struct firehose *firehose)
-{
-    free(firehose);
-}
+const struct gateway_service firehose_service = {
+    .name = "firehose",
+    .operation_name = operation_name,
+    .on_request = on_request,
+};

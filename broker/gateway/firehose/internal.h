@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "broker/gateway/controller_call.h"
 #include "broker/gateway/firehose/firehose.h"
 #include "lib/aws/tree.h"
 #include "lib/delivery/spec/spec.h"
@@ -13,13 +14,6 @@ enum { FIREHOSE_NAME_BYTES = 65, FIREHOSE_ARN_BYTES = 256 };
 /* And the name: the stream that records are put into. Others may have such a name, too: ours are
  * marked (firehose_owns()). */
 #define FIREHOSE_STREAM "firehose."
-
-struct firehose {
-    struct firehose_options options;
-    struct service service;
-    struct list puts; /* under way: put.c's */
-    bool closing;
-};
 
 enum destination {
     DESTINATION_S3,
@@ -40,8 +34,7 @@ struct config {
 
 /* In the arena of its request. */
 struct call {
-    struct firehose *f;
-    struct service_request *r;
+    struct gateway_request *r;
     const struct value *in;         /* the body, valid by its shape in api.def */
     char name[FIREHOSE_NAME_BYTES]; /* DeliveryStreamName */
     /* What goes to the controllers. */
@@ -67,6 +60,7 @@ struct call {
     void (*ready)(struct call *call);
     int prepared;
     bool has_own;
+    struct put *put; /* of put.c */
 };
 
 /* ---- firehose.c ---- */
@@ -91,8 +85,6 @@ void call_fetch(struct call *call, void (*fetched)(struct call *call));
 bool call_read_row(struct call *call, const Weir__Definition *row);
 /* spec and view as the definition's new body. False: answered. */
 bool call_set_body(struct call *call, const struct json *view);
-/* 16 random bytes by which controllers know a retry. */
-ProtobufCBinaryData call_request_id(struct call *call);
 /* Whether a delivery stream has made this stream, and not somebody for himself. */
 bool firehose_owns(const struct route_stream *stream);
 
@@ -157,7 +149,6 @@ void firehose_stop_encryption(struct call *call);
 
 void firehose_put_record(struct call *call);
 void firehose_put_record_batch(struct call *call);
-void puts_close(struct firehose *f);
 
 /* Of a fetched one: it has a stream of its own, which goes with it. */
 bool call_is_direct(const struct call *call);

@@ -68,7 +68,7 @@ static bool take_schema(struct call *call, struct bytes body)
     return status == STATUS_OK;
 }
 
-static void answered(struct service_request *r, enum status status, const char *text,
+static void answered(struct gateway_request *r, enum status status, const char *text,
                      struct bytes body)
 {
     struct call *call = r->state;
@@ -137,13 +137,13 @@ static void go(struct call *call)
     if (step == STORE_OWN) {
         call->look.action = call->has_own ? WEIR__DEFINITION_CONTROL__ACTION__UPDATE
                                           : WEIR__DEFINITION_CONTROL__ACTION__CREATE;
-        call->look.request = call_request_id(call);
+        call->look.request = gateway_retry_id(call->r);
         if (!fill_own(call)) {
-            service_refuse_status(call->r, STATUS_NO_MEMORY);
+            gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
             return;
         }
     }
-    service_ask(call->r, RPC_DEFINITION_CONTROL, &call->look.base, answered);
+    gateway_ask_controller(call->r, RPC_DEFINITION_CONTROL, &call->look.base, answered);
 }
 
 void firehose_prepare(struct call *call, void (*ready)(struct call *call))

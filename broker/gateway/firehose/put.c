@@ -2,7 +2,6 @@
  * producer's records keep their order, a call is stored whole or not at all, and a call that an SDK
  * repeats is stored once. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <openssl/rand.h>
@@ -11,6 +10,7 @@
 #include "base/hex.h"
 #include "base/sha256.h"
 #include "broker/gateway/firehose/internal.h"
+#include "broker/gateway/leader_call.h"
 #include "broker/kept/kept.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/wire/batch.h"
@@ -19,16 +19,13 @@
 
 enum {
     BATCH_MAX = 4 * 1024 * 1024,
-    RECORDS_MAX = 500,
-    ATTEMPT_MS = 2000,
-    RETRY_MS = 20,
-    UNKNOWN_MS = 1000, /* a stream that another broker has just told the client of */
+    NEW_ROUTE_MS = 200, /* between two looks at the metadata, if they do not change */
+    UNKNOWN_MS = 1000,  /* a stream that another broker has just told the client of */
     KEY_BYTES = 33,
     DIGEST_BYTES = 32,
 };
 
 struct put {
-    struct list node; /* firehose.puts */
     struct call *call;
     struct batch_builder batch;
     struct kept_batch *kept; /* has the batch's memory, if it may come back; else NULL */
@@ -37,15 +34,16 @@ struct put {
     bool single;
     char key[KEY_BYTES]; /* of all its records */
     struct hash_key hash;
-    uint64_t shard, created_s, unknown_until_ms;
+    uint64_t created_s, unknown_until_ms;
     Weir__Put message;
-    struct bytes packed;
-    struct session_call local;
-    struct session_request remote;
-    struct net_timer timer;
+    struct leader_call leader;
 };
 
-static void go(struct put *put);
+static struct put *put_of(const struct gateway_request *r)
+{
+    const struct call *call = r->state;
+    return call->put;
+}
 
 /* ---- answers ---- */
 
@@ -54,7 +52,7 @@ static void write_record_id(struct json *json, const struct put *put, const Weir
 {
     char text[SEQNUM_DECIMAL_BYTES];
     const struct seqnum seqnum = {.created_s = put->created_s,
-                                  .shard_number = (uint32_t)put->shard,
+                                  .shard_number = (uint32_t)put->message.shard,
                                   .generation = reply->generation,
                                   .offset = reply->base_offset + at,
                                   .record_s = reply->append_ms / 1000};
@@ -62,22 +60,10 @@ static void write_record_id(struct json *json, const struct put *put, const Weir
     json_string(json, "RecordId", text);
 }
 
-/* The batch's memory goes first: nothing is under way any more. */
-static void finish(struct put *put)
-{
-    net_timer_stop(put->call->f->options.loop, &put->timer);
-    list_remove(&put->node);
-    batch_builder_release(&put->batch);
-    if (put->kept != NULL) {
-        kept_let_go(put->kept);
-    }
-    service_release(put->call->r);
-}
-
 static void stored(struct put *put, const Weir__PutReply *reply)
 {
     const struct route_stream *stream =
-        route_stream_by_name(put->call->f->options.route, put->call->spec.source);
+        route_stream_by_name(put->call->r->options->route, put->call->spec.source);
     struct json json = {.compact = true};
     json_object_begin(&json, NULL);
     if (put->single) {
@@ -95,7 +81,6 @@ static void stored(struct put *put, const Weir__PutReply *reply)
     json_bool(&json, "Encrypted", stream != NULL && stream->attributes->encrypted);
     json_object_end(&json);
     call_answer(put->call, &json);
-    finish(put);
 }
 
 static void fail(struct put *put, enum status status, const char *text)
@@ -106,7 +91,6 @@ static void fail(struct put *put, enum status status, const char *text)
         call_refuse(put->call, "ServiceUnavailableException",
                     "Service is unavailable. Back off and retry the operation. (%s)", text);
     }
-    finish(put);
 }
 
 /* There is no stream: either the delivery reads another one, or it is not there. */
@@ -116,144 +100,77 @@ static void no_stream(struct call *call)
                 "This operation is not permitted on KinesisStreamAsSource delivery stream type.");
 }
 
-/* ---- one attempt after another ---- */
+/* ---- to the shard ---- */
 
-static void again(struct net_timer *timer)
-{
-    go(CONTAINER_OF(timer, struct put, timer));
-}
+static void route_put(struct gateway_request *r);
 
-static void retry(struct put *put, enum status status, const char *text)
+/* Tries again when the metadata may show a shard that takes the records. */
+static void await_route(struct put *put, enum status status, const char *text)
 {
-    struct net_loop *loop = put->call->f->options.loop;
-    uint64_t now_ms = net_now_ms(loop);
-    bool may = status_is_retryable(status) || status == STATUS_SEALED ||
-               status == STATUS_NOT_FOUND || status == STATUS_CLOSING;
-    if (!may || put->call->f->closing || now_ms + RETRY_MS >= put->call->r->deadline_ms ||
-        net_timer_start(loop, &put->timer, now_ms + RETRY_MS, again) != STATUS_OK) {
+    struct gateway_request *r = put->call->r;
+    if (gateway_is_closing(r->gateway) ||
+        gateway_now_ms(r->gateway) + NEW_ROUTE_MS >= r->deadline_ms) {
         fail(put, status, text);
+    } else {
+        gateway_wait(r, route_version(r->options->route) + 1, NEW_ROUTE_MS, route_put);
     }
 }
 
-static void on_reply(struct put *put, enum status status, const char *text, struct bytes body)
+static void on_put_reply(struct leader_call *leader, const struct leader_reply *reply)
 {
-    Weir__PutReply *reply =
-        status == STATUS_OK ? weir__put_reply__unpack(NULL, body.size, body.data) : NULL;
-    if (put->kept != NULL && (reply == NULL || reply->duplicate)) {
+    struct put *put = leader->owner;
+    Weir__PutReply *message =
+        reply->status == STATUS_OK
+            ? weir__put_reply__unpack(NULL, reply->body.size, reply->body.data)
+            : NULL;
+    if (put->kept != NULL && (message == NULL || message->duplicate)) {
         kept_forget(put->kept); /* it was not appended now */
     }
-    if (reply != NULL) {
-        stored(put, reply);
-        weir__put_reply__free_unpacked(reply, NULL);
+    if (message != NULL) {
+        stored(put, message);
+        weir__put_reply__free_unpacked(message, NULL);
+    } else if (reply->status == STATUS_OK) {
+        fail(put, STATUS_INTERNAL, "the leader's reply cannot be read");
+    } else if (reply->status == STATUS_SEALED || reply->status == STATUS_NOT_FOUND) {
+        await_route(put, reply->status, reply->text);
     } else {
-        retry(put, status == STATUS_OK ? STATUS_INTERNAL : status, text);
+        fail(put, reply->status, reply->text);
     }
 }
 
-static void remote_done(struct session_request *request, const struct session_reply *reply)
+static void send_put(struct put *put, const struct route_stream *stream,
+                     const struct route_shard *shard)
 {
-    if (!reply->more) {
-        on_reply(CONTAINER_OF(request, struct put, remote), reply->status, reply->error.text,
-                 reply->body);
-    }
-}
-
-static void local_done(struct session_call *call, const struct session_payload *payload,
-                       const struct error *error, const char *hint)
-{
-    struct put *put = CONTAINER_OF(call, struct put, local);
-    (void)hint;
-    if (error != NULL) {
-        retry(put, error->status, error->text);
-        return;
-    }
-    size_t size = protobuf_c_message_get_packed_size(payload->body);
-    uint8_t *body = arena_take_bytes(&put->call->r->arena, size + 1);
-    if (body == NULL) {
-        fail(put, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
-        return;
-    }
-    (void)protobuf_c_message_pack(payload->body, body);
-    on_reply(put, STATUS_OK, "", bytes_of(body, size));
-}
-
-static void send(struct put *put, const struct route_shard *shard)
-{
-    const struct firehose_options *options = &put->call->f->options;
-    uint64_t now_ms = net_now_ms(options->loop);
-    if (shard->leader_broker == options->broker) {
-        put->local = (struct session_call){
-            .caller = {.role = RPC_ROLE_BROKER, .id = options->broker},
-            .method = RPC_PUT,
-            .body = put->packed,
-            .attachment = put->bytes,
-            .deadline_ms = now_ms + ATTEMPT_MS,
-            .local = local_done,
-        };
-        (void)api_called(options->api, &put->local);
-        return;
-    }
-    struct session *session = shard->leader_broker == 0
-                                  ? NULL
-                                  : options->broker_session(options->context, shard->leader_broker);
-    enum status status =
-        session == NULL
-            ? STATUS_UNAVAILABLE
-            : session_call(session, RPC_PUT,
-                           (struct session_payload){
-                               .body = &put->message.base, .pieces = &put->bytes, .piece_count = 1},
-                           ATTEMPT_MS, &put->remote, remote_done);
-    if (status != STATUS_OK) {
-        retry(put, status, "the shard's leader cannot be reached");
-    }
-}
-
-/* The message names the shard, which another attempt may change. */
-static bool pack_message(struct put *put, const struct route_stream *stream,
-                         const struct route_shard *shard)
-{
-    const struct firehose_options *options = &put->call->f->options;
+    struct gateway_request *r = put->call->r;
     weir__put__init(&put->message);
-    if (put->kept == NULL && options->kept != NULL && !stream->attributes->encrypted &&
-        route_is_follower(shard, options->broker)) {
-        put->kept = kept_add(options->kept, &put->batch.buf);
+    if (put->kept == NULL && r->options->kept != NULL && !stream->attributes->encrypted &&
+        route_is_follower(shard, r->options->broker)) {
+        put->kept = kept_add(r->options->kept, &put->batch.buf);
         put->bytes = put->kept == NULL ? put->bytes : buf_bytes(&put->kept->buf);
         put->message.keeps = put->kept != NULL;
     }
-    put->message.shard = put->shard;
+    put->message.shard = shard->shard;
     put->message.encrypt = stream->attributes->encrypted;
-    size_t size = protobuf_c_message_get_packed_size(&put->message.base);
-    uint8_t *packed = arena_take_bytes(&put->call->r->arena, size + 1);
-    if (packed != NULL) {
-        (void)protobuf_c_message_pack(&put->message.base, packed);
-        put->packed = bytes_of(packed, size);
-    }
-    return packed != NULL;
+    put->created_s = shard->created_s;
+    put->leader = (struct leader_call){
+        .r = r, .shard = shard->shard, .method = RPC_PUT, .done = on_put_reply, .owner = put};
+    gateway_call_leader(&put->leader, &put->message.base, put->bytes);
 }
 
-static void go(struct put *put)
+static void route_put(struct gateway_request *r)
 {
-    struct call *call = put->call;
+    struct put *put = put_of(r);
     const struct route_stream *stream =
-        route_stream_by_name(call->f->options.route, call->spec.source);
+        route_stream_by_name(r->options->route, put->call->spec.source);
     stream = firehose_owns(stream) ? stream : NULL;
     const struct route_shard *shard = stream == NULL ? NULL : route_find(stream, put->hash);
-    if (stream == NULL && net_now_ms(call->f->options.loop) > put->unknown_until_ms) {
-        struct service_request *r = call->r;
-        service_hold(r);
-        finish(put);
-        call_fetch(call, no_stream);
-        service_release(r);
+    if (stream == NULL && gateway_now_ms(r->gateway) >= put->unknown_until_ms) {
+        call_fetch(put->call, no_stream);
     } else if (shard == NULL) {
-        retry(put, STATUS_UNAVAILABLE, "the delivery stream has no shard that takes records yet");
+        await_route(put, STATUS_UNAVAILABLE,
+                    "the delivery stream has no shard that takes records yet");
     } else {
-        put->shard = shard->shard;
-        put->created_s = shard->created_s;
-        if (pack_message(put, stream, shard)) {
-            send(put, shard);
-        } else {
-            fail(put, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
-        }
+        send_put(put, stream, shard);
     }
 }
 
@@ -262,7 +179,7 @@ static void go(struct put *put)
 /* Who sends from where: the shard, and the partition key of all their records. */
 static void choose_key(struct put *put)
 {
-    const struct service_request *r = put->call->r;
+    const struct gateway_request *r = put->call->r;
     uint8_t digest[DIGEST_BYTES];
     char text[256];
     int length = snprintf(text, sizeof(text), "%s %s", r->caller.access_key, r->http->source);
@@ -274,8 +191,8 @@ static void choose_key(struct put *put)
 /* By what the call's repetitions are known: its id, as SDKs send it, who sends, and what. */
 static bool mark(struct put *put)
 {
-    const struct service_request *r = put->call->r;
-    struct invocation invocation = service_invocation(r);
+    const struct gateway_request *r = put->call->r;
+    struct invocation invocation = gateway_put_invocation(r);
     struct bytes id = invocation.id;
     uint8_t digest[DIGEST_BYTES], noise[16];
     struct batch_header header;
@@ -301,21 +218,18 @@ static bool mark(struct put *put)
     return true;
 }
 
-/* NULL: answered. */
-static struct record *take_records(struct call *call, const struct value *list, uint32_t count)
+/* `item` is the first of `count` values. NULL: answered. */
+static struct record *take_records(struct call *call, const struct value *item, uint32_t count)
 {
     struct record *records = arena_take(&call->r->arena, count * sizeof(*records));
     uint64_t all = 0;
-    uint32_t at = 0;
-    VALUE_FOR_EACH(item, list)
-    {
-        struct bytes data = value_bytes(item, "Data");
-        if (records == NULL) {
-            service_refuse_status(call->r, STATUS_NO_MEMORY);
-            return NULL;
-        }
-        all += data.size;
-        records[at++] = (struct record){.data = data};
+    if (records == NULL) {
+        gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
+        return NULL;
+    }
+    for (uint32_t i = 0; i < count; i++, item = item->next) {
+        records[i] = (struct record){.data = value_bytes(item, "Data")};
+        all += records[i].data.size;
     }
     if (all > BATCH_MAX) {
         call_refuse(call, INVALID_ARGUMENT, "Records size exceeds 4 MB limit");
@@ -341,72 +255,48 @@ static enum status build(struct put *put, struct record *records)
     return status;
 }
 
-static void begin(struct call *call, const struct value *list, uint32_t count, bool single)
+static void release_batch(struct gateway_request *r)
 {
-    struct record *records = take_records(call, list, count);
+    struct put *put = put_of(r);
+    batch_builder_release(&put->batch);
+    if (put->kept != NULL) {
+        kept_let_go(put->kept);
+    }
+}
+
+static void begin(struct call *call, const struct value *first, uint32_t count, bool single)
+{
+    struct record *records = take_records(call, first, count);
     struct put *put = records == NULL ? NULL : arena_take(&call->r->arena, sizeof(*put));
     if (records == NULL) {
         return;
     }
     if (put == NULL) {
-        service_refuse_status(call->r, STATUS_NO_MEMORY);
+        gateway_reject_status(call->r, STATUS_NO_MEMORY, NULL);
         return;
     }
     put->call = call;
-    list_push(&call->f->puts, &put->node);
+    call->put = put;
+    call->r->on_free = release_batch;
     put->count = count;
     put->single = single;
-    put->unknown_until_ms = net_now_ms(call->f->options.loop) + UNKNOWN_MS;
+    put->unknown_until_ms = gateway_now_ms(call->r->gateway) + UNKNOWN_MS;
     (void)snprintf(call->spec.source, sizeof(call->spec.source), FIREHOSE_STREAM "%s", call->name);
-    service_hold(call->r); /* until finish() */
     choose_key(put);
     if (build(put, records) != STATUS_OK || !mark(put)) {
         fail(put, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
     } else {
-        go(put);
+        route_put(call->r);
     }
 }
 
 void firehose_put_record(struct call *call)
 {
-    const struct value *record = value_get(call->in, "Record");
-    struct value *list = value_new(&call->r->arena, VALUE_LIST);
-    struct value *copy = value_new(&call->r->arena, VALUE_STRUCT);
-    if (record == NULL || record->kind != VALUE_STRUCT) {
-        call_refuse(call, "ValidationException",
-                    "1 validation error detected: Value at 'record' failed to satisfy constraint: "
-                    "Member must not be null");
-    } else if (list == NULL || copy == NULL) {
-        service_refuse_status(call->r, STATUS_NO_MEMORY);
-    } else {
-        *copy = *record;
-        copy->next = NULL;
-        value_append(list, (struct bytes){0}, copy);
-        begin(call, list, 1, true);
-    }
+    begin(call, value_get(call->in, "Record"), 1, true);
 }
 
 void firehose_put_record_batch(struct call *call)
 {
     const struct value *records = value_get(call->in, "Records");
-    uint32_t count = value_count(records);
-    if (count < 1 || count > RECORDS_MAX) {
-        call_refuse(call, "ValidationException",
-                    "1 validation error detected: Value at 'records' failed to satisfy constraint: "
-                    "Member must have length %s",
-                    count < 1 ? "greater than or equal to 1" : "less than or equal to 500");
-    } else {
-        begin(call, records, count, false);
-    }
-}
-
-/* What is under way at another broker is answered by its session, which closes, too. */
-void puts_close(struct firehose *f)
-{
-    LIST_FOR_EACH_SAFE (node, &f->puts) {
-        struct put *put = CONTAINER_OF(node, struct put, node);
-        if (net_timer_is_set(&put->timer)) {
-            fail(put, STATUS_CLOSING, status_text(STATUS_CLOSING));
-        }
-    }
+    begin(call, records->items.first, value_count(records), false);
 }

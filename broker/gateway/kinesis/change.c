@@ -3,21 +3,22 @@
 
 #include "base/shard_metrics.h"
 #include "broker/gateway/kinesis/change.h"
+#include "lib/aws/validate.h"
 
 enum { SHARDS_DEFAULT = 4, SHARD_LIMIT = 20000, CREATION_MS = 1000 };
 
-static char *text_of(struct request *r, struct bytes text)
+static char *text_of(struct gateway_request *r, struct bytes text)
 {
     return (char *)(uintptr_t)arena_copy(&r->arena, text).data;
 }
 
-char *change_text(struct request *r, const char *name)
+char *change_text(struct gateway_request *r, const char *name)
 {
     struct bytes text = value_bytes(r->input, name);
     return text_of(r, text);
 }
 
-Weir__StreamControl *change_new(struct request *r, const struct route_stream *stream)
+Weir__StreamControl *change_new(struct gateway_request *r, const struct route_stream *stream)
 {
     Weir__StreamControl *c = arena_take(&r->arena, sizeof(*c));
     if (c == NULL) {
@@ -28,26 +29,26 @@ Weir__StreamControl *change_new(struct request *r, const struct route_stream *st
         c->name = text_of(r, bytes_of_string(stream->name));
         c->stream = stream->id;
     }
-    c->request = control_request_id(r);
+    c->request = gateway_retry_id(r);
     return c;
 }
 
-void *change_part(struct request *r, size_t size)
+void *change_part(struct gateway_request *r, size_t size)
 {
     return arena_take(&r->arena, size);
 }
 
-static void made(struct request *r, const Weir__StreamReply *reply)
+static void made(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     (void)reply;
     answer_empty(r);
 }
 
-void change_send(struct request *r, const Weir__StreamControl *c,
-                 void (*done)(struct request *r, const Weir__StreamReply *reply))
+void change_send(struct gateway_request *r, const Weir__StreamControl *c,
+                 void (*done)(struct gateway_request *r, const Weir__StreamReply *reply))
 {
     if (r->arena.failed) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     } else {
         control_change(r, RPC_STREAM_CONTROL, &c->base, done == NULL ? made : done);
     }
@@ -55,7 +56,7 @@ void change_send(struct request *r, const Weir__StreamControl *c,
 
 /* ---- tags ---- */
 
-size_t change_tags(struct request *r, const struct value *map, Weir__Tag ***out)
+size_t change_tags(struct gateway_request *r, const struct value *map, Weir__Tag ***out)
 {
     size_t count = 0;
     Weir__Tag **tags = arena_take(&r->arena, (value_count(map) + 1) * sizeof(Weir__Tag *));
@@ -79,19 +80,20 @@ size_t change_tags(struct request *r, const struct value *map, Weir__Tag ***out)
 /* ---- CreateStream, DeleteStream ---- */
 
 /* Creation takes a few milliseconds: a client that is told when it is over need not ask. */
-static void created(struct request *r)
+static void created(struct gateway_request *r)
 {
     const struct route_stream *s =
-        route_stream_by_name(r->k->options.route, value_text(&r->arena, r->input, "StreamName"));
-    uint64_t now_ms = request_now_ms(r), until_ms = r->deadline_ms - REQUEST_MS + CREATION_MS;
+        route_stream_by_name(r->options->route, value_text(&r->arena, r->input, "StreamName"));
+    uint64_t now_ms = gateway_now_ms(r->gateway),
+             until_ms = r->deadline_ms - GATEWAY_REQUEST_MS + CREATION_MS;
     if (s != NULL && s->state == WEIR__STREAM_STATE__STREAM_CREATING && now_ms < until_ms) {
-        request_wait(r, route_version(r->k->options.route) + 1, until_ms - now_ms, created);
+        gateway_wait(r, route_version(r->options->route) + 1, until_ms - now_ms, created);
     } else {
         answer_empty(r);
     }
 }
 
-static void is_creating(struct request *r, const Weir__StreamReply *reply)
+static void is_creating(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     (void)reply;
     created(r);
@@ -99,39 +101,40 @@ static void is_creating(struct request *r, const Weir__StreamReply *reply)
 
 /* What no account may have at all; what this one may have besides, the controllers judge. True:
  * answered. */
-static bool is_over_shard_limit(struct request *r, int64_t shards)
+static bool is_over_shard_limit(struct gateway_request *r, int64_t shards)
 {
-    uint32_t limit = route_settings(r->k->options.route)->shard_limit;
+    uint32_t limit = route_settings(r->options->route)->shard_limit;
     limit = limit == 0 ? SHARD_LIMIT : limit;
     if (shards <= limit) {
         return false;
     }
-    answer_refuse(r, TEXT_SHARD_LIMIT, kinesis_account(r->k), limit, 0U, (unsigned)shards);
+    gateway_reject(r, TEXT_SHARD_LIMIT, gateway_account(r->gateway), limit, 0U, (unsigned)shards);
     return true;
 }
 
 /* With tags it is two things that are done. */
-static bool may_create(struct request *r, struct bytes name)
+static bool may_create(struct gateway_request *r, struct bytes name)
 {
-    struct bytes arn = arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s",
-                                    kinesis_region(r->k), kinesis_account(r->k), PRINT_BYTES(name));
+    struct bytes arn =
+        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", gateway_region(r->gateway),
+                     gateway_account(r->gateway), PRINT_BYTES(name));
     return request_may_seek(r, name) &&
            (!value_has(r->input, "Tags") ||
             request_may(r, "kinesis:AddTagsToStream", (const char *)arn.data, NULL, NULL));
 }
 
-void handle_create_stream(struct request *r)
+void handle_create_stream(struct gateway_request *r)
 {
     Weir__CreateStream *c = arena_take(&r->arena, sizeof(*c));
     if (c == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     weir__create_stream__init(c);
     bool on_demand = value_is(value_get(r->input, "StreamModeDetails"), "StreamMode", "ON_DEMAND");
     if (on_demand && value_has(r->input, "ShardCount")) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "ShardCount cannot be set while creating stream in On-Demand StreamMode");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "ShardCount cannot be set while creating stream in On-Demand StreamMode");
         return;
     }
     if (is_over_shard_limit(r, value_int(r->input, "ShardCount", 0))) {
@@ -142,7 +145,7 @@ void handle_create_stream(struct request *r)
         return;
     }
     c->shards = (uint32_t)value_int(r->input, "ShardCount", SHARDS_DEFAULT);
-    c->request = control_request_id(r);
+    c->request = gateway_retry_id(r);
     c->limited = true;
     c->mode =
         on_demand ? WEIR__STREAM_MODE__STREAM_ON_DEMAND : WEIR__STREAM_MODE__STREAM_PROVISIONED;
@@ -151,13 +154,13 @@ void handle_create_stream(struct request *r)
     c->spread = value_is(r->input, "RecordDistributionStrategy", "AUTO");
     c->n_tags = change_tags(r, value_get(r->input, "Tags"), &c->tags);
     if (r->arena.failed) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     } else {
         control_change(r, RPC_CREATE_STREAM, &c->base, is_creating);
     }
 }
 
-void handle_delete_stream(struct request *r)
+void handle_delete_stream(struct gateway_request *r)
 {
     const struct route_stream *stream = request_stream(r);
     if (stream == NULL) {
@@ -180,7 +183,7 @@ void handle_delete_stream(struct request *r)
 
 /* ---- retention ---- */
 
-static void change_retention(struct request *r, Weir__StreamControl__Direction direction)
+static void change_retention(struct gateway_request *r, Weir__StreamControl__Direction direction)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -188,11 +191,11 @@ static void change_retention(struct request *r, Weir__StreamControl__Direction d
     }
     int64_t hours = value_int(r->input, "RetentionPeriodHours", 0);
     if (hours < 24) {
-        answer_refuse(r, TEXT_RETENTION_TOO_SHORT, (long long)hours);
+        gateway_reject(r, TEXT_RETENTION_TOO_SHORT, (long long)hours);
         return;
     }
     if (hours > 8760) {
-        answer_refuse(r, TEXT_RETENTION_TOO_LONG, (long long)hours);
+        gateway_reject(r, TEXT_RETENTION_TOO_LONG, (long long)hours);
         return;
     }
     Weir__StreamControl *c = change_new(r, stream);
@@ -207,12 +210,12 @@ static void change_retention(struct request *r, Weir__StreamControl__Direction d
     change_send(r, c, NULL);
 }
 
-void handle_increase_stream_retention_period(struct request *r)
+void handle_increase_stream_retention_period(struct gateway_request *r)
 {
     change_retention(r, WEIR__STREAM_CONTROL__DIRECTION__INCREASE);
 }
 
-void handle_decrease_stream_retention_period(struct request *r)
+void handle_decrease_stream_retention_period(struct gateway_request *r)
 {
     change_retention(r, WEIR__STREAM_CONTROL__DIRECTION__DECREASE);
 }
@@ -229,7 +232,7 @@ static uint32_t metrics_of(const struct value *list)
     return bits;
 }
 
-static void monitoring_changed(struct request *r, const Weir__StreamReply *reply)
+static void monitoring_changed(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     const Weir__StreamInfo *info = reply->stream;
@@ -239,14 +242,14 @@ static void monitoring_changed(struct request *r, const Weir__StreamReply *reply
     if (info != NULL) {
         value_add_text(&r->arena, output, "StreamName", info->name);
         value_add_format(&r->arena, output, "StreamARN", "arn:aws:kinesis:%s:%s:stream/%s",
-                         kinesis_region(r->k), kinesis_account(r->k), info->name);
+                         gateway_region(r->gateway), gateway_account(r->gateway), info->name);
     }
     add_monitoring(r, output, "CurrentShardLevelMetrics", before);
     add_monitoring(r, output, "DesiredShardLevelMetrics", after);
     answer(r, output);
 }
 
-static void change_monitoring(struct request *r, bool enable)
+static void change_monitoring(struct gateway_request *r, bool enable)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -265,19 +268,19 @@ static void change_monitoring(struct request *r, bool enable)
     change_send(r, c, monitoring_changed);
 }
 
-void handle_enable_enhanced_monitoring(struct request *r)
+void handle_enable_enhanced_monitoring(struct gateway_request *r)
 {
     change_monitoring(r, true);
 }
 
-void handle_disable_enhanced_monitoring(struct request *r)
+void handle_disable_enhanced_monitoring(struct gateway_request *r)
 {
     change_monitoring(r, false);
 }
 
 /* ---- encryption ---- */
 
-static void change_encryption(struct request *r, bool encrypt)
+static void change_encryption(struct gateway_request *r, bool encrypt)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -291,20 +294,21 @@ static void change_encryption(struct request *r, bool encrypt)
         if (is_none) {
             answer_empty(r); /* Terraform says so of streams that never were encrypted */
         } else {
-            answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                          "Stream %s under account %s is not encrypted.", stream->name,
-                          kinesis_account(r->k));
+            gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                           "Stream %s under account %s is not encrypted.", stream->name,
+                           gateway_account(r->gateway));
         }
         return;
     }
     if (is_none) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "EncryptionType must be KMS.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "EncryptionType must be KMS.");
         return;
     }
     if (value_bytes(r->input, "KeyId").size == 0) {
-        answer_refuse(r, EXCEPTION_VALIDATION,
-                      "1 validation error detected: Value '' at 'keyId' failed to satisfy "
-                      "constraint: Member must have length greater than or equal to 1");
+        struct api_error error;
+        (void)validate_reject(&error, &r->arena, "''", "keyId",
+                              "have length greater than or equal to 1");
+        gateway_reject_error(r, &error);
         return;
     }
     Weir__StreamControl *c = change_new(r, stream);
@@ -319,19 +323,19 @@ static void change_encryption(struct request *r, bool encrypt)
     change_send(r, c, NULL);
 }
 
-void handle_start_stream_encryption(struct request *r)
+void handle_start_stream_encryption(struct gateway_request *r)
 {
     change_encryption(r, true);
 }
 
-void handle_stop_stream_encryption(struct request *r)
+void handle_stop_stream_encryption(struct gateway_request *r)
 {
     change_encryption(r, false);
 }
 
 /* ---- mode, sizes, throughput ---- */
 
-void handle_update_stream_mode(struct request *r)
+void handle_update_stream_mode(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -352,7 +356,7 @@ void handle_update_stream_mode(struct request *r)
     change_send(r, c, NULL);
 }
 
-void handle_update_stream_record_distribution_strategy(struct request *r)
+void handle_update_stream_record_distribution_strategy(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -369,7 +373,7 @@ void handle_update_stream_record_distribution_strategy(struct request *r)
     change_send(r, c, NULL);
 }
 
-void handle_update_max_record_size(struct request *r)
+void handle_update_max_record_size(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -386,14 +390,14 @@ void handle_update_max_record_size(struct request *r)
     change_send(r, c, NULL);
 }
 
-static void warm_changed(struct request *r, const Weir__StreamReply *reply)
+static void warm_changed(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     const Weir__StreamInfo *info = reply->stream;
     if (info != NULL) {
         value_add_text(&r->arena, output, "StreamName", info->name);
         value_add_format(&r->arena, output, "StreamARN", "arn:aws:kinesis:%s:%s:stream/%s",
-                         kinesis_region(r->k), kinesis_account(r->k), info->name);
+                         gateway_region(r->gateway), gateway_account(r->gateway), info->name);
     }
     struct value *warm = value_add_struct(&r->arena, output, "WarmThroughput");
     value_add_int(&r->arena, warm, "TargetMiBps", value_int(r->input, "WarmThroughputMiBps", 0));
@@ -402,7 +406,7 @@ static void warm_changed(struct request *r, const Weir__StreamReply *reply)
     answer(r, output);
 }
 
-void handle_update_stream_warm_throughput(struct request *r)
+void handle_update_stream_warm_throughput(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -419,7 +423,7 @@ void handle_update_stream_warm_throughput(struct request *r)
     change_send(r, c, warm_changed);
 }
 
-static void account_changed(struct request *r, const Weir__StreamReply *reply)
+static void account_changed(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     (void)reply;
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
@@ -427,7 +431,7 @@ static void account_changed(struct request *r, const Weir__StreamReply *reply)
     answer(r, output);
 }
 
-void handle_update_account_settings(struct request *r)
+void handle_update_account_settings(struct gateway_request *r)
 {
     Weir__StreamControl *c = change_new(r, NULL);
     Weir__StreamControl__Account *part = change_part(r, sizeof(*part));

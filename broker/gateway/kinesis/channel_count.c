@@ -12,7 +12,7 @@ struct counting {
     Weir__DefinitionControl control;
     Weir__Definition definition;
     struct spec spec;
-    void (*counted)(struct request *r);
+    void (*counted)(struct gateway_request *r);
 };
 
 static void forget(struct channel_count *c)
@@ -41,10 +41,10 @@ static bool add(struct channel_count *c, const char *stream)
     return true;
 }
 
-static void listed(struct request *r, struct bytes body)
+static void listed(struct gateway_request *r, struct bytes body)
 {
     struct counting *counting = r->state;
-    struct channel_count *c = &r->k->channels;
+    struct channel_count *c = &kinesis_of(r)->channels;
     struct error error;
     Weir__DefinitionReply *reply = weir__definition_reply__unpack(NULL, body.size, body.data);
     bool good = reply != NULL;
@@ -62,19 +62,20 @@ static void listed(struct request *r, struct bytes body)
     if (good) {
         counting->counted(r);
     } else {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     }
 }
 
-void channel_count_fetch(struct request *r, void (*counted)(struct request *r))
+void channel_count_fetch(struct gateway_request *r, void (*counted)(struct gateway_request *r))
 {
-    if (r->k->channels.revision >= route_settings(r->k->options.route)->definitions_revision) {
+    if (kinesis_of(r)->channels.revision >=
+        route_settings(r->options->route)->definitions_revision) {
         counted(r);
         return;
     }
     struct counting *c = arena_take(&r->arena, sizeof(*c));
     if (c == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     weir__definition_control__init(&c->control);

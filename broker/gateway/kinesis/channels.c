@@ -31,16 +31,16 @@ struct channel {
     struct spec spec;
     const struct value *view; /* as it was made */
     uint32_t version;
-    void (*found)(struct request *r);
+    void (*found)(struct gateway_request *r);
 };
 
 /* ---- what it says ---- */
 
-static struct channel *channel_new(struct request *r)
+static struct channel *channel_new(struct gateway_request *r)
 {
     struct channel *c = arena_take(&r->arena, sizeof(*c));
     if (c == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return NULL;
     }
     weir__definition_control__init(&c->control);
@@ -69,14 +69,15 @@ static void make_id(struct channel *c, struct bytes name)
     set_id(c, bytes_of_string(id));
 }
 
-static const char *arn_of(struct request *r, const char *id)
+static const char *arn_of(struct gateway_request *r, const char *id)
 {
     return (const char *)arena_format(&r->arena, "arn:aws:kinesis:%s:%s:channel/%s",
-                                      kinesis_region(r->k), kinesis_account(r->k), id)
+                                      gateway_region(r->gateway), gateway_account(r->gateway), id)
         .data;
 }
 
-static void copy(struct request *r, struct value *to, const char *name, const struct value *from)
+static void copy(struct gateway_request *r, struct value *to, const char *name,
+                 const struct value *from)
 {
     struct value *made = from == NULL ? NULL : value_new(&r->arena, from->kind);
     if (made != NULL) {
@@ -86,7 +87,7 @@ static void copy(struct request *r, struct value *to, const char *name, const st
     }
 }
 
-static void add_identity(struct request *r, const struct value *view, const char *id,
+static void add_identity(struct gateway_request *r, const struct value *view, const char *id,
                          struct value *to)
 {
     value_add_bytes(&r->arena, to, "ChannelName", value_bytes(view, "name"));
@@ -96,7 +97,7 @@ static void add_identity(struct request *r, const struct value *view, const char
     value_add_time(&r->arena, to, "ChannelCreationTimestamp", value_int(view, "created", 0));
 }
 
-static void add_stream(struct request *r, const struct value *view, struct value *list,
+static void add_stream(struct gateway_request *r, const struct value *view, struct value *list,
                        bool with_format)
 {
     struct value *stream = value_add_struct(&r->arena, list, NULL);
@@ -108,7 +109,7 @@ static void add_stream(struct request *r, const struct value *view, struct value
     }
 }
 
-static void answer_description(struct request *r, const struct value *view, const char *id)
+static void answer_description(struct gateway_request *r, const struct value *view, const char *id)
 {
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     struct value *d = value_add_struct(&r->arena, output, "ChannelDescription");
@@ -185,7 +186,7 @@ static struct bytes last_part(struct bytes arn, char before)
     return bytes_of(arn.data + at, arn.size - at);
 }
 
-static enum status take_s3(struct request *r, const struct value *s3, struct channel *c,
+static enum status take_s3(struct gateway_request *r, const struct value *s3, struct channel *c,
                            struct error *error)
 {
     struct spec *spec = &c->spec;
@@ -219,7 +220,7 @@ static enum status take_s3(struct request *r, const struct value *s3, struct cha
 }
 
 /* The definition's body: the delivery, and beside it the channel. */
-static bool set_body(struct request *r, struct channel *c, const struct value *view)
+static bool set_body(struct gateway_request *r, struct channel *c, const struct value *view)
 {
     struct json json = {.compact = true};
     c->spec.has_channel = false; /* written below */
@@ -233,23 +234,23 @@ static bool set_body(struct request *r, struct channel *c, const struct value *v
     json_release(&json);
     c->definition.body =
         (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)body.data, .len = body.size};
-    c->control.request = control_request_id(r);
+    c->control.request = gateway_retry_id(r);
     if (body.data == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     }
     return body.data != NULL;
 }
 
 /* ---- CreateChannel ---- */
 
-static void created(struct request *r, struct bytes reply)
+static void created(struct gateway_request *r, struct bytes reply)
 {
     const struct channel *c = r->state;
     (void)reply;
     answer_description(r, c->view, c->id);
 }
 
-static void target_is_there(struct request *r, struct bytes reply)
+static void target_is_there(struct gateway_request *r, struct bytes reply)
 {
     struct channel *c = r->state;
     (void)reply;
@@ -261,7 +262,7 @@ static void target_is_there(struct request *r, struct bytes reply)
     }
 }
 
-static const struct value *view_of(struct request *r, const struct route_stream *stream,
+static const struct value *view_of(struct gateway_request *r, const struct route_stream *stream,
                                    const struct value *s3)
 {
     const struct value *from = value_get(r->input, "StreamConfigurationList")->items.first;
@@ -277,7 +278,7 @@ static const struct value *view_of(struct request *r, const struct route_stream 
     copy(r, view, "encryption", value_get(r->input, "EncryptionConfiguration"));
     copy(r, view, "logging", value_get(r->input, "LoggingConfiguration"));
     copy(r, view, "tags", value_get(r->input, "Tags"));
-    value_add_int(&r->arena, view, "created", (int64_t)request_wall_ms(r));
+    value_add_int(&r->arena, view, "created", (int64_t)gateway_wall_ms(r->gateway));
     value_add_int(&r->arena, view, "stream_created", (int64_t)stream->created_ms);
     if (logging != NULL) {
         value_add_bool(&r->arena, value_add_struct(&r->arena, logging, "CloudWatchLogs"), "Enabled",
@@ -287,7 +288,7 @@ static const struct value *view_of(struct request *r, const struct route_stream 
 }
 
 /* With what AWS fills in. */
-static const struct value *s3_of(struct request *r)
+static const struct value *s3_of(struct gateway_request *r)
 {
     const struct value *given = value_get(r->input, "S3DestinationConfiguration");
     const struct value *storage = value_get(given, "StorageConfiguration");
@@ -306,7 +307,7 @@ static const struct value *s3_of(struct request *r)
     return s3;
 }
 
-void handle_create_channel(struct request *r)
+void handle_create_channel(struct gateway_request *r)
 {
     const struct value *streams = value_get(r->input, "StreamConfigurationList");
     struct channel *c = channel_new(r);
@@ -315,7 +316,7 @@ void handle_create_channel(struct request *r)
         return;
     }
     if (!value_has(r->input, "S3DestinationConfiguration") || value_count(streams) != 1) {
-        answer_refuse(
+        gateway_reject(
             r, EXCEPTION_INVALID_ARGUMENT, "%s",
             value_count(streams) != 1
                 ? "StreamConfigurationList has one stream."
@@ -334,9 +335,9 @@ void handle_create_channel(struct request *r)
     spec_init(&c->spec);
     (void)snprintf(c->spec.source, sizeof(c->spec.source), "%s", stream->name);
     c->spec.from = SPEC_AT_TIMESTAMP;
-    c->spec.from_ms = request_wall_ms(r);
+    c->spec.from_ms = gateway_wall_ms(r->gateway);
     if (take_s3(r, s3, c, &error) != STATUS_OK) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "%s", error.text);
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "%s", error.text);
         return;
     }
     c->view = view_of(r, stream, s3);
@@ -349,7 +350,7 @@ void handle_create_channel(struct request *r)
 /* ---- one that is there ---- */
 
 /* False: it is no channel. */
-static bool read_row(struct request *r, const Weir__Definition *row, struct channel *c)
+static bool read_row(struct gateway_request *r, const Weir__Definition *row, struct channel *c)
 {
     struct error error;
     const struct value *tree = NULL;
@@ -364,7 +365,7 @@ static bool read_row(struct request *r, const Weir__Definition *row, struct chan
     return c->view != NULL;
 }
 
-static void was_found(struct request *r, struct bytes body)
+static void was_found(struct gateway_request *r, struct bytes body)
 {
     struct channel *c = r->state;
     Weir__DefinitionReply *reply = weir__definition_reply__unpack(NULL, body.size, body.data);
@@ -373,12 +374,12 @@ static void was_found(struct request *r, struct bytes body)
     if (good) {
         c->found(r);
     } else {
-        answer_status(r, STATUS_NOT_FOUND, NULL);
+        gateway_reject_status(r, STATUS_NOT_FOUND, NULL);
     }
 }
 
 /* The channel of ChannelARN; then `found`. */
-static void find(struct request *r, void (*found)(struct request *r))
+static void find(struct gateway_request *r, void (*found)(struct gateway_request *r))
 {
     struct bytes arn = value_bytes(r->input, "ChannelARN");
     struct channel *c = channel_new(r);
@@ -393,40 +394,40 @@ static void find(struct request *r, void (*found)(struct request *r))
     }
 }
 
-static void describe(struct request *r)
+static void describe(struct gateway_request *r)
 {
     const struct channel *c = r->state;
     answer_description(r, c->view, c->id);
 }
 
-void handle_describe_channel(struct request *r)
+void handle_describe_channel(struct gateway_request *r)
 {
     find(r, describe);
 }
 
-static void deleted(struct request *r, struct bytes reply)
+static void deleted(struct gateway_request *r, struct bytes reply)
 {
     (void)reply;
     answer_empty(r);
 }
 
-static void delete_it(struct request *r)
+static void delete_it(struct gateway_request *r)
 {
     struct channel *c = r->state;
     (void)snprintf(c->application, sizeof(c->application), SPEC_APPLICATION "%s", c->name);
     c->control.action = WEIR__DEFINITION_CONTROL__ACTION__DELETE;
     c->control.application = c->application;
-    c->control.request = control_request_id(r);
+    c->control.request = gateway_retry_id(r);
     control_ask(r, RPC_DEFINITION_CONTROL, &c->control.base, deleted);
 }
 
-void handle_delete_channel(struct request *r)
+void handle_delete_channel(struct gateway_request *r)
 {
     find(r, delete_it);
 }
 
 /* What may be changed is how fresh the data are, and the log. */
-static void update(struct request *r)
+static void update(struct gateway_request *r)
 {
     struct channel *c = r->state;
     const struct value *s3 = value_get(r->input, "S3DestinationConfiguration");
@@ -435,8 +436,8 @@ static void update(struct request *r)
     int64_t freshness_s =
         value_int(s3, "DataFreshnessInSeconds", (int64_t)c->spec.interval_ms / 1000);
     if (freshness_s < 0 || freshness_s > FRESHNESS_MAX_S) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "DataFreshnessInSeconds is between 0 and 900.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "DataFreshnessInSeconds is between 0 and 900.");
         return;
     }
     VALUE_FOR_EACH(item, c->view)
@@ -449,7 +450,7 @@ static void update(struct request *r)
     }
     struct value *number = value_new(&r->arena, VALUE_INT);
     if (r->arena.failed) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     number->number = freshness_s;
@@ -465,14 +466,14 @@ static void update(struct request *r)
     }
 }
 
-void handle_update_channel(struct request *r)
+void handle_update_channel(struct gateway_request *r)
 {
     find(r, update);
 }
 
 /* ---- ListChannels ---- */
 
-static bool is_wanted(const struct request *r, const struct value *view)
+static bool is_wanted(const struct gateway_request *r, const struct value *view)
 {
     const struct value *filter = value_get(r->input, "StreamFilter");
     bool found = value_count(filter) == 0;
@@ -483,7 +484,7 @@ static bool is_wanted(const struct request *r, const struct value *view)
     return found;
 }
 
-static void listed(struct request *r, struct bytes body)
+static void listed(struct gateway_request *r, struct bytes body)
 {
     Weir__DefinitionReply *reply = weir__definition_reply__unpack(NULL, body.size, body.data);
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
@@ -516,7 +517,7 @@ static void listed(struct request *r, struct bytes body)
     answer(r, output);
 }
 
-void handle_list_channels(struct request *r)
+void handle_list_channels(struct gateway_request *r)
 {
     struct channel *c = channel_new(r);
     if (c != NULL &&

@@ -12,24 +12,24 @@ static const char *state_text(Weir__ConsumerState state)
                                                               : "ACTIVE";
 }
 
-static void add_consumer(struct request *r, struct value *v, const char *stream_name,
+static void add_consumer(struct gateway_request *r, struct value *v, const char *stream_name,
                          const Weir__Consumer *consumer)
 {
     struct arena *arena = &r->arena;
     value_add_text(arena, v, "ConsumerName", consumer->name);
     value_add_format(arena, v, "ConsumerARN", "arn:aws:kinesis:%s:%s:stream/%s/consumer/%s:%llu",
-                     kinesis_region(r->k), kinesis_account(r->k), stream_name, consumer->name,
-                     (unsigned long long)consumer->created_s);
+                     gateway_region(r->gateway), gateway_account(r->gateway), stream_name,
+                     consumer->name, (unsigned long long)consumer->created_s);
     value_add_text(arena, v, "ConsumerStatus", state_text(consumer->state));
     value_add_time(arena, v, "ConsumerCreationTimestamp", (int64_t)consumer->created_s * 1000);
 }
 
 /* ---- RegisterStreamConsumer ---- */
 
-static void registered(struct request *r, const Weir__StreamReply *reply)
+static void registered(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     if (reply->consumer == NULL || reply->stream == NULL) {
-        answer_status(r, STATUS_INTERNAL, "the controllers' reply names no consumer");
+        gateway_reject_status(r, STATUS_INTERNAL, "the controllers' reply names no consumer");
         return;
     }
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
@@ -38,7 +38,7 @@ static void registered(struct request *r, const Weir__StreamReply *reply)
     answer(r, output);
 }
 
-void handle_register_stream_consumer(struct request *r)
+void handle_register_stream_consumer(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream == NULL) {
@@ -60,7 +60,7 @@ void handle_register_stream_consumer(struct request *r)
 
 /* Whether StreamARN and ConsumerName, where they are given, say the same as ConsumerARN. False also
  * when out of memory. */
-static bool is_of(struct request *r, const struct route_stream *stream,
+static bool is_of(struct gateway_request *r, const struct route_stream *stream,
                   const Weir__Consumer *consumer)
 {
     struct bytes name = value_bytes(r->input, "ConsumerName");
@@ -72,13 +72,14 @@ static bool is_of(struct request *r, const struct route_stream *stream,
 
 /* By ConsumerARN, or by StreamARN and ConsumerName; both must agree. NULL: answered, or it goes on
  * later. */
-static const struct route_stream *find(struct request *r, const Weir__Consumer **out_consumer)
+static const struct route_stream *find(struct gateway_request *r,
+                                       const Weir__Consumer **out_consumer)
 {
     struct bytes arn = value_bytes(r->input, "ConsumerARN");
     struct bytes name = value_bytes(r->input, "ConsumerName");
     if (arn.size == 0 && (!value_has(r->input, "StreamARN") || name.size == 0)) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "Either ConsumerARN, or both StreamARN and ConsumerName must be provided.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "Either ConsumerARN, or both StreamARN and ConsumerName must be provided.");
         return NULL;
     }
     const Weir__Consumer *consumer = NULL;
@@ -95,9 +96,9 @@ static const struct route_stream *find(struct request *r, const Weir__Consumer *
             if (request_may(r, api_operations[r->operation].action, (const char *)named.data,
                             stream, NULL) &&
                 !request_refresh(r, bytes_of_string(stream->name))) {
-                answer_refuse(r, EXCEPTION_RESOURCE_NOT_FOUND,
-                              "Consumer %.*s of stream %s under account %s not found.",
-                              PRINT_BYTES(name), stream->name, kinesis_account(r->k));
+                gateway_reject(r, EXCEPTION_RESOURCE_NOT_FOUND,
+                               "Consumer %.*s of stream %s under account %s not found.",
+                               PRINT_BYTES(name), stream->name, gateway_account(r->gateway));
             }
             return NULL;
         }
@@ -106,19 +107,19 @@ static const struct route_stream *find(struct request *r, const Weir__Consumer *
         }
     } else if (consumer == NULL || !is_of(r, stream, consumer)) {
         if (r->arena.failed) {
-            answer_status(r, STATUS_NO_MEMORY, NULL);
+            gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
             return NULL;
         }
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "%.*s is not the ARN of the consumer that is meant otherwise.",
-                      PRINT_BYTES(arn));
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "%.*s is not the ARN of the consumer that is meant otherwise.",
+                       PRINT_BYTES(arn));
         return NULL;
     }
     *out_consumer = consumer;
     return stream;
 }
 
-void handle_describe_stream_consumer(struct request *r)
+void handle_describe_stream_consumer(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream = find(r, &consumer);
@@ -131,7 +132,7 @@ void handle_describe_stream_consumer(struct request *r)
     }
 }
 
-void handle_deregister_stream_consumer(struct request *r)
+void handle_deregister_stream_consumer(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream = find(r, &consumer);
@@ -153,7 +154,7 @@ void handle_deregister_stream_consumer(struct request *r)
 
 /* ---- ListStreamConsumers ---- */
 
-void handle_list_stream_consumers(struct request *r)
+void handle_list_stream_consumers(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     struct bytes token = value_bytes(r->input, "NextToken"), after = {0};

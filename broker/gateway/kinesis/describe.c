@@ -18,7 +18,7 @@ enum {
 
 /* ---- DescribeStream ---- */
 
-void handle_describe_stream(struct request *r)
+void handle_describe_stream(struct gateway_request *r)
 {
     const struct route_stream *stream = request_stream(r);
     if (stream == NULL) {
@@ -28,8 +28,8 @@ void handle_describe_stream(struct request *r)
     uint32_t first = 0;
     if (after.size > 0) {
         if (!shard_id_parse(after, &first)) {
-            answer_refuse(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(after),
-                          PRINT_BYTES(bytes_of_string(stream->name)), kinesis_account(r->k));
+            gateway_reject(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(after),
+                           PRINT_BYTES(bytes_of_string(stream->name)), gateway_account(r->gateway));
             return;
         }
         first += first != UINT32_MAX;
@@ -58,7 +58,7 @@ void handle_describe_stream(struct request *r)
     answer(r, output);
 }
 
-static void answer_summary(struct request *r)
+static void answer_summary(struct gateway_request *r)
 {
     const struct route_stream *stream = request_stream(r);
     if (stream == NULL) {
@@ -76,7 +76,7 @@ static void answer_summary(struct request *r)
     }
     value_add_int(arena, d, "OpenShardCount", open_shards(stream));
     value_add_int(arena, d, "ConsumerCount", (int64_t)a->n_consumers);
-    value_add_int(arena, d, "ChannelCount", channel_count_of(r->k, stream->name));
+    value_add_int(arena, d, "ChannelCount", channel_count_of(kinesis_of(r), stream->name));
     value_add_int(arena, d, "QueueCount", 0);
     if (a->warm_mibps > 0) {
         struct value *warm = value_add_struct(arena, d, "WarmThroughput");
@@ -91,7 +91,7 @@ static void answer_summary(struct request *r)
     answer(r, output);
 }
 
-void handle_describe_stream_summary(struct request *r)
+void handle_describe_stream_summary(struct gateway_request *r)
 {
     if (request_stream(r) != NULL) {
         channel_count_fetch(r, answer_summary);
@@ -108,16 +108,16 @@ static int by_name(const void *a, const void *b)
 
 /* A token goes before a name: paginators send what they were given with every page. False:
  * answered. */
-static bool start_of_list(struct request *r, struct bytes *out_after)
+static bool start_of_list(struct gateway_request *r, struct bytes *out_after)
 {
     struct bytes token = value_bytes(r->input, "NextToken");
     *out_after = value_bytes(r->input, "ExclusiveStartStreamName");
     return token.size == 0 || request_token(r, "ListStreams", token, out_after);
 }
 
-void handle_list_streams(struct request *r)
+void handle_list_streams(struct gateway_request *r)
 {
-    const struct route *route = r->k->options.route;
+    const struct route *route = r->options->route;
     struct bytes after;
     uint32_t count = route_stream_count(route), shown = 0;
     if (!start_of_list(r, &after)) {
@@ -126,7 +126,7 @@ void handle_list_streams(struct request *r)
     const struct route_stream **streams =
         arena_take(&r->arena, (count + 1) * sizeof(struct route_stream *));
     if (streams == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     for (uint32_t i = 0, all = count; i < all; i++) {
@@ -174,36 +174,40 @@ void handle_list_streams(struct request *r)
 
 /* ---- tokens ---- */
 
-bool request_token(struct request *r, const char *purpose, struct bytes text, struct bytes *out)
+bool request_token(struct gateway_request *r, const char *purpose, struct bytes text,
+                   struct bytes *out)
 {
-    const struct token_keys *keys = r->k->options.token_keys(r->k->options.context);
+    const struct token_keys *keys = r->options->token_keys(r->options->context);
     uint8_t *payload = arena_take_bytes(&r->arena, TOKEN_PAYLOAD_MAX);
     size_t size = 0;
     enum status status = keys == NULL || payload == NULL ? STATUS_UNAVAILABLE : STATUS_OK;
     if (status == STATUS_OK) {
-        status = token_open(keys, purpose, text, request_wall_ms(r), TOKEN_LIFE_MS, payload, &size);
+        status = token_open(keys, purpose, text, gateway_wall_ms(r->gateway), TOKEN_LIFE_MS,
+                            payload, &size);
     }
     if (status == STATUS_EXPIRED) {
-        answer_refuse(r, EXCEPTION_EXPIRED_NEXT_TOKEN, "The NextToken has expired.");
+        gateway_reject(r, EXCEPTION_EXPIRED_NEXT_TOKEN, "The NextToken has expired.");
     } else if (status == STATUS_INVALID) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Invalid NextToken.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "Invalid NextToken.");
     } else if (status != STATUS_OK) {
-        answer_status(r, status, NULL);
+        gateway_reject_status(r, status, NULL);
     } else {
         *out = bytes_of(payload, size);
     }
     return status == STATUS_OK;
 }
 
-bool add_token(struct request *r, struct value *to, const char *purpose, struct bytes payload)
+bool add_token(struct gateway_request *r, struct value *to, const char *purpose,
+               struct bytes payload)
 {
-    const struct token_keys *keys = r->k->options.token_keys(r->k->options.context);
+    const struct token_keys *keys = r->options->token_keys(r->options->context);
     char *text = arena_take(&r->arena, TOKEN_TEXT_BYTES);
-    enum status status = keys == NULL || text == NULL
-                             ? STATUS_UNAVAILABLE
-                             : token_seal(keys, purpose, request_wall_ms(r), payload, text);
+    enum status status =
+        keys == NULL || text == NULL
+            ? STATUS_UNAVAILABLE
+            : token_seal(keys, purpose, gateway_wall_ms(r->gateway), payload, text);
     if (status != STATUS_OK) {
-        answer_status(r, status, NULL);
+        gateway_reject_status(r, status, NULL);
         return false;
     }
     value_add_text(&r->arena, to, "NextToken", text);
@@ -218,9 +222,9 @@ static int64_t limit_shown(uint32_t limit, uint32_t otherwise)
     return value < LIMIT_SHOWN_MAX ? value : LIMIT_SHOWN_MAX;
 }
 
-static void answer_limits(struct request *r)
+static void answer_limits(struct gateway_request *r)
 {
-    const struct route *route = r->k->options.route;
+    const struct route *route = r->options->route;
     const Weir__ClusterSettings *settings = route_settings(route);
     int64_t shards = 0, on_demand = 0;
     for (uint32_t i = 0; i < route_stream_count(route); i++) {
@@ -240,19 +244,19 @@ static void answer_limits(struct request *r)
     value_add_int(&r->arena, output, "OnDemandStreamCount", on_demand);
     value_add_int(&r->arena, output, "OnDemandStreamCountLimit",
                   limit_shown(settings->on_demand_stream_limit, ON_DEMAND_LIMIT));
-    value_add_int(&r->arena, output, "ChannelCount", channel_count_of(r->k, NULL));
+    value_add_int(&r->arena, output, "ChannelCount", channel_count_of(kinesis_of(r), NULL));
     value_add_int(&r->arena, output, "ChannelCountLimit", CHANNEL_LIMIT);
     answer(r, output);
 }
 
-void handle_describe_limits(struct request *r)
+void handle_describe_limits(struct gateway_request *r)
 {
     channel_count_fetch(r, answer_limits);
 }
 
-void add_commitment(struct request *r, struct value *output)
+void add_commitment(struct gateway_request *r, struct value *output)
 {
-    const Weir__ClusterSettings *settings = route_settings(r->k->options.route);
+    const Weir__ClusterSettings *settings = route_settings(r->options->route);
     struct value *v = value_add_struct(&r->arena, output, "MinimumThroughputBillingCommitment");
     bool off = settings->commitment == WEIR__COMMITMENT__COMMITMENT_DISABLED;
     value_add_text(&r->arena, v, "Status",
@@ -272,7 +276,7 @@ void add_commitment(struct request *r, struct value *output)
     }
 }
 
-void handle_describe_account_settings(struct request *r)
+void handle_describe_account_settings(struct gateway_request *r)
 {
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     add_commitment(r, output);

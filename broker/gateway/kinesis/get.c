@@ -23,30 +23,30 @@ struct get {
     bool asked_tip; /* whether what was read is all there is, ditto */
 };
 
-static void read_more(struct request *r, struct get *get);
-static void seek(struct request *r, struct get *get);
+static void read_more(struct gateway_request *r, struct get *get);
+static void seek(struct gateway_request *r, struct get *get);
 
 /* ---- the answer ---- */
 
-static void finish(struct request *r, struct get *get, uint64_t behind_ms, bool ended)
+static void finish(struct gateway_request *r, struct get *get, uint64_t behind_ms, bool ended)
 {
-    const struct token_keys *keys = r->k->options.token_keys(r->k->options.context);
+    const struct token_keys *keys = r->options->token_keys(r->options->context);
     const struct iterator next = {.stream = get->stream,
                                   .shard = (uint32_t)get->records.shard,
                                   .position = ITERATOR_OFFSET,
                                   .at = get->records.offset,
-                                  .issued_ms = request_wall_ms(r)};
+                                  .issued_ms = gateway_wall_ms(r->gateway)};
     if (!ended || !add_children(r, get->output, get->records.shard)) {
         char text[ITERATOR_TEXT_BYTES];
         enum status status = keys == NULL ? STATUS_UNAVAILABLE : iterator_seal(keys, &next, text);
         if (status != STATUS_OK) {
-            answer_status(r, status, NULL);
+            gateway_reject_status(r, status, NULL);
             return;
         }
         value_add_text(&r->arena, get->output, "NextShardIterator", text);
     }
     value_add_int(&r->arena, get->output, "MillisBehindLatest", (int64_t)behind_ms);
-    struct stream_stats *stats = stats_stream(&r->k->stats, get->stream);
+    struct stream_stats *stats = stats_stream(&kinesis_of(r)->stats, get->stream);
     stats->get_bytes += get->records.bytes;
     stats->get_records += get->records.count;
     stats->get_success++;
@@ -63,20 +63,20 @@ static bool is_enough(const struct get *get)
            get->reads >= READS_MAX;
 }
 
-static void take(struct request *r, struct get *get, const Weir__ReadReply *reply,
-                 const struct reach_reply *raw)
+static void take(struct gateway_request *r, struct get *get, const Weir__ReadReply *reply,
+                 const struct leader_reply *raw)
 {
     uint64_t last_ms = 0;
     enum status status = records_take(&get->records, raw->pieces, raw->piece_count, &last_ms);
     if (status != STATUS_OK) {
-        answer_status(r, status, NULL);
+        gateway_reject_status(r, status, NULL);
         return;
     }
     if (last_ms != 0 && last_ms < get->records.oldest_ms && !get->sought) {
         seek(r, get); /* there may be millions like these, and few are read at a time */
         return;
     }
-    uint64_t waited_ms = records_waited_ms(&get->records, last_ms, request_wall_ms(r));
+    uint64_t waited_ms = records_waited_ms(&get->records, last_ms, gateway_wall_ms(r->gateway));
     if (get->records.full) {
         finish(r, get, waited_ms, false);
         return;
@@ -97,14 +97,14 @@ static void take(struct request *r, struct get *get, const Weir__ReadReply *repl
     }
 }
 
-static void resolved(struct reach *reach, const struct reach_reply *reply)
+static void resolved(struct leader_call *call, const struct leader_reply *reply)
 {
-    struct request *r = reach->r;
-    struct get *get = reach->owner;
+    struct gateway_request *r = call->r;
+    struct get *get = call->owner;
     uint64_t offset = 0;
-    enum status status = reach_resolved(reply, &offset);
+    enum status status = leader_reply_offset(reply, &offset);
     if (status != STATUS_OK && !get->sought) {
-        answer_status(r, status, NULL);
+        gateway_reject_status(r, status, NULL);
         return;
     }
     if (offset > get->records.offset) {
@@ -113,74 +113,75 @@ static void resolved(struct reach *reach, const struct reach_reply *reply)
     read_more(r, get);
 }
 
-static void ask(struct request *r, struct get *get, Weir__PositionType type, uint64_t until_ms)
+static void ask(struct gateway_request *r, struct get *get, Weir__PositionType type,
+                uint64_t until_ms)
 {
     Weir__Resolve *message = arena_take(&r->arena, sizeof(*message));
-    struct reach *reach = arena_take(&r->arena, sizeof(*reach));
-    if (message == NULL || reach == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+    struct leader_call *call = arena_take(&r->arena, sizeof(*call));
+    if (message == NULL || call == NULL) {
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     weir__resolve__init(message);
-    *reach = (struct reach){.r = r,
-                            .shard = get->records.shard,
-                            .deadline_ms = until_ms,
-                            .any_replica = true,
-                            .done = resolved,
-                            .owner = get};
-    reach_resolve(reach, message, type, get->records.oldest_ms);
+    *call = (struct leader_call){.r = r,
+                                 .shard = get->records.shard,
+                                 .deadline_ms = until_ms,
+                                 .any_replica = true,
+                                 .done = resolved,
+                                 .owner = get};
+    leader_call_resolve(call, message, type, get->records.oldest_ms);
 }
 
 /* What was there is no longer kept: goes on with the oldest that is. */
-static void resolve(struct request *r, struct get *get)
+static void resolve(struct gateway_request *r, struct get *get)
 {
     get->resolved = true;
     ask(r, get, WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON, 0);
 }
 
 /* What is there is over its retention, and only kept because files are dropped as a whole. */
-static void seek(struct request *r, struct get *get)
+static void seek(struct gateway_request *r, struct get *get)
 {
     get->sought = true;
-    ask(r, get, WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP, request_now_ms(r) + SEEK_MS);
+    ask(r, get, WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP, gateway_now_ms(r->gateway) + SEEK_MS);
 }
 
-static void was_read(struct reach *reach, const struct reach_reply *reply)
+static void was_read(struct leader_call *call, const struct leader_reply *reply)
 {
-    struct request *r = reach->r;
-    struct get *get = reach->owner;
+    struct gateway_request *r = call->r;
+    struct get *get = call->owner;
     if (reply->status == STATUS_EXPIRED && !get->resolved) {
         resolve(r, get);
         return;
     }
     if (reply->status == STATUS_THROTTLED) {
-        const struct route_stream *stream = route_stream(r->k->options.route, get->stream);
+        const struct route_stream *stream = route_stream(r->options->route, get->stream);
         refuse_throttled(r, get->records.shard, stream == NULL ? "" : stream->name);
         return;
     }
     if (reply->status == STATUS_NOT_FOUND) {
-        answer_status(r, STATUS_NOT_FOUND, "The shard does not exist any more.");
+        gateway_reject_status(r, STATUS_NOT_FOUND, "The shard does not exist any more.");
         return;
     }
     if (reply->status != STATUS_OK) {
-        answer_status(r, reply->status, NULL);
+        gateway_reject_status(r, reply->status, NULL);
         return;
     }
     Weir__ReadReply *message = weir__read_reply__unpack(NULL, reply->body.size, reply->body.data);
     if (message == NULL) {
-        answer_status(r, STATUS_INTERNAL, "a broker's reply cannot be read");
+        gateway_reject_status(r, STATUS_INTERNAL, "a broker's reply cannot be read");
         return;
     }
     take(r, get, message, reply);
     weir__read_reply__free_unpacked(message, NULL);
 }
 
-static void read_more(struct request *r, struct get *get)
+static void read_more(struct gateway_request *r, struct get *get)
 {
     Weir__Read *message = arena_take(&r->arena, sizeof(*message));
-    struct reach *reach = arena_take(&r->arena, sizeof(*reach));
-    if (message == NULL || reach == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+    struct leader_call *call = arena_take(&r->arena, sizeof(*call));
+    if (message == NULL || call == NULL) {
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     uint32_t wanted = get->records.count_max - get->records.count;
@@ -196,44 +197,44 @@ static void read_more(struct request *r, struct get *get)
     message->max_records = wanted + 1;
     message->limit = get->reads == 0 ? WEIR__READ__LIMIT__CALL : WEIR__READ__LIMIT__CONTINUED;
     get->reads++;
-    *reach = (struct reach){.r = r,
-                            .shard = get->records.shard,
-                            .method = RPC_READ,
-                            .any_replica = true,
-                            .done = was_read,
-                            .owner = get};
-    reach_start(reach, &message->base, (struct bytes){0});
+    *call = (struct leader_call){.r = r,
+                                 .shard = get->records.shard,
+                                 .method = RPC_READ,
+                                 .any_replica = true,
+                                 .done = was_read,
+                                 .owner = get};
+    gateway_call_leader(call, &message->base, (struct bytes){0});
 }
 
 /* ---- the request ---- */
 
 /* False: answered. */
-static bool open_iterator(struct request *r, struct iterator *out)
+static bool open_iterator(struct gateway_request *r, struct iterator *out)
 {
-    const struct token_keys *keys = r->k->options.token_keys(r->k->options.context);
-    uint64_t now_ms = request_wall_ms(r);
+    const struct token_keys *keys = r->options->token_keys(r->options->context);
+    uint64_t now_ms = gateway_wall_ms(r->gateway);
     if (keys == NULL) {
-        answer_status(r, STATUS_UNAVAILABLE, NULL);
+        gateway_reject_status(r, STATUS_UNAVAILABLE, NULL);
         return false;
     }
     if (iterator_open(keys, value_bytes(r->input, "ShardIterator"), out) != STATUS_OK) {
-        answer_refuse(r, TEXT_ITERATOR_INVALID);
+        gateway_reject(r, TEXT_ITERATOR_INVALID);
         return false;
     }
     if (iterator_expired(out, now_ms)) {
         char made[ITERATOR_TIME_BYTES], now[ITERATOR_TIME_BYTES];
         iterator_time(out->issued_ms, made);
         iterator_time(now_ms, now);
-        answer_refuse(r, TEXT_ITERATOR_EXPIRED, made, now, (unsigned)ITERATOR_LIFE_MS);
+        gateway_reject(r, TEXT_ITERATOR_EXPIRED, made, now, (unsigned)ITERATOR_LIFE_MS);
         return false;
     }
     return true;
 }
 
 /* The stream of an iterator, which names it by its id. NULL: answered, or it goes on later. */
-static const struct route_stream *stream_of(struct request *r, uint32_t id)
+static const struct route_stream *stream_of(struct gateway_request *r, uint32_t id)
 {
-    const struct route_stream *stream = route_stream(r->k->options.route, id);
+    const struct route_stream *stream = route_stream(r->options->route, id);
     struct arn arn;
     if (stream == NULL && request_refresh_all(r)) {
         return NULL;
@@ -247,14 +248,14 @@ static const struct route_stream *stream_of(struct request *r, uint32_t id)
     struct bytes arn_text = value_bytes(r->input, "StreamARN");
     if (arn_text.size > 0 &&
         (!arn_parse(arn_text, &arn) || !bytes_equal(arn.stream, bytes_of_string(stream->name)))) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "The ShardIterator is not one of the stream %.*s.", PRINT_BYTES(arn_text));
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "The ShardIterator is not one of the stream %.*s.", PRINT_BYTES(arn_text));
         return NULL;
     }
     return request_is_denied(r, stream, NULL) ? NULL : stream;
 }
 
-void handle_get_records(struct request *r)
+void handle_get_records(struct gateway_request *r)
 {
     struct iterator iterator;
     if (!open_iterator(r, &iterator)) {
@@ -271,18 +272,18 @@ void handle_get_records(struct request *r)
         return;
     }
     if (value_bool(r->input, "DryRun", false)) {
-        answer_refuse(r, TEXT_DRY_RUN, api_operations[r->operation].name);
+        gateway_reject(r, TEXT_DRY_RUN, api_operations[r->operation].name);
         return;
     }
     struct get *get = arena_take(&r->arena, sizeof(*get));
     if (get == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     get->stream = iterator.stream;
     get->output = value_new(&r->arena, VALUE_STRUCT);
     get->records = (struct records){
-        .coder = &r->k->coder,
+        .coder = &kinesis_of(r)->coder,
         .arena = &r->arena,
         .list = value_add_list(&r->arena, get->output, "Records"),
         .shard = shard->shard,

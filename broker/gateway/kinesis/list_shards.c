@@ -24,7 +24,7 @@ struct listing {
     uint32_t shard_count;
 };
 
-bool shard_is_listed(const struct request *r, const struct route_stream *stream,
+bool shard_is_listed(const struct gateway_request *r, const struct route_stream *stream,
                      const struct route_shard *shard)
 {
     if (shard->shard == 0 || shard->waiting || shard->phase == WEIR__SHARD_PHASE__SHARD_DELETED) {
@@ -65,7 +65,7 @@ static bool join_parents(struct listing *listing, const struct route_shard *shar
 /* Shards are closed one after another, and clients want every key once at every moment: what a step
  * of resharding has closed counts as open until all that it is bound to by common children is
  * closed, too. False: out of memory. */
-static bool find_replacements(struct request *r, const struct route_stream *stream,
+static bool find_replacements(struct gateway_request *r, const struct route_stream *stream,
                               struct listing *listing)
 {
     uint32_t count = stream->shard_count;
@@ -98,7 +98,7 @@ static uint64_t opened_ms(const struct listing *listing, const struct route_stre
     return shard->parent_count == 0 ? stream->created_ms : replaced_ms(listing, shard->parents[0]);
 }
 
-static bool matches(const struct request *r, const struct listing *listing,
+static bool matches(const struct gateway_request *r, const struct listing *listing,
                     const struct route_stream *stream, const struct route_shard *shard)
 {
     if (listing->replaced_ms == NULL) {
@@ -114,7 +114,8 @@ static bool matches(const struct request *r, const struct listing *listing,
 }
 
 /* The moment that a filter is about stays the same for all pages. False: out of memory. */
-static bool prepare(struct request *r, const struct route_stream *stream, struct listing *listing)
+static bool prepare(struct gateway_request *r, const struct route_stream *stream,
+                    struct listing *listing)
 {
     if (listing->filter != FILTER_AT_TRIM_HORIZON && listing->filter != FILTER_AT_TIMESTAMP &&
         listing->filter != FILTER_FROM_TIMESTAMP) {
@@ -130,7 +131,7 @@ static bool prepare(struct request *r, const struct route_stream *stream, struct
 
 /* ---- tokens ---- */
 
-static bool from_token(struct request *r, struct bytes text, struct listing *out)
+static bool from_token(struct gateway_request *r, struct bytes text, struct listing *out)
 {
     struct bytes payload;
     if (!request_token(r, "ListShards", text, &payload)) {
@@ -143,12 +144,12 @@ static bool from_token(struct request *r, struct bytes text, struct listing *out
     out->at_ms = reader_u64(&reader);
     out->filter = filter < FILTERS ? (enum filter)filter : FILTER_FROM_TRIM_HORIZON;
     if (reader.failed) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Invalid NextToken.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "Invalid NextToken.");
     }
     return !reader.failed;
 }
 
-static bool add_next(struct request *r, struct value *output, const struct listing *listing)
+static bool add_next(struct gateway_request *r, struct value *output, const struct listing *listing)
 {
     uint8_t payload[TOKEN_BYTES] = {0};
     put_u32(payload, listing->stream);
@@ -166,13 +167,13 @@ static const char *const filter_names[FILTERS] = {
 };
 
 /* The number behind a shard's. False: answered. */
-static bool number_after(struct request *r, const struct route_stream *stream, struct bytes id,
-                         uint32_t *out)
+static bool number_after(struct gateway_request *r, const struct route_stream *stream,
+                         struct bytes id, uint32_t *out)
 {
     uint32_t number;
     if (!shard_id_parse(id, &number)) {
-        answer_refuse(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(id),
-                      PRINT_BYTES(bytes_of_string(stream->name)), kinesis_account(r->k));
+        gateway_reject(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(id),
+                       PRINT_BYTES(bytes_of_string(stream->name)), gateway_account(r->gateway));
         return false;
     }
     number += number != UINT32_MAX;
@@ -181,7 +182,8 @@ static bool number_after(struct request *r, const struct route_stream *stream, s
 }
 
 /* False: answered. */
-static bool take_filter(struct request *r, const struct route_stream *stream, struct listing *out)
+static bool take_filter(struct gateway_request *r, const struct route_stream *stream,
+                        struct listing *out)
 {
     const struct value *filter = value_get(r->input, "ShardFilter");
     if (filter == NULL) {
@@ -194,8 +196,8 @@ static bool take_filter(struct request *r, const struct route_stream *stream, st
     }
     if (out->filter == FILTER_AFTER_SHARD_ID) {
         if (!value_has(filter, "ShardId")) {
-            answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                          "ShardId must be provided when the ShardFilter Type is AFTER_SHARD_ID.");
+            gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                           "ShardId must be provided when the ShardFilter Type is AFTER_SHARD_ID.");
             return false;
         }
         return number_after(r, stream, value_bytes(filter, "ShardId"), &out->first);
@@ -205,17 +207,17 @@ static bool take_filter(struct request *r, const struct route_stream *stream, st
     }
     const struct value *timestamp = value_get(filter, "Timestamp");
     if (timestamp == NULL) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "Timestamp must be provided when the ShardFilter Type is %s.",
-                      filter_names[out->filter]);
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "Timestamp must be provided when the ShardFilter Type is %s.",
+                       filter_names[out->filter]);
         return false;
     }
-    if (timestamp->number > (int64_t)request_wall_ms(r) ||
+    if (timestamp->number > (int64_t)gateway_wall_ms(r->gateway) ||
         (out->filter == FILTER_AT_TIMESTAMP &&
          timestamp->number / 1000 < (int64_t)stream->created_ms / 1000)) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "The Timestamp of the ShardFilter lies before the creation of the stream or "
-                      "in the future.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "The Timestamp of the ShardFilter lies before the creation of the stream or "
+                       "in the future.");
         return false;
     }
     out->at_ms = timestamp->number < 0 ? 0 : (uint64_t)timestamp->number;
@@ -225,7 +227,8 @@ static bool take_filter(struct request *r, const struct route_stream *stream, st
 /* What stands beside a token: the SDKs' paginators send the arguments of the first page with every
  * page. Kinesis refuses that; here it only has to be the same listing. False: answered, or it goes
  * on later. */
-static bool agrees(struct request *r, const struct route_stream *of, const struct listing *listing)
+static bool agrees(struct gateway_request *r, const struct route_stream *of,
+                   const struct listing *listing)
 {
     struct listing given = {.filter = FILTER_FROM_TRIM_HORIZON};
     bool is_named = value_has(r->input, "StreamName") || value_has(r->input, "StreamARN");
@@ -238,21 +241,21 @@ static bool agrees(struct request *r, const struct route_stream *of, const struc
     }
     bool same_filter = !value_has(r->input, "ShardFilter") || given.filter == listing->filter;
     if (named->id != of->id || !same_filter) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "NextToken and %s cannot be provided together: the token is of another one.",
-                      named->id == of->id ? "ShardFilter" : "StreamName");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "NextToken and %s cannot be provided together: the token is of another one.",
+                       named->id == of->id ? "ShardFilter" : "StreamName");
         return false;
     }
     return true;
 }
 
-static const struct route_stream *go_on(struct request *r, struct bytes token,
+static const struct route_stream *go_on(struct gateway_request *r, struct bytes token,
                                         struct listing *listing)
 {
     if (!from_token(r, token, listing)) {
         return NULL;
     }
-    const struct route_stream *of = route_stream(r->k->options.route, listing->stream);
+    const struct route_stream *of = route_stream(r->options->route, listing->stream);
     if (of == NULL && !request_refresh_all(r)) {
         refuse_not_found(r, bytes_of_string(""));
     }
@@ -260,7 +263,7 @@ static const struct route_stream *go_on(struct request *r, struct bytes token,
 }
 
 /* NULL: answered, or it goes on later. */
-static const struct route_stream *begin(struct request *r, struct listing *listing)
+static const struct route_stream *begin(struct gateway_request *r, struct listing *listing)
 {
     struct bytes token = value_bytes(r->input, "NextToken");
     if (token.size > 0) {
@@ -284,7 +287,7 @@ static const struct route_stream *begin(struct request *r, struct listing *listi
     return stream;
 }
 
-void handle_list_shards(struct request *r)
+void handle_list_shards(struct gateway_request *r)
 {
     struct listing listing = {.filter = FILTER_FROM_TRIM_HORIZON};
     const struct route_stream *stream = begin(r, &listing);
@@ -292,7 +295,7 @@ void handle_list_shards(struct request *r)
         return;
     }
     if (!prepare(r, stream, &listing)) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     int64_t left = value_int(r->input, "MaxResults", LIST_SHARDS_MAX);

@@ -11,7 +11,8 @@ static bool is_type(const struct position *p, const char *type)
 
 /* ---- sequence numbers ---- */
 
-static void from_sequence(struct request *r, struct position *p, const struct route_shard *shard)
+static void from_sequence(struct gateway_request *r, struct position *p,
+                          const struct route_shard *shard)
 {
     char text[130 + 1], id[SHARD_ID_BYTES], other[SHARD_ID_BYTES];
     struct seqnum seqnum;
@@ -24,13 +25,13 @@ static void from_sequence(struct request *r, struct position *p, const struct ro
     }
     if (good && seqnum.shard_number != (uint32_t)shard->shard) {
         shard_id_text(seqnum.shard_number, other);
-        answer_refuse(r, TEXT_SEQUENCE_OF_OTHER_SHARD, other, id);
+        gateway_reject(r, TEXT_SEQUENCE_OF_OTHER_SHARD, other, id);
         return;
     }
     if (!good || seqnum.created_s != shard->created_s) {
-        answer_refuse(r, TEXT_SEQUENCE_OF_OTHER_STREAM, PRINT_BYTES(p->sequence),
-                      api_operations[r->operation].name, id,
-                      PRINT_BYTES(bytes_of_string(p->stream)), kinesis_account(r->k));
+        gateway_reject(r, TEXT_SEQUENCE_OF_OTHER_STREAM, PRINT_BYTES(p->sequence),
+                       api_operations[r->operation].name, id,
+                       PRINT_BYTES(bytes_of_string(p->stream)), gateway_account(r->gateway));
         return;
     }
     uint64_t at = seqnum.offset + (is_type(p, "AFTER_SEQUENCE_NUMBER") ? 1 : 0);
@@ -42,48 +43,50 @@ static void from_sequence(struct request *r, struct position *p, const struct ro
 
 /* ---- what only the leader knows ---- */
 
-static void resolved(struct reach *reach, const struct reach_reply *reply)
+static void resolved(struct leader_call *call, const struct leader_reply *reply)
 {
-    struct request *r = reach->r;
-    struct position *p = reach->owner;
+    struct gateway_request *r = call->r;
+    struct position *p = call->owner;
     if (reply->status == STATUS_THROTTLED) {
         refuse_throttled(r, p->shard, p->stream);
         return;
     }
     uint64_t offset;
-    enum status status = reach_resolved(reply, &offset);
+    enum status status = leader_reply_offset(reply, &offset);
     if (status != STATUS_OK) {
-        answer_status(r, status, status == STATUS_NOT_FOUND ? reply->text : NULL);
+        gateway_reject_status(r, status, status == STATUS_NOT_FOUND ? reply->text : NULL);
         return;
     }
     p->done(r, ITERATOR_OFFSET, offset);
 }
 
-static void ask(struct request *r, struct position *p, Weir__PositionType type, uint64_t time_ms)
+static void ask(struct gateway_request *r, struct position *p, Weir__PositionType type,
+                uint64_t time_ms)
 {
     Weir__Resolve *message = arena_take(&r->arena, sizeof(*message));
-    struct reach *reach = arena_take(&r->arena, sizeof(*reach));
-    if (message == NULL || reach == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+    struct leader_call *call = arena_take(&r->arena, sizeof(*call));
+    if (message == NULL || call == NULL) {
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     weir__resolve__init(message);
     message->limited = p->limited;
     p->limited = false;
-    *reach = (struct reach){.r = r, .shard = p->shard, .done = resolved, .owner = p};
-    reach_resolve(reach, message, type, time_ms);
+    *call = (struct leader_call){.r = r, .shard = p->shard, .done = resolved, .owner = p};
+    leader_call_resolve(call, message, type, time_ms);
 }
 
-static void from_timestamp(struct request *r, struct position *p, const struct route_shard *shard)
+static void from_timestamp(struct gateway_request *r, struct position *p,
+                           const struct route_shard *shard)
 {
-    int64_t now_ms = (int64_t)request_wall_ms(r);
+    int64_t now_ms = (int64_t)gateway_wall_ms(r->gateway);
     if (p->timestamp == NULL) {
-        answer_refuse(r, TEXT_ITERATOR_NO_TIMESTAMP);
+        gateway_reject(r, TEXT_ITERATOR_NO_TIMESTAMP);
         return;
     }
     int64_t at_ms = p->timestamp->number;
     if (at_ms > now_ms) {
-        answer_refuse(r, TEXT_ITERATOR_FUTURE, (long long)at_ms, (long long)now_ms);
+        gateway_reject(r, TEXT_ITERATOR_FUTURE, (long long)at_ms, (long long)now_ms);
     } else if (shard->closed_ms != 0 && at_ms > (int64_t)shard->closed_ms) {
         p->done(r, ITERATOR_OFFSET, shard->final_offset);
     } else if (at_ms <= 0) {
@@ -93,14 +96,15 @@ static void from_timestamp(struct request *r, struct position *p, const struct r
     }
 }
 
-void position_resolve(struct request *r, struct position *p, const struct route_shard *shard)
+void position_resolve(struct gateway_request *r, struct position *p,
+                      const struct route_shard *shard)
 {
     bool by_number = is_type(p, "AT_SEQUENCE_NUMBER") || is_type(p, "AFTER_SEQUENCE_NUMBER");
     bool by_time = is_type(p, "AT_TIMESTAMP");
     p->shard = shard->shard;
     if (!by_time && by_number != (p->sequence.size > 0)) {
-        answer_refuse(r, TEXT_ITERATOR_NUMBER, p->type,
-                      by_number ? "no StartingSequenceNumber" : "also a StartingSequenceNumber");
+        gateway_reject(r, TEXT_ITERATOR_NUMBER, p->type,
+                       by_number ? "no StartingSequenceNumber" : "also a StartingSequenceNumber");
     } else if (by_number) {
         from_sequence(r, p, shard);
     } else if (by_time) {
@@ -120,25 +124,25 @@ void position_resolve(struct request *r, struct position *p, const struct route_
 enum { COUNT_MS = 500 };
 
 struct count {
-    struct reach reach;
+    struct leader_call call;
     Weir__Resolve message;
     enum iterator_position position;
     uint64_t at;
 };
 
-static void give_iterator(struct request *r, enum iterator_position position, uint64_t at)
+static void give_iterator(struct gateway_request *r, enum iterator_position position, uint64_t at)
 {
     const struct position *p = r->state;
-    const struct token_keys *keys = r->k->options.token_keys(r->k->options.context);
+    const struct token_keys *keys = r->options->token_keys(r->options->context);
     const struct iterator iterator = {.stream = (uint32_t)(p->shard >> 32),
                                       .shard = (uint32_t)p->shard,
                                       .position = position,
                                       .at = at,
-                                      .issued_ms = request_wall_ms(r)};
+                                      .issued_ms = gateway_wall_ms(r->gateway)};
     char text[ITERATOR_TEXT_BYTES];
     enum status status = keys == NULL ? STATUS_UNAVAILABLE : iterator_seal(keys, &iterator, text);
     if (status != STATUS_OK) {
-        answer_status(r, status, NULL);
+        gateway_reject_status(r, status, NULL);
         return;
     }
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
@@ -146,19 +150,19 @@ static void give_iterator(struct request *r, enum iterator_position position, ui
     answer(r, output);
 }
 
-static void counted(struct reach *reach, const struct reach_reply *reply)
+static void counted(struct leader_call *call, const struct leader_reply *reply)
 {
-    const struct count *count = reach->owner;
-    const struct position *p = reach->r->state;
+    const struct count *count = call->owner;
+    const struct position *p = call->r->state;
     if (reply->status == STATUS_THROTTLED) {
-        refuse_throttled(reach->r, p->shard, p->stream);
+        refuse_throttled(call->r, p->shard, p->stream);
     } else {
-        give_iterator(reach->r, count->position, count->at); /* also when nobody could count it */
+        give_iterator(call->r, count->position, count->at); /* also when nobody could count it */
     }
 }
 
 /* Where the position was known here, the leader has not counted the call yet. */
-static void found(struct request *r, enum iterator_position position, uint64_t at)
+static void found(struct gateway_request *r, enum iterator_position position, uint64_t at)
 {
     const struct position *p = r->state;
     struct count *count = p->limited ? arena_take(&r->arena, sizeof(*count)) : NULL;
@@ -170,16 +174,17 @@ static void found(struct request *r, enum iterator_position position, uint64_t a
     count->message.limited = true;
     count->position = position;
     count->at = at;
-    count->reach = (struct reach){.r = r,
-                                  .shard = p->shard,
-                                  .any_replica = true,
-                                  .deadline_ms = request_now_ms(r) + COUNT_MS,
-                                  .done = counted,
-                                  .owner = count};
-    reach_resolve(&count->reach, &count->message, WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON, 0);
+    count->call = (struct leader_call){.r = r,
+                                       .shard = p->shard,
+                                       .any_replica = true,
+                                       .deadline_ms = gateway_now_ms(r->gateway) + COUNT_MS,
+                                       .done = counted,
+                                       .owner = count};
+    leader_call_resolve(&count->call, &count->message, WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON,
+                        0);
 }
 
-void handle_get_shard_iterator(struct request *r)
+void handle_get_shard_iterator(struct gateway_request *r)
 {
     const struct route_stream *stream = request_data_stream(r);
     const struct route_shard *shard =
@@ -189,18 +194,18 @@ void handle_get_shard_iterator(struct request *r)
     }
     struct position *p = arena_take(&r->arena, sizeof(*p));
     if (p == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return;
     }
     if (value_bool(r->input, "DryRun", false)) {
-        answer_refuse(r, TEXT_DRY_RUN, api_operations[r->operation].name);
+        gateway_reject(r, TEXT_DRY_RUN, api_operations[r->operation].name);
         return;
     }
     (void)snprintf(p->stream, sizeof(p->stream), "%s", stream->name);
     p->type = value_text(&r->arena, r->input, "ShardIteratorType");
     p->sequence = value_bytes(r->input, "StartingSequenceNumber");
     p->timestamp = value_get(r->input, "Timestamp");
-    p->limited = api_limits_of(r->k->options.api, shard->shard).iterator_calls != 0;
+    p->limited = api_limits_of(r->options->api, shard->shard).iterator_calls != 0;
     p->done = found;
     r->state = p;
     position_resolve(r, p, shard);

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/sha256.h"
-#include "broker/gateway/invocation.h"
 #include "broker/gateway/kinesis/put_private.h"
 #include "broker/kept/kept.h"
+#include "lib/aws/validate.h"
 #include "proto/wire/call_token.h"
 
 enum {
@@ -23,7 +23,7 @@ enum {
 
 /* A batch under way. */
 struct group {
-    struct reach reach;
+    struct leader_call call;
     struct put *put;
     Weir__Put message;
     struct batch_builder batch;
@@ -33,24 +33,17 @@ struct group {
 
 /* ---- retries ---- */
 
-static struct bytes header(const void *request, const char *name)
-{
-    const struct request *r = request;
-    const struct http_header *found = http_header_find(r->http, name, NULL);
-    return found == NULL ? (struct bytes){0} : found->value;
-}
-
 /* What the request's batches are known by: the SDKs send one id with all attempts of a call. Without
  * it, or where that is switched off, only our own attempts are the same. False: no memory or no
  * randomness. */
 static bool make_request_key(struct put *put)
 {
-    struct request *r = put->r;
-    struct invocation invocation = invocation_of(header, r);
-    const struct token_keys *keys = r->k->options.token_keys(r->k->options.context);
+    struct gateway_request *r = put->r;
+    struct invocation invocation = gateway_put_invocation(r);
+    const struct token_keys *keys = r->options->token_keys(r->options->context);
     struct bytes id = invocation.id;
     put->attempt = CALL_ATTEMPT_UNKNOWN;
-    if (id.size == 0 || keys == NULL || keys->count == 0 || !r->k->options.deduplicate) {
+    if (id.size == 0 || keys == NULL || keys->count == 0) {
         return random_bytes(put->request, sizeof(put->request));
     }
     put->attempt = invocation.attempt;
@@ -92,7 +85,7 @@ NODISCARD static enum status mark(const struct put *put, uint64_t shard, struct 
 
 static void send_all(struct put *put);
 
-static void send_again(struct request *r)
+static void send_again(struct gateway_request *r)
 {
     send_all(r->state);
 }
@@ -100,8 +93,8 @@ static void send_again(struct request *r)
 /* All calls have ended: answers, or sends what found its shard closed. */
 static void note_put(const struct put *put)
 {
-    struct kinesis *k = put->r->k;
-    const struct route_stream *stream = route_stream_by_name(k->options.route, put->stream);
+    struct kinesis *k = kinesis_of(put->r);
+    const struct route_stream *stream = route_stream_by_name(put->r->options->route, put->stream);
     if (stream == NULL) {
         return;
     }
@@ -128,14 +121,14 @@ static void note_put(const struct put *put)
     }
 }
 
-static void answer_held(struct request *r)
+static void answer_held(struct gateway_request *r)
 {
     put_answer(r->state);
 }
 
 static void settle(struct put *put)
 {
-    struct request *r = put->r;
+    struct gateway_request *r = put->r;
     bool left = false, unasked = false;
     for (uint32_t i = 0; i < put->count; i++) {
         left = left || put->entries[i].state == PUT_WAITING;
@@ -145,8 +138,8 @@ static void settle(struct put *put)
         send_all(put); /* the next shard that may have it */
         return;
     }
-    if (left && request_now_ms(r) + NEW_ROUTE_MS < r->deadline_ms) {
-        request_wait(r, route_version(r->k->options.route) + 1, NEW_ROUTE_MS, send_again);
+    if (left && gateway_now_ms(r->gateway) + NEW_ROUTE_MS < r->deadline_ms) {
+        gateway_wait(r, route_version(r->options->route) + 1, NEW_ROUTE_MS, send_again);
         return;
     }
     for (uint32_t i = 0; i < put->count; i++) {
@@ -156,16 +149,16 @@ static void settle(struct put *put)
         }
     }
     note_put(put);
-    if (put->hold_ms > 0 && !r->k->draining && !r->k->closing) {
-        request_wait(r, UINT64_MAX, put->hold_ms, answer_held);
+    if (put->hold_ms > 0 && !gateway_is_stopping(r->gateway)) {
+        gateway_wait(r, GATEWAY_NO_VERSION, put->hold_ms, answer_held);
     } else {
         put_answer(put);
     }
 }
 
-static void group_done(struct reach *reach, const struct reach_reply *reply)
+static void group_done(struct leader_call *call, const struct leader_reply *reply)
 {
-    struct group *group = reach->owner;
+    struct group *group = call->owner;
     struct put *put = group->put;
     Weir__PutReply *message = NULL;
     enum status status = reply->status;
@@ -201,7 +194,7 @@ static void group_done(struct reach *reach, const struct reach_reply *reply)
 /* Of the shard's own numbers: those of its ancestors are lower anyway. 0: none. */
 static uint64_t number_before(const struct put *put, uint64_t shard)
 {
-    const struct route_shard *s = route_shard(put->r->k->options.route, shard);
+    const struct route_shard *s = route_shard(put->r->options->route, shard);
     bool same = s != NULL && put->ordering.shard_number == (uint32_t)shard &&
                 put->ordering.created_s == s->created_s &&
                 put->ordering.generation == s->generation;
@@ -211,7 +204,7 @@ static uint64_t number_before(const struct put *put, uint64_t shard)
 /* Sends all records of the shard of entry `first`. */
 NODISCARD static enum status send_group(struct put *put, uint32_t first)
 {
-    struct request *r = put->r;
+    struct gateway_request *r = put->r;
     struct group *group = arena_take(&r->arena, sizeof(*group));
     if (group == NULL) {
         return STATUS_NO_MEMORY;
@@ -229,9 +222,9 @@ NODISCARD static enum status send_group(struct put *put, uint32_t first)
         batch_builder_release(&group->batch);
         return status;
     }
-    if (r->k->options.kept != NULL && !put->encrypted &&
-        route_is_follower(route_shard(r->k->options.route, group->shard), r->k->options.broker)) {
-        group->kept = kept_add(r->k->options.kept, &group->batch.buf);
+    if (r->options->kept != NULL && !put->encrypted &&
+        route_is_follower(route_shard(r->options->route, group->shard), r->options->broker)) {
+        group->kept = kept_add(r->options->kept, &group->batch.buf);
         batch = group->kept == NULL ? batch : buf_bytes(&group->kept->buf);
     }
     weir__put__init(&group->message);
@@ -240,23 +233,23 @@ NODISCARD static enum status send_group(struct put *put, uint32_t first)
     group->message.limited = true;
     group->message.encrypt = put->encrypted;
     group->message.after = number_before(put, group->shard);
-    group->reach = (struct reach){
+    group->call = (struct leader_call){
         .r = r, .shard = group->shard, .method = RPC_PUT, .done = group_done, .owner = group};
     put->calls++;
-    reach_start(&group->reach, &group->message.base, batch);
+    gateway_call_leader(&group->call, &group->message.base, batch);
     return STATUS_OK;
 }
 
 static void send_all(struct put *put)
 {
-    struct request *r = put->r;
-    const struct route_stream *stream = route_stream_by_name(r->k->options.route, put->stream);
+    struct gateway_request *r = put->r;
+    const struct route_stream *stream = route_stream_by_name(r->options->route, put->stream);
     if (stream == NULL || stream->state == WEIR__STREAM_STATE__STREAM_DELETING) {
         refuse_not_found(r, bytes_of_string(put->stream));
         return;
     }
     put->encrypted = stream->attributes->encrypted;
-    uint64_t now_ms = request_wall_ms(r);
+    uint64_t now_ms = gateway_wall_ms(r->gateway);
     put_entries_route(put->entries, put->count, stream,
                       put->is_retry && now_ms > RETRY_MS ? now_ms - RETRY_MS : UINT64_MAX);
     put->calls++; /* until all are sent */
@@ -285,11 +278,12 @@ static void refuse_record(struct put *put, const struct put_entry *e, uint64_t r
     if (!put->single) {
         (void)snprintf(at, sizeof(at), "records.%u.member.data", (uint32_t)(e - put->entries) + 1);
     }
-    answer_refuse(put->r, EXCEPTION_VALIDATION,
-                  "1 validation error detected: Value at '%s' failed to satisfy constraint: "
-                  "Member must have length less than or equal to %llu%s",
-                  at, (unsigned long long)record_max,
-                  e->record.data.size > record_max ? "" : " with its partition key");
+    struct api_error error;
+    (void)validate_reject(&error, &put->r->arena, NULL, at,
+                          "have length less than or equal to %llu%s",
+                          (unsigned long long)record_max,
+                          e->record.data.size > record_max ? "" : " with its partition key");
+    gateway_reject_error(put->r, &error);
 }
 
 static void refuse_keyless(struct put *put, const struct put_entry *e)
@@ -299,17 +293,16 @@ static void refuse_keyless(struct put *put, const struct put_entry *e)
         (void)snprintf(at, sizeof(at), "records.%u.member.partitionKey",
                        (uint32_t)(e - put->entries) + 1);
     }
-    answer_refuse(put->r, EXCEPTION_VALIDATION,
-                  "1 validation error detected: Value null at '%s' failed to satisfy constraint: "
-                  "Member must not be null",
-                  at);
+    struct api_error error;
+    (void)validate_reject(&error, &put->r->arena, "null", at, "not be null");
+    gateway_reject_error(put->r, &error);
 }
 
 /* False: answered. */
 static bool take_entry(struct put *put, const struct value *from, struct put_entry *out,
                        uint64_t record_max)
 {
-    struct request *r = put->r;
+    struct gateway_request *r = put->r;
     struct bytes hash_key = value_bytes(from, "ExplicitHashKey");
     out->record.key = value_bytes(from, "PartitionKey");
     out->record.data = value_bytes(from, "Data");
@@ -336,7 +329,7 @@ static bool take_entry(struct put *put, const struct value *from, struct put_ent
             status = hash_key_from_decimal(text, &out->record.hash_key);
         }
         if (status != STATUS_OK) {
-            answer_refuse(r, TEXT_EXPLICIT_HASH_KEY, PRINT_BYTES(hash_key));
+            gateway_reject(r, TEXT_EXPLICIT_HASH_KEY, PRINT_BYTES(hash_key));
             return false;
         }
         out->hash = out->record.hash_key;
@@ -344,7 +337,7 @@ static bool take_entry(struct put *put, const struct value *from, struct put_ent
         out->hash = hash_key_of_partition_key(out->record.key);
     }
     if (status != STATUS_OK) {
-        answer_status(r, status, NULL);
+        gateway_reject_status(r, status, NULL);
         return false;
     }
     return true;
@@ -355,7 +348,7 @@ static bool take_entry(struct put *put, const struct value *from, struct put_ent
  */
 static bool take_ordering(struct put *put, const struct route_stream *stream)
 {
-    struct request *r = put->r;
+    struct gateway_request *r = put->r;
     struct bytes text = value_bytes(r->input, "SequenceNumberForOrdering");
     if (text.size <= FIRST_FORM_DIGITS) {
         return true; /* also where there is none */
@@ -369,7 +362,7 @@ static bool take_ordering(struct put *put, const struct route_stream *stream)
         good = seqnum_from_decimal(copy, seqnum) == STATUS_OK &&
                seqnum->shard_number < stream->shard_count &&
                seqnum->created_s == stream->shards[seqnum->shard_number].created_s &&
-               seqnum->record_s <= request_wall_ms(r) / 1000 + 2;
+               seqnum->record_s <= gateway_wall_ms(r->gateway) / 1000 + 2;
     }
     if (!good) {
         put_refuse_ordering(r, bytes_of_string(stream->name));
@@ -383,12 +376,13 @@ static uint64_t record_bytes_max(const struct route_stream *stream)
     return (uint64_t)(kib == 0 ? 1024 : kib) * 1024;
 }
 
-static struct put *put_new(struct request *r, const struct route_stream *stream, uint32_t count)
+static struct put *put_new(struct gateway_request *r, const struct route_stream *stream,
+                           uint32_t count)
 {
     struct put *put = arena_take(&r->arena, sizeof(*put));
     struct put_entry *entries = arena_take(&r->arena, count * sizeof(*entries));
     if (put == NULL || entries == NULL) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return NULL;
     }
     put->r = r;
@@ -397,16 +391,16 @@ static struct put *put_new(struct request *r, const struct route_stream *stream,
     put->spreads = stream->attributes->spread;
     memcpy(put->stream, stream->name, sizeof(put->stream));
     r->state = put;
-    r->deadline_ms -= REQUEST_MS - PUT_MS;
+    r->deadline_ms -= GATEWAY_REQUEST_MS - PUT_MS;
     return put;
 }
 
-static void send_unless_dry(struct request *r, struct put *put)
+static void send_unless_dry(struct gateway_request *r, struct put *put)
 {
     if (value_bool(r->input, "DryRun", false)) {
-        answer_refuse(r, TEXT_DRY_RUN, api_operations[r->operation].name);
+        gateway_reject(r, TEXT_DRY_RUN, api_operations[r->operation].name);
     } else if (!make_request_key(put)) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     } else {
         if (put->spreads) {
             put_entries_spread(put->entries, put->count, put->request);
@@ -415,7 +409,7 @@ static void send_unless_dry(struct request *r, struct put *put)
     }
 }
 
-void handle_put_record(struct request *r)
+void handle_put_record(struct gateway_request *r)
 {
     const struct route_stream *stream = request_data_stream(r);
     struct put *put = stream == NULL ? NULL : put_new(r, stream, 1);
@@ -428,7 +422,7 @@ void handle_put_record(struct request *r)
     }
 }
 
-void handle_put_records(struct request *r)
+void handle_put_records(struct gateway_request *r)
 {
     const struct route_stream *stream = request_data_stream(r);
     const struct value *records = value_get(r->input, "Records");
@@ -448,7 +442,7 @@ void handle_put_records(struct request *r)
         bytes += e->record.key.size + e->record.data.size;
     }
     if (bytes > REQUEST_BYTES_MAX) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Records size exceeds 10 MB limit");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "Records size exceeds 10 MB limit");
         return;
     }
     send_unless_dry(r, put);

@@ -11,7 +11,7 @@ static void sequence_of(const struct put_entry *e, char out[SEQNUM_DECIMAL_BYTES
     seqnum_to_decimal(&seqnum, out);
 }
 
-static struct bytes shard_name(struct request *r, uint64_t shard)
+static struct bytes shard_name(struct gateway_request *r, uint64_t shard)
 {
     char id[SHARD_ID_BYTES];
     shard_id_text((uint32_t)shard, id);
@@ -19,7 +19,7 @@ static struct bytes shard_name(struct request *r, uint64_t shard)
 }
 
 /* `id` is the shard's name, in the arena: records that follow one another share it. */
-static void add_success(struct request *r, struct value *to, const struct put_entry *e,
+static void add_success(struct gateway_request *r, struct value *to, const struct put_entry *e,
                         struct bytes id)
 {
     uint8_t *sequence = arena_take_bytes(&r->arena, SEQNUM_DECIMAL_BYTES);
@@ -31,23 +31,23 @@ static void add_success(struct request *r, struct value *to, const struct put_en
     value_add_bytes(&r->arena, to, "ShardId", id);
 }
 
-void put_refuse_ordering(struct request *r, struct bytes stream)
+void put_refuse_ordering(struct gateway_request *r, struct bytes stream)
 {
-    answer_refuse(r, TEXT_ORDERING_NUMBER,
-                  PRINT_BYTES(value_bytes(r->input, "SequenceNumberForOrdering")),
-                  PRINT_BYTES(stream), kinesis_account(r->k));
+    gateway_reject(r, TEXT_ORDERING_NUMBER,
+                   PRINT_BYTES(value_bytes(r->input, "SequenceNumberForOrdering")),
+                   PRINT_BYTES(stream), gateway_account(r->gateway));
 }
 
 static void answer_one(struct put *put)
 {
-    struct request *r = put->r;
+    struct gateway_request *r = put->r;
     const struct put_entry *e = &put->entries[0];
     if (e->state == PUT_THROTTLED) {
         refuse_throttled(r, e->shard, put->stream);
     } else if (e->state == PUT_FAILED && e->status == STATUS_INVALID && put->ordering.offset != 0) {
         put_refuse_ordering(r, bytes_of_string(put->stream));
     } else if (e->state == PUT_FAILED) {
-        answer_status(r, e->status, NULL);
+        gateway_reject_status(r, e->status, NULL);
     } else {
         struct value *output = value_new(&r->arena, VALUE_STRUCT);
         add_success(r, output, e, shard_name(r, e->shard));
@@ -63,7 +63,7 @@ static void add_failure(struct put *put, struct value *to, const struct put_entr
     struct arena *arena = &put->r->arena;
     char id[SHARD_ID_BYTES];
     shard_id_text((uint32_t)e->shard, id);
-    const char *account = kinesis_account(put->r->k);
+    const char *account = gateway_account(put->r->gateway);
     if (e->state == PUT_THROTTLED) {
         value_add_text(arena, to, "ErrorCode", "ProvisionedThroughputExceededException");
         value_add_format(arena, to, "ErrorMessage",
@@ -79,11 +79,11 @@ static void add_failure(struct put *put, struct value *to, const struct put_entr
 
 static void answer_all(struct put *put)
 {
-    struct request *r = put->r;
+    struct gateway_request *r = put->r;
     uint32_t failed = 0;
     enum status refusal = put_entries_refusal(put->entries, put->count);
     if (refusal != STATUS_OK) {
-        answer_status(r, refusal, NULL);
+        gateway_reject_status(r, refusal, NULL);
         return;
     }
     for (uint32_t i = 0; i < put->count; i++) {

@@ -5,7 +5,7 @@
 #include "broker/gateway/kinesis/put.h"
 
 struct put {
-    struct request *r;
+    struct gateway_request *r;
     struct put_entry *entries;
     uint32_t count, calls; /* calls under way */
     bool single;
@@ -23,4 +23,4 @@ struct put {
 void put_answer(struct put *put);
 
 /* SequenceNumberForOrdering is none that this stream can have given. */
-void put_refuse_ordering(struct request *r, struct bytes stream);
+void put_refuse_ordering(struct gateway_request *r, struct bytes stream);

@@ -2,38 +2,38 @@
  * the names that clients use. */
 #include "broker/gateway/kinesis/internal.h"
 
-static void made(struct request *r, const Weir__StreamReply *reply)
+static void made(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     (void)reply;
     answer_empty(r);
 }
 
 /* NULL: out of memory. */
-static Weir__Reshard *reshard_new(struct request *r, const struct route_stream *stream)
+static Weir__Reshard *reshard_new(struct gateway_request *r, const struct route_stream *stream)
 {
     Weir__Reshard *m = arena_take(&r->arena, sizeof(*m));
     if (m != NULL) {
         weir__reshard__init(m);
         m->name = (char *)(uintptr_t)arena_copy(&r->arena, bytes_of_string(stream->name)).data;
         m->stream = stream->id;
-        m->request = control_request_id(r);
+        m->request = gateway_retry_id(r);
         m->limited = true;
     }
     return m;
 }
 
-static void send(struct request *r, const Weir__Reshard *m,
-                 void (*done)(struct request *r, const Weir__StreamReply *reply))
+static void send(struct gateway_request *r, const Weir__Reshard *m,
+                 void (*done)(struct gateway_request *r, const Weir__StreamReply *reply))
 {
     if (r->arena.failed) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
     } else {
         control_change(r, RPC_RESHARD, &m->base, done);
     }
 }
 
 /* A stream whose shards its owner counts. NULL: answered, or it goes on later. */
-static const struct route_stream *find(struct request *r)
+static const struct route_stream *find(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream != NULL && stream->state == WEIR__STREAM_STATE__STREAM_UPDATING) {
@@ -41,22 +41,22 @@ static const struct route_stream *find(struct request *r)
         return NULL;
     }
     if (stream != NULL && stream->attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND) {
-        answer_refuse(r, EXCEPTION_VALIDATION,
-                      "Request is invalid. Stream %s under account %s is in On-Demand mode.",
-                      stream->name, kinesis_account(r->k));
+        gateway_reject(r, EXCEPTION_VALIDATION,
+                       "Request is invalid. Stream %s under account %s is in On-Demand mode.",
+                       stream->name, gateway_account(r->gateway));
         return NULL;
     }
     return stream;
 }
 
-static bool is_open(struct request *r, const struct route_stream *stream,
+static bool is_open(struct gateway_request *r, const struct route_stream *stream,
                     const struct route_shard *shard)
 {
     if (!shard->open) {
         char id[SHARD_ID_BYTES];
         shard_id_text((uint32_t)shard->shard, id);
-        answer_refuse(r, TEXT_SHARD_NOT_OPEN, id, PRINT_BYTES(bytes_of_string(stream->name)),
-                      kinesis_account(r->k));
+        gateway_reject(r, TEXT_SHARD_NOT_OPEN, id, PRINT_BYTES(bytes_of_string(stream->name)),
+                       gateway_account(r->gateway));
     }
     return shard->open;
 }
@@ -70,7 +70,7 @@ static bool is_inside(struct hash_range range, struct hash_key at)
     return hash_key_compare(at, above) > 0 && hash_key_compare(at, range.last) < 0;
 }
 
-void handle_split_shard(struct request *r)
+void handle_split_shard(struct gateway_request *r)
 {
     const struct route_stream *stream = find(r);
     const struct route_shard *shard =
@@ -86,9 +86,9 @@ void handle_split_shard(struct request *r)
         shard_id_text((uint32_t)shard->shard, id);
         hash_key_to_decimal(shard->range.first, first);
         hash_key_to_decimal(shard->range.last, last);
-        answer_refuse(r, TEXT_SPLIT_POINT, PRINT_BYTES(value_bytes(r->input, "NewStartingHashKey")),
-                      id, PRINT_BYTES(bytes_of_string(stream->name)), kinesis_account(r->k), first,
-                      last);
+        gateway_reject(
+            r, TEXT_SPLIT_POINT, PRINT_BYTES(value_bytes(r->input, "NewStartingHashKey")), id,
+            PRINT_BYTES(bytes_of_string(stream->name)), gateway_account(r->gateway), first, last);
         return;
     }
     Weir__Reshard *m = reshard_new(r, stream);
@@ -105,7 +105,7 @@ void handle_split_shard(struct request *r)
     send(r, m, made);
 }
 
-void handle_merge_shards(struct request *r)
+void handle_merge_shards(struct gateway_request *r)
 {
     const struct route_stream *stream = find(r);
     const struct route_shard *shard =
@@ -124,8 +124,8 @@ void handle_merge_shards(struct request *r)
         char a[SHARD_ID_BYTES], b[SHARD_ID_BYTES];
         shard_id_text((uint32_t)shard->shard, a);
         shard_id_text((uint32_t)with->shard, b);
-        answer_refuse(r, TEXT_SHARDS_NOT_ADJACENT, a, b, PRINT_BYTES(bytes_of_string(stream->name)),
-                      kinesis_account(r->k));
+        gateway_reject(r, TEXT_SHARDS_NOT_ADJACENT, a, b,
+                       PRINT_BYTES(bytes_of_string(stream->name)), gateway_account(r->gateway));
         return;
     }
     Weir__Reshard *m = reshard_new(r, stream);
@@ -145,21 +145,22 @@ struct counts {
     uint32_t before;
 };
 
-static void counted(struct request *r, const Weir__StreamReply *reply)
+static void counted(struct gateway_request *r, const Weir__StreamReply *reply)
 {
     (void)reply;
     const struct counts *counts = r->state;
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     value_add_bytes(&r->arena, output, "StreamName", counts->name);
     value_add_format(&r->arena, output, "StreamARN", "arn:aws:kinesis:%s:%s:stream/%.*s",
-                     kinesis_region(r->k), kinesis_account(r->k), PRINT_BYTES(counts->name));
+                     gateway_region(r->gateway), gateway_account(r->gateway),
+                     PRINT_BYTES(counts->name));
     value_add_int(&r->arena, output, "CurrentShardCount", counts->before);
     value_add_int(&r->arena, output, "TargetShardCount",
                   value_int(r->input, "TargetShardCount", 0));
     answer(r, output);
 }
 
-void handle_update_shard_count(struct request *r)
+void handle_update_shard_count(struct gateway_request *r)
 {
     const struct route_stream *stream = find(r);
     if (stream == NULL) {

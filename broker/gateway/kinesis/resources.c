@@ -10,14 +10,14 @@ enum { TAGS_SHOWN_MAX = 50 };
 
 /* ---- tags ---- */
 
-static char *copy_text(struct request *r, const char *text)
+static char *copy_text(struct gateway_request *r, const char *text)
 {
     return text == NULL ? NULL
                         : (char *)(uintptr_t)arena_copy(&r->arena, bytes_of_string(text)).data;
 }
 
 /* `consumer` NULL: the stream's own. */
-static void change_resource_tags(struct request *r, const struct route_stream *stream,
+static void change_resource_tags(struct gateway_request *r, const struct route_stream *stream,
                                  const Weir__Consumer *consumer)
 {
     Weir__StreamControl *c = change_new(r, stream);
@@ -43,7 +43,7 @@ static void change_resource_tags(struct request *r, const struct route_stream *s
     change_send(r, c, NULL);
 }
 
-static void change_stream_tags(struct request *r)
+static void change_stream_tags(struct gateway_request *r)
 {
     const struct route_stream *stream = request_active_stream(r);
     if (stream != NULL) {
@@ -51,23 +51,24 @@ static void change_stream_tags(struct request *r)
     }
 }
 
-void handle_add_tags_to_stream(struct request *r)
+void handle_add_tags_to_stream(struct gateway_request *r)
 {
     change_stream_tags(r);
 }
 
-void handle_remove_tags_from_stream(struct request *r)
+void handle_remove_tags_from_stream(struct gateway_request *r)
 {
     change_stream_tags(r);
 }
 
 /* The stream (and the consumer) of ResourceARN. NULL: answered, or it goes on later. */
-static const struct route_stream *resource(struct request *r, const Weir__Consumer **out_consumer)
+static const struct route_stream *resource(struct gateway_request *r,
+                                           const Weir__Consumer **out_consumer)
 {
     return request_resource(r, value_bytes(r->input, "ResourceARN"), out_consumer);
 }
 
-static void change_tags_of_resource(struct request *r)
+static void change_tags_of_resource(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream = resource(r, &consumer);
@@ -76,24 +77,24 @@ static void change_tags_of_resource(struct request *r)
     }
 }
 
-void handle_tag_resource(struct request *r)
+void handle_tag_resource(struct gateway_request *r)
 {
     change_tags_of_resource(r);
 }
 
-void handle_untag_resource(struct request *r)
+void handle_untag_resource(struct gateway_request *r)
 {
     change_tags_of_resource(r);
 }
 
-static void add_tag(struct request *r, struct value *list, const Weir__Tag *tag)
+static void add_tag(struct gateway_request *r, struct value *list, const Weir__Tag *tag)
 {
     struct value *v = value_add_struct(&r->arena, list, NULL);
     value_add_text(&r->arena, v, "Key", tag->key);
     value_add_text(&r->arena, v, "Value", tag->value);
 }
 
-void handle_list_tags_for_stream(struct request *r)
+void handle_list_tags_for_stream(struct gateway_request *r)
 {
     const struct route_stream *stream = request_stream(r);
     if (stream == NULL) {
@@ -119,7 +120,7 @@ void handle_list_tags_for_stream(struct request *r)
     answer(r, output);
 }
 
-void handle_list_tags_for_resource(struct request *r)
+void handle_list_tags_for_resource(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream = resource(r, &consumer);
@@ -160,13 +161,13 @@ static const char *user_like(const void *users, struct bytes name)
 }
 
 /* False: answered. */
-static bool denials_are_good(struct request *r, const struct route_stream *stream,
+static bool denials_are_good(struct gateway_request *r, const struct route_stream *stream,
                              const Weir__Consumer *consumer)
 {
     struct error fault;
-    const struct rights *rights = r->k->options.rights;
+    const struct rights *rights = r->options->rights;
     const struct policy_place place = {
-        .account = kinesis_account(r->k),
+        .account = gateway_account(r->gateway),
         .resource = consumer == NULL ? stream_arn(r, stream) : consumer_arn(r, stream, consumer),
         .user_like = rights_version(rights) == 0 ? NULL : user_like, /* nobody has a row yet */
         .users = rights};
@@ -175,14 +176,14 @@ static bool denials_are_good(struct request *r, const struct route_stream *strea
             ? STATUS_NO_MEMORY
             : denials_check(&r->arena, value_bytes(r->input, "Policy"), &place, &fault);
     if (status == STATUS_INVALID) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Policy validation error: %s", fault.text);
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "Policy validation error: %s", fault.text);
     } else if (status != STATUS_OK) {
-        answer_status(r, status, NULL);
+        gateway_reject_status(r, status, NULL);
     }
     return status == STATUS_OK;
 }
 
-static void change_policy(struct request *r, const struct route_stream *stream,
+static void change_policy(struct gateway_request *r, const struct route_stream *stream,
                           const Weir__Consumer *consumer)
 {
     Weir__StreamControl *c = change_new(r, stream);
@@ -195,14 +196,14 @@ static void change_policy(struct request *r, const struct route_stream *stream,
         }
         part->policy =
             value_has(r->input, "Policy") ? change_text(r, "Policy") : copy_text(r, deleted_policy);
-        part->binds = rights_version(r->k->options.rights) != 0;
+        part->binds = rights_version(r->options->rights) != 0;
         c->kind_case = WEIR__STREAM_CONTROL__KIND_POLICY;
         c->policy = part;
     }
     change_send(r, c, NULL);
 }
 
-void handle_put_resource_policy(struct request *r)
+void handle_put_resource_policy(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream = resource(r, &consumer);
@@ -211,20 +212,20 @@ void handle_put_resource_policy(struct request *r)
     }
     struct error fault;
     if (policy_check(value_bytes(r->input, "Policy"), &fault) != STATUS_OK) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "Policy validation error: %s", fault.text);
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "Policy validation error: %s", fault.text);
         return;
     }
     change_policy(r, stream, consumer);
 }
 
-static void refuse_no_policy(struct request *r)
+static void refuse_no_policy(struct gateway_request *r)
 {
-    answer_refuse(r, EXCEPTION_RESOURCE_NOT_FOUND,
-                  "No resource policy found for resource ARN %.*s.",
-                  PRINT_BYTES(value_bytes(r->input, "ResourceARN")));
+    gateway_reject(r, EXCEPTION_RESOURCE_NOT_FOUND,
+                   "No resource policy found for resource ARN %.*s.",
+                   PRINT_BYTES(value_bytes(r->input, "ResourceARN")));
 }
 
-void handle_get_resource_policy(struct request *r)
+void handle_get_resource_policy(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream = resource(r, &consumer);
@@ -243,7 +244,7 @@ void handle_get_resource_policy(struct request *r)
     answer(r, output);
 }
 
-void handle_delete_resource_policy(struct request *r)
+void handle_delete_resource_policy(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream = resource(r, &consumer);

@@ -5,13 +5,6 @@
 #include "broker/gateway/kinesis/internal.h"
 #include "broker/gateway/kinesis/policy.h"
 
-static struct bytes header(const struct request *r, const char *name)
-{
-    const struct http_header *found =
-        r->http == NULL ? NULL : http_header_find(r->http, name, NULL);
-    return found == NULL ? (struct bytes){0} : found->value;
-}
-
 /* Its policies are asked for what others can be let do with it only: nobody can be kept from
  * changing them. */
 static void add_resource(const struct route_stream *stream, const Weir__Consumer *consumer,
@@ -29,7 +22,7 @@ static void add_resource(const struct route_stream *stream, const Weir__Consumer
 }
 
 /* Tags that the request brings, and the keys that it takes away. */
-static void add_request_tags(struct request *r, struct rights_request *out)
+static void add_request_tags(struct gateway_request *r, struct rights_request *out)
 {
     const struct value *keys = value_get(r->input, "TagKeys");
     struct bytes *texts = arena_take(&r->arena, (value_count(keys) + 1) * sizeof(*texts));
@@ -45,29 +38,11 @@ static void add_request_tags(struct request *r, struct rights_request *out)
     out->tag_keys = texts;
 }
 
-static bool is_allowed(struct request *r, const char *action, const char *arn,
+static bool is_allowed(struct gateway_request *r, const char *action, const char *arn,
                        const struct route_stream *stream, const Weir__Consumer *consumer,
                        struct rights_request *request, struct iam_decision *out)
 {
-    if (r->who.name == NULL &&
-        !rights_signer(r->caller.principal, r->caller.token, &r->arena, &r->who)) {
-        r->who = (struct rights_caller){.kind = RIGHTS_USER, .name = ""}; /* who may do nothing */
-    }
-    *request = (struct rights_request){
-        .caller = r->who,
-        .id = r->id,
-        .is_probe = r->is_probing,
-        .action = action,
-        .resource = arn,
-        .account = kinesis_account(r->k),
-        .region = kinesis_region(r->k),
-        .source = r->http->source,
-        .door = r->http->door,
-        .is_secure = r->http->tls,
-        .now_ms = request_wall_ms(r),
-        .user_agent = header(r, "user-agent"),
-        .referer = header(r, "referer"),
-    };
+    *request = gateway_rights_request(r, action, arn);
     if (stream != NULL) {
         bool is_reading = strcmp(action, "kinesis:GetRecords") == 0; /* as a channel is */
         add_resource(stream, consumer, is_reading || policy_is_about(r->operation), request);
@@ -75,26 +50,26 @@ static bool is_allowed(struct request *r, const char *action, const char *arn,
     if (value_has(r->input, "Tags") || value_has(r->input, "TagKeys")) {
         add_request_tags(r, request);
     }
-    *out = rights_decide(r->k->options.rights, request);
+    *out = rights_decide(r->options->rights, request);
     return out->is_allowed;
 }
 
-static bool refuse(struct request *r, enum exception exception,
+static bool refuse(struct gateway_request *r, enum exception exception,
                    const struct rights_request *request, const struct iam_decision *decision)
 {
     char text[RIGHTS_TEXT_BYTES];
     rights_refusal(request, decision, text);
-    answer_refuse(r, exception, "%s", text);
+    gateway_reject(r, exception, "%s", text);
     return false;
 }
 
-bool request_may(struct request *r, const char *action, const char *arn,
+bool request_may(struct gateway_request *r, const char *action, const char *arn,
                  const struct route_stream *stream, const Weir__Consumer *consumer)
 {
     struct rights_request request;
     struct iam_decision decision;
     if (arn == NULL || r->arena.failed) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return false;
     }
     if (is_allowed(r, action, arn, stream, consumer, &request, &decision)) {
@@ -105,13 +80,13 @@ bool request_may(struct request *r, const char *action, const char *arn,
 
 /* ---- the operation's own action ---- */
 
-static const char *action_of(const struct request *r)
+static const char *action_of(const struct gateway_request *r)
 {
     return api_operations[r->operation].action;
 }
 
 /* A stream's policy may mean its consumers by its own ARN, too. */
-static bool is_denied_with_stream(struct request *r, const struct route_stream *stream)
+static bool is_denied_with_stream(struct gateway_request *r, const struct route_stream *stream)
 {
     struct rights_request request;
     struct iam_decision decision;
@@ -124,14 +99,14 @@ static bool is_denied_with_stream(struct request *r, const struct route_stream *
     if (is_fine) {
         return false;
     }
-    rights_note(r->k->options.rights, &request, &decision);
+    rights_note(r->options->rights, &request, &decision);
     return !refuse(r, EXCEPTION_ACCESS_DENIED, &request, &decision);
 }
 
 /* ---- the key of an encrypted stream ---- */
 
 /* What the operation does with it; NULL: nothing. */
-static const char *key_action_of(const struct request *r)
+static const char *key_action_of(const struct gateway_request *r)
 {
     switch ((unsigned)r->operation) {
     case API_PutRecord:
@@ -146,21 +121,22 @@ static const char *key_action_of(const struct request *r)
     }
 }
 
-static bool may_use_key(struct request *r, const struct route_stream *stream)
+static bool may_use_key(struct gateway_request *r, const struct route_stream *stream)
 {
     struct rights_request request;
     struct iam_decision decision;
     char arn[RIGHTS_ARN_BYTES];
     const char *action = key_action_of(r);
     if (action == NULL ||
-        !rights_key_arn(stream->attributes, kinesis_account(r->k), kinesis_region(r->k), arn) ||
+        !rights_key_arn(stream->attributes, gateway_account(r->gateway), gateway_region(r->gateway),
+                        arn) ||
         is_allowed(r, action, arn, NULL, NULL, &request, &decision)) {
         return true;
     }
     return r->is_probing ? false : refuse(r, EXCEPTION_KMS_ACCESS_DENIED, &request, &decision);
 }
 
-bool request_is_denied(struct request *r, const struct route_stream *stream,
+bool request_is_denied(struct gateway_request *r, const struct route_stream *stream,
                        const Weir__Consumer *consumer)
 {
     bool is_of_consumer = api_operations[r->operation].resource == API_RESOURCE_CONSUMER;
@@ -172,21 +148,21 @@ bool request_is_denied(struct request *r, const struct route_stream *stream,
            (consumer != NULL && is_denied_with_stream(r, stream)) || !may_use_key(r, stream);
 }
 
-bool request_may_seek(struct request *r, struct bytes stream)
+bool request_may_seek(struct gateway_request *r, struct bytes stream)
 {
     struct bytes arn =
-        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", kinesis_region(r->k),
-                     kinesis_account(r->k), PRINT_BYTES(stream));
+        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", gateway_region(r->gateway),
+                     gateway_account(r->gateway), PRINT_BYTES(stream));
     return request_may(r, action_of(r), (const char *)arn.data, NULL, NULL);
 }
 
-bool request_still_may(struct request *r, const struct route_stream *stream,
+bool request_still_may(struct gateway_request *r, const struct route_stream *stream,
                        const Weir__Consumer *consumer)
 {
     struct rights_request request;
     struct iam_decision decision;
     const char *arn = consumer != NULL ? consumer_arn(r, stream, consumer) : stream_arn(r, stream);
-    const struct verify_source *source = &r->k->options.signatures;
+    const struct verify_source *source = &r->options->signatures;
     r->is_probing = true;
     bool may = arn != NULL && r->http != NULL && source->knows_metadata(source->context) &&
                is_allowed(r, action_of(r), arn, stream, consumer, &request, &decision) &&
@@ -195,7 +171,7 @@ bool request_still_may(struct request *r, const struct route_stream *stream,
     return may;
 }
 
-bool request_sees(struct request *r, const struct route_stream *stream)
+bool request_sees(struct gateway_request *r, const struct route_stream *stream)
 {
     const char *arn = stream_arn(r, stream);
     bool sees = false;

@@ -26,17 +26,6 @@ struct stream_stats *stats_stream(struct stats *stats, uint32_t stream)
     return &grown[low];
 }
 
-void stats_answered(struct stats *stats, enum api_operation_id operation, uint16_t status,
-                    uint64_t us)
-{
-    if (operation >= API_OPERATIONS) {
-        return; /* no operation of ours: the front's counts have it */
-    }
-    struct operation_stats *o = &stats->operation[operation];
-    o->answered[status < 300 ? 0 : status < 500 ? 1 : 2]++;
-    histogram_note(&o->took, us);
-}
-
 /* ---- pages ---- */
 
 static const struct {
@@ -101,28 +90,6 @@ static const struct {
 
 enum { FIELDS = sizeof(fields) / sizeof(fields[0]) };
 
-static void write_operations(const struct stats *stats, struct metrics *m)
-{
-    static const char *const codes[] = {"2xx", "4xx", "5xx"};
-    metrics_family(m, "weir_kinesis_requests_total", METRIC_COUNTER,
-                   "Requests of Kinesis clients that were answered, by operation and status.");
-    for (uint32_t i = 0; i < API_OPERATIONS; i++) {
-        for (uint32_t code = 0; stats->operation[i].took.count > 0 && code < 3; code++) {
-            metrics_put(m, (double)stats->operation[i].answered[code], "operation",
-                        api_operations[i].name, "code", codes[code], NULL);
-        }
-    }
-    metrics_family(
-        m, "weir_kinesis_request_seconds", METRIC_HISTOGRAM,
-        "From a request's last byte to its answer; SubscribeToShard: to its first event.");
-    for (uint32_t i = 0; i < API_OPERATIONS; i++) {
-        if (stats->operation[i].took.count > 0) {
-            metrics_put_histogram(m, &stats->operation[i].took, "operation", api_operations[i].name,
-                                  NULL);
-        }
-    }
-}
-
 void stats_write(struct stats *stats, const struct route *route, struct metrics *m)
 {
     uint32_t kept = 0;
@@ -132,7 +99,6 @@ void stats_write(struct stats *stats, const struct route *route, struct metrics 
         }
     }
     stats->count = kept;
-    write_operations(stats, m);
     for (uint32_t f = 0; f < FIELDS; f++) {
         metrics_family(m, fields[f].name, fields[f].type, fields[f].help);
         for (uint32_t i = 0; i < stats->count; i++) {

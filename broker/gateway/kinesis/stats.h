@@ -5,15 +5,9 @@
 #pragma once
 
 #include "base/metrics.h"
-#include "lib/aws/api.h"
 #include "proto/route/route.h"
 
 enum { STATS_STREAMS_MAX = 500 };
-
-struct operation_stats {
-    uint64_t answered[3]; /* 2xx, 4xx, 5xx */
-    struct histogram took;
-};
 
 /* Of one stream, requests that came to this broker. */
 struct stream_stats {
@@ -26,7 +20,6 @@ struct stream_stats {
 };
 
 struct stats {
-    struct operation_stats operation[API_OPERATIONS];
     struct stream_stats *stream; /* rising ids */
     uint32_t count;
     struct stream_stats rest; /* of streams beyond the maximum: told nowhere */
@@ -34,8 +27,6 @@ struct stats {
 
 /* Never NULL; valid until the next call. */
 struct stream_stats *stats_stream(struct stats *stats, uint32_t stream);
-void stats_answered(struct stats *stats, enum api_operation_id operation, uint16_t status,
-                    uint64_t us);
 /* Also forgets streams that are not there any more. */
 void stats_write(struct stats *stats, const struct route *route, struct metrics *m);
 void stats_release(struct stats *stats);

@@ -96,49 +96,51 @@ bool arn_parse(struct bytes text, struct arn *out)
     return true;
 }
 
-const char *stream_arn(struct request *r, const struct route_stream *stream)
+const char *stream_arn(struct gateway_request *r, const struct route_stream *stream)
 {
-    struct bytes text = arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s",
-                                     kinesis_region(r->k), kinesis_account(r->k), stream->name);
+    struct bytes text =
+        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s", gateway_region(r->gateway),
+                     gateway_account(r->gateway), stream->name);
     return (const char *)text.data;
 }
 
-const char *consumer_arn(struct request *r, const struct route_stream *stream,
+const char *consumer_arn(struct gateway_request *r, const struct route_stream *stream,
                          const Weir__Consumer *consumer)
 {
-    struct bytes text = arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s/consumer/%s:%llu",
-                                     kinesis_region(r->k), kinesis_account(r->k), stream->name,
-                                     consumer->name, (unsigned long long)consumer->created_s);
+    struct bytes text =
+        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s/consumer/%s:%llu",
+                     gateway_region(r->gateway), gateway_account(r->gateway), stream->name,
+                     consumer->name, (unsigned long long)consumer->created_s);
     return (const char *)text.data;
 }
 
 /* ---- refusals ---- */
 
-void refuse_not_found(struct request *r, struct bytes stream)
+void refuse_not_found(struct gateway_request *r, struct bytes stream)
 {
-    answer_refuse(r, TEXT_STREAM_NOT_FOUND, PRINT_BYTES(stream), kinesis_account(r->k));
+    gateway_reject(r, TEXT_STREAM_NOT_FOUND, PRINT_BYTES(stream), gateway_account(r->gateway));
 }
 
-void refuse_throttled(struct request *r, uint64_t shard, const char *stream)
+void refuse_throttled(struct gateway_request *r, uint64_t shard, const char *stream)
 {
     char id[SHARD_ID_BYTES];
     shard_id_text((uint32_t)shard, id);
-    answer_refuse(r, TEXT_THROTTLED, id, PRINT_BYTES(bytes_of_string(stream)),
-                  kinesis_account(r->k));
+    gateway_reject(r, TEXT_THROTTLED, id, PRINT_BYTES(bytes_of_string(stream)),
+                   gateway_account(r->gateway));
 }
 
-void refuse_not_active(struct request *r, const struct route_stream *stream)
+void refuse_not_active(struct gateway_request *r, const struct route_stream *stream)
 {
     struct bytes name = bytes_of_string(stream->name);
     if (!request_refresh(r, name)) {
-        answer_refuse(r, TEXT_STREAM_NOT_ACTIVE, PRINT_BYTES(name), kinesis_account(r->k),
-                      stream_state_text(stream->state));
+        gateway_reject(r, TEXT_STREAM_NOT_ACTIVE, PRINT_BYTES(name), gateway_account(r->gateway),
+                       stream_state_text(stream->state));
     }
 }
 
 /* ---- streams ---- */
 
-static const struct route_stream *by_name(const struct request *r, struct bytes name)
+static const struct route_stream *by_name(const struct gateway_request *r, struct bytes name)
 {
     char text[STREAM_NAME_MAX + 1];
     if (name.size > STREAM_NAME_MAX) {
@@ -146,13 +148,13 @@ static const struct route_stream *by_name(const struct request *r, struct bytes 
     }
     memcpy(text, name.data, name.size);
     text[name.size] = '\0';
-    return route_stream_by_name(r->k->options.route, text);
+    return route_stream_by_name(r->options->route, text);
 }
 
 /* By either form of the id; NULL as from find(). */
-static const struct route_stream *by_id(struct request *r, struct bytes id)
+static const struct route_stream *by_id(struct gateway_request *r, struct bytes id)
 {
-    const struct route *route = r->k->options.route;
+    const struct route *route = r->options->route;
     for (uint32_t i = 0; i < route_stream_count(route); i++) {
         const struct route_stream *s = route_stream_at(route, i);
         char shown[STREAM_ID_BYTES];
@@ -170,7 +172,7 @@ static const struct route_stream *by_id(struct request *r, struct bytes id)
 
 /* Looks it up, after asking the controllers when it is not in the image. NULL: answered, or it goes
  * on later. */
-static const struct route_stream *find(struct request *r, struct bytes name)
+static const struct route_stream *find(struct gateway_request *r, struct bytes name)
 {
     const struct route_stream *s = by_name(r, name);
     if (s == NULL && request_may_seek(r, name) && !request_refresh(r, name)) {
@@ -180,22 +182,22 @@ static const struct route_stream *find(struct request *r, struct bytes name)
 }
 
 /* An ARN of our account. False: answered. */
-static bool parse_own(struct request *r, struct bytes text, struct arn *out)
+static bool parse_own(struct gateway_request *r, struct bytes text, struct arn *out)
 {
     if (!arn_parse(text, out)) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "%.*s is not the ARN of a stream or consumer.",
-                      PRINT_BYTES(text));
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "%.*s is not the ARN of a stream or consumer.", PRINT_BYTES(text));
         return false;
     }
-    if (!bytes_equal(out->account, bytes_of_string(kinesis_account(r->k)))) {
-        answer_refuse(r, EXCEPTION_RESOURCE_NOT_FOUND, "Stream %.*s under account %.*s not found.",
-                      PRINT_BYTES(out->stream), PRINT_BYTES(out->account));
+    if (!bytes_equal(out->account, bytes_of_string(gateway_account(r->gateway)))) {
+        gateway_reject(r, EXCEPTION_RESOURCE_NOT_FOUND, "Stream %.*s under account %.*s not found.",
+                       PRINT_BYTES(out->stream), PRINT_BYTES(out->account));
         return false;
     }
     return true;
 }
 
-const struct route_stream *request_stream(struct request *r)
+const struct route_stream *request_stream(struct gateway_request *r)
 {
     struct bytes name = value_bytes(r->input, "StreamName");
     struct bytes arn_text = value_bytes(r->input, "StreamARN");
@@ -205,27 +207,27 @@ const struct route_stream *request_stream(struct request *r)
             return NULL;
         }
         if (arn.consumer.size > 0) {
-            answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "StreamARN %.*s is the ARN of a consumer.",
-                          PRINT_BYTES(arn_text));
+            gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                           "StreamARN %.*s is the ARN of a consumer.", PRINT_BYTES(arn_text));
             return NULL;
         }
         if (name.size > 0 && !bytes_equal(name, arn.stream)) {
-            answer_refuse(r, TEXT_NAME_AND_ARN, PRINT_BYTES(name), PRINT_BYTES(arn.stream));
+            gateway_reject(r, TEXT_NAME_AND_ARN, PRINT_BYTES(name), PRINT_BYTES(arn.stream));
             return NULL;
         }
         name = arn.stream;
     }
     struct bytes id = value_bytes(r->input, "StreamId");
     if (name.size == 0 && id.size == 0) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT,
-                      "Either StreamName or StreamARN should be provided.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
+                       "Either StreamName or StreamARN should be provided.");
         return NULL;
     }
     const struct route_stream *s = name.size > 0 ? find(r, name) : by_id(r, id);
     return s == NULL || request_is_denied(r, s, NULL) ? NULL : s;
 }
 
-const struct route_stream *request_active_stream(struct request *r)
+const struct route_stream *request_active_stream(struct gateway_request *r)
 {
     const struct route_stream *s = request_stream(r);
     if (s == NULL || s->state == WEIR__STREAM_STATE__STREAM_ACTIVE ||
@@ -236,7 +238,7 @@ const struct route_stream *request_active_stream(struct request *r)
     return NULL;
 }
 
-const struct route_stream *request_data_stream(struct request *r)
+const struct route_stream *request_data_stream(struct gateway_request *r)
 {
     const struct route_stream *s = request_stream(r);
     if (s == NULL || s->state == WEIR__STREAM_STATE__STREAM_ACTIVE ||
@@ -263,7 +265,7 @@ const Weir__Consumer *stream_consumer(const struct route_stream *stream, struct 
     return NULL;
 }
 
-const struct route_stream *request_resource(struct request *r, struct bytes arn_text,
+const struct route_stream *request_resource(struct gateway_request *r, struct bytes arn_text,
                                             const Weir__Consumer **out_consumer)
 {
     struct arn arn;
@@ -280,8 +282,8 @@ const struct route_stream *request_resource(struct request *r, struct bytes arn_
         const char *named = (const char *)arena_copy(&r->arena, arn_text).data;
         if (request_may(r, api_operations[r->operation].action, named, s, NULL) &&
             !request_refresh(r, arn.stream)) {
-            answer_refuse(r, EXCEPTION_RESOURCE_NOT_FOUND, "Consumer %.*s not found.",
-                          PRINT_BYTES(arn_text));
+            gateway_reject(r, EXCEPTION_RESOURCE_NOT_FOUND, "Consumer %.*s not found.",
+                           PRINT_BYTES(arn_text));
         }
         return NULL;
     }
@@ -299,14 +301,14 @@ static const struct route_shard *shard_at(const struct route_stream *stream, uin
                : s;
 }
 
-const struct route_shard *request_shard(struct request *r, const struct route_stream *stream,
-                                        struct bytes name)
+const struct route_shard *request_shard(struct gateway_request *r,
+                                        const struct route_stream *stream, struct bytes name)
 {
     uint32_t number = 0;
     struct bytes of = bytes_of_string(stream->name);
     if (!shard_id_parse(name, &number)) {
-        answer_refuse(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(name), PRINT_BYTES(of),
-                      kinesis_account(r->k));
+        gateway_reject(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(name), PRINT_BYTES(of),
+                       gateway_account(r->gateway));
         return NULL;
     }
     const struct route_shard *s = shard_at(stream, number);
@@ -314,10 +316,11 @@ const struct route_shard *request_shard(struct request *r, const struct route_st
         char id[SHARD_ID_BYTES];
         shard_id_text(number, id);
         if (r->operation == API_SplitShard || r->operation == API_MergeShards) {
-            answer_refuse(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(bytes_of_string(id)),
-                          PRINT_BYTES(of), kinesis_account(r->k));
+            gateway_reject(r, TEXT_SHARD_NOT_PARSED, PRINT_BYTES(bytes_of_string(id)),
+                           PRINT_BYTES(of), gateway_account(r->gateway));
         } else {
-            answer_refuse(r, TEXT_SHARD_NOT_FOUND, id, PRINT_BYTES(of), kinesis_account(r->k));
+            gateway_reject(r, TEXT_SHARD_NOT_FOUND, id, PRINT_BYTES(of),
+                           gateway_account(r->gateway));
         }
     }
     return s;
@@ -332,7 +335,7 @@ uint32_t open_shards(const struct route_stream *stream)
     return count;
 }
 
-void add_hash_range(struct request *r, struct value *to, const struct hash_range *range)
+void add_hash_range(struct gateway_request *r, struct value *to, const struct hash_range *range)
 {
     char first[HASH_KEY_DECIMAL_BYTES], last[HASH_KEY_DECIMAL_BYTES];
     hash_key_to_decimal(range->first, first);
@@ -342,7 +345,7 @@ void add_hash_range(struct request *r, struct value *to, const struct hash_range
     value_add_text(&r->arena, v, "EndingHashKey", last);
 }
 
-void add_shard(struct request *r, struct value *list, const struct route_shard *shard)
+void add_shard(struct gateway_request *r, struct value *list, const struct route_shard *shard)
 {
     struct arena *arena = &r->arena;
     uint32_t number = (uint32_t)shard->shard;
@@ -369,10 +372,10 @@ void add_shard(struct request *r, struct value *list, const struct route_shard *
     }
 }
 
-bool add_children(struct request *r, struct value *to, uint64_t closed)
+bool add_children(struct gateway_request *r, struct value *to, uint64_t closed)
 {
-    const struct route_stream *stream = route_stream(r->k->options.route, (uint32_t)(closed >> 32));
-    const struct route_shard *shard = route_shard(r->k->options.route, closed);
+    const struct route_stream *stream = route_stream(r->options->route, (uint32_t)(closed >> 32));
+    const struct route_shard *shard = route_shard(r->options->route, closed);
     uint32_t parent = (uint32_t)closed;
     if (stream == NULL || shard == NULL || shard->phase != WEIR__SHARD_PHASE__SHARD_SEALED ||
         route_next_child(stream, parent, NULL) == NULL) {
@@ -395,15 +398,16 @@ bool add_children(struct request *r, struct value *to, uint64_t closed)
     return true;
 }
 
-uint64_t oldest_kept_ms(const struct request *r, const struct route_stream *stream)
+uint64_t oldest_kept_ms(const struct gateway_request *r, const struct route_stream *stream)
 {
-    uint64_t kept_ms = (uint64_t)stream->retention_hours * 3600 * 1000, now_ms = request_wall_ms(r);
+    uint64_t kept_ms = (uint64_t)stream->retention_hours * 3600 * 1000,
+             now_ms = gateway_wall_ms(r->gateway);
     return now_ms > kept_ms ? now_ms - kept_ms : 0;
 }
 
 /* ---- what all descriptions of a stream have ---- */
 
-void add_monitoring(struct request *r, struct value *to, const char *name, uint32_t bits)
+void add_monitoring(struct gateway_request *r, struct value *to, const char *name, uint32_t bits)
 {
     struct value *list = value_add_list(&r->arena, to, name);
     for (uint32_t i = 0; i < SHARD_METRICS; i++) {
@@ -413,7 +417,7 @@ void add_monitoring(struct request *r, struct value *to, const char *name, uint3
     }
 }
 
-void add_mode(struct request *r, struct value *to, const struct route_stream *stream)
+void add_mode(struct gateway_request *r, struct value *to, const struct route_stream *stream)
 {
     struct value *mode = value_add_struct(&r->arena, to, "StreamModeDetails");
     value_add_text(&r->arena, mode, "StreamMode",
@@ -421,7 +425,7 @@ void add_mode(struct request *r, struct value *to, const struct route_stream *st
                                                                                    : "PROVISIONED");
 }
 
-void add_common(struct request *r, struct value *to, const struct route_stream *stream)
+void add_common(struct gateway_request *r, struct value *to, const struct route_stream *stream)
 {
     struct arena *arena = &r->arena;
     const Weir__StreamAttributes *a = stream->attributes;

@@ -19,7 +19,7 @@ enum {
 };
 
 struct subscription {
-    struct request *r;
+    struct gateway_request *r;
     struct list node;
     uint32_t stream;
     uint64_t shard, created_s, offset;
@@ -35,7 +35,7 @@ struct subscription {
     struct position position;
 
     struct arena arena; /* of one read and its event */
-    struct reach reach;
+    struct leader_call call;
     Weir__Read read;
     Weir__Resolve resolve;
     struct buf piece; /* what the client has no room for */
@@ -48,32 +48,27 @@ static void seek(struct subscription *s, uint64_t oldest_ms);
 
 static void finish(struct subscription *s, bool aborted)
 {
-    struct request *r = s->r;
-    struct http_request *http = r->http;
+    struct gateway_request *r = s->r;
     list_remove(&s->node);
     buf_release(&s->piece);
     arena_release(&s->arena);
-    net_timer_stop(r->k->options.loop, &r->timer);
-    r->http = NULL;
-    http->cancelled = NULL;
-    http->writable = NULL;
-    http_stream_end(http, aborted);
-    request_settle(r);
+    net_timer_stop(r->options->loop, &r->timer);
+    gateway_stream_end(r, aborted);
 }
 
-static void slot_freed(struct reach *reach, const struct reach_reply *reply)
+static void slot_freed(struct leader_call *call, const struct leader_reply *reply)
 {
     (void)reply;
-    finish(reach->owner, false);
+    finish(call->owner, false);
 }
 
 /* Tells the leader that the consumer may come again at once. */
 static void leave(struct subscription *s)
 {
-    struct request *r = s->r;
+    struct gateway_request *r = s->r;
     s->over = true;
     s->stalled = false; /* what waits for room stays here: the leader's answer ends it */
-    if (r->k->closing) {
+    if (gateway_is_closing(r->gateway)) {
         finish(s, true);
         return;
     }
@@ -81,19 +76,19 @@ static void leave(struct subscription *s)
     s->read.end = true;
     s->read.wait_ms = 0;
     arena_release(&s->arena);
-    s->reach = (struct reach){.r = r,
-                              .shard = s->shard,
-                              .method = RPC_READ,
-                              .done = slot_freed,
-                              .owner = s,
-                              .arena = &s->arena,
-                              .deadline_ms = request_now_ms(r) + ATTEMPT_MS};
-    reach_start(&s->reach, &s->read.base, (struct bytes){0});
+    s->call = (struct leader_call){.r = r,
+                                   .shard = s->shard,
+                                   .method = RPC_READ,
+                                   .done = slot_freed,
+                                   .owner = s,
+                                   .arena = &s->arena,
+                                   .deadline_ms = gateway_now_ms(r->gateway) + ATTEMPT_MS};
+    gateway_call_leader(&s->call, &s->read.base, (struct bytes){0});
 }
 
 static void cancelled(struct http_request *http)
 {
-    struct request *r = http->data;
+    struct gateway_request *r = http->data;
     struct subscription *s = r->state;
     s->gone = true;
     if (s->over) {
@@ -104,9 +99,9 @@ static void cancelled(struct http_request *http)
     }
     if (s->reading) {
         s->over = true;
-        reach_cancel(&s->reach);
+        leader_call_cancel(&s->call);
     } else if (s->stalled || net_timer_is_set(&r->timer)) {
-        net_timer_stop(r->k->options.loop, &r->timer);
+        net_timer_stop(r->options->loop, &r->timer);
         leave(s);
     }
 }
@@ -118,25 +113,27 @@ static void end_one(struct subscription *s)
         return;
     }
     if (s->reading) {
-        reach_cancel(&s->reach);
+        leader_call_cancel(&s->call);
     } else if (s->stalled || net_timer_is_set(&s->r->timer)) {
-        net_timer_stop(s->r->k->options.loop, &s->r->timer);
+        net_timer_stop(s->r->options->loop, &s->r->timer);
         leave(s);
     }
 }
 
-void subscriptions_end(struct kinesis *k)
+void subscriptions_end(void *kinesis)
 {
+    struct kinesis *k = kinesis;
     LIST_FOR_EACH_SAFE (node, &k->subscriptions) {
         end_one(CONTAINER_OF(node, struct subscription, node));
     }
 }
 
-void kinesis_rights_changed(struct kinesis *k)
+void subscriptions_check_permissions(void *kinesis)
 {
+    struct kinesis *k = kinesis;
     LIST_FOR_EACH_SAFE (node, &k->subscriptions) {
         struct subscription *s = CONTAINER_OF(node, struct subscription, node);
-        const struct route_stream *stream = route_stream(k->options.route, s->stream);
+        const struct route_stream *stream = route_stream(s->r->options->route, s->stream);
         struct arn arn;
         if (stream != NULL && arn_parse(value_bytes(s->r->input, "ConsumerARN"), &arn) &&
             !request_still_may(s->r, stream, stream_consumer(stream, arn.consumer))) {
@@ -165,7 +162,7 @@ static bool send(struct subscription *s)
 
 static void rested(struct net_timer *timer)
 {
-    struct request *r = CONTAINER_OF(timer, struct request, timer);
+    struct gateway_request *r = CONTAINER_OF(timer, struct gateway_request, timer);
     read_next(r->state);
 }
 
@@ -173,9 +170,9 @@ static void rested(struct net_timer *timer)
  * before the next read. Heartbeats come in time whatever the rate. */
 static uint64_t rest_ms(struct subscription *s)
 {
-    const struct request *r = s->r;
-    uint64_t rate = api_limits_of(r->k->options.api, s->shard).subscription_bytes;
-    uint64_t now_ms = request_now_ms(r), elapsed_ms = now_ms - s->credit_ms;
+    const struct gateway_request *r = s->r;
+    uint64_t rate = api_limits_of(r->options->api, s->shard).subscription_bytes;
+    uint64_t now_ms = gateway_now_ms(r->gateway), elapsed_ms = now_ms - s->credit_ms;
     if (rate == 0) {
         return 0;
     }
@@ -189,19 +186,20 @@ static uint64_t rest_ms(struct subscription *s)
 
 static void go_on(struct subscription *s)
 {
-    struct request *r = s->r;
+    struct gateway_request *r = s->r;
     uint64_t rest = s->over ? 0 : rest_ms(s);
-    if (s->over || request_now_ms(r) >= s->ends_ms) {
+    if (s->over || gateway_now_ms(r->gateway) >= s->ends_ms) {
         finish(s, false);
-    } else if (rest == 0 || net_timer_start(r->k->options.loop, &r->timer, request_now_ms(r) + rest,
-                                            rested) != STATUS_OK) {
+    } else if (rest == 0 ||
+               net_timer_start(r->options->loop, &r->timer, gateway_now_ms(r->gateway) + rest,
+                               rested) != STATUS_OK) {
         read_next(s);
     }
 }
 
 static void writable(struct http_request *http)
 {
-    struct request *r = http->data;
+    struct gateway_request *r = http->data;
     struct subscription *s = r->state;
     if (s->stalled) {
         s->stalled = false;
@@ -213,22 +211,19 @@ static void writable(struct http_request *http)
 
 NODISCARD static enum status begin_answer(struct subscription *s)
 {
-    struct request *r = s->r;
-    struct http_header headers[ANSWER_HEADERS_MAX];
-    uint32_t count = answer_headers(r, EVENT_STREAM_CONTENT_TYPE, headers);
+    struct gateway_request *r = s->r;
     s->begun = true;
-    stats_answered(&r->k->stats, r->operation, 200, net_clock_us() - r->came_us);
-    stats_stream(&r->k->stats, s->stream)->subscribe_success++;
+    stats_stream(&kinesis_of(r)->stats, s->stream)->subscribe_success++;
     r->http->cancelled = cancelled;
     r->http->writable = writable;
-    http_respond_begin(r->http, 200, headers, count);
+    gateway_stream_begin(r, EVENT_STREAM_CONTENT_TYPE);
     return event_stream_initial(&s->piece);
 }
 
 /* The last event of a stream that fails, or an ordinary error when it has not begun. */
 static void fail(struct subscription *s, enum exception exception, const char *text)
 {
-    struct request *r = s->r;
+    struct gateway_request *r = s->r;
     s->over = true;
     if (s->gone) {
         finish(s, true);
@@ -238,7 +233,7 @@ static void fail(struct subscription *s, enum exception exception, const char *t
         list_remove(&s->node);
         arena_release(&s->arena);
         buf_release(&s->piece);
-        answer_refuse(r, exception, "%s", text);
+        gateway_reject(r, exception, "%s", text);
         return;
     }
     struct api_error error;
@@ -258,7 +253,7 @@ static void add_continuation(struct subscription *s, struct value *event)
                                   .shard_number = (uint32_t)s->shard,
                                   .generation = s->generation,
                                   .offset = s->offset == 0 ? 0 : s->offset - 1,
-                                  .record_s = request_wall_ms(s->r) / 1000};
+                                  .record_s = gateway_wall_ms(s->r->gateway) / 1000};
     char text[SEQNUM_DECIMAL_BYTES];
     seqnum_to_decimal(&seqnum, text);
     value_add_text(&s->arena, event, "ContinuationSequenceNumber", text);
@@ -266,7 +261,7 @@ static void add_continuation(struct subscription *s, struct value *event)
 
 static void wait_for_children(struct net_timer *timer)
 {
-    struct request *r = CONTAINER_OF(timer, struct request, timer);
+    struct gateway_request *r = CONTAINER_OF(timer, struct gateway_request, timer);
     read_next(r->state);
 }
 
@@ -283,13 +278,13 @@ NODISCARD static enum status encode(struct subscription *s, const struct value *
 
 /* Puts the event of a read behind what waits to be sent. */
 static void make_event(struct subscription *s, const Weir__ReadReply *reply,
-                       const struct reach_reply *raw)
+                       const struct leader_reply *raw)
 {
-    struct request *r = s->r;
-    const struct route_stream *stream = route_stream(r->k->options.route, s->stream);
+    struct gateway_request *r = s->r;
+    const struct route_stream *stream = route_stream(r->options->route, s->stream);
     uint64_t last_ms = 0;
     struct value *event = value_new(&s->arena, VALUE_STRUCT);
-    struct records records = {.coder = &r->k->coder,
+    struct records records = {.coder = &kinesis_of(r)->coder,
                               .arena = &s->arena,
                               .list = value_add_list(&s->arena, event, "Records"),
                               .shard = s->shard,
@@ -312,8 +307,8 @@ static void make_event(struct subscription *s, const Weir__ReadReply *reply,
     s->credit -= (int64_t)records.bytes * 1000;
     uint64_t behind_ms = 0;
     if (records.full || reply->behind_ms > 0 || !reply->tip) {
-        behind_ms =
-            records_waited_ms(&records, reply->behind_ms > 0 ? last_ms : 0, request_wall_ms(r));
+        behind_ms = records_waited_ms(&records, reply->behind_ms > 0 ? last_ms : 0,
+                                      gateway_wall_ms(r->gateway));
     }
     if (!records.full && reply->next_offset > s->offset) {
         s->offset = reply->next_offset;
@@ -323,7 +318,8 @@ static void make_event(struct subscription *s, const Weir__ReadReply *reply,
         ended = false;
         if (records.count == 0 && s->begun) {
             /* The end is told together with the children, and they are on their way. */
-            if (net_timer_start(r->k->options.loop, &r->timer, request_now_ms(r) + CHILDREN_MS,
+            if (net_timer_start(r->options->loop, &r->timer,
+                                gateway_now_ms(r->gateway) + CHILDREN_MS,
                                 wait_for_children) != STATUS_OK) {
                 fail(s, EXCEPTION_INTERNAL_FAILURE, status_text(STATUS_NO_MEMORY));
             }
@@ -335,7 +331,7 @@ static void make_event(struct subscription *s, const Weir__ReadReply *reply,
     }
     value_add_int(&s->arena, event, "MillisBehindLatest", (int64_t)behind_ms);
     s->over = ended;
-    struct stream_stats *stats = stats_stream(&r->k->stats, s->stream);
+    struct stream_stats *stats = stats_stream(&kinesis_of(r)->stats, s->stream);
     stats->event_success++;
     stats->event_bytes += records.bytes;
     stats->event_records += records.count;
@@ -354,21 +350,21 @@ static void make_event(struct subscription *s, const Weir__ReadReply *reply,
 /* Two clients that share a consumer by mistake find it in this sentence. */
 static const char *in_use_text(struct subscription *s)
 {
-    struct request *r = s->r;
+    struct gateway_request *r = s->r;
     struct arn arn = {0};
     char id[SHARD_ID_BYTES];
     shard_id_text((uint32_t)s->shard, id);
     (void)arn_parse(value_bytes(r->input, "ConsumerARN"), &arn);
     struct bytes text = arena_format(
         &r->arena, "Another active subscription exists for this consumer: %s:%.*s:%s:%.*s",
-        kinesis_account(r->k), PRINT_BYTES(arn.stream), id, PRINT_BYTES(arn.consumer));
+        gateway_account(r->gateway), PRINT_BYTES(arn.stream), id, PRINT_BYTES(arn.consumer));
     return text.data == NULL ? "" : (const char *)text.data;
 }
 
 static void refuse_read(struct subscription *s, enum status status)
 {
     if (status == STATUS_IN_USE) {
-        stats_stream(&s->r->k->stats, s->stream)->subscribe_exceeded++;
+        stats_stream(&kinesis_of(s->r)->stats, s->stream)->subscribe_exceeded++;
         fail(s, EXCEPTION_RESOURCE_IN_USE, in_use_text(s));
     } else if (status == STATUS_NOT_FOUND) {
         fail(s, EXCEPTION_RESOURCE_NOT_FOUND, "The shard does not exist any more.");
@@ -378,16 +374,16 @@ static void refuse_read(struct subscription *s, enum status status)
     }
 }
 
-static void resolved(struct reach *reach, const struct reach_reply *reply)
+static void resolved(struct leader_call *call, const struct leader_reply *reply)
 {
-    struct subscription *s = reach->owner;
+    struct subscription *s = call->owner;
     s->reading = false;
     if (s->gone) {
         leave(s);
         return;
     }
     uint64_t offset = 0;
-    enum status status = reach_resolved(reply, &offset);
+    enum status status = leader_reply_offset(reply, &offset);
     if (status != STATUS_OK && s->resolve.type == WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON) {
         refuse_read(s, status);
         return;
@@ -400,13 +396,13 @@ static void ask(struct subscription *s, Weir__PositionType type, uint64_t time_m
 {
     weir__resolve__init(&s->resolve);
     s->reading = true;
-    s->reach = (struct reach){.r = s->r,
-                              .shard = s->shard,
-                              .done = resolved,
-                              .owner = s,
-                              .arena = &s->arena,
-                              .deadline_ms = request_now_ms(s->r) + most_ms};
-    reach_resolve(&s->reach, &s->resolve, type, time_ms);
+    s->call = (struct leader_call){.r = s->r,
+                                   .shard = s->shard,
+                                   .done = resolved,
+                                   .owner = s,
+                                   .arena = &s->arena,
+                                   .deadline_ms = gateway_now_ms(s->r->gateway) + most_ms};
+    leader_call_resolve(&s->call, &s->resolve, type, time_ms);
 }
 
 /* What was there is no longer kept. */
@@ -422,11 +418,11 @@ static void seek(struct subscription *s, uint64_t oldest_ms)
     ask(s, WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP, oldest_ms, SEEK_MS);
 }
 
-static void was_read(struct reach *reach, const struct reach_reply *reply)
+static void was_read(struct leader_call *call, const struct leader_reply *reply)
 {
-    struct subscription *s = reach->owner;
+    struct subscription *s = call->owner;
     s->reading = false;
-    if (s->gone || s->r->k->closing || s->r->k->draining) {
+    if (s->gone || gateway_is_stopping(s->r->gateway)) {
         if (s->begun) {
             leave(s);
         } else {
@@ -453,14 +449,14 @@ static void was_read(struct reach *reach, const struct reach_reply *reply)
 
 static void read_next(struct subscription *s)
 {
-    struct request *r = s->r;
+    struct gateway_request *r = s->r;
     arena_release(&s->arena);
     s->arena.limit = ARENA_REQUEST_LIMIT;
     s->read.offset = s->offset;
     s->read.wait_ms = s->begun ? HEARTBEAT_MS : 0;
     s->read.max_bytes = EVENT_BYTES;
     s->reading = true;
-    s->reach = (struct reach){
+    s->call = (struct leader_call){
         .r = r,
         .shard = s->shard,
         .method = RPC_READ,
@@ -468,20 +464,21 @@ static void read_next(struct subscription *s)
         .owner = s,
         .arena = &s->arena,
         .patience_ms = s->begun ? PATIENCE_MS : 0,
-        .deadline_ms = request_now_ms(r) + (s->begun ? (uint64_t)FAILURE_MS : REQUEST_MS),
+        .deadline_ms =
+            gateway_now_ms(r->gateway) + (s->begun ? (uint64_t)FAILURE_MS : GATEWAY_REQUEST_MS),
     };
-    reach_start(&s->reach, &s->read.base, (struct bytes){0});
+    gateway_call_leader(&s->call, &s->read.base, (struct bytes){0});
 }
 
 /* ---- the request ---- */
 
-static void start(struct request *r, enum iterator_position position, uint64_t at)
+static void start(struct gateway_request *r, enum iterator_position position, uint64_t at)
 {
     struct subscription *s = r->state;
     (void)position;
     s->offset = at;
-    s->ends_ms = request_now_ms(r) + LIFE_MS;
-    list_push(&r->k->subscriptions, &s->node);
+    s->ends_ms = gateway_now_ms(r->gateway) + LIFE_MS;
+    list_push(&kinesis_of(r)->subscriptions, &s->node);
     read_next(s);
 }
 
@@ -496,7 +493,8 @@ static uint64_t consumer_hash(const char *arn)
     return hash == 0 ? 1 : hash;
 }
 
-static struct subscription *subscription_new(struct request *r, const struct route_stream *stream,
+static struct subscription *subscription_new(struct gateway_request *r,
+                                             const struct route_stream *stream,
                                              const struct route_shard *shard,
                                              const Weir__Consumer *consumer)
 {
@@ -504,7 +502,7 @@ static struct subscription *subscription_new(struct request *r, const struct rou
     const struct value *starting = value_get(r->input, "StartingPosition");
     struct subscription *s = arena_take(&r->arena, sizeof(*s));
     if (arn == NULL || s == NULL || !random_bytes(&s->id, sizeof(s->id))) {
-        answer_status(r, STATUS_NO_MEMORY, NULL);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
         return NULL;
     }
     s->r = r;
@@ -530,7 +528,7 @@ static struct subscription *subscription_new(struct request *r, const struct rou
     return s;
 }
 
-void handle_subscribe_to_shard(struct request *r)
+void handle_subscribe_to_shard(struct gateway_request *r)
 {
     const Weir__Consumer *consumer = NULL;
     const struct route_stream *stream =
@@ -539,7 +537,7 @@ void handle_subscribe_to_shard(struct request *r)
         return;
     }
     if (consumer == NULL) {
-        answer_refuse(r, EXCEPTION_INVALID_ARGUMENT, "ConsumerARN is not the ARN of a consumer.");
+        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "ConsumerARN is not the ARN of a consumer.");
         return;
     }
     const struct route_shard *shard = request_shard(r, stream, value_bytes(r->input, "ShardId"));
@@ -548,14 +546,14 @@ void handle_subscribe_to_shard(struct request *r)
     }
     if (consumer->state != WEIR__CONSUMER_STATE__CONSUMER_ACTIVE) {
         if (!request_refresh(r, bytes_of_string(stream->name))) {
-            answer_refuse(r, EXCEPTION_RESOURCE_IN_USE,
-                          "Consumer %s of stream %s under account %s is not ACTIVE.",
-                          consumer->name, stream->name, kinesis_account(r->k));
+            gateway_reject(r, EXCEPTION_RESOURCE_IN_USE,
+                           "Consumer %s of stream %s under account %s is not ACTIVE.",
+                           consumer->name, stream->name, gateway_account(r->gateway));
         }
         return;
     }
     if (value_bool(r->input, "DryRun", false)) {
-        answer_refuse(r, TEXT_DRY_RUN, api_operations[r->operation].name);
+        gateway_reject(r, TEXT_DRY_RUN, api_operations[r->operation].name);
         return;
     }
     struct subscription *s = subscription_new(r, stream, shard, consumer);

@@ -72,7 +72,8 @@ TEST(every_operation_of_the_interface_is_known)
                                           &pattern, NULL),
                          STATUS_OK);
         if (actions_about(&pattern) != ACTIONS_SOME) {
-            fail_msg("%s is missing in lib/iam/actions.def", api_operations[i].action);
+            fail_msg("%s is missing in broker/gateway/kinesis/actions.def",
+                     api_operations[i].action);
         }
     }
     arena_release(&arena);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/private.h"
 #include "lib/aws/event_stream.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/api/fake_net.h"
@@ -13,72 +14,10 @@ enum { CREATED_S = 1700000000, LEADER = 1, SHARDS_MAX = 16 };
 
 /* ---- HTTP, instead of lib/http/http.h's functions ---- */
 
-struct http_server {
-    int unused;
-};
-
-const struct http_limits http_limits_default;
-static struct http_server the_server;
 static uint16_t answered; /* 0: not yet */
 static struct buf answer_body;
 static struct http_request *subscribed; /* whose answer has begun and not ended; or NULL */
 static uint32_t events;                 /* that came of it */
-
-struct http_server *http_server_open(const struct http_options *options)
-{
-    (void)options;
-    return &the_server;
-}
-
-enum status http_server_listen(struct http_server *server, const char *host, uint16_t port,
-                               struct net_tls *tls, const struct door *door, uint16_t *out_port,
-                               struct error *error)
-{
-    (void)server;
-    (void)host;
-    (void)port;
-    (void)tls;
-    (void)door;
-    (void)out_port;
-    (void)error;
-    return STATUS_OK;
-}
-
-void http_server_each_door(const struct http_server *server,
-                           void (*visit)(const struct door *door, void *context), void *context)
-{
-    (void)server;
-    (void)visit;
-    (void)context;
-}
-
-void http_server_warn(struct http_server *server)
-{
-    (void)server;
-}
-
-void http_server_drain(struct http_server *server, void (*drained)(void *data))
-{
-    (void)server;
-    (void)drained;
-}
-
-bool http_server_is_silent(const struct http_server *server)
-{
-    (void)server;
-    return true;
-}
-
-void http_server_close(struct http_server *server)
-{
-    (void)server;
-}
-
-struct http_stats http_server_stats(const struct http_server *server)
-{
-    (void)server;
-    return (struct http_stats){0};
-}
 
 const struct http_header *http_header_find(const struct http_request *request, const char *name,
                                            uint32_t *out_count)
@@ -333,28 +272,29 @@ void front_open_limited(struct front *f, struct api_limits limits)
     assert_non_null(f->api);
     f->rights = rights_new();
     assert_non_null(f->rights);
-    const struct kinesis_options options = {.api = f->api,
+    const struct gateway_options options = {.services = {[SIGNING_KINESIS] = &kinesis_service},
+                                            .api = f->api,
                                             .rights = f->rights,
                                             .route = f->route,
                                             .broker = LEADER,
                                             .broker_session = broker,
                                             .cut_off = cut_off,
                                             .controller_session = controller,
-                                            .wall_ms = wall_ms,
+                                            .signatures = {.wall_ms = wall_ms, .context = f},
                                             .token_keys = token_keys,
                                             .operation_limits = "off",
                                             .context = f};
-    f->kinesis = kinesis_new(&options);
-    assert_non_null(f->kinesis);
+    struct error error;
+    assert_int_equal(gateway_open(&options, &f->gateway, &error), STATUS_OK);
     world_elect(&f->world, LEADER, 1);
 }
 
 void front_close(struct front *f)
 {
-    kinesis_close(f->kinesis);
+    gateway_close(f->gateway);
     api_close(f->api);
     world_close(&f->world);
-    kinesis_free(f->kinesis);
+    gateway_free(f->gateway);
     rights_free(f->rights);
     api_free(f->api);
     route_free(f->route);
@@ -371,23 +311,18 @@ static void spend(struct arena *arena, uint32_t bytes)
     }
 }
 
-static struct request *request_new(struct front *f, struct http_request *http,
-                                   const char *operation)
+static struct gateway_request *open_request(struct front *f, struct http_request *http,
+                                            const char *operation)
 {
     char target[128];
     int size = snprintf(target, sizeof(target), "Kinesis_20131202.%s", operation);
-    struct request *r = calloc(1, sizeof(*r));
+    struct gateway_request *r =
+        request_new(f->gateway, &f->gateway->entries[SIGNING_KINESIS], http);
     assert_non_null(r);
-    r->k = f->kinesis;
-    r->http = http;
-    r->arena.limit = ARENA_REQUEST_LIMIT;
     spend(&r->arena, f->spent);
-    r->deadline_ms = net_now_ms(NULL) + REQUEST_MS;
     r->refreshed = f->refresh == NULL;
     r->operation = api_operation_find(bytes_of(target, (size_t)size));
     assert_int_not_equal(r->operation, API_OPERATIONS);
-    list_init(&r->waiting);
-    list_push(&f->kinesis->requests, &r->node);
     return r;
 }
 
@@ -421,22 +356,21 @@ uint16_t front_call(struct front *f, const char *operation, const char *format, 
 {
     static char input[256 * 1024];
     struct http_request http = {.source = "127.0.0.1"};
-    struct request *r = request_new(f, &http, operation);
+    struct gateway_request *r = open_request(f, &http, operation);
     va_list arguments;
     va_start(arguments, format);
     int size = vsnprintf(input, sizeof(input), format, arguments);
     va_end(arguments);
     assert_in_range(size, 2, sizeof(input) - 1);
     answered = 0;
-    r->running++;
-    if (api_parse(api_operations[r->operation].input, r->encoding, bytes_of(input, (size_t)size),
-                  &r->arena, &r->input, &r->error) == STATUS_OK) {
+    struct api_error error;
+    if (api_parse(api_operations[r->operation].input, API_JSON, bytes_of(input, (size_t)size),
+                  &r->arena, &r->input, &error) == STATUS_OK) {
         request_run(r);
     } else {
-        answer_error(r);
+        gateway_reject_error(r, &error);
     }
-    r->running--;
-    request_settle(r);
+    gateway_release(r);
     wait_for(f, false);
     assert_int_not_equal(answered, 0);
     if (subscribed != NULL) {

@@ -13,7 +13,7 @@ struct front {
     struct world world; /* wall_ms: the cluster's time */
     struct route *route;
     struct api *api;
-    struct kinesis *kinesis;
+    struct gateway *gateway;
     struct rights *rights;
     char *answer; /* the last one's body */
     /* Of the stream "s", as front_shards() tells it. */

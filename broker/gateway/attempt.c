@@ -1,4 +1,4 @@
-#include "broker/gateway/kinesis/attempt.h"
+#include "broker/gateway/attempt.h"
 
 bool attempt_is_vain(const struct attempt *attempt)
 {

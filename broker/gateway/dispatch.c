@@ -1,0 +1,154 @@
+/* From an HTTP request to its service. The caller is authenticated before the body is decoded. */
+#include "broker/gateway/private.h"
+
+static bool is_method(const struct gateway_request *r, const char *method)
+{
+    return bytes_equal(r->http->method, bytes_of_string(method));
+}
+
+static bool is_forwarded(const struct gateway_request *r)
+{
+    return r->entry->signing == SIGNING_SERVICES;
+}
+
+/* ---- the head ---- */
+
+static struct service_entry *find_service(struct gateway *g, const struct http_request *http)
+{
+    const struct http_header *header = http_header_find(http, "authorization", NULL);
+    struct bytes scope = header == NULL ? (struct bytes){0} : sigv4_service(header->value);
+    for (uint32_t i = 0; i < GATEWAY_ENTRIES; i++) {
+        struct service_entry *entry = &g->entries[i];
+        if (entry->service != NULL && bytes_equal(scope, bytes_of_string(entry->scope))) {
+            return entry;
+        }
+    }
+    return &g->entries[0];
+}
+
+/* The value of Action in a form, undecoded: the names of operations need no escapes. */
+static struct bytes form_action(struct bytes form)
+{
+    static const char key[] = "Action=";
+    const size_t key_size = sizeof(key) - 1;
+    while (form.size > 0) {
+        const uint8_t *end = memchr(form.data, '&', form.size);
+        size_t size = end == NULL ? form.size : (size_t)(end - form.data);
+        if (size >= key_size && memcmp(form.data, key, key_size) == 0) {
+            return bytes_of(form.data + key_size, size - key_size);
+        }
+        form = end == NULL ? (struct bytes){0} : bytes_of(end + 1, form.size - size - 1);
+    }
+    return (struct bytes){0};
+}
+
+static uint32_t find_operation(const struct gateway_request *r)
+{
+    struct bytes name = r->protocol == AWS_QUERY ? form_action(r->http->query) : gateway_target(r);
+    if (r->protocol == AWS_QUERY && name.size == 0) {
+        name = form_action(r->http->body);
+    }
+    for (uint32_t i = 0; i < r->entry->operation_count; i++) {
+        if (bytes_equal(name, bytes_of_string(r->entry->service->operation_name(i)))) {
+            return i;
+        }
+    }
+    return GATEWAY_NO_OPERATION;
+}
+
+/* Finds protocol and operation. False: the request has been rejected. */
+static bool read_head(struct gateway_request *r)
+{
+    bool is_known = aws_protocol_of(gateway_header(r, "smithy-protocol"),
+                                    gateway_header(r, "content-type"), &r->protocol);
+    /* Fluent Bit and curl send the form of an STS call as the query string. */
+    bool is_in_query =
+        is_forwarded(r) && r->http->query.size > 0 && (is_method(r, "GET") || is_method(r, "POST"));
+    if (!is_known && is_in_query) {
+        r->protocol = AWS_QUERY;
+    }
+    r->content_type = aws_protocol_type(r->protocol);
+    if (!is_in_query && !(is_known && is_method(r, "POST"))) {
+        gateway_reject_code(r, 400, "UnknownOperationException",
+                            "The request is no POST of a form that this service understands.");
+        return false;
+    }
+    r->operation = find_operation(r);
+    return true;
+}
+
+/* ---- the caller ---- */
+
+static void admit(struct gateway_request *r)
+{
+    enum status status = http_request_verified(r->http, r->caller.principal);
+    if (status == STATUS_BUSY) {
+        /* Not LimitExceededException: SDKs do not retry a put or a read after that. */
+        gateway_reject(r, EXCEPTION_SERVICE_UNAVAILABLE,
+                       "User %s has too many connections to this broker.", r->caller.principal);
+    } else if (status != STATUS_OK) {
+        gateway_reject_status(r, status, NULL);
+    } else {
+        r->entry->service->on_request(r);
+    }
+}
+
+static void authenticate(struct gateway_request *r)
+{
+    const struct verify_source *source = &r->options->signatures;
+    const struct verify_rules rules = {.service = r->entry->signing,
+                                       .region = gateway_region(r->gateway),
+                                       .any_path = r->entry->service->any_path,
+                                       .any_encoding = r->entry->service->any_encoding};
+    struct api_error error = {0};
+    if (!source->knows_metadata(source->context)) {
+        if (verify_may_wait(&r->patience)) {
+            gateway_wait(r, GATEWAY_NO_VERSION, VERIFY_WAIT_MS, authenticate);
+        } else {
+            gateway_reject(r, EXCEPTION_SERVICE_UNAVAILABLE,
+                           "This broker does not know the cluster's metadata yet.");
+        }
+    } else if (verify_request(source, &rules, r->http, &r->arena, r->body_hash, &r->caller,
+                              &error) == STATUS_OK) {
+        admit(r);
+    } else if (verify_key_may_come(&r->patience, source, &error)) {
+        gateway_wait(r, GATEWAY_NO_VERSION, VERIFY_WAIT_MS, authenticate);
+    } else {
+        gateway_reject_error(r, &error);
+    }
+}
+
+static void dispatch(struct gateway_request *r)
+{
+    const struct gateway_service *service = r->entry->service;
+    if (is_method(r, "OPTIONS")) {
+        respond_to_preflight(r);
+        return;
+    }
+    if (!(service->on_head != NULL ? service->on_head(r) : read_head(r))) {
+        return;
+    }
+    if (r->gateway->closing) {
+        gateway_reject_status(r, STATUS_CLOSING, NULL);
+    } else if (!r->entry->is_open) {
+        gateway_reject(r, EXCEPTION_UNKNOWN_OPERATION,
+                       "This broker does not serve %s: its configuration has neighbours = false.",
+                       service->name);
+    } else if (is_forwarded(r)) {
+        service->on_request(r);
+    } else {
+        authenticate(r);
+    }
+}
+
+void gateway_on_request(struct http_request *http, void *data)
+{
+    struct gateway *g = data;
+    struct gateway_request *r = request_new(g, find_service(g, http), http);
+    if (r == NULL) {
+        http_respond(http, 503, NULL, 0, NULL);
+        return;
+    }
+    dispatch(r);
+    gateway_release(r);
+}

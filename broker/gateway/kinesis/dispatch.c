@@ -1,0 +1,109 @@
+/* From a request to its operation. Faults are reported in the order in which AWS finds them. */
+#include "broker/gateway/kinesis/internal.h"
+
+static bool is(struct bytes text, const char *other)
+{
+    return bytes_equal(text, bytes_of_string(other));
+}
+
+/* ---- before the signature ---- */
+
+/* False: answered. */
+static bool choose_encoding(struct gateway_request *r)
+{
+    struct bytes type = gateway_header(r, "content-type");
+    enum api_encoding encoding = API_JSON;
+    if (api_encoding_of(type, &encoding)) {
+        r->protocol = encoding == API_CBOR ? AWS_CBOR : AWS_JSON_1_1;
+        r->content_type = api_content_type(encoding);
+        return true;
+    }
+    if (type.size >= 16 && is(bytes_of(type.data, 16), "application/json")) {
+        answer_plain(r, 400, "application/json",
+                     "{\"Output\":{\"__type\":\"com.amazon.coral.service#"
+                     "UnknownOperationException\"},\"Version\":\"1.0\"}");
+    } else {
+        answer_plain(r, 404, "application/xml", "<UnknownOperationException/>\n");
+    }
+    return false;
+}
+
+bool kinesis_on_head(struct gateway_request *r)
+{
+    if (!is(r->http->method, "POST")) {
+        answer_plain(r, 403, "application/xml",
+                     "<AccessDeniedException>\n  <Message>Unable to determine service/operation "
+                     "name to be authorized</Message>\n</AccessDeniedException>\n");
+        return false;
+    }
+    if (!choose_encoding(r)) {
+        return false;
+    }
+    r->operation = api_operation_find(gateway_header(r, "x-amz-target"));
+    if (r->operation < API_OPERATIONS) {
+        return true;
+    }
+    const struct api_absent *absent = api_absent_find(gateway_header(r, "x-amz-target"));
+    if (absent != NULL) {
+        gateway_reject(r, EXCEPTION_UNKNOWN_OPERATION,
+                       "%s is not served here: streams of Weir have no %s.", absent->name,
+                       absent->things);
+    } else {
+        gateway_reject_error(r, &(struct api_error){.exception = EXCEPTION_UNKNOWN_OPERATION});
+    }
+    return false;
+}
+
+/* ---- after it ---- */
+
+/* The stream that a call counts for, as far as its input says it. */
+static struct bytes counted_stream(const struct gateway_request *r)
+{
+    static const char *const members[] = {"StreamName", "StreamId", "NextToken"};
+    struct arn arn;
+    struct bytes text = value_bytes(r->input, "StreamARN");
+    text = text.size > 0 ? text : value_bytes(r->input, "ConsumerARN");
+    if (arn_parse(text, &arn)) {
+        return arn.stream;
+    }
+    for (size_t i = 0; text.size == 0 && i < sizeof(members) / sizeof(members[0]); i++) {
+        text = value_bytes(r->input, members[i]);
+    }
+    return text;
+}
+
+/* False: answered. */
+static bool is_within_rate(struct gateway_request *r)
+{
+    struct bytes stream = counted_stream(r);
+    if (calls_allow(&kinesis_of(r)->calls, r->operation, stream, gateway_now_ms(r->gateway))) {
+        return true;
+    }
+    if (api_operations[r->operation].per == API_PER_STREAM) {
+        gateway_reject(r, EXCEPTION_LIMIT_EXCEEDED,
+                       "Rate exceeded for stream %.*s under account %s.", PRINT_BYTES(stream),
+                       gateway_account(r->gateway));
+    } else {
+        gateway_reject(r, EXCEPTION_LIMIT_EXCEEDED, "Rate exceeded for account %s.",
+                       gateway_account(r->gateway));
+    }
+    return false;
+}
+
+/* What is about no stream is judged here, all else where its stream is known. False: answered. */
+static bool may_call(struct gateway_request *r)
+{
+    return api_operations[r->operation].resource != API_RESOURCE_ACCOUNT ||
+           request_may(r, api_operations[r->operation].action, "*", NULL, NULL);
+}
+
+void kinesis_on_request(struct gateway_request *r)
+{
+    struct api_error error;
+    if (api_parse(api_operations[r->operation].input, request_encoding(r), r->http->body, &r->arena,
+                  &r->input, &error) != STATUS_OK) {
+        gateway_reject_error(r, &error);
+    } else if (may_call(r) && is_within_rate(r)) {
+        request_run(r);
+    }
+}

@@ -1,0 +1,174 @@
+/* The memory of a request, and its waits. */
+#include "broker/gateway/request.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/trace.h"
+#include "broker/gateway/private.h"
+#include "proto/wire/call_token.h"
+
+/* ---- headers ---- */
+
+struct bytes gateway_header(const struct gateway_request *r, const char *name)
+{
+    const struct http_header *found = http_header_find(r->http, name, NULL);
+    return found == NULL ? (struct bytes){0} : found->value;
+}
+
+struct bytes gateway_target(const struct gateway_request *r)
+{
+    static const char marker[] = "/operation/";
+    bool is_in_path = r->protocol == AWS_CBOR;
+    struct bytes text = is_in_path ? r->http->path : gateway_header(r, "x-amz-target");
+    struct bytes before = bytes_of_string(is_in_path ? marker : ".");
+    const uint8_t *at =
+        text.size == 0 ? NULL : memmem(text.data, text.size, before.data, before.size);
+    if (at == NULL) {
+        return (struct bytes){0};
+    }
+    at += before.size;
+    return bytes_of(at, text.size - (size_t)(at - text.data));
+}
+
+static struct bytes header_of(const void *request, const char *name)
+{
+    return gateway_header(request, name);
+}
+
+struct invocation gateway_invocation(const struct gateway_request *r)
+{
+    return invocation_of(header_of, r);
+}
+
+struct invocation gateway_put_invocation(const struct gateway_request *r)
+{
+    return r->options->deduplicate ? gateway_invocation(r)
+                                   : (struct invocation){.attempt = CALL_ATTEMPT_UNKNOWN};
+}
+
+/* ---- memory ---- */
+
+struct gateway_request *request_new(struct gateway *g, struct service_entry *entry,
+                                    struct http_request *http)
+{
+    struct gateway_request *r = calloc(1, sizeof(*r));
+    if (r == NULL) {
+        return NULL;
+    }
+    r->gateway = g;
+    r->options = &g->options;
+    r->entry = entry;
+    r->service_state = entry->state;
+    r->http = http;
+    r->protocol = AWS_JSON_1_1;
+    r->content_type = aws_protocol_type(r->protocol);
+    r->operation = GATEWAY_NO_OPERATION;
+    r->arena.limit = ARENA_REQUEST_LIMIT;
+    r->came_us = net_clock_us();
+    r->deadline_ms = gateway_now_ms(g) + GATEWAY_REQUEST_MS;
+    r->holds = 1;
+    request_id_make(r->id);
+    list_init(&r->waiting);
+    list_push(&g->requests, &r->node);
+    return r;
+}
+
+static void request_free(struct gateway_request *r)
+{
+    if (r->on_free != NULL) {
+        r->on_free(r);
+    }
+    list_remove(&r->waiting);
+    list_remove(&r->node);
+    arena_release(&r->arena);
+    free(r);
+}
+
+void gateway_hold(struct gateway_request *r)
+{
+    r->holds++;
+}
+
+void gateway_release(struct gateway_request *r)
+{
+    CHECK(r->holds > 0);
+    r->holds--;
+    if (r->holds == 0 && r->http == NULL) {
+        net_timer_stop(r->options->loop, &r->timer);
+        request_free(r);
+    }
+}
+
+void requests_free(struct gateway *g)
+{
+    while (!list_empty(&g->requests)) {
+        struct gateway_request *r = CONTAINER_OF(g->requests.next, struct gateway_request, node);
+        trace(TRACE_WARNING, r->entry->service->name, "request %s was never answered", r->id);
+        request_free(r);
+    }
+}
+
+/* ---- waiting ---- */
+
+static void stop_waiting(struct gateway_request *r)
+{
+    list_remove(&r->waiting);
+    net_timer_stop(r->options->loop, &r->timer);
+}
+
+static void resume(struct gateway_request *r)
+{
+    stop_waiting(r);
+    gateway_hold(r);
+    r->step(r);
+    gateway_release(r);
+}
+
+static void on_wait_timeout(struct net_timer *timer)
+{
+    resume(CONTAINER_OF(timer, struct gateway_request, timer));
+}
+
+void gateway_wait(struct gateway_request *r, uint64_t version, uint64_t most_ms, gateway_step *step)
+{
+    struct gateway *g = r->gateway;
+    CHECK(r->http != NULL && !net_timer_is_set(&r->timer));
+    uint64_t until_ms = gateway_now_ms(g) + most_ms;
+    until_ms = until_ms < r->deadline_ms ? until_ms : r->deadline_ms;
+    r->step = step;
+    r->version = version;
+    if (g->closing) {
+        gateway_reject_status(r, STATUS_CLOSING, NULL);
+    } else if (net_timer_start(g->options.loop, &r->timer, until_ms, on_wait_timeout) !=
+               STATUS_OK) {
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
+    } else {
+        list_push(&g->waiting, &r->waiting);
+    }
+}
+
+void gateway_on_route_changed(struct gateway *g)
+{
+    uint64_t version = route_version(g->options.route);
+    struct list ready; /* apart, because a step may wait again */
+    list_init(&ready);
+    LIST_FOR_EACH_SAFE (node, &g->waiting) {
+        if (version >= CONTAINER_OF(node, struct gateway_request, waiting)->version) {
+            list_remove(node);
+            list_push(&ready, node);
+        }
+    }
+    while (!list_empty(&ready)) {
+        resume(CONTAINER_OF(ready.next, struct gateway_request, waiting));
+    }
+}
+
+void requests_reject_waiting(struct gateway *g)
+{
+    while (!list_empty(&g->waiting)) {
+        struct gateway_request *r = CONTAINER_OF(g->waiting.next, struct gateway_request, waiting);
+        stop_waiting(r);
+        gateway_reject_status(r, STATUS_CLOSING, NULL);
+    }
+}

@@ -1,0 +1,210 @@
+/* Responses and errors, in the protocol of their request. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+#include <zlib.h>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "base/trace.h"
+#include "broker/gateway/private.h"
+
+enum {
+    HEADERS_MAX = 10,
+    EXTENDED_ID_NOISE = 72,
+    EXTENDED_ID_BYTES = EXTENDED_ID_NOISE / 3 * 4,
+};
+
+/* The headers of a response, and room for the values that are made for it. */
+struct head {
+    struct http_header headers[HEADERS_MAX];
+    uint32_t count;
+    uint8_t extended_id[EXTENDED_ID_BYTES];
+    char checksum[sizeof("4294967295")];
+};
+
+static void add_bytes(struct head *head, const char *name, struct bytes value)
+{
+    CHECK(head->count < HEADERS_MAX);
+    if (value.size > 0) {
+        head->headers[head->count++] = (struct http_header){bytes_of_string(name), value};
+    }
+}
+
+static void add(struct head *head, const char *name, const char *value)
+{
+    add_bytes(head, name, bytes_of_string(value));
+}
+
+/* Nobody reads x-amz-id-2, but some clients expect it. */
+static void add_extended_id(struct head *head)
+{
+    uint8_t noise[EXTENDED_ID_NOISE];
+    if (getrandom(noise, sizeof(noise), 0) != (ssize_t)sizeof(noise)) {
+        memset(noise, 0, sizeof(noise));
+    }
+    base64_encode(bytes_of(noise, sizeof(noise)), head->extended_id);
+    add_bytes(head, "x-amz-id-2", bytes_of(head->extended_id, sizeof(head->extended_id)));
+}
+
+/* What every response has. `content_type` "": it has no body. */
+static void head_begin(struct head *head, const struct gateway_request *r, const char *content_type)
+{
+    CHECK(r->http != NULL); /* else it has had its response */
+    head->count = 0;
+    add(head, "x-amzn-RequestId", r->id);
+    if (r->entry->service->has_extended_id) {
+        add_extended_id(head);
+    }
+    add(head, "Content-Type", content_type);
+    if (strcmp(content_type, aws_protocol_type(AWS_CBOR)) == 0) {
+        add(head, "smithy-protocol", "rpc-v2-cbor");
+    }
+    if (http_header_find(r->http, "origin", NULL) != NULL) {
+        add(head, "Access-Control-Allow-Origin", "*");
+        add(head, "Access-Control-Expose-Headers",
+            "x-amzn-RequestId,x-amzn-ErrorType,x-amz-request-id,x-amz-id-2,x-amzn-ErrorMessage,"
+            "Date");
+    }
+}
+
+/* Takes the HTTP request out, for its last response. The caller releases `r` afterwards. */
+static struct http_request *detach(struct gateway_request *r)
+{
+    struct http_request *http = r->http;
+    CHECK(http != NULL);
+    gateway_hold(r);
+    r->http = NULL;
+    http->cancelled = NULL;
+    http->writable = NULL;
+    return http;
+}
+
+static void send_response(struct gateway_request *r, uint16_t status, struct head *head,
+                          struct buf *body)
+{
+    if (r->entry->service->has_checksum) {
+        (void)snprintf(head->checksum, sizeof(head->checksum), "%u",
+                       (unsigned)crc32(0, body->data, (unsigned)body->size));
+        add(head, "x-amz-crc32", head->checksum);
+    }
+    metrics_count_response(r, status);
+    http_respond(detach(r), status, head->headers, head->count, body);
+    buf_release(body);
+    gateway_release(r);
+}
+
+void gateway_respond(struct gateway_request *r, uint16_t http_status, struct buf *body)
+{
+    struct head head;
+    head_begin(&head, r, r->content_type);
+    send_response(r, http_status, &head, body);
+}
+
+void respond_to_preflight(struct gateway_request *r)
+{
+    struct head head;
+    head_begin(&head, r, "");
+    add_bytes(&head, "Access-Control-Allow-Headers",
+              gateway_header(r, "access-control-request-headers"));
+    add_bytes(&head, "Access-Control-Allow-Methods",
+              gateway_header(r, "access-control-request-method"));
+    add(&head, "Access-Control-Max-Age", "172800");
+    send_response(r, 200, &head, &(struct buf){0});
+}
+
+void gateway_stream_begin(struct gateway_request *r, const char *content_type)
+{
+    struct head head;
+    head_begin(&head, r, content_type);
+    metrics_count_response(r, 200);
+    http_respond_begin(r->http, 200, head.headers, head.count);
+}
+
+void gateway_stream_end(struct gateway_request *r, bool aborted)
+{
+    http_stream_end(detach(r), aborted);
+    gateway_release(r);
+}
+
+/* ---- errors ---- */
+
+static void log_server_error(const struct gateway_request *r, const struct aws_fault *fault)
+{
+    const struct gateway_service *service = r->entry->service;
+    bool is_known = r->operation < r->entry->operation_count;
+    trace(TRACE_WARNING, service->name, "%s: %s: %.*s",
+          is_known ? service->operation_name(r->operation) : "request", fault->code,
+          PRINT_BYTES(fault->text));
+}
+
+/* `error` is what `fault` was made of; NULL for a code of the service's own. */
+static void reject(struct gateway_request *r, const struct aws_fault *fault,
+                   const struct api_error *error)
+{
+    const struct gateway_service *service = r->entry->service;
+    struct head head;
+    struct buf body = {0};
+    char query_error[128];
+    enum status status = STATUS_OK;
+    head_begin(&head, r, r->content_type);
+    if (fault->http >= 500) {
+        log_server_error(r, fault);
+    }
+    if (service->encode_error != NULL) {
+        CHECK(error != NULL);
+        status = service->encode_error(r, error, &body);
+        add(&head, "x-amzn-ErrorType", fault->code);
+    } else {
+        status = aws_fault_encode(r->protocol, service->error_prefix, fault, r->id, &body);
+    }
+    if (status != STATUS_OK) {
+        buf_release(&body); /* the HTTP status alone */
+    }
+    if (gateway_header(r, "x-amzn-query-mode").size > 0) {
+        (void)snprintf(query_error, sizeof(query_error), "%s;%s", fault->code,
+                       fault->http >= 500 ? "Receiver" : "Sender");
+        add(&head, "x-amzn-query-error", query_error);
+    }
+    send_response(r, fault->http, &head, &body);
+}
+
+void gateway_reject_error(struct gateway_request *r, const struct api_error *error)
+{
+    const struct aws_fault fault = aws_fault_of(r->protocol, error);
+    reject(r, &fault, error);
+}
+
+void gateway_reject(struct gateway_request *r, enum exception exception, const char *format, ...)
+{
+    struct api_error error;
+    va_list arguments;
+    va_start(arguments, format);
+    struct bytes text = arena_format_list(&r->arena, format, arguments);
+    va_end(arguments);
+    status_ignore(api_error_set(&error, &r->arena, exception, "%.*s", PRINT_BYTES(text)),
+                  "it is always INVALID");
+    gateway_reject_error(r, &error);
+}
+
+void gateway_reject_status(struct gateway_request *r, enum status status, const char *text)
+{
+    if (text != NULL) {
+        gateway_reject(r, exception_of_status(status), "%s", text);
+        return;
+    }
+    struct api_error error;
+    status_ignore(api_error_of_status(&error, status), "it returns the status that it was given");
+    gateway_reject_error(r, &error);
+}
+
+void gateway_reject_code(struct gateway_request *r, uint16_t http_status, const char *code,
+                         const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    struct bytes text = arena_format_list(&r->arena, format, arguments);
+    va_end(arguments);
+    reject(r, &(struct aws_fault){.code = code, .text = text, .http = http_status}, NULL);
+}
