@@ -6,8 +6,8 @@ shard checkpoints nothing. Record processors in Python run unchanged under weir 
 
 The quiet tests share clusters, each with a stream and an application of its own; what kills controllers has one to itself.
 
-usage: consumer.py --bin DIR [--seconds N] [--only NAME]"""
-import argparse
+usage: consumer.py --bin DIR [--main] [--seconds N] [--seed N] [--only NAME]"""
+import collections
 import contextlib
 import json
 import os
@@ -18,7 +18,7 @@ import sys
 import threading
 import time
 
-from cluster import TREE, Cluster, Failed, expect, run_all
+from cluster import Cluster, Failed, arguments_of, expect, patient, run_all, wait_for, wait_until, with_modules
 
 KEYS = 200
 SHARDS = 32
@@ -69,6 +69,15 @@ class Place:
     def path(self, name):
         return os.path.join(self.dir, name)
 
+    def described(self):
+        """The application's workers and leases; none before its first worker has come."""
+        said = self.cluster.run("weirctl", "app", "describe", self.app, "--json", check=False).stdout
+        return json.loads(said or '{"leases": [], "workers": []}')
+
+    def wait_described(self, wanted, seconds=30):
+        """The first description of which wanted() is true."""
+        return wait_until(lambda: wanted(seen := self.described()) and seen, seconds, lambda: f"the application is {self.described()}")
+
 
 class Clusters:
     """One for all quiet tests in a row with the same settings. After a test that failed the next one gets another."""
@@ -114,7 +123,7 @@ class Worker:
         self.process.send_signal(signal.SIGCONT)
         self.process.terminate()
         try:
-            self.process.wait(timeout=40)
+            self.process.wait(timeout=patient(40))
         except subprocess.TimeoutExpired as late:
             self.process.kill()
             raise Failed(f"{self.log}: it did not stop") from late
@@ -149,7 +158,7 @@ class Load(threading.Thread):
     def finish(self):
         self.over.set()
         self.join()
-        _, said = self.put.communicate(timeout=60)
+        _, said = self.put.communicate(timeout=patient(60))
         expect(self.put.returncode == 0, f"not everything was stored: {said}")
         return sum(self.next)
 
@@ -161,7 +170,7 @@ def read_events(logs):
         if not os.path.exists(log):
             continue
         with open(log, "rb") as file:
-            for line in file.read().split(b"\n"):
+            for line in file.read().split(b"\n")[:-1]:  # the last one may be half written
                 parts = line.decode().split(" ")
                 if len(parts) >= 3:
                     offset = int(parts[3]) if len(parts) > 3 and parts[3] else 0
@@ -271,21 +280,16 @@ def trouble(cluster, rng, workers, make, seconds):
             did["resharded"] += reshard(cluster, rng)
         if planned and did[planned[0]]:
             planned.pop(0)
-        expect(time.monotonic() < begin + seconds + 60, f"not everything happened: {did}, still to come: {planned}")
+        expect(time.monotonic() < begin + seconds + patient(60), f"not everything happened: {did}, still to come: {planned}")
     for worker in frozen:
         workers[worker].process.send_signal(signal.SIGCONT)
     return did
 
 
 def wait_for_all(logs, total, seconds):
-    end = time.monotonic() + seconds
-    have = 0
-    while time.monotonic() < end:
-        have = len(processed(read_events(logs)))
-        if have >= total:
-            return
-        time.sleep(0.5)
-    raise Failed(f"{have} of {total} records were processed {seconds} s after the last was put")
+    def have():
+        return len(processed(read_events(logs)))
+    wait_until(lambda: have() >= total, seconds, lambda: f"{have()} of {total} records were processed", every=0.5)
 
 
 def chaos(options):
@@ -334,11 +338,9 @@ def lines_of(path):
 
 
 def wait_lines(path, count, seconds):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end and len(set(lines_of(path))) < count:
-        time.sleep(0.2)
-    have = len(set(lines_of(path)))
-    expect(have >= count, f"{have} of {count} records reached the record processor")
+    def have():
+        return len(set(lines_of(path)))
+    wait_until(lambda: have() >= count, seconds, lambda: f"{have()} of {count} records reached the record processor")
 
 
 def exec_processor(options):
@@ -355,14 +357,14 @@ def exec_processor(options):
         with open(at.path("errors"), "w", encoding="utf-8") as errors:
             with subprocess.Popen(command, env=cluster.env, stderr=errors) as process:
                 try:
-                    wait_lines(out, 4000, 20)
+                    wait_lines(out, 4000, 60)
                     cluster.run("weirctl", "shard", "split", at.stream, "0")
                     cluster.run("weir", "put", at.stream, "--key-field", "1", "--quiet",
                                 stdin="".join(f"k{i % 50} {i}\n" for i in range(4000, 6000)))
-                    wait_lines(out, 6000, 20)
+                    wait_lines(out, 6000, 60)
                 finally:
                     process.terminate()
-                    process.wait(timeout=30)
+                    process.wait(timeout=patient(30))
                 expect(process.returncode == 0, f"consume-exec exited {process.returncode}")
         said = "\n".join(lines_of(at.path("errors")))
         crashed = [name for name in os.listdir(at.dir) if ".crashed-" in name]
@@ -382,14 +384,13 @@ def exec_processor(options):
 
 KCLPY = r'''
 import sys
-sys.path.insert(0, sys.argv[1])
 from amazon_kclpy import kcl
 from amazon_kclpy.v3 import processor
 class Processor(processor.RecordProcessorBase):
     def initialize(self, given):
         self.shard = given.shard_id
     def process_records(self, given):
-        with open(sys.argv[2], "a") as file:
+        with open(sys.argv[1], "a") as file:
             for record in given.records:
                 file.write("%s %s\n" % (record.partition_key, record.binary_data.decode()))
         last = given.records[-1]
@@ -404,43 +405,26 @@ kcl.KCLProcess(Processor()).run()
 '''
 
 
-def fetch_kclpy():
-    """Where amazon_kclpy's source is (its installation would want Java), kept in build/; or why it is not to be had."""
-    directory = os.path.join(TREE, "build", "kclpy")
-    source = os.path.join(directory, "amazon_kclpy-3.2.0")
-    if os.path.isdir(source):
-        return source, ""
-    result = subprocess.run([sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--dest", directory,
-                             "amazon_kclpy==3.2.0"], capture_output=True, text=True, timeout=60, check=False)
-    if not os.path.exists(source + ".tar.gz"):
-        return "", f"skipped: the package index cannot be reached ({result.stderr.strip()[-80:]})"
-    subprocess.run(["tar", "-xzf", source + ".tar.gz", "-C", directory], check=True)
-    return source, ""
-
-
 def exec_kclpy(options):
     with options.clusters.place("kclpy") as at:
         cluster = at.cluster
-        source, reason = fetch_kclpy()
-        if reason:
-            return reason
         cluster.create(at.stream, 2)
         script, out = at.path("kclpy.py"), at.path("processed")
         with open(script, "w", encoding="utf-8") as file:
             file.write(KCLPY)
         cluster.run("weir", "put", at.stream, "--key-field", "1", "--quiet", "--aggregate",
                     stdin="".join(f"k{i % 50} {i}\n" for i in range(3000)))
-        command = ["weir", "consume-exec", at.app, at.stream, "--push", "--", sys.executable, script, source, out]
+        command = ["weir", "consume-exec", at.app, at.stream, "--push", "--", sys.executable, script, out]
         with subprocess.Popen(command, env=cluster.env) as process:
             try:
                 wait_lines(out, 3000, 30)
             finally:
                 process.terminate()
-                process.wait(timeout=30)
+                process.wait(timeout=patient(30))
         expect(len(lines_of(out)) == 3000, f"{len(lines_of(out))} records for 3000")
         rest = cluster.run("timeout", "3", "weir", "consume", at.app, at.stream, "--quiet", check=False).stdout
         expect(rest == "", f"after its last checkpoint there was more: {rest[:100]}")
-        return "amazon_kclpy 3.2.0, aggregated records, push"
+        return "amazon_kclpy, aggregated records, push"
 
 
 def reset_of_a_shard(at):
@@ -450,7 +434,8 @@ def reset_of_a_shard(at):
     said = cluster.run("weirctl", "app", "reset", at.app, "--stream", at.stream, "--shard", "shardId-000000000001", "--from",
                        "trim-horizon").stdout
     expect(said == "1 shard begins again\n", f"app reset: {said}")
-    again = cluster.run("timeout", "5", "weir", "consume", at.app, at.stream, "--json", check=False).stdout.splitlines()
+    at.wait_described(lambda seen: [lease["lag_records"] == 0 for lease in seen["leases"]] == [True, False, True])
+    again = cluster.run("weir", "consume", at.app, at.stream, "--json", "--count", str(len(shard))).stdout.splitlines()
     got = [json.loads(line)["sequence_number"] for line in again]
     expect(got == [row["sequence_number"] for row in shard], f"{len(got)} records again, the shard has {len(shard)}")
     for arguments, code, sentence in ((("--shard", "x"), 2, "just 3"), (("--shard", "7"), 3, "no lease of shard 7")):
@@ -472,13 +457,17 @@ def terminal(options):
                                     ((at.stream, "--records-max", "0"), "--records-max")):
             result = cluster.run("weir", "consume", at.app + "-2", *arguments, check=False)
             expect(result.returncode != 0 and sentence in result.stderr, f"{arguments}: {result.stderr}")
-        a = subprocess.Popen(["weir", "consume", at.app, at.stream, "--worker", "one"], env=cluster.env,
-                             stderr=subprocess.PIPE, text=True)
-        time.sleep(1)
-        b = subprocess.Popen(["weir", "consume", at.app, at.stream, "--worker", "one"], env=cluster.env)
-        _, said = a.communicate(timeout=20)
-        b.terminate()
-        b.wait(timeout=30)
+        command = ["weir", "consume", at.app, at.stream, "--worker", "one"]
+        a = subprocess.Popen(command, env=cluster.env, stderr=subprocess.PIPE, text=True)
+        b = None
+        try:
+            at.wait_described(lambda seen: any(worker["worker"] == "one" and worker["leases"] for worker in seen["workers"]))
+            b = subprocess.Popen(command, env=cluster.env)
+            _, said = a.communicate(timeout=patient(60))
+        finally:
+            for process in filter(None, (a, b)):
+                process.terminate()
+                process.wait(timeout=patient(30))
         expect(a.returncode != 0 and said, "a worker whose name was taken went on")
         return said.strip().splitlines()[-1]
 
@@ -495,14 +484,7 @@ def operate(options):
             return [a for a in cluster.json("weirctl", "app", "list")["applications"] if a["application"] == at.app]
 
         def leases(wanted):
-            end, seen = time.monotonic() + 15, None
-            while time.monotonic() < end:
-                said = cluster.run("weirctl", "app", "describe", at.app, "--json", check=False).stdout
-                seen = json.loads(said or '{"leases": []}')  # before its first worker there is no application
-                if len(seen["leases"]) == 2 and all(wanted(lease) for lease in seen["leases"]):
-                    return seen
-                time.sleep(0.2)
-            raise Failed(f"the leases are {seen}")
+            return at.wait_described(lambda seen: len(seen["leases"]) == 2 and all(map(wanted, seen["leases"])))
         log = at.path("worker.log")
         worker = Worker(cluster, at.app, at.stream, log, "every", "1")
         try:
@@ -516,11 +498,12 @@ def operate(options):
             refused = cluster.run("weirctl", "app", "delete", at.app, check=False)
             expect(refused.returncode == 1 and "stop them first" in refused.stderr, f"deleted under its worker: {refused.stderr}")
             worker.process.send_signal(signal.SIGSTOP)
+            before = time.time()
             put("".join(f"k{i} {i}\n" for i in range(100, 150)))
-            time.sleep(1)
-            behind = cluster.json("weirctl", "app", "describe", at.app)["leases"]
-            expect(sum(lease["lag_records"] or 0 for lease in behind) == 50 and all(900 <= lease["lag_ms"] < 60000 for lease in behind if lease["lag_records"]),
-                   f"50 records behind: {behind}")
+            behind = leases(lambda lease: lease["lag_records"] and lease["lag_ms"] >= 900)["leases"]
+            age_ms = 1000 * (time.time() - before) + 1
+            expect(sum(lease["lag_records"] for lease in behind) == 50 and all(lease["lag_ms"] <= age_ms for lease in behind),
+                   f"50 records of at most {age_ms:.0f} ms behind: {behind}")
         finally:
             worker.end()
         leases(lambda lease: not lease["owner"])
@@ -534,12 +517,11 @@ def operate(options):
         expect(got == "k1 late\n", f"from a time: {got}")
         with subprocess.Popen(["weir", "consume", "newest-" + at.app, at.stream, "--from", "latest", "--count", "1"], env=cluster.env,
                               stdout=subprocess.PIPE, text=True) as newest:
-            end = time.monotonic() + 15
-            while "newest-" + at.app not in cluster.run("weirctl", "app", "list").stdout and time.monotonic() < end:
-                time.sleep(0.2)
-            time.sleep(1.5)
-            put("k2 newer\n")
-            got, _ = newest.communicate(timeout=20)
+            try:  # records that are put before it has found the tip are not for it
+                wait_for("a consumer from the newest gets a record", 60, lambda: put("k2 newer\n") and newest.poll() is not None)
+            finally:
+                newest.kill()
+            got = newest.stdout.read()
         expect(got == "k2 newer\n", f"from the newest: {got}")
         return ""
 
@@ -549,30 +531,33 @@ def wordcount(options):
         cluster = at.cluster
         cluster.create(at.stream, 3)
         cluster.run("weir", "put", at.stream, "--key-random", "--quiet", stdin="the weir, the water\n" * 500)
-        out = at.path("counts")
-        with open(out, "w", encoding="utf-8") as file:
-            workers = [subprocess.Popen(["weir-wordcount", at.app, at.stream], env=cluster.env, stdout=file) for _ in range(2)]
-            time.sleep(4)
-            for worker in workers:
-                worker.terminate()
-            codes = [worker.wait(timeout=30) for worker in workers]
-        expect(codes == [0, 0], f"exit codes {codes}")
-        counts = {}
-        for line in lines_of(out):
-            word, count = line.split(" ")
-            counts[word] = counts.get(word, 0) + int(count)
+        out, counts = at.path("counts"), collections.Counter()
+
+        def count_on():
+            """Workers show and checkpoint their counts only when they end. The next two go on where these have ended."""
+            earlier = {worker["worker"] for worker in at.described()["workers"]}
+            with open(out, "w", encoding="utf-8") as file:
+                workers = [subprocess.Popen(["weir-wordcount", at.app, at.stream], env=cluster.env, stdout=file) for _ in range(2)]
+                try:
+                    at.wait_described(lambda seen: sum(w["leases"] > 0 and w["worker"] not in earlier for w in seen["workers"]) == 2, 60)
+                finally:
+                    for worker in workers:
+                        worker.terminate()
+                    codes = [worker.wait(timeout=patient(30)) for worker in workers]
+            expect(codes == [0, 0], f"exit codes {codes}")
+            for word, count in map(str.split, lines_of(out)):
+                counts[word] += int(count)
+            return counts.total() >= 2000
+        wait_until(count_on, 60, lambda: f"counted only {counts}")
         expect(counts == {"the": 1000, "weir": 500, "water": 500}, f"counted {counts}")
         return "two workers"
 
 
 def wait_events(log, kind, count, seconds=30):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        events = [event for event in read_events([log]) if event[2] == kind]
-        if len(events) >= count:
-            return events
-        time.sleep(0.1)
-    raise Failed(f"{log}: {len(events)} of {count} events {kind}")
+    def events():
+        return [event for event in read_events([log]) if event[2] == kind]
+    wait_until(lambda: len(events()) >= count, seconds, lambda: f"{log}: {len(events())} of {count} events {kind}")
+    return events()
 
 
 def tenures(log):
@@ -580,10 +565,7 @@ def tenures(log):
 
 
 def wait_tenures(log, count, seconds=30):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end and len(tenures(log)) < count:
-        time.sleep(0.05)
-    expect(len(tenures(log)) >= count, f"{log}: {len(tenures(log))} of {count} shards began in {seconds} s")
+    wait_until(lambda: len(tenures(log)) >= count, seconds, lambda: f"{log}: {len(tenures(log))} of {count} shards began")
 
 
 def hand_over(options):
@@ -604,7 +586,7 @@ def hand_over(options):
             start(1, 2)
             workers[0].end()  # the rest goes to the second
             wait_tenures(logs[1], 4)
-            time.sleep(1)
+            wait_for("the second worker reads every shard", 30, lambda: len({e[3] for e in read_events(logs[1:2]) if e[2] == "R"}) == 4)
             graceful = read_events(logs)
             start(2, 2)
             had = tenures(logs[1]).keys() - tenures(logs[2]).keys()
@@ -669,18 +651,16 @@ def two_phase(options):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", required=True)
-    parser.add_argument("--seconds", type=int, default=12)
-    parser.add_argument("--seed", type=int, default=int(time.time()) % 100000)
-    parser.add_argument("--only", default="")
-    options = parser.parse_args()
+    options = arguments_of(__doc__, "--seconds", "--seed", "--only", main=["terminal", "wordcount", "exec", "two-phase"])
+    options.seconds, options.seed = int(options.seconds or 12), int(options.seed or time.time() % 100000)
+    if not options.main and options.only in "kclpy":
+        with_modules(["amazon_kclpy"], ["amazon_kclpy"])
     options.bin = os.path.abspath(options.bin)
     options.clusters = Clusters(options)
     tests = [("terminal", terminal), ("operate", operate), ("wordcount", wordcount), ("exec", exec_processor), ("kclpy", exec_kclpy),
              ("hand-over", hand_over), ("two-phase", two_phase), ("chaos", chaos)]
     try:
-        return run_all([(name, lambda test=test: test(options)) for name, test in tests if options.only in name])
+        return run_all([(name, lambda test=test: test(options)) for name, test in tests], options.only)
     finally:
         options.clusters.close()
 

@@ -1,18 +1,21 @@
 #!/usr/bin/env python3
 """Encryption at rest over three brokers: started under load, searched for on the disks, through a killed leader, a full
-restart, a rotated and a disabled key, and stopped again. boto3 as in kinesis_api.py; without it the tests are skipped.
+restart, a rotated and a disabled key, and stopped again.
 
-usage: encryption.py --bin DIR [--only NAME]"""
+usage: encryption.py --bin DIR [--main]"""
+import contextlib
 import os
 import sys
 import threading
 import time
 
-from cluster import Cluster, arguments_of, expect, run_all
-from kinesis_api import Api, fails, told, with_boto3
+from cluster import Cluster, arguments_of, expect, run_all, wait_for
+from kinesis_api import Api, fails, succeeds, told, with_boto3
+from neighbours import refused as refusal
 
 KEY = "alias/records"
 STREAM = "veiled"
+RECORD = {"StreamName": STREAM, "Data": b"x", "PartitionKey": "k"}
 
 
 class State:
@@ -35,7 +38,7 @@ def holders(cluster, text):
         top = os.path.join(cluster.dir, f"broker-{number + 1}", "data")
         for folder, _, files in os.walk(top):
             for name in files:
-                with open(os.path.join(folder, name), "rb") as file:
+                with contextlib.suppress(FileNotFoundError), open(os.path.join(folder, name), "rb") as file:
                     if needle in file.read():
                         found.add(number + 1)
     return found
@@ -68,16 +71,17 @@ def start_under_load(api):
                 problems.append(problem)
                 return
             time.sleep(0.01)
-    writers = [threading.Thread(target=write, args=(client,)) for client in api.clients]
+    writers = [threading.Thread(target=write, args=(client,), daemon=True) for client in api.clients]
     for writer in writers:
         writer.start()
-    time.sleep(0.5)
+    wait_for("writers are at work", 60, lambda: problems or len(answers) >= 30)
     api.any().start_stream_encryption(StreamName=STREAM, EncryptionType="KMS", KeyId=KEY)
     api.wait_active(STREAM)
     for client in api.clients:
         answer = put(api, "marker-after-start", client)
         expect(answer.get("EncryptionType") == "KMS", f"after the start: {answer}")
-    time.sleep(0.5)
+    before = len(answers)
+    wait_for("writers go on", 60, lambda: problems or len(answers) >= before + 30)
     stop.set()
     for writer in writers:
         writer.join()
@@ -89,7 +93,8 @@ def start_under_load(api):
     answer = api.any().put_records(StreamName=STREAM, Records=many)
     expect(answer["FailedRecordCount"] == 0 and answer["EncryptionType"] == "KMS", f"{answer}")
     State.numbers += [r["SequenceNumber"] for r in answer["Records"]]
-    expect(len(holders(api.cluster, "marker-before-all")) == 3, "what was written before is not in clear on three disks")
+    api.cluster.wait_in_sync(STREAM)
+    wait_for("what was written before is in clear on three disks", 30, lambda: len(holders(api.cluster, "marker-before-all")) == 3)
     for text in ("marker-after-start", "marker-of-many"):
         expect(not holders(api.cluster, text), f"{text} is in clear on a disk")
     return f"{len(State.numbers)} records"
@@ -133,7 +138,7 @@ def a_full_restart(api):
 def a_rotated_key(api):
     api.cluster.run("weirctl", "keyring", "rotate", KEY)
     expect(api.cluster.json("weirctl", "keyring", "describe", KEY)["version"] == 2, "rotation makes no new version")
-    time.sleep(1)
+    api.create("after-rotation")  # a broker that knows this stream knows the changes before it
     put(api, "marker-rotated")
     all_read(api)
     expect(not holders(api.cluster, "marker-rotated"), "in clear after a rotation")
@@ -141,17 +146,18 @@ def a_rotated_key(api):
 
 def a_disabled_key(api):
     api.cluster.run("weirctl", "keyring", "disable", KEY)
-    time.sleep(1)
     iterator = api.iterator(STREAM)
     for client in api.clients:
-        fails("KMSDisabledException", client.put_record, StreamName=STREAM, Data=b"x", PartitionKey="k")
+        wait_for("the key is disabled", 30, lambda client=client: refusal(client.put_record, **RECORD)[0] == "KMSDisabledException")
+    for client in api.clients:
+        fails("KMSDisabledException", client.put_record, **RECORD)
         fails("KMSDisabledException", client.get_records, ShardIterator=iterator)
     fails("KMSDisabledException", api.any().put_records, StreamName=STREAM, Records=[{"Data": b"x", "PartitionKey": "k"}])
     refused = api.cluster.run("weir", "get", STREAM, "--from", "trim-horizon", "--count", "1", "--timeout", "2s", check=False)
     expect(refused.returncode != 0, "a native reader reads under a disabled key")
     api.cluster.run("weirctl", "keyring", "enable", KEY)
-    time.sleep(1)
-    put(api, "marker-enabled")
+    for client in api.clients:
+        succeeds(lambda client=client: put(api, "marker-enabled", client), 30, "the key is not enabled")
     all_read(api)
 
 
@@ -196,15 +202,12 @@ def stop_and_compare(api):
 
 
 def main():
-    arguments = arguments_of(__doc__)
-    missing = with_boto3()
-    if missing:
-        print(f"skipped: {missing}")
-        return 0
     tests = [("encryption starts under load", start_under_load), ("mixed records are read", mixed_records_are_read),
              ("a killed leader", a_killed_leader), ("a full restart", a_full_restart), ("a rotated key", a_rotated_key),
              ("a disabled key", a_disabled_key), ("keys that cannot be used", keys_that_cannot_be_used),
              ("stop, and compare replicas", stop_and_compare)]
+    arguments = arguments_of(__doc__, main=[name for name, case in tests if case not in (a_full_restart, keys_that_cannot_be_used)])
+    with_boto3()
     with Cluster(arguments.bin) as cluster:
         api = Api(cluster)
         failed = run_all([(name, lambda function=function: told(function, api)) for name, function in tests])

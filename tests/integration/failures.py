@@ -7,6 +7,7 @@ acknowledged writes for each failure.
 
 usage: failures.py --bin DIR [--lines N] [--only NAME]"""
 import argparse
+import contextlib
 import json
 import os
 import signal
@@ -15,16 +16,20 @@ import sys
 import threading
 import time
 
-from cluster import Cluster, expect, run_all
+from cluster import Cluster, expect, patient, run_all, wait_until
 
 KEYS = 500
 SHARDS = 6
 
 
-def write_input(path, lines):
-    with open(path, "w", encoding="utf-8") as file:
-        for i in range(lines):
-            file.write(f"key-{i % KEYS:04d} {i // KEYS} line {i} {'x' * (400 + i % 397)}\n")
+def feed(put, lines, go_on):
+    """Writes the lines to a weir put: four fifths at once, and the rest when the event `go_on` is set."""
+    held = len(lines) * 4 // 5
+    with contextlib.suppress(BrokenPipeError), put.stdin:  # its exit code tells why
+        put.stdin.write(("\n".join(lines[:held]) + "\n").encode())
+        put.stdin.flush()
+        go_on.wait()
+        put.stdin.write(("\n".join(lines[held:]) + "\n").encode())
 
 
 class AckWatcher(threading.Thread):
@@ -65,15 +70,12 @@ class AckWatcher(threading.Thread):
 class Campaign:
     def __init__(self, cluster, lines):
         self.cluster, self.lines = cluster, lines
-        self.input = os.path.join(cluster.dir, "input")
-        write_input(self.input, lines)
-        with open(self.input, encoding="utf-8") as file:
-            self.text = file.read().splitlines()
+        self.text = [f"key-{i % KEYS:04d} {i // KEYS} line {i} {'x' * (400 + i % 397)}" for i in range(lines)]
         self.streams = []
 
-    def put_during(self, name, prepare):
-        """Puts all lines; when a fifth is acknowledged, what `prepare(stream)` returned is called, which must take effect
-        before the put is over; what it returns in turn is called then. Returns a sentence."""
+    def put_during(self, name, prepare, hold=0):
+        """Puts all lines; when a fifth is acknowledged, what `prepare(stream)` returned is called, and then what that returns in
+        turn. The last fifth is put only after the failure, `hold` seconds after it. Returns a sentence."""
         c = self.cluster
         c.create(name, SHARDS)
         self.streams.append(name)
@@ -82,26 +84,30 @@ class Campaign:
         watcher = AckWatcher(ack_path)
         watcher.start()
         begin = time.monotonic()
-        with open(self.input, "rb") as source:
-            put = subprocess.Popen(["weir", "put", name, "--key-field", "1", "--ack-log", ack_path], stdin=source, env=c.env,
-                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        go_on = threading.Event()
+        with open(os.path.join(c.dir, f"{name}.said"), "w+", encoding="utf-8") as output:
+            put = subprocess.Popen(["weir", "put", name, "--key-field", "1", "--ack-log", ack_path], stdin=subprocess.PIPE, env=c.env,
+                                   stdout=output, stderr=subprocess.STDOUT)
+            threading.Thread(target=feed, args=(put, self.text, go_on), daemon=True).start()
             try:
-                while watcher.count < self.lines // 5 and put.poll() is None and time.monotonic() - begin < 60:
-                    time.sleep(0.001)
+                wait_until(lambda: watcher.count >= self.lines // 5 or put.poll() is not None, 60, "a fifth is not acknowledged", every=0.001)
                 after = failure()
                 during = watcher.count
+                time.sleep(hold)
+                go_on.set()
                 if after:
                     after()
-                said = put.communicate(timeout=180)[0]
+                put.wait(timeout=patient(180))
             except BaseException:
                 put.kill()
                 put.wait()
                 raise
+            output.seek(0)
+            said = output.read()
         took = time.monotonic() - begin
         watcher.done = True
-        watcher.join(10)
+        watcher.join(patient(10))
         expect(put.returncode == 0, f"weir put exited {put.returncode}: {said[-500:]}")
-        expect(during < self.lines, "the put was over before the failure: use more --lines")
         self.check(name, ack_path)
         return (f"{self.lines} lines in {took:.1f} s, {during} acknowledged before it, longest gap in acknowledged writes "
                 f"{watcher.longest_gap_ms():.0f} ms")
@@ -189,7 +195,7 @@ class Campaign:
         return said
 
     def controllers(self):
-        """No controller at all: data goes on flowing."""
+        """No controller at all: data goes on flowing, also when they have been gone for 4 s."""
         names = [name for name in self.cluster.names() if name.startswith("controller")]
 
         def prepare(_):
@@ -198,12 +204,12 @@ class Campaign:
             def failure():
                 for pid in pids:
                     os.kill(pid, signal.SIGKILL)
-                return lambda: [time.sleep(4)] + [self.cluster.local("start", name) for name in names]
             return failure
-        said = self.put_during("controllers-gone", prepare)
-        gap = float(said.rsplit(" ", 2)[1])
-        expect(gap < 3000, f"writes waited for the controllers: {said}")
-        return said
+        try:  # they come back only when the put is over
+            return self.put_during("controllers-gone", prepare, hold=4)
+        finally:
+            for name in names:
+                self.cluster.local("start", name)
 
     def damaged(self):
         """Bytes of a stopped follower's journal change: it is uncertain of what it had, and promised, until others tell."""

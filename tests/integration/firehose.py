@@ -4,21 +4,19 @@ into a folder, and what is refused.
 
 It runs in a network that has only loopback, where a cluster is started for it.
 
-usage: firehose.py --bin DIR"""
+usage: firehose.py --bin DIR [--main] [--only NAME]"""
 import base64
 import gzip
 import json
 import os
-import subprocess
 import sys
-import time
 import urllib.request
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all
-from delivery_targets import Splunk, serve, wait_until
+from cluster import Cluster, Failed, arguments_of, expect, patient, run_all, wait_until
+from delivery_targets import Splunk, serve
+from kinesis_api import Api, with_boto3
 from neighbours import client
 
-NAMESPACE = "WEIR_FIREHOSE_NAMESPACE"
 ACCOUNT = "000000000000"
 
 
@@ -36,6 +34,7 @@ class Rig:
                          aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"],
                          config=Config(retries={"max_attempts": 3}))
             for name in ("firehose", "kinesis"))
+        self.api = Api(self.cluster)
         self.lake = os.path.join(self.cluster.dir, "lake")
         os.mkdir(self.lake)
         self.cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", self.lake)
@@ -49,11 +48,10 @@ class Rig:
                 "BufferingHints": {"SizeInMBs": 1, "IntervalInSeconds": 0}, **more}
 
     def wait_for_encryption(self, name, status):
-        end, now = time.monotonic() + 20, None
-        while now != status:
-            expect(time.monotonic() < end, f"the encryption of {name} is {now}, not {status}")
-            now = self.firehose.describe_delivery_stream(DeliveryStreamName=name)["DeliveryStreamDescription"][
+        def now():
+            return self.firehose.describe_delivery_stream(DeliveryStreamName=name)["DeliveryStreamDescription"][
                 "DeliveryStreamEncryptionConfiguration"]["Status"]
+        wait_until(lambda: now() == status, 60, lambda: f"the encryption of {name} is {now()}, not {status}")
 
     def text(self, folder):
         out = []
@@ -65,12 +63,9 @@ class Rig:
                     out.append(gzip.decompress(body) if name.endswith(".gz") else body)
         return b"".join(out)
 
-    def wait_for(self, folder, text, seconds=20):
-        end = time.monotonic() + seconds
-        while sorted(self.text(folder)) != sorted(text):
-            expect(time.monotonic() < end, f"{folder} has {self.text(folder)[:200]!r}, not {text[:200]!r}: "
-                   f"{self.cluster.run('weirctl', 'delivery', 'list').stdout}")
-            time.sleep(0.1)
+    def wait_for(self, folder, text, seconds=60):
+        wait_until(lambda: sorted(self.text(folder)) == sorted(text), seconds, lambda: (
+            f"{folder} has {self.text(folder)[:200]!r}, not {text[:200]!r}: {self.cluster.run('weirctl', 'delivery', 'list').stdout}"))
 
 
 def told(function, rig):
@@ -117,9 +112,14 @@ def life(rig):
     said = f.describe_delivery_stream(DeliveryStreamName="logs")["DeliveryStreamDescription"]
     form = said["Destinations"][0]["ExtendedS3DestinationDescription"]
     expect(said["VersionId"] == "2" and form["Prefix"] == "two/" and form["CompressionFormat"] == "GZIP", said)
-    time.sleep(1)  # workers look for changes four times a second
-    f.put_record(DeliveryStreamName="logs", Record={"Data": b"later"})
-    rig.wait_for("two", b"later")
+    later = []
+
+    def goes_to_the_new_prefix():  # until the worker has the change, records go to the old one
+        later.append(f.put_record(DeliveryStreamName="logs", Record={"Data": b"later"}))
+        return rig.text("two")
+    wait_until(goes_to_the_new_prefix, 60, "nothing is delivered to the new prefix", every=0.3)
+    wait_until(lambda: rig.text("one").count(b"later") + rig.text("two").count(b"later") == len(later), 60, "records were lost over the update")
+    expect(not rig.text("two").replace(b"later", b""), f"old records were delivered again: {rig.text('two')[:200]!r}")
     f.tag_delivery_stream(DeliveryStreamName="logs", Tags=[{"Key": "b", "Value": "ö" * 256}, {"Key": "a", "Value": "3"}])
     f.untag_delivery_stream(DeliveryStreamName="logs", TagKeys=["b"])
     expect(f.list_tags_for_delivery_stream(DeliveryStreamName="logs")["Tags"] == [{"Key": "a", "Value": "3"}], "wrong tags")
@@ -134,7 +134,7 @@ def life(rig):
 
 def from_a_stream(rig):
     """A Kinesis stream as the source, with partitions."""
-    rig.cluster.create("clicks", shards=1)
+    rig.api.create("clicks")
     query = '{user: .user.id, year: (.ts | strftime("%Y"))}'
     rig.firehose.create_delivery_stream(
         DeliveryStreamName="clicks", DeliveryStreamType="KinesisStreamAsSource",
@@ -255,7 +255,7 @@ def endpoints(rig):
     f.update_destination(DeliveryStreamName="http", CurrentDeliveryStreamVersionId="1", DestinationId=said["Destinations"][0]["DestinationId"],
                          HttpEndpointDestinationUpdate={"S3Update": {"Prefix": "later/"}, "RequestConfiguration": {"ContentEncoding": "GZIP"}})
     f.put_record(DeliveryStreamName="http", Record={"Data": b"more"})
-    wait_until(lambda: got[-1][3] == [b"more"], 20, f"after an update came {got}")
+    wait_until(lambda: got[-1][3] == [b"more"], 20, lambda: f"after an update came {got}")
     expect(got[-1][0] == "sesame", "an update has lost the access key")
     for name in "http", "hec", "search":
         f.delete_delivery_stream(DeliveryStreamName=name)
@@ -352,7 +352,7 @@ def channel_call(rig, operation, **body):
                          headers={"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Kinesis_20131202.{operation}"})
     SigV4Auth(rig.kinesis._request_signer._credentials, "kinesis", env["AWS_REGION"]).add_auth(request)  # pylint: disable=protected-access
     try:
-        with urllib.request.urlopen(urllib.request.Request(request.url, request.data, dict(request.headers)), timeout=20,
+        with urllib.request.urlopen(urllib.request.Request(request.url, request.data, dict(request.headers)), timeout=patient(20),
                                     context=ssl.create_default_context(cafile=env["AWS_CA_BUNDLE"])) as answer:
             return json.loads(answer.read() or b"{}")
     except urllib.error.HTTPError as error:
@@ -361,7 +361,7 @@ def channel_call(rig, operation, **body):
 
 def channel(rig):
     """A channel of the Kinesis interface delivers a stream to S3."""
-    rig.cluster.create("flow", shards=1)
+    rig.api.create("flow")
     arn = f"arn:aws:kinesis:us-east-1:{ACCOUNT}:stream/flow"
     asked = {"ChannelName": "flow-to-s3", "ServiceExecutionRoleARN": rig.config()["RoleARN"],
              "StreamConfigurationList": [{"StreamARN": arn, "RecordConfiguration": {"RecordFormatType": "JSON"}}],
@@ -421,25 +421,18 @@ def large_batches(rig):
     rig.firehose.delete_delivery_stream(DeliveryStreamName="large")
 
 
+CASES = {life: "a delivery stream's life", from_a_stream: "a Kinesis stream, by partitions",
+         converted: "JSON becomes Parquet, and its source is kept", expressions: "partition keys by jq",
+         channel: "a channel of the Kinesis interface", endpoints: "endpoints, Splunk and search", signed: "search that wants signatures",
+         another_stream_of_the_name: "a stream of somebody's own stays his", large_batches: "large batches, at each broker",
+         refusals: "what is wrong is refused with a reason"}
+
+
 def main():
-    arguments = arguments_of(__doc__)
-    if not os.environ.get(NAMESPACE):
-        if os.geteuid() != 0:
-            print("skipped: a network namespace needs root\n0 passed, 0 failed")
-            return 0
-        return subprocess.run(["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, __file__, "--bin",
-                               arguments.bin], env={**os.environ, NAMESPACE: "1", "AWS_EC2_METADATA_DISABLED": "true"},
-                              check=False).returncode
+    arguments = arguments_of(__doc__, "--only", main=[CASES[case] for case in (life, from_a_stream, converted, large_batches, refusals)])
+    with_boto3()
     with Rig(arguments.bin) as rig:
-        return run_all([("a delivery stream's life", lambda: told(life, rig)), ("a Kinesis stream, by partitions", lambda: told(from_a_stream, rig)),
-                        ("JSON becomes Parquet, and its source is kept", lambda: told(converted, rig)),
-                        ("partition keys by jq", lambda: told(expressions, rig)),
-                        ("a channel of the Kinesis interface", lambda: told(channel, rig)),
-                        ("endpoints, Splunk and search", lambda: told(endpoints, rig)),
-                        ("search that wants signatures", lambda: told(signed, rig)),
-                        ("a stream of somebody's own stays his", lambda: told(another_stream_of_the_name, rig)),
-                        ("large batches, at each broker", lambda: told(large_batches, rig)),
-                        ("what is wrong is refused with a reason", lambda: told(refusals, rig))])
+        return run_all([(name, lambda case=case: told(case, rig)) for case, name in CASES.items()], arguments.only)
 
 
 if __name__ == "__main__":

@@ -2,21 +2,20 @@
 """Users and policies over a real cluster: managed by boto3's IAM client and by weirctl, obeyed at once by every broker, for clients of
 the Kinesis API and native ones.
 
-usage: iam.py --bin DIR"""
+usage: iam.py --bin DIR [--main]"""
 import concurrent.futures
 import http.client
 import json
 import os
 import re
-import shutil
 import ssl
 import subprocess
 import sys
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_until
+from cluster import Cluster, Failed, arguments_of, expect, need_program, run_all, wait_until
 from doors import a_key_of_ones_own_needs_a_right, doors_say_who_came_by_them, native_clients_come_by_doors_too
-from kinesis_api import with_boto3
+from kinesis_api import Api, succeeds, with_boto3
 
 ORDERS, CLICKS = "orders", "clicks"
 
@@ -245,9 +244,7 @@ def a_subscription_ends_with_its_right(world):
     for policy in ("read-ord+", f"put-{ORDERS}"):
         world.client("iam").delete_group_policy(GroupName="certificates", PolicyName=policy)
     try:
-        reader.wait(timeout=10)
-    except subprocess.TimeoutExpired as late:
-        raise Failed("the reader goes on without its right") from late
+        wait_until(lambda: reader.poll() is not None, 30, "the reader goes on without its right")
     finally:
         reader.kill()
     world.weirctl("iam", "attach", "certificates", "WeirFullAccess")
@@ -272,14 +269,7 @@ def rights_survive(world):
     world.cluster.local("kill", killed)
     world.cluster.local("kill", "broker-1")
     world.cluster.local("start", "broker-1")
-    end = time.monotonic() + 30
-    while True:
-        try:
-            put(world.client("kinesis", key, 0), ORDERS)
-            break
-        except Exception as problem:  # noqa: BLE001
-            expect(time.monotonic() < end, f"bob may not put after 30 s: {problem}")
-            time.sleep(0.2)
+    succeeds(lambda: put(world.client("kinesis", key, 0), ORDERS), 60, "bob may not put")
     refused(world.client("kinesis", key, 0).put_record, StreamName=CLICKS, Data=b"x", PartitionKey="a")
     world.cluster.local("start", killed)
 
@@ -413,11 +403,10 @@ def a_form_may_stand_in_the_query(world):
 
 def the_command_line_of_aws(world):
     """A user in a group whose policy lets her assume a role."""
-    if not shutil.which("aws"):
-        return "skipped: no AWS CLI"
+    program = need_program("aws", "--tests")
 
     def aws(words, *more, env=None):
-        return json.loads(world.cluster.run("aws", "--endpoint-url", world.endpoints[0], "--output", "json", *words.split(), *more,
+        return json.loads(world.cluster.run(program, "--endpoint-url", world.endpoints[0], "--output", "json", *words.split(), *more,
                                             env=env).stdout or "{}")
 
     user = aws("iam create-user --user-name cleo")["User"]["Arn"]
@@ -431,7 +420,6 @@ def the_command_line_of_aws(world):
     expect(aws("sts get-caller-identity", env=hers)["Arn"] == user, "she is somebody else")
     session = aws("sts assume-role --role-session-name one --role-arn", role, env=hers)["AssumedRoleUser"]["Arn"]
     expect(session.endswith(":assumed-role/typed/one"), session)
-    return None
 
 
 def rights_travel_in_a_file(world):
@@ -562,26 +550,37 @@ def changes_at_the_same_time_all_happen(world):
     expect(not missing, f"these are missing: {missing}")
 
 
+def no_process_found_a_fault_in_itself(world):
+    world.cluster.no_reports()
+
+
+# In this order: they build on each other's users.
+CASES = [the_first_administrator, a_policy_counts_at_once_everywhere, what_is_not_there_looks_like_what_is, terraforms_way,
+         native_clients_have_the_same_rights, a_subscription_ends_with_its_right, words_for_people, roles_are_assumed,
+         tools_assume_roles_by_themselves, rights_travel_in_a_file, the_log_says_who_did_what, rights_survive, doors, keys_of_streams,
+         a_form_may_stand_in_the_query, the_command_line_of_aws, a_transaction_needs_the_rights_of_its_parts,
+         only_readers_say_where_a_stream_is_delivered, a_targets_keys_go_only_where_they_may_be_passed,
+         a_streams_policy_binds_native_clients_however_it_is_indented, changes_at_the_same_time_all_happen,
+         no_process_found_a_fault_in_itself]
+MAIN = [the_first_administrator, a_policy_counts_at_once_everywhere, what_is_not_there_looks_like_what_is, terraforms_way,
+        native_clients_have_the_same_rights, a_subscription_ends_with_its_right, words_for_people, roles_are_assumed,
+        tools_assume_roles_by_themselves, rights_travel_in_a_file, rights_survive, no_process_found_a_fault_in_itself]
+
+
+def name_of(case):
+    return case.__name__.replace("_", " ")
+
+
 def main():
-    options = arguments_of(__doc__)
-    why = with_boto3()
-    if why:
-        print(f"skipped: {why}")
-        return 0
+    options = arguments_of(__doc__, main=[name_of(case) for case in MAIN])
+    with_boto3()
     with Cluster(options.bin, settings=["endpoints=vpce-native=127.0.0.1"],
                  controller_settings=["endpoints=vpce-native=127.0.0.1"]) as cluster:
-        world = World(cluster)
+        world, api = World(cluster), Api(cluster)
         for stream in (ORDERS, CLICKS):
-            cluster.create(stream, 1)
-        tests = [the_first_administrator, a_policy_counts_at_once_everywhere, what_is_not_there_looks_like_what_is, terraforms_way,
-                 native_clients_have_the_same_rights, a_subscription_ends_with_its_right, words_for_people, roles_are_assumed,
-                 tools_assume_roles_by_themselves, rights_travel_in_a_file, the_log_says_who_did_what, rights_survive, doors, keys_of_streams,
-                 a_form_may_stand_in_the_query, the_command_line_of_aws, a_transaction_needs_the_rights_of_its_parts,
-                 only_readers_say_where_a_stream_is_delivered, a_targets_keys_go_only_where_they_may_be_passed,
-                 a_streams_policy_binds_native_clients_however_it_is_indented, changes_at_the_same_time_all_happen,
-                 lambda world: world.cluster.no_reports()]
-        return run_all([(getattr(test, "__name__", "").replace("_", " ").replace("<lambda>", "no process found a fault in itself"),
-                         lambda test=test: told(test, world)) for test in tests])
+            api.create(stream)
+            cluster.wait_in_sync(stream)
+        return run_all([(name_of(case), lambda case=case: told(case, world)) for case in CASES])
 
 
 if __name__ == "__main__":

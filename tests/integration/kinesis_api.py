@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """The Kinesis interface as boto3 uses it, over three brokers, while brokers die and shards are split.
 
-boto3 comes from where Python finds it, else from an index into build/venv; without either the tests are skipped.
-
 usage: kinesis_api.py --bin DIR [--only NAME]"""
 import base64
 import collections
@@ -13,15 +11,30 @@ import sys
 import threading
 import time
 
-from cluster import FAKETIME, Cluster, Failed, alone, arguments_of, expect, run_all, with_modules
+from cluster import FAKETIME, Cluster, Failed, alone, arguments_of, expect, not_installed, patient, run_all, wait_for, wait_until, with_modules
 
 S0 = "shardId-000000000000"
 UTC = datetime.timezone.utc
 
 
 def with_boto3():
-    """Runs again in a Python that has boto3, and alone(). Returns why there is no boto3, or None."""
-    return with_modules(["boto3"], ["boto3"]) or alone()
+    """Runs this program again with the pinned boto3, in a network that has only loopback."""
+    with_modules(["boto3"], ["boto3"])
+    alone()
+
+
+def succeeds(call, seconds, what):
+    """Repeats a call of boto3 until it raises no error, and returns its response."""
+    from botocore.exceptions import BotoCoreError, ClientError
+    problems = []
+
+    def attempt():
+        try:
+            return [call()]
+        except (BotoCoreError, ClientError) as problem:
+            problems.append(problem)
+            return None
+    return wait_until(attempt, seconds, lambda: f"{what}: {problems[-1]}")[0]
 
 
 class Api:
@@ -36,16 +49,8 @@ class Api:
 
     def wait_serving(self, seconds=20):
         """Until every broker serves, and knows the key."""
-        from botocore.exceptions import BotoCoreError, ClientError
-        end = time.monotonic() + seconds
         for client in self.clients:
-            while True:
-                try:
-                    client.list_streams()
-                    break
-                except (BotoCoreError, ClientError) as problem:
-                    expect(time.monotonic() < end, f"not every broker serves after {seconds} s: {problem}")
-                    time.sleep(0.1)
+            succeeds(client.list_streams, seconds, "not every broker serves")
 
     def client(self, endpoint, attempts=8, **more):
         import boto3
@@ -64,29 +69,24 @@ class Api:
         self.wait_active(name)
 
     def wait_active(self, name):
-        end = time.monotonic() + 30
-        while time.monotonic() < end:
-            if all(c.describe_stream_summary(StreamName=name)["StreamDescriptionSummary"]["StreamStatus"] == "ACTIVE"
-                   for c in self.clients):
-                return
-            time.sleep(0.05)
-        raise ValueError(f"{name} did not become ACTIVE")
+        wait_until(lambda: all(c.describe_stream_summary(StreamName=name)["StreamDescriptionSummary"]["StreamStatus"] == "ACTIVE"
+                               for c in self.clients), 30, f"{name} did not become ACTIVE", every=0.05)
 
     def iterator(self, name, shard=S0, kind="TRIM_HORIZON", **more):
         return self.any().get_shard_iterator(StreamName=name, ShardId=shard, ShardIteratorType=kind, **more)["ShardIterator"]
 
     def read(self, iterator, count=None, seconds=40):
         """Records from there on, from any broker: so many, or up to the tip or the end; and the last answer."""
-        got, end = [], time.monotonic() + seconds
-        while True:
+        got = []
+
+        def last_page():
+            nonlocal iterator
             page = self.any().get_records(ShardIterator=iterator)
-            got += page["Records"]
+            got.extend(page["Records"])
             iterator = page.get("NextShardIterator")
             at_tip = count is None and page["MillisBehindLatest"] == 0 and not page["Records"]
-            if iterator is None or at_tip or (count is not None and len(got) >= count):
-                return got, page
-            expect(time.monotonic() < end, f"only {len(got)} records in {seconds} s")
-            time.sleep(0.02)
+            return page if iterator is None or at_tip or (count is not None and len(got) >= count) else None
+        return got, wait_until(last_page, seconds, lambda: f"only {len(got)} records in {seconds} s", every=0.02)
 
     def read_family(self, name):
         """All records of a stream, each shard after its parents: {shard: records}."""
@@ -112,6 +112,12 @@ def fails(code, call, **arguments):
         expect(got == code, f"wanted {code}, got {problem}")
         return problem.response["Error"]["Message"]
     expect(False, f"wanted {code}, but it succeeded")
+
+
+def more_of(acked, problems, count=100):
+    """Waits until writers in other threads have added so many records to `acked`, or one has a problem."""
+    before = len(acked)
+    wait_for(f"{count} more puts", 60, lambda: problems or len(acked) >= before + count)
 
 
 # ---- one call after another, over all brokers ----
@@ -175,9 +181,8 @@ def retention_and_tags(api):
     fails("InvalidArgumentException", api.any().increase_stream_retention_period, StreamName="kept", RetentionPeriodHours=48)
     api.any().add_tags_to_stream(StreamName="kept", Tags={"a": "1", "b": "2"})
     api.any().remove_tags_from_stream(StreamName="kept", TagKeys=["a"])
-    end = time.monotonic() + 5
-    while any(c.list_tags_for_stream(StreamName="kept")["Tags"] != [{"Key": "b", "Value": "2"}] for c in api.clients):
-        expect(time.monotonic() < end, "the tags did not reach every broker within 5 s")
+    wait_for("the tags reach every broker", 20,
+             lambda: all(c.list_tags_for_stream(StreamName="kept")["Tags"] == [{"Key": "b", "Value": "2"}] for c in api.clients))
     hours = {c.describe_stream_summary(StreamName="kept")["StreamDescriptionSummary"]["RetentionPeriodHours"] for c in api.clients}
     expect(hours == {8760}, f"brokers say that retention is {hours}")
 
@@ -207,14 +212,14 @@ def split_and_merge_under_load(api):
         half = str(1 << 126)
         api.any().split_shard(StreamName="family", ShardToSplit=S0, NewStartingHashKey=half)
         api.wait_active("family")
-        time.sleep(0.5)
+        more_of(acked, problems)
         api.any().merge_shards(StreamName="family", ShardToMerge="shardId-000000000003",
                                AdjacentShardToMerge="shardId-000000000001")
         api.wait_active("family")
-        time.sleep(0.5)
+        more_of(acked, problems)
         api.any().update_shard_count(StreamName="family", TargetShardCount=4, ScalingType="UNIFORM_SCALING")
         api.wait_active("family")
-        time.sleep(0.5)
+        more_of(acked, problems)
     finally:
         stop.set()
         for writer in writers:
@@ -259,12 +264,12 @@ def writes_survive_a_leader(api):
                 problems.append(problem)
             i += 1
             time.sleep(0.002)
-    writer = threading.Thread(target=write)
+    writer = threading.Thread(target=write, daemon=True)
     writer.start()
-    time.sleep(1)
+    more_of(acked, problems)
     iterator = clients[0].get_shard_iterator(StreamName="killed", ShardId=S0, ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
     api.cluster.local("kill", leader)
-    time.sleep(3)
+    more_of(acked, problems)
     stop.set()
     writer.join()
     try:
@@ -286,11 +291,8 @@ def writes_survive_a_leader(api):
 
 
 def wait_for_consumer(api, consumer):
-    end = time.monotonic() + 10
-    while any(c.describe_stream_consumer(ConsumerARN=consumer)["ConsumerDescription"]["ConsumerStatus"] != "ACTIVE"
-              for c in api.clients):
-        expect(time.monotonic() < end, "the consumer did not become ACTIVE")
-        time.sleep(0.05)
+    wait_for("the consumer is ACTIVE", 30, lambda: all(
+        c.describe_stream_consumer(ConsumerARN=consumer)["ConsumerDescription"]["ConsumerStatus"] == "ACTIVE" for c in api.clients))
 
 
 def subscription_survives_a_leader(api):
@@ -432,7 +434,8 @@ def brokers_do_as_they_are_configured(bin_dir):
         api.create("twice")
         numbers = {Again(api, 0, "11111111-0000-4000-8000-000000000001", attempt).put("twice") for attempt in (1, 2)}
         expect(len(numbers) == 2 and len(api.read(api.iterator("twice"))[0]) == 2, f"two attempts got {numbers}")
-        for minutes, status in ((11, "200"), (13, "400")) if os.path.exists(FAKETIME) else ():
+        expect(os.path.exists(FAKETIME), not_installed("faketime", "--tests"))
+        for minutes, status in ((11, "200"), (13, "400")):
             said = cluster.run("curl", "-sS", "-o", os.devnull, "-w", "%{http_code}", "--cacert", cluster.env["AWS_CA_BUNDLE"], "--aws-sigv4",
                                f"aws:amz:{cluster.env['AWS_REGION']}:kinesis", "--user",
                                f"{cluster.env['AWS_ACCESS_KEY_ID']}:{cluster.env['AWS_SECRET_ACCESS_KEY']}", "-H",
@@ -473,10 +476,8 @@ def reads_go_on_without_a_leader(api):
     try:
         cluster.local("kill", leader)
         for client in left:
-            begin, got, at = time.monotonic(), [], iterator
-            while len(got) < 50 and time.monotonic() - begin < 20:
-                page = client.get_records(ShardIterator=at)
-                got, at = got + page["Records"], page["NextShardIterator"]
+            got = wait_until(lambda client=client: (records := client.get_records(ShardIterator=iterator)["Records"])[49:] and records,
+                             30, "not all 50 records are read without a leader", every=0.25)
             expect([int(r["Data"]) for r in got] == list(range(50)), f"{len(got)} of 50 records without a leader")
     finally:
         for name in controllers:
@@ -491,11 +492,11 @@ def a_broker_that_is_cut_off_sends_clients_on(api):
     """It refuses puts as a whole, so that the SDK sends them again; they are stored once when the others are back."""
     api.create("alone", 2)
     records = [{"Data": b"%d" % i, "PartitionKey": f"k{i}"} for i in range(50)]
-    once, patient = (api.client(api.endpoints[0], attempts=attempts) for attempts in (1, 12))
+    once, persistent = (api.client(api.endpoints[0], attempts=attempts) for attempts in (1, 12))
     for name in ("broker-2", "broker-3"):
         api.cluster.local("stop", name)
     sent = []
-    writer = threading.Thread(target=lambda: sent.append(patient.put_records(StreamName="alone", Records=records)))
+    writer = threading.Thread(target=lambda: sent.append(persistent.put_records(StreamName="alone", Records=records)))
     try:
         try:
             answer = once.put_records(StreamName="alone", Records=[{"Data": b"once", "PartitionKey": "k"}])
@@ -507,7 +508,7 @@ def a_broker_that_is_cut_off_sends_clients_on(api):
     finally:
         for name in ("broker-2", "broker-3"):
             api.cluster.local("cont", name)
-    writer.join(60)
+    writer.join(patient(120))
     expect(sent and sent[0]["FailedRecordCount"] == 0, f"the patient client got {sent}")
     api.cluster.wait_in_sync("alone")
     got = sorted(int(r["Data"]) for records in api.read_family("alone").values() for r in records if r["Data"] != b"once")
@@ -535,10 +536,7 @@ def told(function, api):
 
 def main():
     arguments = arguments_of(__doc__, "--only")
-    missing = with_boto3()
-    if missing:
-        print(f"skipped: {missing}")
-        return 0
+    with_boto3()
     tests = [("any broker answers", any_broker_answers), ("records of 10 MiB", large_records),
              ("throttled writers lose nothing", throttled_writers_lose_nothing), ("retention and tags", retention_and_tags),
              ("split and merge under load", split_and_merge_under_load), ("writes survive a leader", writes_survive_a_leader),

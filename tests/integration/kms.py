@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """The key ring as boto3's client of KMS manages it, and streams that are encrypted under such keys.
 
-usage: kms.py --bin DIR [--only NAME]"""
+usage: kms.py --bin DIR [--main] [--only NAME]"""
 import json
 import sys
 import time
 
 from cluster import expect, wait_until
+from kinesis_api import Api
 from neighbours import client, lose_first_answer, main, refused
 
 
@@ -33,7 +34,7 @@ def test_a_key_in_its_life(cluster):
     expect(not kms.get_key_rotation_status(KeyId=key)["KeyRotationEnabled"], "it still rotates")
 
     kms.create_alias(AliasName="alias/orders", TargetKeyId=key)
-    cluster.create("orders", 1)
+    Api(cluster).create("orders")
     kinesis.start_stream_encryption(StreamName="orders", EncryptionType="KMS", KeyId="alias/orders")
     put = {"StreamName": "orders", "PartitionKey": "k", "Data": b"secret"}
     wait_until(lambda: kinesis.put_record(**put).get("EncryptionType") == "KMS", 60, "records are not encrypted")
@@ -121,4 +122,5 @@ def test_lost_answers(cluster):
 
 
 if __name__ == "__main__":
-    sys.exit(main(__doc__, globals(), lambda cluster: cluster.run("weirctl", "iam", "attach", "admin", "AdministratorAccess")))
+    sys.exit(main(__doc__, globals(), [test_a_key_in_its_life, test_aliases_and_pages, test_what_is_refused, test_rights],
+                  lambda cluster: cluster.run("weirctl", "iam", "attach", "admin", "AdministratorAccess")))

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """What AWS's clients ask of other services than Kinesis, on the same port, in a network that has only loopback.
 
-boto3 comes from where Python finds it, else from an index into build/venv; without either the tests are skipped.
-
-usage: neighbours.py --bin DIR [--only NAME]"""
+usage: neighbours.py --bin DIR [--main] [--only NAME]"""
 import concurrent.futures
 import os
 import subprocess
@@ -11,8 +9,8 @@ import sys
 import time
 import urllib.request
 
-from cluster import Cluster, arguments_of, expect, run_all, wait_until
-from kinesis_api import with_boto3
+from cluster import Cluster, Skipped, arguments_of, expect, need_program, patient, run_all, wait_until
+from kinesis_api import Api, succeeds, told, with_boto3
 
 
 def client(cluster, service, key=None, endpoint=0):
@@ -64,7 +62,7 @@ def test_client_metrics(cluster):
         {"MetricName": "Size", "StatisticValues": {"SampleCount": 3, "Sum": 9, "Minimum": 1, "Maximum": 5}}])
     expect(refused(metrics.put_metric_data, Namespace="app", MetricData=[{"MetricName": "Time"}])[0].startswith("InvalidParameterValue"),
            "a metric without a value was taken")
-    with urllib.request.urlopen([page for page in cluster.env["WEIR_METRICS"].split(",") if page][3] + "/clients", timeout=10) as answer:
+    with urllib.request.urlopen([page for page in cluster.env["WEIR_METRICS"].split(",") if page][3] + "/clients", timeout=patient(10)) as answer:
         page = answer.read().decode()
     for line in ('_sum_total{namespace="app",metric="Time",unit="Milliseconds",operation="Read",dimensions="Colour=b\\"lue"} 9\n',
                  '_max{namespace="app",metric="Size"} 5\n'):
@@ -124,7 +122,9 @@ def test_leases(cluster):
         cluster.local("kill", name)
     for name in cluster.names():
         cluster.local("start", name)
+    Api(cluster)  # waits until every broker serves
     again = client(cluster, "dynamodb", endpoint=2)
+    succeeds(again.list_tables, 60, "tables are not served after a restart")
     expect(again.get_item(TableName="app", Key=key(3), ConsistentRead=True)["Item"] == taken, "a restart changed a lease")
     expect(again.describe_table(TableName="app")["Table"]["ItemCount"] == 25, "a restart lost items")
 
@@ -153,6 +153,7 @@ def test_gathered_writes(cluster):
     for verb in ("kill", "start"):
         for name in controllers:
             cluster.local(verb, name)
+    succeeds(at.list_tables, 60, "tables are not served after a restart")
     expect(at.get_item(TableName="gathered", Key=key(0))["Item"]["note"] == {"S": "before the kill"}, "a kill lost an item")
     at.delete_table(TableName="gathered")
 
@@ -162,11 +163,11 @@ def test_backup_on_a_failing_disk(cluster):
     at, active = client(cluster, "dynamodb"), cluster.active_controller()
     at.create_table(**dict(LEASES, TableName="failing"))
     wal, backup = os.path.join(cluster.dir, active, "data", "state.db-wal"), os.path.join(cluster.dir, "failing.backup")
-    with subprocess.Popen(["strace", "-o", "/dev/null", "-P", wal, "-e", "inject=pwrite64:error=EIO", "-p", str(cluster.pid(active))],
-                          stderr=subprocess.PIPE, text=True) as tracer:
+    with subprocess.Popen([need_program("strace"), "-o", "/dev/null", "-P", wal, "-e", "inject=pwrite64:error=EIO",
+                           "-p", str(cluster.pid(active))], stderr=subprocess.PIPE, text=True) as tracer:
         try:
             if "attached" not in tracer.stderr.readline():
-                return "skipped: strace may not attach"
+                raise Skipped("strace may not attach to a process here")
             at.put_item(TableName="failing", Item=lease(0, 0, note="on a failing disk"))
             cluster.run("weirctl", "controller", "backup", "--out", backup, check=False)
             wait_until(lambda: tracer.poll() is not None, 60, "the controller goes on")
@@ -178,7 +179,6 @@ def test_backup_on_a_failing_disk(cluster):
             expect(b"on a failing disk" in file.read(), "a backup lacks an item that was acknowledged")
     expect(at.get_item(TableName="failing", Key=key(0), ConsistentRead=True)["Item"]["note"] == {"S": "on a failing disk"}, "the item is lost")
     at.delete_table(TableName="failing")
-    return None
 
 
 def lose_first_answer(cluster, at, operation, pause=0.0):
@@ -232,7 +232,7 @@ def make_application(cluster, application, stream):
     """Its table, as version 2 makes it: of six records in two shards one is processed in each, and one worker has both leases. Returns
     for each shard the sequence numbers of its records."""
     tables, kinesis = client(cluster, "dynamodb"), client(cluster, "kinesis")
-    cluster.create(stream, 2)
+    Api(cluster).create(stream, 2)
     cluster.wait_in_sync(stream)
     numbers = [[kinesis.put_record(StreamName=stream, Data=f"{shard}-{i}".encode(), PartitionKey="k", ExplicitHashKey=half)["SequenceNumber"]
                 for i in range(3)] for shard, half in enumerate(HALVES)]
@@ -289,17 +289,16 @@ def test_applications_are_operated(cluster):
     expect("kcl-app" not in client(cluster, "dynamodb").list_tables()["TableNames"], "the table is still there")
 
 
-def main(text, names, prepare=lambda cluster: None):
+def main(text, names, main_cases, prepare=lambda cluster: None):
     """Runs the functions test_… among `names` on one cluster. `text` is the program's --help."""
-    arguments = arguments_of(text, "--only")
-    if reason := with_boto3():
-        print(f"skipped: {reason}")
-        return 0
+    arguments = arguments_of(text, "--only", main=main_cases)
+    with_boto3()
     with Cluster(arguments.bin) as cluster:
+        Api(cluster)  # waits until every broker serves
         prepare(cluster)
-        return run_all([(name, lambda test=test: test(cluster)) for name, test in names.items()
-                        if name.startswith("test_") and arguments.only in name])
+        return run_all([(name, lambda test=test: told(test, cluster)) for name, test in names.items() if name.startswith("test_")],
+                       arguments.only)
 
 
 if __name__ == "__main__":
-    sys.exit(main(__doc__, globals()))
+    sys.exit(main(__doc__, globals(), [test_who_am_i, test_client_metrics, test_leases, test_lost_answers]))

@@ -3,7 +3,7 @@
 compressed, while a leader is killed and shards are split and merged. And what others make of aggregated records: the
 Python package aws-kinesis-agg reads ours through boto3, and our reader reads its.
 
-usage: producer.py --bin DIR [--only NAME]"""
+usage: producer.py --bin DIR [--main] [--only NAME]"""
 import json
 import os
 import subprocess
@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 
-from cluster import Cluster, alone, arguments_of, expect, run_all, with_modules
+from cluster import Cluster, alone, arguments_of, expect, patient, run_all, wait_for, with_modules
 
 KEYS = 100
 WAYS = {
@@ -20,12 +20,6 @@ WAYS = {
     "aggregated": ("--aggregate", "--gather", "3ms"),
     "both": ("--aggregate", "--compression", "lz4", "--aggregate-bytes", "8192"),
 }
-
-
-def with_packages():
-    """Runs again in a Python that has boto3 and aws-kinesis-agg. Returns why there is none, or None."""
-    # The latter wants six, which its package does not say.
-    return with_modules(["boto3", "aws_kinesis_agg.deaggregator"], ["boto3", "aws-kinesis-agg", "six"]) or alone()
 
 
 class Feeder(threading.Thread):
@@ -46,8 +40,8 @@ class Feeder(threading.Thread):
 
     def end(self, name):
         self.stop = True
-        self.join(30)
-        said = self.put.communicate(timeout=120)[0].decode()
+        self.join(patient(120))
+        said = self.put.communicate(timeout=patient(120))[0].decode()
         expect(self.put.returncode == 0, f"{name}: weir put exited {self.put.returncode}: {said[-400:]}")
 
 
@@ -70,14 +64,16 @@ def all_ways_under_load(cluster):
     feeders = {name: Feeder(cluster, name, options) for name, options in WAYS.items()}
     for feeder in feeders.values():
         feeder.start()
-    time.sleep(1)
+    for name in WAYS:
+        cluster.run("weir", "get", name, "--follow", "--count", "10", "--json")
     killed = next(s["leader"] for s in cluster.shards("both") if s["leader"])
     cluster.local("kill", killed)
     for target in ("4", "1"):
         for name in WAYS:
-            cluster.run("weirctl", "stream", "reshard", name, target, "--timeout", "60s", timeout=90)
+            cluster.run("weirctl", "stream", "reshard", name, target, "--timeout", f"{patient(60):.0f}s", timeout=90)
     cluster.local("start", killed)
-    time.sleep(1)
+    before = {name: feeder.lines for name, feeder in feeders.items()}
+    wait_for("every producer goes on", 120, lambda: all(feeder.lines >= before[name] + 10000 for name, feeder in feeders.items()))
     for name, feeder in feeders.items():
         feeder.end(name)
         check(cluster, name, feeder.lines)
@@ -95,7 +91,7 @@ def clones_keep_their_records(cluster):
                 killed = cluster.shards("clones")[0]["leader"]
                 cluster.local("kill", killed)
                 cluster.local("start", killed)
-        expect(clones.wait(60) == 0, "a record of a clone was not stored")
+        expect(clones.wait(patient(60)) == 0, "a record of a clone was not stored")
     stored = cluster.run("weir", "get", "clones").stdout.split()
     for name in ("ours", "clone"):
         of_one = [text for text in stored if text.startswith(name)]
@@ -181,11 +177,16 @@ def bad_options(cluster):
                          "--compression", "lz4")
     row = json.loads(result.stdout)
     expect(row["put"]["failed"] == 0 and row["get"]["records"] == 2 * row["put"]["records"] > 0, f"weir bench: {row}")
-    with subprocess.Popen(["weir", "bench", "plain", "--duration", "4s", "--rate", "200", "--quiet"], env=cluster.env,
-                          stdout=subprocess.DEVNULL) as others:
-        row = cluster.json("weir", "bench", "plain", "--producers", "0", "--duration", "2s")
-        expect(row["put"]["records"] == 0 and row["get"]["records"] > 0, f"weir bench --producers 0: {row}")
-    expect(others.returncode == 0, "weir bench failed beside another one")
+
+    def reads_beside_another():
+        """False if the two did not overlap."""
+        with subprocess.Popen(["weir", "bench", "plain", "--duration", "4s", "--rate", "200", "--quiet"], env=cluster.env,
+                              stdout=subprocess.DEVNULL) as others:
+            row = cluster.json("weir", "bench", "plain", "--producers", "0", "--duration", "2s")
+        expect(row["put"]["records"] == 0, f"weir bench --producers 0: {row}")
+        expect(others.returncode == 0, "weir bench failed beside another one")
+        return row["get"]["records"] > 0
+    wait_for("weir bench --producers 0 reads what another one puts", 30, reads_beside_another)
 
 
 def log_shipper(cluster):
@@ -193,12 +194,16 @@ def log_shipper(cluster):
     cluster.create("logs", 1)
     log, checkpoints = os.path.join(cluster.dir, "app.log"), os.path.join(cluster.dir, "checkpoints")
 
+    def shipped(count):
+        wait_for(f"{count} lines are shipped", 60, lambda: len(cluster.run("weir", "get", "logs").stdout.splitlines()) >= count)
+
     def run(act):
-        ship = subprocess.Popen([os.path.join(cluster.bin, "weir-logship"), "logs", checkpoints, log], env=cluster.env)
-        act()
-        time.sleep(0.5)
-        ship.terminate()
-        expect(ship.wait(20) == 0, f"logship exited {ship.returncode}")
+        with subprocess.Popen([os.path.join(cluster.bin, "weir-logship"), "logs", checkpoints, log], env=cluster.env) as ship:
+            try:
+                act()
+            finally:
+                ship.terminate()
+            expect(ship.wait(patient(20)) == 0, f"logship exited {ship.returncode}")
 
     def write(first, last):
         with open(log, "a", encoding="utf-8") as file:
@@ -206,31 +211,29 @@ def log_shipper(cluster):
                 file.write(f"line {i}\n")
 
     def rotate():
-        time.sleep(0.5)
+        shipped(100)
         write(100, 200)
-        time.sleep(0.5)
+        shipped(200)
         os.rename(log, log + ".1")
         write(200, 300)
-        time.sleep(1.5)
+        shipped(300)
 
     write(0, 100)
     run(rotate)
     write(300, 400)
-    run(lambda: time.sleep(0.5))
+    run(lambda: shipped(400))
     output = cluster.run("weir", "get", "logs").stdout.splitlines()
     expect(output == [f"line {i}" for i in range(400)], f"{len(output)} lines of 400, or out of order")
 
 
 def main():
-    options = arguments_of(__doc__, "--only")
-    skipped = with_packages()
+    cases = [all_ways_under_load, clones_keep_their_records, bad_options, log_shipper, theirs_reads_ours, ours_reads_theirs]
+    options = arguments_of(__doc__, "--only", main=[all_ways_under_load, clones_keep_their_records, log_shipper])
+    if not options.main:  # aws-kinesis-agg needs six, which its package does not say
+        with_modules(["boto3", "aws_kinesis_agg.deaggregator"], ["boto3", "aws-kinesis-agg", "six"])
+    alone()
     with Cluster(options.bin) as cluster:
-        tests = [(t.__name__, lambda t=t: t(cluster)) for t in (all_ways_under_load, clones_keep_their_records, bad_options, log_shipper)]
-        if skipped:
-            print(f"skipped: theirs_reads_ours, ours_reads_theirs: {skipped}")
-        else:
-            tests += [(t.__name__, lambda t=t: t(cluster)) for t in (theirs_reads_ours, ours_reads_theirs)]
-        return run_all([t for t in tests if options.only in t[0]])
+        return run_all([(case.__name__, lambda case=case: case(cluster)) for case in cases], options.only)
 
 
 if __name__ == "__main__":

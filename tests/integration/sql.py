@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """SQL on the streams of a cluster: a live query and one over a file of the same records give the same rows.
 
-usage: sql.py --bin DIR [--only NAME]"""
+usage: sql.py --bin DIR [--main] [--only NAME]"""
 import collections
 import json
 import os
@@ -10,12 +10,11 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import urllib.request
 
-from cluster import Cluster, arguments_of, expect, run_all, wait_until
+from cluster import Cluster, arguments_of, expect, patient, run_all, wait_until
 from feeder import Feeder
 
 READINGS, APPLICATIONS_MAX = 6000, 96
@@ -38,7 +37,8 @@ class Tests:
     def __init__(self, cluster):
         self.c = cluster
         self.port = 0
-        self.folder = tempfile.mkdtemp(prefix="weir-sql-")
+        self.folder = os.path.join(cluster.dir, "sql")
+        os.mkdir(self.folder)
         for stream, shards in (("readings", 4), ("seconds", 2), ("highest", 2), ("ticks", 3), ("empty", 1)):
             cluster.create(stream, shards)
         lines = "".join(json.dumps({"k": f"k{i % 37}", "v": i}) + "\n" for i in range(READINGS))
@@ -80,14 +80,14 @@ class Tests:
         self.c.run("weir", "put", "ticks", "--key", "a", stdin='{"k":"first"}\n')
         with subprocess.Popen(["weir", "sql", "-c", query, "--json", "--from", "trim-horizon"], stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, text=True, env=self.c.env) as running:
-            limit = threading.Timer(60, running.kill)
+            limit = threading.Timer(patient(60), running.kill)
             limit.start()
             first = json.loads(running.stdout.readline() or "{}")
             self.c.run("weir", "put", "ticks", "--key", "b", stdin='{"k":"second"}\n')
             second = json.loads(running.stdout.readline() or "{}")
             running.send_signal(signal.SIGINT)
             limit.cancel()
-            expect(running.wait(30) == 0, "a query that was interrupted failed")
+            expect(running.wait(patient(30)) == 0, "a query that was interrupted failed")
         expect([first.get("row"), second.get("row")] == [{"K": "first", "N": 1}, {"K": "second", "N": 1}], f"{first}, {second}")
 
     def stored_counts(self):
@@ -100,20 +100,23 @@ class Tests:
         return sum(found.values())
 
     def wait_for_count(self, wanted):
-        end = time.monotonic() + 60
-        while (total := self.stored_counts()) != wanted:
-            expect(total < wanted and time.monotonic() < end,
-                   f"{total} of {wanted} records were counted: {self.c.run('weirctl', 'sql', 'list').stdout}")
-            time.sleep(0.3)
+        def sentence():
+            return f"{self.stored_counts()} of {wanted} records were counted: {self.c.run('weirctl', 'sql', 'list').stdout}"
+        wait_until(lambda: self.stored_counts() >= wanted, 60, sentence, every=0.3)
+        expect(self.stored_counts() == wanted, sentence())
 
     def is_seen(self):
         """top and metrics name the application; the stream of its positions is nobody's."""
-        shown = self.c.json("weirctl", "top", "--once")["applications"]
-        expect([a["name"] for a in shown] == ["counts"] and shown[0]["records"] > 0, f"top shows {shown}")
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/metrics", timeout=10) as page:
-            metrics = page.read().decode()
-        for name in ("lag_seconds", "records_total", "rows_total", "errors_total"):
-            expect(f'weir_sql_application_{name}{{application="counts"}}' in metrics, f"metrics lack {name}: {metrics[-900:]}")
+        def shown():
+            return self.c.json("weirctl", "top", "--once")["applications"]
+
+        def missing():
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/metrics", timeout=patient(10)) as page:
+                metrics = page.read().decode()
+            return [name for name in ("lag_seconds", "records_total", "rows_total", "errors_total")
+                    if f'weir_sql_application_{name}{{application="counts"}}' not in metrics]
+        wait_until(lambda: [(a["name"], bool(a["records"])) for a in shown()] == [("counts", True)], 30, lambda: f"top shows {shown()}")
+        wait_until(lambda: not missing(), 30, lambda: f"metrics lack {missing()}")
         listed = [s["name"] for s in self.c.json("weirctl", "stream", "list")["streams"]]
         every = [s["name"] for s in self.c.json("weirctl", "stream", "list", "--all")["streams"]]
         expect("counts" in listed and "_weir_sql" not in listed, f"listed: {listed}")
@@ -161,6 +164,9 @@ class Tests:
         text = """CREATE INPUT s ("n" INTEGER) FROM STREAM 'prices' FORMAT JSON START AT TRIM_HORIZON;
             CREATE STREAM o (n INTEGER); CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM s WHERE "n" >= %d;
             CREATE OUTPUT FROM o TO STREAM 'dear' FORMAT JSON;"""
+
+        def got():
+            return sorted(json.loads(line)["N"] for line in self.c.run("weir", "get", "dear").stdout.splitlines())
         self.c.run("weirctl", "sql", "create", "dear", self.write("dear.sql", text % 0))
         for least in (0, 100, 200):
             if least > 0:
@@ -168,10 +174,7 @@ class Tests:
                 expect(said.stderr == "", said.stderr)
             self.c.run("weir", "put", "prices", stdin="".join(f'{{"n": {n}}}\n' for n in range(least, least + 10)))
             wanted = sorted(list(range(10)) + [base + n for base in (100, 200) if base <= least for n in range(5, 10)])
-            end, got = time.monotonic() + 30, []
-            while got != wanted:
-                expect(time.monotonic() < end, f"{got}, not {wanted}")
-                got = sorted(json.loads(line)["N"] for line in self.c.run("weir", "get", "dear").stdout.splitlines())
+            wait_until(lambda wanted=wanted: got() == wanted, 30, lambda wanted=wanted: f"{got()}, not {wanted}")
         self.c.run("weirctl", "sql", "delete", "dear")
 
     def by_shard(self):
@@ -309,16 +312,14 @@ def the_worker_reads_its_configuration_again(cluster):
     with open(os.path.join(folder, "pid"), encoding="utf-8") as file:
         pid = int(file.read().split()[0])
     for said in ("ready for SQL applications", "log-level and log-format are read again"):
-        end = time.monotonic() + 30
-        while said not in open(os.path.join(folder, "log"), encoding="utf-8").read():
-            expect(time.monotonic() < end, f"its log does not say: {said}")
-            time.sleep(0.05)
+        wait_until(lambda said=said: said in cluster.log("analyst-1"), 30, f"its log does not say: {said}")
         os.kill(pid, signal.SIGHUP)
     os.kill(pid, 0)
 
 
 def main():
-    options = arguments_of(__doc__, "--only")
+    options = arguments_of(__doc__, "--only", main=["a live query and a replay give the same rows", "windows close without records",
+                                                    "applications keep running", "mistakes are named", "columns are discovered"])
     with Cluster(options.bin, controllers=1) as cluster:
         t = Tests(cluster)
         tests = [("a live query and a replay give the same rows", t.live_and_replayed),
@@ -332,7 +333,7 @@ def main():
                  ("the worker reads its configuration again", lambda: the_worker_reads_its_configuration_again(cluster)),
                  ("mistakes are named", t.mistakes),
                  ("columns are discovered", t.discovery)]
-        return run_all([(name, function) for name, function in tests if options.only in name])
+        return run_all(tests, options.only)
 
 
 if __name__ == "__main__":
