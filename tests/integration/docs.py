@@ -52,13 +52,19 @@ def links():
     return f"{count} links"
 
 
+def folders(path):
+    return {entry.name for entry in os.scandir(os.path.join(TREE, path)) if entry.is_dir() and entry.name != ".git"}
+
+
 def paths():
-    count = 0
-    for document in DOCUMENTS:
-        for path in re.findall(r"`((?:base|proto|broker|controller|client|deploy|tests|docs|scripts)/[A-Za-z0-9_./-]*)`", read(document)):
-            expect(os.path.exists(os.path.join(TREE, path)), f"{document}: {path} does not exist")
-            count += 1
-    return f"{count} paths"
+    """Paths that begin with a folder at the top of the tree exist. One that begins with a folder of lib/ or apps/ lacks its start."""
+    top = folders("") - {"build"}
+    starts = "|".join(map(re.escape, sorted(top | folders("lib") | folders("apps"))))
+    named = [(document, path) for document in DOCUMENTS for path in re.findall(rf"`((?:{starts})/[A-Za-z0-9_./-]*)`", read(document))]
+    expect(named, f"no path begins with one of {sorted(top)}")
+    stale = [f"{document}: {path}" for document, path in named if not os.path.exists(os.path.join(TREE, path))]
+    expect(not stale, f"these do not exist: {', '.join(stale)}")
+    return f"{len(named)} paths"
 
 
 def help_texts(bin_dir):

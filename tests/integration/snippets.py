@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """What README.md and docs/ tell their readers to type is typed, as it stands there, against a local cluster. Every code block of
-theirs is in TYPED, or in OTHERS, which says why it is not typed here.
+theirs is in TYPED, or in OTHERS, which says why it is not typed here. The directories that blocks name are replaced by
+temporary ones, and HOME is temporary, too. --main leaves out what needs node.
 
-usage: snippets.py --bin DIR [--only FILE]"""
+usage: snippets.py --bin DIR [--main] [--only FILE]"""
 import os
 import re
 import shutil
@@ -10,11 +11,10 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import typing
 
 import npm
-from cluster import LOCAL, TREE, Cluster, alone, arguments_of, expect, run_all
+from cluster import LOCAL, TREE, Cluster, alone, arguments_of, expect, patient, run_all, wait_until, with_modules
 from markdown import blocks
 
 DOCUMENTS = ["README.md"] + [os.path.join("docs", name) for name in sorted(os.listdir(os.path.join(TREE, "docs"))) if name.endswith(".md")]
@@ -27,11 +27,13 @@ class Typed(typing.NamedTuple):
     before: str = ""  # what the page's reader has done before
     ends: bool = True  # else it is ended with Ctrl-C once it has printed that
     run: str = ""  # of a block that is a program or a file, which is called `typed` then: how it is used
+    ready: str = ""  # a command that succeeds once the cluster is in the state that the page assumes
 
 
+DIRECTORIES = ("/tmp/lake", "/srv/lake")  # the reader may have data there
 TRADE = """echo '{"ticker": "ACME", "price": 10.5}' | weir put trades"""
-TRADES = f"weirctl stream create trades; {TRADE}; for i in $(seq 60); do {TRADE}; sleep 1; done &"
-ORDERS = "for i in $(seq 60); do echo $i | weir put orders; sleep 1; done &"
+TRADES = f"weirctl stream create trades; {TRADE}; for i in $(seq 600); do {TRADE}; sleep 1; done &"
+ORDERS = "for i in $(seq 600); do echo $i | weir put orders; sleep 1; done &"
 ANOTHER_LAKE = "weirctl delivery delete raw; weirctl delivery target delete lake; mkdir -p /srv/lake"
 # Typed at a terminal, at which somebody types q from time to time.
 TERMINAL = "set +o pipefail; while sleep 1; do printf q; done | script --quiet --return --command 'bash -e typed' /dev/null"
@@ -48,9 +50,10 @@ echo 'ACME,Acme Incorporated' >companies.csv"""
 
 TYPED = [
     Typed("README.md", 'eval "$(deploy/local/weir-local env', '"data": *"hello"'),
-    Typed("README.md", "kinesis() {", '"Data": "(aGVsbG8=|YUdWc2JHOD0=)"'),  # the CLI's version 1 takes the text as it is
+    Typed("README.md", "kinesis() {", '"Data": "(aGVsbG8=|YUdWc2JHOD0=)"',  # the CLI's version 1 takes the text as it is
+          ready="weirctl upgrade check"),
     Typed("README.md", "weirctl key create --name ann", "denied|no statement|not allowed"),
-    Typed("README.md", "mkdir /tmp/lake", before="rm -rf /tmp/lake"),
+    Typed("README.md", "mkdir /tmp/lake", before="mkdir -p $(dirname /tmp/lake)"),
     Typed("README.md", "weir sql -c", r"\b[1-9]\b", ORDERS, ends=False),
     Typed("docs/analytics.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/analytics.md", "weir sql -c", "ACME", TRADES, ends=False),
@@ -63,7 +66,7 @@ TYPED = [
     Typed("docs/delivery.md", "aws firehose", "DeliveryStreamARN"),
     Typed("docs/kinesis.md", "import boto3", "hello from Python", run="python3 typed"),
     Typed("docs/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),
-    Typed("docs/operations.md", "weirctl health", "take records", "weirctl app delete billing", run=TERMINAL),
+    Typed("docs/operations.md", "weirctl health", "take records", run=TERMINAL, ready="weirctl app delete billing; weirctl health"),
     Typed("docs/recovery.md", "weirctl controller backup --out FILE"),
     Typed("docs/security.md", "weirctl key create --name mary"),
     Typed("docs/security.md", "weirctl key create --name bea"),
@@ -101,30 +104,45 @@ class Reader:
     """Somebody in a copy of the tree, with a shell in the environment of weir-local, whose quickstart's cluster runs."""
 
     def __init__(self, cluster, home):
-        self.home, self.env = home, dict(cluster.env, PATH=os.path.dirname(LOCAL) + ":" + cluster.env["PATH"])
+        path = os.pathsep.join([os.path.dirname(LOCAL), os.path.dirname(sys.executable), cluster.env["PATH"]])
+        self.home, self.env = home, dict(cluster.env, PATH=path, HOME=home)
         for name in ("deploy", "scripts", "client"):
             os.symlink(os.path.join(TREE, name), os.path.join(self.home, name))
-        if not npm.sdk():
-            os.symlink(os.path.join(npm.FOLDER, "node_modules"), os.path.join(self.home, "node_modules"))
+
+    def confined(self, text):
+        """The text with DIRECTORIES moved into the reader's home. Fails if it names another directory of this machine."""
+        others = [path for path in re.findall(r"""(?<![\w.:/)}*])/(?:tmp|srv|var|etc|opt|usr|home|root|mnt|run|data)\b[^\s"');]*""", text)
+                  if path not in DIRECTORIES]
+        expect(not others, f"it names {others}: add that to DIRECTORIES")
+        return re.sub("|".join(DIRECTORIES), lambda found: self.home + found[0], text)
+
+    def succeeds(self, command):
+        return subprocess.run(["bash", "-c", command], cwd=self.home, env=self.env, stdin=subprocess.DEVNULL, capture_output=True,
+                              timeout=patient(90), check=False).returncode == 0
 
     def type(self, typed, block):
         """Types the block in a shell that ends at the first line that fails."""
+        names_its_endpoint(block)
+        if needs_node(typed):
+            missing = npm.sdk()
+            expect(not missing, missing)
+            os.symlink(os.path.join(npm.FOLDER, "node_modules"), os.path.join(self.home, "node_modules"))
+        if typed.ready:
+            wait_until(lambda: self.succeeds(typed.ready), 90, f"this does not succeed: {typed.ready}", every=0.3)
         with open(os.path.join(self.home, "typed"), "w", encoding="utf-8") as file:
-            file.write(block.text)
-        script = f"{{ {typed.before or ':'}\n}} >/dev/null 2>&1\nset -eo pipefail\n" + (typed.run or block.text)
+            file.write(self.confined(block.text))
+        script = self.confined(f"{{ {typed.before or ':'}\n}} >/dev/null 2>&1\nset -eo pipefail\n" + (typed.run or block.text))
         out = os.path.join(self.home, "out")
         with open(out, "wb") as file:
             process = subprocess.Popen(["bash", "-c", script], cwd=self.home, env=self.env, stdin=subprocess.DEVNULL, stdout=file, stderr=file,
                                        start_new_session=True)
         try:
-            end = time.monotonic() + 90
-            while process.poll() is None and (typed.ends or not re.search(typed.prints, self.read(out))):
-                expect(time.monotonic() < end, f"it goes on for ever, and has printed: {self.read(out)[-1500:]}")
-                time.sleep(0.1)
+            wait_until(lambda: process.poll() is not None or (not typed.ends and re.search(typed.prints, self.read(out))), 90,
+                       lambda: f"it goes on for ever, and has printed: {self.read(out)[-1500:]}")
             if not typed.ends:
                 expect(process.poll() is None, f"it has ended by itself: {self.read(out)[-1500:]}")
                 os.killpg(process.pid, signal.SIGINT)
-            code = process.wait(60)
+            code = process.wait(patient(60))
             said = self.read(out)
             expect(code == 0 or not typed.ends, f"exit code {code}: {said[-1500:]}")
             expect(re.search(typed.prints, said), f"it does not print {typed.prints}: {said[-1500:]}")
@@ -138,6 +156,16 @@ class Reader:
     def read(path):
         with open(path, encoding="utf-8", errors="replace") as file:
             return file.read()
+
+
+def needs_node(typed):
+    return "node " in typed.run
+
+
+def names_its_endpoint(block):
+    """Debian's AWS CLI ignores AWS_ENDPOINT_URL: without --endpoint-url it calls Amazon."""
+    for command in re.findall(r"(?:^|[\s(])(aws [a-z][^;|&\n]*)", block.text.replace("\\\n", " ")):
+        expect("--endpoint-url" in command, f"{block.file}:{block.line}: this has no --endpoint-url: {command[:80]}")
 
 
 def is_about(key, block):
@@ -155,25 +183,19 @@ def whole(every):
 
 
 def main():
-    options = arguments_of(__doc__, "--only")
     every = [block for document in DOCUMENTS for block in blocks(document)]
-    if not os.environ.get("WEIR_TEST_ALONE"):
-        why = npm.sdk()  # has to be downloaded before
-        if why:
-            print(f"JavaScript is not typed: {why}")
-        for key, reason in OTHERS.items():
-            print(f"not typed here: {key[0]}, {key[1]}: {reason}", flush=True)
+    cases = {f"{block.file}:{block.line}: {typed.begins}": (typed, block)
+             for typed in TYPED if (block := next((b for b in every if is_about(typed, b)), None))}
+    known = "every block of the documents is known"
+    options = arguments_of(__doc__, "--only", main=[known, *(name for name, (typed, _) in cases.items() if not needs_node(typed))])
+    with_modules(["boto3", "awscli"], ["boto3", "awscli"])
     alone()
     home = tempfile.mkdtemp(prefix="weir-reader-")
     try:
         with Cluster(options.bin, directory=os.path.join(home, "build", "quickstart")) as cluster:
             reader = Reader(cluster, home)
-            tests = [("every block of the documents is known", lambda: whole(every))]
-            for typed in TYPED:
-                block = next((b for b in every if is_about(typed, b)), None)
-                if block and options.only in block.file and ("node " not in typed.run or os.path.exists(os.path.join(home, "node_modules"))):
-                    tests.append((f"{block.file}:{block.line}: {typed.begins}", lambda t=typed, b=block: reader.type(t, b)))
-            return run_all(tests)
+            tests = [(name, lambda case=case: reader.type(*case)) for name, case in cases.items()]
+            return run_all([(known, lambda: whole(every)), *tests], options.only)
     finally:
         shutil.rmtree(home, ignore_errors=True)
 
