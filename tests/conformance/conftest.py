@@ -11,15 +11,18 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "slow: only with KDS_SLOW=1")
     config.addinivalue_line("markers", "overload: drives a shard over its limits")
     config.addinivalue_line("markers", "auth: wants signatures verified")
+    config.addinivalue_line("markers", "javascript: needs node and the AWS SDK for JavaScript")
+    config.addinivalue_line("markers", "tls: only for an https endpoint")
     if not kds.ENDPOINT:
         pytest.exit("set ENDPOINT_URL, e.g. ENDPOINT_URL=http://127.0.0.1:4567", 2)
 
 
 def pytest_collection_modifyitems(config, items):
-    if os.environ.get("KDS_SLOW") != "1":
-        for it in items:
-            if it.get_closest_marker("slow"):
-                it.add_marker(pytest.mark.skip(reason="slow: set KDS_SLOW=1"))
+    """Tests that were not asked for, or that do not apply to the endpoint, are left out: neither passed nor skipped."""
+    wanted = {"slow": os.environ.get("KDS_SLOW") == "1", "tls": kds.ENDPOINT.startswith("https")}
+    left_out = [item for item in items if not all(wanted.get(mark.name, True) for mark in item.iter_markers())]
+    config.hook.pytest_deselected(items=left_out)
+    items[:] = [item for item in items if item not in left_out]
 
 
 def pytest_runtest_setup(item):

@@ -1,6 +1,6 @@
 """Helpers of the Kinesis conformance suite: clients, raw signed requests, CBOR, readers.
 
-Everything talks to $ENDPOINT_URL and needs only Debian's python3-boto3 and python3-pytest.
+Everything talks to $ENDPOINT_URL.
 """
 import base64
 import datetime
@@ -13,6 +13,7 @@ import socket
 import ssl
 import string
 import struct
+import sys
 import time
 from urllib.parse import urlsplit
 
@@ -22,6 +23,9 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
+from cluster import patient, wait_until  # noqa: E402
 
 ENDPOINTS = os.environ.get("ENDPOINT_URL", "").split(",")  # requests go to all of them in turn
 ENDPOINT = ENDPOINTS[os.getpid() % len(ENDPOINTS)]  # of what keeps one connection
@@ -102,13 +106,14 @@ def client(retries=0, validate=True, key=KEY_ID, secret=SECRET, timeout=30, pool
 
 def poll(what, want, seconds=30, step=0.1):
     """Calls what() until want(result); returns the result, or fails after the limit."""
-    end = time.monotonic() + seconds
-    while True:
+    got = None
+
+    def is_wanted():
+        nonlocal got
         got = what()
-        if want(got):
-            return got
-        assert time.monotonic() < end, "still %r after %ss" % (got, seconds)
-        time.sleep(step)
+        return want(got)
+    wait_until(is_wanted, seconds, lambda: "still %r after %ss" % (got, seconds), step)
+    return got
 
 
 def open_shards_add_up(c):
@@ -198,7 +203,7 @@ def read(c, it, want=None, seconds=20, limit=None, step=0.05):
     Returns (records, last response). Empty pages in between are allowed, as in AWS.
     """
     out, last, idle = [], None, 0
-    end = time.monotonic() + seconds
+    end = time.monotonic() + patient(seconds)
     while it:
         last = c.get_records(ShardIterator=it, **({"Limit": limit} if limit else {}))
         out += last["Records"]
@@ -220,16 +225,15 @@ def read_shard(c, name, shard_id, want=None, **kw):
 
 def drain(c, it, seconds=20):
     """Reads a closed shard to its end; returns (records, last response)."""
-    out, last = [], None
-    end = time.monotonic() + seconds
-    while it:
-        last = c.get_records(ShardIterator=it)
-        out += last["Records"]
-        it = last.get("NextShardIterator")
-        if it:
-            assert time.monotonic() < end, "a closed shard did not end in %ss" % seconds
-            time.sleep(0.05)
-    return out, last
+    out = []
+
+    def last_page():
+        nonlocal it
+        page = c.get_records(ShardIterator=it)
+        out.extend(page["Records"])
+        it = page.get("NextShardIterator")
+        return None if it else page
+    return out, wait_until(last_page, seconds, "a closed shard did not end", 0.05)
 
 
 def fails(code, fn, **kw):

@@ -1,5 +1,4 @@
 """SplitShard, MergeShards, UpdateShardCount: the shards that result and how records are read across them."""
-import time
 
 import pytest
 
@@ -185,29 +184,25 @@ def test_split_a_closed_shard(once, halved, account):
 
 def test_split_while_updating_is_resource_in_use(kin, once, stream):
     kin.split_shard(StreamName=stream, ShardToSplit=S[0], NewStartingHashKey=str(HALF))
-    if kds.summary(once, stream)["StreamStatus"] != "UPDATING":
-        pytest.skip("this server splits at once")
     try:
         once.split_shard(StreamName=stream, ShardToSplit=S[0], NewStartingHashKey="1000")
     except once.exceptions.ResourceInUseException as e:
         assert e.response["Error"]["Message"].endswith("not ACTIVE, instead in state UPDATING")
     except once.exceptions.InvalidArgumentException:  # it may have become ACTIVE since it was asked
-        if kds.summary(once, stream)["StreamStatus"] != "ACTIVE":
-            raise
-        pytest.skip("the first split was over before the second was asked for")
+        assert kds.summary(once, stream)["StreamStatus"] == "ACTIVE"
     else:
-        pytest.fail("a stream in UPDATING was split")
-    kds.wait_active(kin, stream)
+        pytest.fail("a shard was split twice")
+    assert kds.wait_active(kin, stream)["OpenShardCount"] == 2
 
 
 def test_writes_go_on_while_updating(kin, stream):
     kin.split_shard(StreamName=stream, ShardToSplit=S[0], NewStartingHashKey=str(HALF))
     seqs = []
-    end = time.monotonic() + 30
-    while time.monotonic() < end:
+
+    def put_and_look():
         seqs.append(kin.put_record(StreamName=stream, Data=b"%d" % len(seqs), PartitionKey="k")["SequenceNumber"])
-        if kds.summary(kin, stream)["StreamStatus"] == "ACTIVE":
-            break
+        return kds.summary(kin, stream)["StreamStatus"] == "ACTIVE"
+    kds.wait_until(put_and_look, 30, "the split does not end", 0)
     kds.wait_active(kin, stream)
     assert all(int(a) < int(b) for a, b in zip(seqs, seqs[1:]))
     got = []

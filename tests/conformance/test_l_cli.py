@@ -10,14 +10,14 @@ import pytest
 import kds
 
 CLI = os.environ.get("KDS_AWS_CLI") or shutil.which("aws") or "/usr/bin/aws"
-pytestmark = pytest.mark.skipif(not os.path.exists(CLI), reason="no aws command line")
 S0 = "shardId-000000000000"
 
 
 def run(*args, ok=True):
+    assert os.path.exists(CLI), "aws is not installed: run scripts/setup --tests"
     env = dict(os.environ, AWS_PAGER="", AWS_RETRY_MODE="standard", AWS_MAX_ATTEMPTS="4")
     p = subprocess.run([CLI, "kinesis", *args, "--endpoint-url", kds.endpoint(), "--region", kds.REGION, "--output", "json"],
-                       env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+                       env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=kds.patient(60))
     if ok:
         assert p.returncode == 0, p.stderr
         return json.loads(p.stdout) if p.stdout.strip() else {}
