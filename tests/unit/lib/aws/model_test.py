@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 """Holds api.def and errors.def against botocore's model of Kinesis: every operation, shape, member, constraint and rate.
 
-usage: tests/unit/lib/aws/model_test.py [service-2.json.gz]
+usage: tests/unit/lib/aws/model_test.py [--newest | service-2.json.gz]
 
-Without an argument it takes the installed botocore, or the newest from a package index into build/ where that one is older
-than api.def; it exits with 77 (skipped) when there is neither. An operation that is new in the model is a difference: serve
-it, or name it in api.def as NOT_SERVED."""
+Without an argument it takes the pinned botocore of build/venv, whichever Python runs it. --newest downloads today's botocore. An
+operation that is new in the model is a difference: serve it, or name it in api.def as NOT_SERVED."""
 import glob
 import gzip
 import json
@@ -13,6 +12,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import zipfile
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../..")
@@ -24,30 +24,24 @@ from kinesis_api import read_absent, read_api, statements  # noqa: E402
 LOOSER = {("SubscribeToShardEvent", "ContinuationSequenceNumber"),  # absent at the end of a shard
           ("StopStreamEncryptionInput", "KeyId")}  # empty: Terraform
 OURS = {"Nothing", "KeyIdOrNone"}
+VENV = os.path.join(ROOT, "build", "venv")
 MODEL = "botocore/data/kinesis/2013-12-02/service-2.json.gz"
 
 
-def installed():
-    try:
-        import botocore
-    except ImportError:
-        return None
-    path = os.path.join(os.path.dirname(os.path.dirname(botocore.__file__)), MODEL)
-    return read(path) if os.path.exists(path) else None
+def pinned():
+    found = glob.glob(os.path.join(VENV, "lib", "python*", "site-packages", MODEL))
+    if not found:
+        sys.exit("botocore is not installed in build/venv: run scripts/setup --tests")
+    return read(found[0])
 
 
 def newest():
-    """From the package index, once for each build folder."""
-    folder = os.path.join(ROOT, "build", "botocore")
-    if not glob.glob(os.path.join(folder, "*.whl")):
-        command = [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--dest", folder, "botocore"]
-        try:
-            subprocess.run(command, check=True, capture_output=True, timeout=120)
-        except (OSError, subprocess.SubprocessError) as problem:
-            print(f"the installed botocore is older than api.def, and there is no other: {problem}")
-            sys.exit(77)
-    with zipfile.ZipFile(glob.glob(os.path.join(folder, "*.whl"))[0]) as wheel:
-        return json.loads(gzip.decompress(wheel.read(MODEL)))
+    with tempfile.TemporaryDirectory() as folder:
+        python = os.path.join(VENV, "bin", "python")  # Debian's own has no pip
+        subprocess.run([python if os.path.exists(python) else sys.executable, "-m", "pip", "download", "--quiet", "--no-deps",
+                        "--dest", folder, "botocore"], check=True, timeout=600)
+        with zipfile.ZipFile(glob.glob(os.path.join(folder, "*.whl"))[0]) as wheel:
+            return json.loads(gzip.decompress(wheel.read(MODEL)))
 
 
 def read(path):
@@ -56,11 +50,9 @@ def read(path):
 
 
 def read_model():
-    if len(sys.argv) > 1:
-        return read(sys.argv[1])
-    model = installed()
-    known = set(read_api()[1]) | set(read_absent())
-    return model if model and known <= set(model["operations"]) else newest()
+    if len(sys.argv) == 1:
+        return pinned()
+    return newest() if sys.argv[1] == "--newest" else read(sys.argv[1])
 
 
 def plain(value):
