@@ -57,7 +57,7 @@ static uint64_t wall_ms(const struct signing *s)
 
 static void ask(struct signing *s, struct session *session)
 {
-    char *more[SIGNING_SERVICES];
+    char *names[SIGNING_SERVICES];
     char dates[KEYS_DAYS][SIGV4_DATE_BYTES], *date[KEYS_DAYS];
     keys_dates(wall_ms(s), dates);
     for (size_t d = 0; d < KEYS_DAYS; d++) {
@@ -67,11 +67,14 @@ static void ask(struct signing *s, struct session *session)
     message.dates = date;
     message.n_dates = KEYS_DAYS;
     message.region = route_settings(s->route)->region;
-    message.service = (char *)(uintptr_t)signing_services[SIGNING_KINESIS];
-    for (int i = SIGNING_KINESIS + 1; i < SIGNING_SERVICES; i++) {
-        more[message.n_more_services++] = (char *)(uintptr_t)signing_services[i];
+    for (size_t i = 0; i < SIGNING_SERVICES; i++) {
+        names[i] = (char *)(uintptr_t)signing_services[i];
     }
-    message.more_services = more;
+    message.service = names[SIGNING_KINESIS];
+    message.more_services = names + 1;
+    message.n_more_services = SIGNING_FIRST_SERVICES - 1;
+    message.later_services = names + SIGNING_FIRST_SERVICES;
+    message.n_later_services = SIGNING_SERVICES - SIGNING_FIRST_SERVICES;
     if (session_call(session, RPC_SIGNING_KEYS, (struct session_payload){.body = &message.base},
                      SIGNING_TIMEOUT_MS, &s->request, done) == STATUS_OK) {
         s->asking = true;

@@ -56,7 +56,7 @@ enum sigv4_key keys_signing_key(const struct keys *keys, enum signing_service se
 
 /* The same for temporary credentials. Whoever has those of a key (base/credentials.h) is their owner
  * until they expire, or the owner's key is disabled. Those of a role (lib/aws/role_token.h) are called
- * "ROLE/SESSION". */
+ * "ROLE/SESSION", and are OUTDATED for a service that the controller lacked which issued them. */
 struct session_scope {
     enum signing_service service;
     const char *access_key, *date, *region;

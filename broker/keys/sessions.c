@@ -5,6 +5,7 @@
 
 #include <openssl/crypto.h>
 
+#include "base/check.h"
 #include "base/sha256.h"
 #include "lib/aws/role_token.h"
 #include "proto/schema/rights.pb-c.h"
@@ -16,7 +17,9 @@ struct seen {
     uint8_t digest[DIGEST_BYTES];
     uint64_t expires_ms; /* 0: none is here */
     char access_key[ACCESS_KEY_ID_BYTES], principal[SIGV4_PRINCIPAL_BYTES];
-    struct role_keys keys;
+    char date[ROLE_TOKEN_DAYS][SIGNING_DATE_BYTES];
+    struct role_service_keys keys[SIGNING_SERVICES];
+    bool has_keys[SIGNING_SERVICES]; /* false: the controller that issued it lacked the service */
 };
 
 struct sessions {
@@ -78,6 +81,42 @@ static const struct session_key *find_key(const struct sessions *sessions, uint3
     return NULL;
 }
 
+static enum status open_first_keys(const struct session_key *key, const Weir__RoleSession *session,
+                                   struct seen *out)
+{
+    struct role_keys keys;
+    enum status status =
+        role_keys_open(key->opening, session->access_key,
+                       bytes_of(session->signing_keys.data, session->signing_keys.len), &keys);
+    for (size_t d = 0; d < ROLE_TOKEN_DAYS && status == STATUS_OK; d++) {
+        memcpy(out->date[d], keys.day[d].date, SIGNING_DATE_BYTES);
+        for (size_t s = 0; s < SIGNING_FIRST_SERVICES; s++) {
+            memcpy(out->keys[s].key[d], keys.day[d].key[s], SIGNING_KEY_BYTES);
+            out->has_keys[s] = true;
+        }
+    }
+    OPENSSL_cleanse(&keys, sizeof(keys));
+    return status;
+}
+
+/* Ignores the keys of services that only a newer release has. */
+static enum status open_later_keys(const struct session_key *key, const Weir__RoleSession *session,
+                                   struct seen *out)
+{
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < session->n_service_keys && status == STATUS_OK; i++) {
+        const Weir__RoleSession__ServiceKeys *from = session->service_keys[i];
+        enum signing_service service = signing_service_of(from->service);
+        if (service < SIGNING_SERVICES) {
+            status = role_service_keys_open(key->opening, session->access_key, from->service,
+                                            bytes_of(from->sealed.data, from->sealed.len),
+                                            &out->keys[service]);
+            out->has_keys[service] = status == STATUS_OK;
+        }
+    }
+    return status;
+}
+
 /* FOUND: `out` is filled but for its digest. */
 static enum sigv4_key check(const struct sessions *sessions, struct bytes message,
                             const Weir__RoleSession *session, struct seen *out)
@@ -85,9 +124,8 @@ static enum sigv4_key check(const struct sessions *sessions, struct bytes messag
     const struct session_key *key = find_key(sessions, session->key);
     enum status status = key == NULL ? STATUS_DENIED : role_token_verify(message, key->verifying);
     if (status == STATUS_OK && strlen(session->access_key) < sizeof(out->access_key)) {
-        status = role_keys_open(key->opening, session->access_key,
-                                bytes_of(session->signing_keys.data, session->signing_keys.len),
-                                &out->keys);
+        status = open_first_keys(key, session, out);
+        status = status == STATUS_OK ? open_later_keys(key, session, out) : status;
         out->expires_ms = session->expires_ms;
         (void)snprintf(out->access_key, sizeof(out->access_key), "%s", session->access_key);
         (void)snprintf(out->principal, sizeof(out->principal), "%.64s/%.64s", session->role,
@@ -115,12 +153,16 @@ static enum sigv4_key learn(const struct sessions *sessions, struct bytes token,
 
 /* ---- looking up ---- */
 
-static enum sigv4_key key_of_day(const struct role_keys *keys, const struct session_scope *scope,
+static enum sigv4_key key_of_day(const struct seen *seen, const struct session_scope *scope,
                                  uint8_t out[SIGV4_KEY_BYTES])
 {
+    CHECK(scope->service < SIGNING_SERVICES);
+    if (!seen->has_keys[scope->service]) {
+        return SIGV4_KEY_OUTDATED;
+    }
     for (size_t i = 0; i < ROLE_TOKEN_DAYS; i++) {
-        if (strcmp(keys->day[i].date, scope->date) == 0) {
-            memcpy(out, keys->day[i].key[scope->service], SIGV4_KEY_BYTES);
+        if (strcmp(seen->date[i], scope->date) == 0) {
+            memcpy(out, seen->keys[scope->service].key[i], SIGV4_KEY_BYTES);
             return SIGV4_KEY_FOUND;
         }
     }
@@ -138,6 +180,7 @@ enum sigv4_key sessions_key(struct sessions *sessions, const struct session_scop
         struct seen fresh = {0};
         enum sigv4_key found = learn(sessions, scope->token, &fresh);
         if (found != SIGV4_KEY_FOUND) {
+            OPENSSL_cleanse(&fresh, sizeof(fresh));
             return found;
         }
         memcpy(fresh.digest, digest, DIGEST_BYTES);
@@ -151,5 +194,5 @@ enum sigv4_key sessions_key(struct sessions *sessions, const struct session_scop
         return SIGV4_KEY_EXPIRED;
     }
     memcpy(out_principal, seen->principal, SIGV4_PRINCIPAL_BYTES);
-    return key_of_day(&seen->keys, scope, out_key);
+    return key_of_day(seen, scope, out_key);
 }

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/credentials.h"
+#include "base/limits.h"
 #include "base/trace.h"
 #include "controller/gateway/keys.h"
 #include "controller/gateway/roles.h"
@@ -177,10 +178,19 @@ void handle_key_control(struct controller *c, struct session_call *call, Weir__K
 
 /* ---- brokers ---- */
 
+/* Upper bounds for the packed reply: of one access key and day, and of one access key. */
+enum {
+    PACKED_DAY_MAX = 16 + SIGNING_SERVICES * (SIGNING_KEY_BYTES + 6) + SIGNING_NAMES_BYTES,
+    PACKED_KEY_MAX = 8 + DB_KEY_ID_BYTES + DB_KEY_NAME_BYTES + SIGNING_DATES_MAX * PACKED_DAY_MAX,
+};
+_Static_assert((COMMAND_ACCESS_KEYS_MAX + 1) * PACKED_KEY_MAX <= FRAME_BODY_MAX,
+               "with so many services the signing keys do not fit into one reply");
+
 /* One answer under construction. */
 struct signing {
     struct controller *c;
     const Weir__GetSigningKeys *in;
+    bool wanted[SIGNING_SERVICES]; /* besides in->service */
     Weir__SigningKeys reply;
     struct listing listing;
     struct signing_key {
@@ -237,11 +247,6 @@ static const char *what_is_wrong(const struct controller *c, const Weir__GetSign
     if (strcmp(in->service, "kinesis") != 0) {
         return "the service is none of ours";
     }
-    for (size_t i = 0; i < in->n_more_services; i++) {
-        if (i == SIGNING_SERVICES || signing_service_of(in->more_services[i]) == SIGNING_SERVICES) {
-            return "one of the services is none of ours";
-        }
-    }
     if (in->n_dates < 1 || in->n_dates > SIGNING_DATES_MAX) {
         return "one to four dates are given at a time";
     }
@@ -274,22 +279,35 @@ enum sigv4_key keys_signing_key(const struct controller *c, const char *id, cons
     return status == STATUS_OK ? SIGV4_KEY_FOUND : SIGV4_KEY_UNAVAILABLE;
 }
 
+/* A name that is not in our list gets no key: the broker is newer, and asks again later. */
+static void want_services(struct signing *s, char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        enum signing_service service = signing_service_of(names[i]);
+        if (service < SIGNING_SERVICES) {
+            s->wanted[service] = true;
+        }
+    }
+}
+
 static enum status add_others(struct signing *s, struct signing_key *to, size_t day,
                               struct bytes secret)
 {
     enum status status = STATUS_OK;
-    for (size_t i = 0; i < s->in->n_more_services && status == STATUS_OK; i++) {
+    to->day[day].others = to->others[day];
+    for (size_t i = 0; i < SIGNING_SERVICES && status == STATUS_OK; i++) {
+        if (!s->wanted[i]) {
+            continue;
+        }
         Weir__SigningKeys__Other *other = &to->other[day][i];
         weir__signing_keys__other__init(other);
-        other->service = s->in->more_services[i];
+        other->service = (char *)(uintptr_t)signing_services[i];
         other->key.data = to->other_bytes[day][i];
         other->key.len = SECRET_KEY_BYTES;
-        to->others[day][i] = other;
+        to->others[day][to->day[day].n_others++] = other;
         status = signing_key_derive(secret, s->in->dates[day], s->in->region, other->service,
                                     to->other_bytes[day][i]);
     }
-    to->day[day].others = to->others[day];
-    to->day[day].n_others = s->in->n_more_services;
     return status;
 }
 
@@ -382,6 +400,8 @@ void handle_signing_keys(struct controller *c, struct session_call *call, Weir__
     if (has_cluster_key(c, call)) {
         AUTO(signing_release) struct signing signing = {.c = c, .in = in};
         weir__signing_keys__init(&signing.reply);
+        want_services(&signing, in->more_services, in->n_more_services);
+        want_services(&signing, in->later_services, in->n_later_services);
         const char *wrong = what_is_wrong(c, in);
         enum status status = wrong != NULL ? STATUS_INVALID : derive_all(&signing);
         if (status == STATUS_OK) {

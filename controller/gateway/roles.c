@@ -8,9 +8,16 @@
 #include "lib/aws/role_token.h"
 
 enum {
-    MESSAGE_MAX = 3 * 1024,     /* clients send it with each request */
+    /* Clients send it with each request. The keys of later services come on top, so that a session
+     * policy which fits once fits in every release. */
+    MESSAGE_MAX = 3 * 1024,
+    SERVICE_KEYS_MAX = (SIGNING_SERVICES - SIGNING_FIRST_SERVICES) *
+                           (ROLE_SERVICE_KEYS_SEALED_BYTES + 7 /* tags and lengths */) +
+                       SIGNING_NAMES_BYTES,
     AROUND_MS = 15 * 60 * 1000, /* how far clients' clocks may be off */
 };
+_Static_assert(MESSAGE_MAX + SERVICE_KEYS_MAX <= ROLE_TOKEN_MESSAGE_MAX,
+               "with so many services a session token is too long for released brokers");
 
 #define SIGNING "signing sessions of roles"
 #define OPENING "keys for sessions of roles"
@@ -130,32 +137,90 @@ enum sigv4_key role_signing_key(const struct controller *c, const char *access_k
 /* ---- making ---- */
 
 /* What brokers need of the secret: the keys of its days, for their services. */
-static enum status seal_keys(const struct controller *c, const Weir__RoleSession *session,
-                             const char *secret, uint8_t out[ROLE_KEYS_SEALED_BYTES])
+struct sealed_keys {
+    uint8_t first[ROLE_KEYS_SEALED_BYTES];
+    struct later_keys {
+        Weir__RoleSession__ServiceKeys message;
+        uint8_t sealed[ROLE_SERVICE_KEYS_SEALED_BYTES];
+    } later[SIGNING_SERVICES];
+    Weir__RoleSession__ServiceKeys *list[SIGNING_SERVICES];
+};
+
+/* What the keys of one session are derived from, and sealed with. */
+struct sealer {
+    const char *access_key, *secret, *region;
+    char date[ROLE_TOKEN_DAYS][SIGNING_DATE_BYTES];
+    uint8_t opening[SECRET_KEY_BYTES];
+};
+
+static enum status seal_first_keys(const struct sealer *sealer, uint8_t out[ROLE_KEYS_SEALED_BYTES])
 {
     struct role_keys keys = {0};
-    uint8_t opening[SECRET_KEY_BYTES], nonce[12];
-    uint32_t id;
-    const uint64_t ends_ms[ROLE_TOKEN_DAYS] = {session->issued_ms - AROUND_MS,
-                                               session->expires_ms + AROUND_MS};
+    uint8_t nonce[12];
     enum status status = secret_random(nonce, sizeof(nonce));
     for (size_t d = 0; d < ROLE_TOKEN_DAYS; d++) {
-        sigv4_date(ends_ms[d], keys.day[d].date);
-        for (size_t s = 0; s < SIGNING_SERVICES && status == STATUS_OK; s++) {
-            status = signing_key_derive(bytes_of_string(secret), keys.day[d].date,
-                                        watch_settings(c->watch)->region, signing_services[s],
-                                        keys.day[d].key[s]);
+        memcpy(keys.day[d].date, sealer->date[d], SIGNING_DATE_BYTES);
+        for (size_t s = 0; s < SIGNING_FIRST_SERVICES && status == STATUS_OK; s++) {
+            status = signing_key_derive(bytes_of_string(sealer->secret), sealer->date[d],
+                                        sealer->region, signing_services[s], keys.day[d].key[s]);
         }
     }
     if (status == STATUS_OK) {
-        status = secret_derive(c->options.secrets, 0, OPENING, &id, opening);
-    }
-    if (status == STATUS_OK) {
-        status = role_keys_seal(opening, session->access_key, nonce, &keys, out);
+        status = role_keys_seal(sealer->opening, sealer->access_key, nonce, &keys, out);
     }
     secret_wipe(&keys, sizeof(keys));
-    secret_wipe(opening, sizeof(opening));
     return status;
+}
+
+static enum status seal_later_keys(const struct sealer *sealer, const char *service,
+                                   struct later_keys *out)
+{
+    struct role_service_keys keys = {0};
+    uint8_t nonce[12];
+    enum status status = secret_random(nonce, sizeof(nonce));
+    for (size_t d = 0; d < ROLE_TOKEN_DAYS && status == STATUS_OK; d++) {
+        status = signing_key_derive(bytes_of_string(sealer->secret), sealer->date[d],
+                                    sealer->region, service, keys.key[d]);
+    }
+    if (status == STATUS_OK) {
+        status = role_service_keys_seal(sealer->opening, sealer->access_key, service, nonce, &keys,
+                                        out->sealed);
+    }
+    secret_wipe(&keys, sizeof(keys));
+    weir__role_session__service_keys__init(&out->message);
+    out->message.service = (char *)(uintptr_t)service;
+    out->message.sealed = (ProtobufCBinaryData){.data = out->sealed, .len = sizeof(out->sealed)};
+    return status;
+}
+
+/* Fills `out`, and points the session's fields of keys to it. */
+static enum status seal_keys(const struct controller *c, Weir__RoleSession *session,
+                             const char *secret, struct sealed_keys *out)
+{
+    struct sealer sealer = {.access_key = session->access_key,
+                            .secret = secret,
+                            .region = watch_settings(c->watch)->region};
+    uint32_t id;
+    sigv4_date(session->issued_ms - AROUND_MS, sealer.date[0]);
+    sigv4_date(session->expires_ms + AROUND_MS, sealer.date[1]);
+    enum status status = secret_derive(c->options.secrets, 0, OPENING, &id, sealer.opening);
+    status = status == STATUS_OK ? seal_first_keys(&sealer, out->first) : status;
+    session->signing_keys = (ProtobufCBinaryData){.data = out->first, .len = sizeof(out->first)};
+    session->service_keys = out->list;
+    for (size_t s = SIGNING_FIRST_SERVICES; s < SIGNING_SERVICES && status == STATUS_OK; s++) {
+        status = seal_later_keys(&sealer, signing_services[s], &out->later[s]);
+        out->list[session->n_service_keys++] = &out->later[s].message;
+    }
+    secret_wipe(&sealer, sizeof(sealer));
+    return status;
+}
+
+/* The bytes that count towards MESSAGE_MAX. */
+static size_t counted_size(const Weir__RoleSession *session)
+{
+    Weir__RoleSession counted = *session;
+    counted.n_service_keys = 0;
+    return weir__role_session__get_packed_size(&counted);
 }
 
 /* *out_text: the session token. */
@@ -165,7 +230,7 @@ static enum status make_token(struct aws_request *r, Weir__RoleSession *session,
     uint8_t noise[TEMPORARY_NOISE_BYTES], seed[SECRET_KEY_BYTES];
     char unused[SESSION_TOKEN_BYTES];
     struct session_token named = {.owner = "-", .date = "-"};
-    uint8_t *sealed = arena_take(&r->arena, ROLE_KEYS_SEALED_BYTES);
+    struct sealed_keys *sealed = arena_take(&r->arena, sizeof(*sealed));
     enum status status = secret_random(noise, sizeof(noise));
     if (sealed == NULL || status != STATUS_OK) {
         return STATUS_NO_MEMORY;
@@ -178,11 +243,13 @@ static enum status make_token(struct aws_request *r, Weir__RoleSession *session,
                  : secret_derive(r->c->options.secrets, 0, SIGNING, &session->key, seed);
     status = status == STATUS_OK ? make_secret(r->c, 0, session->access_key, secret) : status;
     status = status == STATUS_OK ? seal_keys(r->c, session, secret, sealed) : status;
-    session->signing_keys = (ProtobufCBinaryData){.data = sealed, .len = ROLE_KEYS_SEALED_BYTES};
+    if (status == STATUS_OK && counted_size(session) > MESSAGE_MAX) {
+        status = STATUS_LIMIT;
+    }
     if (status == STATUS_OK) {
         size_t size = weir__role_session__get_packed_size(session);
         uint8_t *packed = arena_take(&r->arena, size);
-        status = size > MESSAGE_MAX ? STATUS_LIMIT : packed == NULL ? STATUS_NO_MEMORY : STATUS_OK;
+        status = packed == NULL ? STATUS_NO_MEMORY : STATUS_OK;
         if (status == STATUS_OK) {
             (void)weir__role_session__pack(session, packed);
             status = role_token_sign(bytes_of(packed, size), seed, &r->arena, out_text);
@@ -211,8 +278,7 @@ static void answer_session(struct aws_request *r, const Weir__RoleSession *sessi
                 (const char *)arena_format(&r->arena, "%s:%s", role_id, session->name).data);
     answer_text(&answer, "Arn", arn);
     answer_end(&answer);
-    answer_number(&answer, "PackedPolicySize",
-                  100 * weir__role_session__get_packed_size(session) / MESSAGE_MAX);
+    answer_number(&answer, "PackedPolicySize", 100 * counted_size(session) / MESSAGE_MAX);
     if (session->source[0] != '\0') {
         answer_text(&answer, "SourceIdentity", session->source);
     }

@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
+#include "base/check.h"
 #include "base/text.h"
 
 enum { PREFIX_BYTES = 2, SIGNATURE_BYTES = 64, NONCE_BYTES = 12, TAG_BYTES = 16 };
@@ -91,8 +92,20 @@ enum status role_token_verify(struct bytes message, const uint8_t public_key[])
 
 /* ---- the keys within: AES-256-GCM ---- */
 
-enum status role_keys_seal(const uint8_t key[], const char *access_key, const uint8_t nonce[12],
-                           const struct role_keys *keys, uint8_t out[ROLE_KEYS_SEALED_BYTES])
+/* The associated data: the access key, and unless `service` is NULL a zero byte and that name. */
+static bool bind_to(EVP_CIPHER_CTX *context, const char *access_key, const char *service)
+{
+    int size = 0;
+    size_t key_size = strlen(access_key) + (service == NULL ? 0 : 1);
+    return EVP_CipherUpdate(context, NULL, &size, (const uint8_t *)access_key, (int)key_size) ==
+               1 &&
+           (service == NULL || EVP_CipherUpdate(context, NULL, &size, (const uint8_t *)service,
+                                                (int)strlen(service)) == 1);
+}
+
+/* Writes nonce, ciphertext and tag. */
+static enum status seal(const uint8_t key[], const char *access_key, const char *service,
+                        const uint8_t nonce[NONCE_BYTES], struct bytes plain, uint8_t *out)
 {
     uint8_t *text = out + NONCE_BYTES;
     int size = 0, last = 0;
@@ -100,35 +113,60 @@ enum status role_keys_seal(const uint8_t key[], const char *access_key, const ui
     memcpy(out, nonce, NONCE_BYTES);
     bool is_done =
         context != NULL && EVP_EncryptInit_ex(context, EVP_aes_256_gcm(), NULL, key, nonce) == 1 &&
-        EVP_EncryptUpdate(context, NULL, &size, (const uint8_t *)access_key,
-                          (int)strlen(access_key)) == 1 &&
-        EVP_EncryptUpdate(context, text, &size, (const uint8_t *)keys, sizeof(*keys)) == 1 &&
+        bind_to(context, access_key, service) &&
+        EVP_EncryptUpdate(context, text, &size, plain.data, (int)plain.size) == 1 &&
         EVP_EncryptFinal_ex(context, text + size, &last) == 1 &&
-        EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, text + sizeof(*keys)) == 1;
+        EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, text + plain.size) == 1;
     EVP_CIPHER_CTX_free(context);
     return is_done ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
-enum status role_keys_open(const uint8_t key[], const char *access_key, struct bytes sealed,
-                           struct role_keys *out)
+static enum status unseal(const uint8_t key[], const char *access_key, const char *service,
+                          struct bytes sealed, uint8_t *out, size_t out_size)
 {
     int size = 0, last = 0;
-    if (sealed.size != ROLE_KEYS_SEALED_BYTES) {
+    if (sealed.size != out_size + ROLE_TOKEN_SEAL_BYTES) {
         return STATUS_CORRUPT;
     }
     const uint8_t *text = sealed.data + NONCE_BYTES;
     EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
     bool is_done = context != NULL &&
                    EVP_DecryptInit_ex(context, EVP_aes_256_gcm(), NULL, key, sealed.data) == 1 &&
-                   EVP_DecryptUpdate(context, NULL, &size, (const uint8_t *)access_key,
-                                     (int)strlen(access_key)) == 1 &&
-                   EVP_DecryptUpdate(context, (uint8_t *)out, &size, text, sizeof(*out)) == 1 &&
+                   bind_to(context, access_key, service) &&
+                   EVP_DecryptUpdate(context, out, &size, text, (int)out_size) == 1 &&
                    EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, TAG_BYTES,
-                                       (void *)(uintptr_t)(text + sizeof(*out))) == 1 &&
-                   EVP_DecryptFinal_ex(context, (uint8_t *)out + size, &last) == 1;
+                                       (void *)(uintptr_t)(text + out_size)) == 1 &&
+                   EVP_DecryptFinal_ex(context, out + size, &last) == 1;
     EVP_CIPHER_CTX_free(context);
     if (!is_done) {
-        OPENSSL_cleanse(out, sizeof(*out));
+        OPENSSL_cleanse(out, out_size);
     }
     return is_done ? STATUS_OK : STATUS_CORRUPT;
+}
+
+enum status role_keys_seal(const uint8_t key[], const char *access_key, const uint8_t nonce[12],
+                           const struct role_keys *keys, uint8_t out[ROLE_KEYS_SEALED_BYTES])
+{
+    return seal(key, access_key, NULL, nonce, bytes_of(keys, sizeof(*keys)), out);
+}
+
+enum status role_keys_open(const uint8_t key[], const char *access_key, struct bytes sealed,
+                           struct role_keys *out)
+{
+    return unseal(key, access_key, NULL, sealed, (uint8_t *)out, sizeof(*out));
+}
+
+enum status role_service_keys_seal(const uint8_t key[], const char *access_key, const char *service,
+                                   const uint8_t nonce[12], const struct role_service_keys *keys,
+                                   uint8_t out[ROLE_SERVICE_KEYS_SEALED_BYTES])
+{
+    CHECK(service != NULL);
+    return seal(key, access_key, service, nonce, bytes_of(keys, sizeof(*keys)), out);
+}
+
+enum status role_service_keys_open(const uint8_t key[], const char *access_key, const char *service,
+                                   struct bytes sealed, struct role_service_keys *out)
+{
+    CHECK(service != NULL);
+    return unseal(key, access_key, service, sealed, (uint8_t *)out, sizeof(*out));
 }

@@ -11,6 +11,21 @@ enum signing_service {
     SIGNING_SERVICES,
 };
 
+/* Release 557dabd has the first four services and no other. Its session tokens store their keys by
+ * position, and its controllers reject a request for the keys of any other. */
+enum { SIGNING_FIRST_SERVICES = 4 };
+_Static_assert(SIGNING_KINESIS == 0 && SIGNING_DYNAMODB == 1 && SIGNING_CLOUDWATCH == 2 &&
+                   SIGNING_FIREHOSE == 3,
+               "add new services at the end of lib/aws/services.def");
+
+/* The length of all names together, for the size limits of messages that carry them. */
+struct signing_names {
+#define SERVICE(id, folder, name) char of_##id[sizeof(name) - 1];
+#include "lib/aws/services.def"
+#undef SERVICE
+};
+enum { SIGNING_NAMES_BYTES = sizeof(struct signing_names) };
+
 /* The names in the credential scope of signatures. */
 extern const char *const signing_services[SIGNING_SERVICES];
 

@@ -352,6 +352,12 @@ static enum status no_key(enum sigv4_key found, struct arena *arena, struct api_
         return api_error_set(error, arena, EXCEPTION_EXPIRED_TOKEN,
                              "The security token included in the request is expired");
     }
+    if (found == SIGV4_KEY_OUTDATED) { /* the code on which clients fetch new credentials */
+        return api_error_set(error, arena, EXCEPTION_EXPIRED_TOKEN,
+                             "The security token included in the request was issued before the "
+                             "cluster had this service. Assume the role again after all "
+                             "controllers are upgraded.");
+    }
     return api_error_set(error, arena, EXCEPTION_UNRECOGNIZED_CLIENT,
                          "The security token included in the request is invalid.");
 }

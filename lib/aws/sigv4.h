@@ -44,6 +44,7 @@ enum sigv4_key {
     SIGV4_KEY_UNKNOWN,     /* also: disabled, deleted, a token that is not of this key */
     SIGV4_KEY_EXPIRED,     /* the session's life is over */
     SIGV4_KEY_UNAVAILABLE, /* cannot be told now: 503 */
+    SIGV4_KEY_OUTDATED,    /* the session was issued by a release without this service */
 };
 
 struct sigv4_rules {

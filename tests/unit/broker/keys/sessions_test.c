@@ -14,6 +14,7 @@ struct world {
     struct arena arena;
     struct sessions *sessions;
     struct bytes token;
+    Weir__RoleSession__ServiceKeys *later; /* for the next token; NULL: none */
 };
 
 static void know(struct world *w, uint32_t id)
@@ -45,6 +46,8 @@ static struct bytes make_token(struct world *w, const uint8_t *by)
     session.expires_ms = END_MS;
     session.key = 5;
     session.signing_keys = (ProtobufCBinaryData){sizeof(sealed), sealed};
+    session.service_keys = &w->later;
+    session.n_service_keys = w->later == NULL ? 0 : 1;
     uint8_t packed[1024];
     size_t size = weir__role_session__pack(&session, packed);
     assert_int_equal(role_token_sign(bytes_of(packed, size), by, &w->arena, &text), STATUS_OK);
@@ -124,4 +127,16 @@ IN(a_session_ends_with_the_key_that_signed_it)
     assert_int_equal(look(w, w->token, "WEITA", "19700112", NOW_MS), SIGV4_KEY_FOUND);
     know(w, 6);
     assert_int_equal(look(w, w->token, "WEITA", "19700112", NOW_MS), SIGV4_KEY_UNKNOWN);
+}
+
+IN(keys_of_a_service_that_only_a_newer_release_has_are_ignored)
+{
+    struct world *w = *state;
+    char service[] = "of-a-newer-release";
+    uint8_t sealed[200] = {1};
+    Weir__RoleSession__ServiceKeys later = WEIR__ROLE_SESSION__SERVICE_KEYS__INIT;
+    later.service = service;
+    later.sealed = (ProtobufCBinaryData){sizeof(sealed), sealed};
+    w->later = &later;
+    assert_int_equal(look(w, make_token(w, seed), "WEITA", "19700113", NOW_MS), SIGV4_KEY_FOUND);
 }

@@ -383,6 +383,8 @@ TEST_IN(NULL, teardown, keys_are_told_apart_only_by_the_lookup)
     f->answer = SIGV4_KEY_EXPIRED;
     expect_refused(f, EXCEPTION_EXPIRED_TOKEN,
                    "The security token included in the request is expired");
+    f->answer = SIGV4_KEY_OUTDATED;
+    expect_refused(f, EXCEPTION_EXPIRED_TOKEN, "issued before the cluster had this service");
     f->answer = SIGV4_KEY_UNAVAILABLE;
     assert_int_equal(verify(f), STATUS_UNAVAILABLE);
     assert_int_equal(f->error.exception, EXCEPTION_SERVICE_UNAVAILABLE);
