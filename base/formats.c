@@ -17,7 +17,7 @@ enum status format_refuse(struct error *error, const char *what, uint64_t found,
         return error_set(error, STATUS_UNSUPPORTED,
                          "%s has format %" PRIu64
                          ", this version reads %u to %u: it was written by "
-                         "a Weir that is too old. Upgrade by one release at a time",
+                         "a Weir that is too old, a build from before the first release",
                          what, found, oldest, version);
     }
     return error_set(error, STATUS_UNSUPPORTED,

@@ -2,14 +2,22 @@
  * what processes say to each other, and what lies on disks. This is the one place where a version
  * is raised.
  *
- * Raise it when a program of the release before would misread what is written now. A new optional
- * field, or a new table that the older one does not need, is no reason; a field that changes its
- * meaning is. A version that is raised has to be read in both forms for one release (`oldest`), so
- * that processes can be upgraded one after another and disks stay where they are. Whoever meets a
- * newer version than its own refuses it with format_refuse() and changes nothing.
+ * Raise it when a program of a release would misread what is written now. A new optional field, or
+ * a new table that the older one does not need, is no reason; a field that changes its meaning is.
+ * A released version never changes: a change after a release takes a new version, and names its
+ * first commit below. Whoever meets a newer version than its own refuses it with format_refuse()
+ * and changes nothing.
  *
- * The first commit that writes a version which ecd3ef3 does not know: command 3, state 6 and
- * directory 2, 9b7c3c4.
+ * Every released format stays readable in every later release, so `oldest` is never raised above a
+ * released version (tests/unit/base/formats_test.c, tests/compat).
+ *
+ *   release   versions                         first commit
+ *   ecd3ef3   command 2, state 5, journal 2,
+ *             and 1 of all others
+ *   557dabd   command 3, state 6, directory 2  9b7c3c4
+ *
+ * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
+ * and are not in the list: they only gain fields, which older brokers ignore.
  *
  * docs/upgrades.md explains them, `weirctl upgrade check` shows those of each process. */
 #pragma once
@@ -68,6 +76,6 @@ extern const struct format formats[];
 extern const size_t format_count;
 
 /* UNSUPPORTED, with the sentence for an operator who started an older program than what is there
- * was written by (or one so new that it does not read it any more): "WHAT has format 5, ...". */
+ * was written by (or met data from before the first release): "WHAT has format 5, ...". */
 NODISCARD enum status format_refuse(struct error *error, const char *what, uint64_t found,
                                     uint32_t version, uint32_t oldest);

@@ -1,0 +1,36 @@
+#include "base/formats.h"
+
+#include "tests/support/test.h"
+
+/* Every version that a release has written. Add rows for a new release; never remove one. */
+static const struct released {
+    const char *release, *format;
+    uint32_t version;
+} released[] = {
+    {"ecd3ef3", "protocol", 1},  {"ecd3ef3", "frame", 1},     {"ecd3ef3", "batch", 1},
+    {"ecd3ef3", "directory", 1}, {"ecd3ef3", "journal", 2},   {"ecd3ef3", "index", 1},
+    {"ecd3ef3", "scrub", 1},     {"ecd3ef3", "damage", 1},    {"ecd3ef3", "controller", 1},
+    {"ecd3ef3", "raft-log", 1},  {"ecd3ef3", "command", 2},   {"ecd3ef3", "state", 5},
+    {"ecd3ef3", "backup", 1},    {"ecd3ef3", "sealed", 1},    {"557dabd", "command", 3},
+    {"557dabd", "state", 6},     {"557dabd", "directory", 2},
+};
+
+static bool is_readable(const struct released *row)
+{
+    for (size_t i = 0; i < format_count; i++) {
+        if (strcmp(formats[i].name, row->format) == 0) {
+            return formats[i].oldest <= row->version && row->version <= formats[i].version;
+        }
+    }
+    return false;
+}
+
+TEST(every_released_version_stays_readable)
+{
+    for (size_t i = 0; i < sizeof(released) / sizeof(released[0]); i++) {
+        const struct released *row = &released[i];
+        if (!is_readable(row)) {
+            fail_msg("%s %u, of release %s, is not read", row->format, row->version, row->release);
+        }
+    }
+}
