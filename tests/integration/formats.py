@@ -7,10 +7,9 @@ import sqlite3
 import struct
 import subprocess
 import sys
-import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Cluster, expect, run_all  # noqa: E402
+from cluster import Cluster, expect, patient, run_all, wait_until  # noqa: E402
 from upgrade import contents  # noqa: E402
 
 LINES = [f"line-{i:03d}-" + "x" * 20000 for i in range(200)]  # some segments of each shard
@@ -97,7 +96,7 @@ def files_with(cluster, name, magic):
 
 def run(cluster, name, *more):
     return subprocess.run([os.path.join(BIN, "weir-" + name.split("-")[0]), "--config", os.path.join(cluster.dir, name, "config"),
-                           *more], capture_output=True, text=True, timeout=30, check=False)
+                           *more], capture_output=True, text=True, timeout=patient(30), check=False)
 
 
 def untouched(cluster, name):
@@ -162,10 +161,8 @@ def formats_of_a_controller(c):
         expect_refused(c, name, file)
         expect(set_version(path, was) == 77, f"{file} still has the version that was refused")
     c.local("start", name)
-    end = time.monotonic() + 20
-    while {m["name"]: m for m in c.json("weirctl", "controller", "list")["controllers"]}[name]["state"] != "follower":
-        expect(time.monotonic() < end, f"{name} follows again")
-        time.sleep(0.1)
+    wait_until(lambda: {m["name"]: m for m in c.json("weirctl", "controller", "list")["controllers"]}[name]["state"] == "follower", 20,
+               f"{name} follows again")
 
 
 def set_version(path, version):

@@ -1,64 +1,90 @@
-"""The programs of an older Weir, for tests of upgrades: built, once, in build/old from the commit that
-tests/compat/old-revision names."""
-import fcntl
+#!/usr/bin/env python3
+"""usage: old_programs.py: builds the programs of the releases in tests/compat/releases, which tests of upgrades begin with.
+
+Each release is built once, without optimization, in build/releases/COMMIT; a test that needs one builds it if it is not there.
+WEIR_OLD_REVISION names one commit to use in place of the list. CMake uses ccache only if CMAKE_C_COMPILER_LAUNCHER says so."""
 import os
 import shutil
 import subprocess
+import sys
 
-from cluster import TREE, expect
+from cluster import TREE, Skipped, expect, making, run_all
 
-BUILD = os.path.join(TREE, "build", "old")
-PROGRAMS = ("weir", "weirctl", "weir-broker", "weir-controller")
-
-
-def revision():
-    with open(os.path.join(TREE, "tests", "compat", "old-revision"), encoding="utf-8") as file:
-        return [line.strip() for line in file if line.strip() and not line.startswith("#")][0]
+SERVERS = ("weir-broker", "weir-controller")
+# The workers' programs, by the source folder that shows that a release has them.
+WORKERS = {"delivery": "weir-delivery", "analytics": "weir-analyst"}
 
 
-def git(*words):
-    return subprocess.run(["git", "-C", TREE, *words], capture_output=True, text=True, check=False)
+def releases():
+    """Oldest first."""
+    if os.environ.get("WEIR_OLD_REVISION"):
+        return [os.environ["WEIR_OLD_REVISION"]]
+    with open(os.path.join(TREE, "tests", "compat", "releases"), encoding="utf-8") as file:
+        return [line.strip() for line in file if line.strip() and not line.startswith("#")]
 
 
-def commit_of():
-    """(the commit, None), or why it is not there."""
-    wanted = os.environ.get("WEIR_OLD_REVISION") or revision()
-    found = git("rev-parse", "--verify", "--quiet", wanted + "^{commit}")
+def commit_of(release=None):
+    """(the commit, None), or (None, why it is not there). Without an argument: the oldest release."""
+    release = release or releases()[0]
+    if not shutil.which("git"):
+        return None, f"there is no git to read commit {release} with"
+    found = subprocess.run(["git", "-C", TREE, "rev-parse", "--verify", "--quiet", release + "^{commit}"], capture_output=True,
+                           text=True, check=False)
     if found.returncode != 0:
-        return None, f"the history here does not have commit {wanted}: a shallow clone, or no repository"
+        return None, f"the history here does not have commit {release}: a shallow clone, or no repository"
     return found.stdout.strip(), None
 
 
-def build_old():
-    """Returns the directory of the programs and their commit, or None and why there are none."""
-    commit, why = commit_of()
-    if commit is None:
-        return None, why
-    os.makedirs(os.path.dirname(BUILD), exist_ok=True)
-    with open(BUILD + ".lock", "w", encoding="utf-8") as lock:  # two tests may want them
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        return build(commit)
+def includes(release, earlier):
+    """Whether `release` is `earlier`, or came after it."""
+    return subprocess.run(["git", "-C", TREE, "merge-base", "--is-ancestor", earlier, release], capture_output=True,
+                          check=False).returncode == 0
 
 
-def build(commit):
-    source, made, mark = os.path.join(BUILD, "source"), os.path.join(BUILD, "build"), os.path.join(BUILD, "commit")
-    programs = os.path.join(made, "bin")
-    if os.path.exists(mark):
-        with open(mark, encoding="utf-8") as file:
-            if file.read().strip() == commit:
-                return programs, commit[:7]
-    shutil.rmtree(BUILD, ignore_errors=True)
+def compile_programs(source, build, programs):
+    """Builds them in the quickest way, and returns their directory. Warnings are off: a release cannot follow newer compilers."""
+    configure = ["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-w -pipe",
+                 "-DWEIR_TESTS=OFF"]
+    jobs = len(os.sched_getaffinity(0))
+    for words in (configure, ["ninja", "-C", build, f"-j{jobs}", *(f"bin/{name}" for name in programs)]):
+        result = subprocess.run(words, capture_output=True, text=True, check=False)
+        expect(result.returncode == 0, f"building {source}: {result.stdout[-2000:]}{result.stderr[-2000:]}")
+    return os.path.join(build, "bin")
+
+
+def extract(commit, source):
     os.makedirs(source)
-    archive = subprocess.Popen(["git", "-C", TREE, "archive", commit], stdout=subprocess.PIPE)
-    subprocess.run(["tar", "-x", "-C", source], stdin=archive.stdout, check=True)
-    expect(archive.wait() == 0, "git archive")
-    command = ["cmake", "-S", source, "-B", made, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-g1", "-DWEIR_TESTS=OFF"]
-    if shutil.which("ccache"):
-        command.append("-DCMAKE_C_COMPILER_LAUNCHER=ccache")
-    environment = dict(os.environ, CCACHE_BASEDIR=source, CCACHE_NOHASHDIR="1")
-    for words in (command, ["ninja", "-C", made, "-j3", *(f"bin/{name}" for name in PROGRAMS)]):
-        result = subprocess.run(words, capture_output=True, text=True, env=environment, check=False)
-        expect(result.returncode == 0, f"building {commit[:7]}: {result.stdout[-800:]}{result.stderr[-800:]}")
-    with open(mark, "w", encoding="utf-8") as file:
-        file.write(commit)
-    return programs, commit[:7]
+    with subprocess.Popen(["git", "-C", TREE, "archive", commit], stdout=subprocess.PIPE) as archive:
+        subprocess.run(["tar", "-x", "-C", source], stdin=archive.stdout, check=True)
+    expect(archive.returncode == 0, f"git archive {commit} exited {archive.returncode}")
+
+
+def programs_of(release):
+    """The directory of a release's programs. Raises Skipped if the history does not have it."""
+    commit, why = commit_of(release)
+    if commit is None:
+        raise Skipped(why)
+    home = os.path.join(TREE, "build", "releases", commit[:12])
+    programs, work = os.path.join(home, "bin"), os.path.join(home, "work")
+    with making(home):
+        if not os.path.isdir(programs):
+            shutil.rmtree(work, ignore_errors=True)
+            source = os.path.join(work, "source")
+            extract(commit, source)
+            workers = [program for folder, program in WORKERS.items()
+                       if any(os.path.isdir(os.path.join(source, parent, folder)) for parent in ("", "apps"))]
+            os.rename(compile_programs(source, os.path.join(work, "build"), ["weir", "weirctl", *SERVERS, *workers]), programs)
+            shutil.rmtree(work)
+    return programs
+
+
+def build_old():
+    """(the directory of the oldest release's programs, its name), or (None, why there are none)."""
+    try:
+        return programs_of(releases()[0]), releases()[0]
+    except Skipped as why:
+        return None, str(why)
+
+
+if __name__ == "__main__":
+    sys.exit(run_all([(f"release {release} is built", lambda release=release: programs_of(release)) for release in releases()]))

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """usage: rolling.py BIN [NAME]: all six processes are restarted one after another under load of native clients and of boto3; no
-request fails, nothing is lost or doubled. Prints how long it took and the longest time without an acknowledgement.
-
-boto3 as in kinesis_api.py; without it the SDK's part is left out, and that is said."""
+request fails, nothing is lost or doubled. Prints how long it took and the longest time without an acknowledgement."""
 import os
 import re
 import signal
@@ -13,12 +11,12 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import LOCAL, Cluster, expect, run_all  # noqa: E402
+from cluster import LOCAL, Cluster, expect, run_all, wait_until  # noqa: E402
 from kinesis_api import with_boto3  # noqa: E402
 from steady_load import Native, Sdk  # noqa: E402
+from upgrade import wait_for_progress  # noqa: E402
 
 BIN = sys.argv[1] if len(sys.argv) > 1 else "build/release/bin"
-NO_SDK = None  # why boto3 is not there
 
 
 def boots(cluster):
@@ -70,6 +68,12 @@ class Wire:
         return int(head.split()[1]), b"connection: close" in head.lower(), body
 
 
+def port_is_closed(cluster):
+    host, port = cluster.env["WEIR_KINESIS_ENDPOINT"].split("//")[1].split(":")
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) != 0
+
+
 def a_broker_that_stops_answers_what_is_under_way():
     with Cluster(BIN) as c:
         c.create("orders", 3)
@@ -83,23 +87,25 @@ def a_broker_that_stops_answers_what_is_under_way():
         record = '{"StreamName": "orders", "PartitionKey": "k", "Data": "' + "QUJD" * 5000 + '"}'
         put = signed(c, "PutRecord", record)
         busy.tls.sendall(put[:-9000])
-        time.sleep(0.1)
+
+        def is_told_to_reconnect():
+            idle.tls.sendall(names)
+            status, closes, _ = idle.answer()
+            expect(status == 200, f"a client gets its answer: {status}")
+            return closes
+
+        expect(not is_told_to_reconnect(), "the broker stays")  # and it has read the first part of the put by now
         os.kill(int(c.local("pid", "broker-1")), signal.SIGTERM)
-        time.sleep(0.2)
-        idle.tls.sendall(names)
-        status, closes, _ = idle.answer()
-        expect(status == 200 and closes, f"a client is told, with an answer, to come by another connection: {status}, {closes}")
+        wait_until(is_told_to_reconnect, 10, "a client is told, with an answer, to come by another connection", every=0.02)
         new = Wire(c)
         new.tls.sendall(names)
         expect(new.answer()[0] == 200, "and may come by another one for a while")
-        time.sleep(1.3)  # the port is closed by now
+        wait_until(lambda: port_is_closed(c), 10, "broker-1 closes its port", every=0.05)
         busy.tls.sendall(put[-9000:])
         status, closes, body = busy.answer()
         expect(status == 200 and closes and b"SequenceNumber" in body, f"the put under way is answered: {status}, {closes}, {body[:200]}")
-        end = time.monotonic() + 10
-        while subprocess.run([LOCAL, "pid", "broker-1", "--dir", c.dir], capture_output=True, check=False).returncode == 0:
-            expect(time.monotonic() < end, "broker-1 ends")
-            time.sleep(0.05)
+        wait_until(lambda: subprocess.run([LOCAL, "pid", "broker-1", "--dir", c.dir], capture_output=True, check=False).returncode != 0,
+                   10, "broker-1 ends")
         expect("leading 0 shards" in c.log("broker-1"), "it has handed over")
         c.local("start", "broker-1")
         c.wait_in_sync("orders")
@@ -117,8 +123,8 @@ def every_process_is_restarted_under_load():
         c.run("weirctl", "broker", "drain", removed)
         c.run("weirctl", "broker", "remove", removed)
         native = Native(c, "orders", "native")
-        sdk = None if NO_SDK else Sdk(c, "clicks", modes=("legacy", "standard"))
-        time.sleep(2)
+        sdk = Sdk(c, "clicks", modes=("legacy", "standard"))
+        wait_for_progress([native], 200)
         before = boots(c)
         began = time.monotonic()
         said = c.local("rolling-restart")
@@ -127,17 +133,15 @@ def every_process_is_restarted_under_load():
         after = boots(c)
         expect(all(after[name] > before[name] for name in before), f"every broker has started again: {before}, {after}")
         expect_handed_over(c)
-        time.sleep(1)
-        if sdk:
-            sdk.stop()
+        wait_for_progress([native], 100)
+        sdk.stop()
         native.stop()
         c.no_reports()
         return (f"six processes in {took:.1f} s\n    native client: {native.sent} lines, 0 failed; longest gap between two acknowledgements "
-                f"{native.gap:.2f} s, between two records read {native.read_gap:.2f} s\n    " +
-                (sdk.figures() if sdk else f"SDK clients: left out: {NO_SDK}"))
+                f"{native.gap:.2f} s, between two records read {native.read_gap:.2f} s\n    " + sdk.figures())
 
 
 if __name__ == "__main__":
-    NO_SDK = with_boto3()
-    tests = [every_process_is_restarted_under_load] + ([] if NO_SDK else [a_broker_that_stops_answers_what_is_under_way])
+    with_boto3()
+    tests = [every_process_is_restarted_under_load, a_broker_that_stops_answers_what_is_under_way]
     sys.exit(run_all([(f.__name__.replace("_", " "), f) for f in tests if len(sys.argv) < 3 or sys.argv[2] in f.__name__]))

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""usage: upgrade.py BIN: a cluster of older programs, under load of native clients and of boto3, is upgraded process by process
-to those in BIN. No request fails, nothing is lost or doubled. Then a broker and a controller go back and forth again, or are refused:
-the broker because the cluster has users and policies by then, which it does not know. What an older controller does not know is
-refused as long as there is one, and users and policies wait for the last broker, too.
+"""usage: upgrade.py BIN [NAME]: a cluster of each release in tests/compat/releases, under load of native clients and of boto3, is
+upgraded process by process to the programs in BIN. No request fails, nothing is lost or doubled. Then a broker and a controller go
+back and forth again. Where a format has changed they may be refused instead: a broker of ecd3ef3 because the cluster has users and
+policies by then, which it does not know. What an older controller does not know is refused as long as there is one, and users and
+policies wait for the last broker, too. With NAME, only the cases that have it in their names run.
 
-The older programs are built, once, from the commit that tests/compat/old-revision names, in build/old. Where the history does
-not have it (a shallow clone, a tarball) the test is skipped, and says so. boto3 as in kinesis_api.py; without it the SDK's part
-is left out, and that is said."""
+old_programs.py builds the releases. Where the history does not have one (a shallow clone, a tarball) its cases are skipped."""
 import collections
 import hashlib
 import itertools
@@ -19,15 +18,14 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import LOCAL, Cluster, Failed, expect, run_all, wait_until  # noqa: E402
+from cluster import LOCAL, Cluster, expect, patient, run_all, wait_until  # noqa: E402
 from iam import World, certificate, put  # noqa: E402
 from kinesis_api import with_boto3  # noqa: E402
-from old_programs import build_old  # noqa: E402
+from old_programs import includes, programs_of, releases  # noqa: E402
 from steady_load import Native, Sdk  # noqa: E402
 
 BIN = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else "build/release/bin")
-NO_SDK = None  # why boto3 is not there
-Cluster.journal_file_bytes = None
+BEFORE_RIGHTS, WITH_RIGHTS = "ecd3ef3", "557dabd"  # the last release without users and policies, and the first with them
 
 
 # ---- going there and back ----
@@ -54,24 +52,31 @@ def contents(directory):
     return found
 
 
-def go_back(cluster, name, old, new):
+def wait_for_progress(loads, lines=50):
+    """Until every native load has had so many more lines acknowledged."""
+    goals = [(load, load.acked + lines) for load in loads]
+    wait_until(lambda: all(load.acked >= goal for load, goal in goals), 60, "the native clients go on")
+
+
+def go_back(cluster, name, old, new, loads, may_refuse):
     """One process runs the older program again; or the older one says that it does not know what the newer ones have made, changes
     nothing, and the newer one goes on. Then forward."""
-    result = subprocess.run([LOCAL, "restart", name, "--bin", old, "--dir", cluster.dir], capture_output=True, text=True, timeout=150,
-                            check=False)
+    result = subprocess.run([LOCAL, "restart", name, "--bin", old, "--dir", cluster.dir], capture_output=True, text=True,
+                            timeout=patient(150), check=False)
     if result.returncode == 0:
         expect_programs(cluster, old, [name])
-        time.sleep(1)
+        wait_for_progress(loads)
         cluster.local("restart", name, "--bin", new)
         expect_programs(cluster, new, [name])
         return f"{name} went back and forth"
     last = cluster.log(name).splitlines()[-1]
+    expect(may_refuse, f"{name} cannot go back although no format has changed: {result.stderr}{last}")
     reasons = ("this cluster has users and policies, which a newer version made",) if name.startswith("broker") else (
         "newer Weir", "newer version")
     expect(any(reason in last for reason in reasons), f"{name} does not run with the older program: {result.stderr}{last}")
     before = contents(os.path.join(cluster.dir, name, "data"))
     again = subprocess.run([os.path.join(old, "weir-" + name.split("-")[0]), "--config", os.path.join(cluster.dir, name, "config")],
-                           capture_output=True, text=True, timeout=30, check=False)
+                           capture_output=True, text=True, timeout=patient(30), check=False)
     expect(again.returncode == 1, f"the older program exits with 1, not {again.returncode}: {again.stderr}")
     # A broker knows its disk, and works on it until the controllers turn it away. The readers see that its records are whole.
     expect(name.startswith("broker") or contents(os.path.join(cluster.dir, name, "data")) == before,
@@ -90,13 +95,19 @@ def check(cluster):
 
 
 def wait_safe(cluster, seconds=60):
-    end = time.monotonic() + seconds
-    while True:
-        code, said = check(cluster)
-        if code == 0:
-            return said
-        expect(time.monotonic() < end, f"not safe after {seconds} s: {said['reasons']}")
-        time.sleep(0.2)
+    said = {}
+
+    def is_safe():
+        code, answer = check(cluster)
+        said.update(answer)
+        return code == 0
+
+    wait_until(is_safe, seconds, lambda: f"not safe after {seconds} s: {said['reasons']}", every=0.2)
+    return said
+
+
+def formats_written(said):
+    return {(f["name"], f["writes"]) for process in said["processes"] for f in process["formats"]}
 
 
 def expect_formats(said):
@@ -111,9 +122,9 @@ def expect_formats(said):
 
 class Rights(threading.Thread):
     """Tries at every broker, again and again, what a stream's policy denies to a key and its session, and what it does not; and puts
-    with a user's certificate, which the older release does not hold to policies."""
+    with a user's certificate, which only a release with rights holds to policies."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, has_rights):
         super().__init__(daemon=True)
         self.cluster, self.over, self.answers = cluster, threading.Event(), collections.Counter()
         world, made = World(cluster), cluster.json("weirctl", "key", "create", "--name", "bob")
@@ -128,7 +139,7 @@ class Rights(threading.Thread):
         world.client("kinesis").put_resource_policy(ResourceARN=arn, Policy=json.dumps({"Version": "2012-10-17", "Statement": [
             {"Effect": "Deny", "Principal": {"AWS": "*"}, "Action": "kinesis:Put*", "Resource": arn}]}))
         self.native = certificate(cluster)
-        self.wanted = {("open", "allowed"), ("closed", "AccessDeniedException"), ("native", 0)}
+        self.wanted = {("open", "allowed"), ("closed", "AccessDeniedException"), ("native", "denied" if has_rights else "allowed")}
         wait_until(lambda: set(self.attempts()) == self.wanted, 60, lambda: f"before the upgrade: {set(self.attempts())}")
         self.start()
 
@@ -143,7 +154,8 @@ class Rights(threading.Thread):
                     yield stream, problem.response["Error"]["Code"]
             except BotoCoreError:
                 pass  # this broker restarts
-        yield "native", self.cluster.run("weir", "put", "closed", stdin="1\n", env=self.native, check=False).returncode
+        result = self.cluster.run("weir", "put", "closed", stdin="1\n", env=self.native, check=False)
+        yield "native", "allowed" if result.returncode == 0 else "denied" if "not authorized" in result.stderr else result.stderr
 
     def run(self):
         while not self.over.wait(0.05):
@@ -157,7 +169,8 @@ class Rights(threading.Thread):
         return f"{self.answers.total()} calls were judged as before"
 
 
-def an_older_cluster_is_upgraded_under_load(old):
+def an_older_cluster_is_upgraded_under_load(release):
+    old = programs_of(release)
     with Cluster(old) as c:
         for stream in ("orders", "returns", "clicks"):
             c.create(stream, 6 if stream == "clicks" else 3)
@@ -165,9 +178,9 @@ def an_older_cluster_is_upgraded_under_load(old):
         expect_programs(c, old, c.names())
         loads = [Native(c, "orders", "older", bin_dir=old, rate=50)]
         loads.append(Native(c, "returns", "newer", bin_dir=BIN, rate=50))
-        rights, sdk = (None, None) if NO_SDK else (Rights(c), Sdk(c, "clicks"))
-        time.sleep(2)
-        wait_safe(c)
+        rights, sdk = Rights(c, includes(release, WITH_RIGHTS)), Sdk(c, "clicks")
+        wait_for_progress(loads, 100)
+        before = wait_safe(c)
         began = time.monotonic()
         said = c.local("rolling-restart", "--bin", BIN)
         took = time.monotonic() - began
@@ -175,53 +188,57 @@ def an_older_cluster_is_upgraded_under_load(old):
         c.bin = BIN
         c.load_env()
         expect_programs(c, BIN, c.names())
-        expect_formats(wait_safe(c))
+        after = wait_safe(c)
+        expect_formats(after)
+        may_refuse = formats_written(after) != formats_written(before)
         c.run("weirctl", "iam", "show", "certificates")  # there are users and policies now
-        if sdk:
-            sdk.stop()  # a broker that is turned away is gone for longer than an SDK with one endpoint tries
-        back = [go_back(c, "broker-1", old, BIN)]
+        sdk.stop()  # a broker that is turned away is gone for longer than an SDK with one endpoint tries
+        back = [go_back(c, "broker-1", old, BIN, loads, may_refuse)]
         follower = next(n for n in c.names() if n.startswith("controller") and n != c.active_controller())
-        back.append(go_back(c, follower, old, BIN))
-        time.sleep(1)
-        if rights:
-            back.insert(0, rights.stop())
+        back.append(go_back(c, follower, old, BIN, loads, may_refuse))
+        wait_for_progress(loads)
+        back.insert(0, rights.stop())
         for load in loads:
             load.stop()
         c.no_reports()
         return (f"upgraded in {took:.1f} s; {'; '.join(back)}\n    " + "\n    ".join(
             f"{load.name} native client: {load.sent} lines, 0 failed; longest gap between two acknowledgements {load.gap:.2f} s, between "
-            f"two records read {load.read_gap:.2f} s" for load in loads) + "\n    " +
-            (sdk.figures() if sdk else f"SDK clients: left out: {NO_SDK}"))
+            f"two records read {load.read_gap:.2f} s" for load in loads) + "\n    " + sdk.figures())
 
 
 # ---- what is new waits for the last controller, and users and policies for the last broker ----
 
 def define(cluster, name):
-    """A change that the release before does not know."""
+    """A change that ecd3ef3 does not know."""
     return cluster.run(os.path.join(BIN, "weir-define"), name, check=False)
 
 
 def expect_refused(cluster, holder, why):
     """Nothing new is proposed for the sake of `holder`."""
-    end = time.monotonic() + 30
-    while True:  # until all have met again; but done it is never
-        result = define(cluster, "refused")
-        expect(result.returncode != 0, f"{holder} {why}, and nobody minds")
-        if f"{holder} {why}" in result.stderr:
-            return
-        expect(time.monotonic() < end, f"what is new waits for {holder}: {result}")
-        time.sleep(0.5)
+    results = []
+
+    def names_the_holder():  # once all have met again; but done it is never
+        results.append(define(cluster, "refused"))
+        expect(results[-1].returncode != 0, f"{holder} {why}, and nobody minds")
+        return f"{holder} {why}" in results[-1].stderr
+
+    wait_until(names_the_holder, 30, lambda: f"what is new waits for {holder}: {results[-1]}", every=0.5)
+
+
+def wait_for_success(command, seconds, what):
+    """Runs command() until the process that it returns has exited with 0."""
+    results = []
+
+    def succeeds():
+        results.append(command())
+        return results[-1].returncode == 0
+
+    wait_until(succeeds, seconds, lambda: f"{what}: {results[-1]}", every=0.2)
 
 
 def expect_done(cluster, name, seconds=30):
     """It works, at the latest when all controllers have met again."""
-    end = time.monotonic() + seconds
-    while True:
-        result = define(cluster, name)
-        if result.returncode == 0:
-            return
-        expect(time.monotonic() < end, f"define {name}: {result}")
-        time.sleep(0.2)
+    wait_for_success(lambda: define(cluster, name), seconds, f"define {name}")
 
 
 def use_programs(cluster, directory):
@@ -234,13 +251,9 @@ def use_programs(cluster, directory):
 
 
 def wait_active(cluster, seconds=30):
-    end = time.monotonic() + seconds
-    while True:
-        result = cluster.run("weirctl", "cluster", "status", "--json", "--timeout", "2s", check=False)
-        if result.returncode == 0:
-            return cluster.active_controller()
-        expect(time.monotonic() < end, f"a controller is active: {result}")
-        time.sleep(0.2)
+    wait_for_success(lambda: cluster.run("weirctl", "cluster", "status", "--json", "--timeout", "2s", check=False), seconds,
+                     "a controller is active")
+    return cluster.active_controller()
 
 
 def expect_no_rights(cluster, why):
@@ -263,7 +276,8 @@ def rights_wait_for_an_older_broker(cluster, old):
     cluster.run(os.path.join(BIN, "weirctl"), "iam", "show", "certificates")
 
 
-def what_an_older_controller_does_not_know_waits(old):
+def what_an_older_controller_does_not_know_waits():
+    old = programs_of(BEFORE_RIGHTS)
     with Cluster(old, brokers=3) as c:
         c.create("orders", 3)
         c.wait_in_sync("orders")
@@ -307,21 +321,13 @@ def what_an_older_controller_does_not_know_waits(old):
 
 
 def main():
-    global NO_SDK
-    NO_SDK = with_boto3()
-    began = time.monotonic()
-    try:
-        old, what = build_old()
-    except (Failed, OSError, subprocess.SubprocessError) as problem:
-        print(f"FAILED  building the older programs: {problem}\n0 passed, 1 failed")
-        return 1
-    if old is None:
-        print(f"skipped: {what}\n1 passed, 0 failed")
-        return 0
-    print(f"older programs: {what}, {time.monotonic() - began:.0f} s", flush=True)
-    return run_all([(f"a cluster of {what} is upgraded under load", lambda: an_older_cluster_is_upgraded_under_load(old)),
-                    ("what an older controller or broker does not know waits for its upgrade",
-                     lambda: what_an_older_controller_does_not_know_waits(old))])
+    with_boto3()
+    Cluster.journal_file_bytes = None
+    tests = [(f"a cluster of {release} is upgraded under load", lambda release=release: an_older_cluster_is_upgraded_under_load(release))
+             for release in releases()]
+    tests.append((f"what a controller or broker of {BEFORE_RIGHTS} does not know waits for its upgrade",
+                  what_an_older_controller_does_not_know_waits))
+    return run_all(tests, sys.argv[2] if len(sys.argv) > 2 else "")
 
 
 if __name__ == "__main__":
