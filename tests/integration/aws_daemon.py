@@ -2,20 +2,15 @@
 """MultiLangDaemon as it is, with a record processor of Amazon's Python package, in a network that has only loopback: it is told
 AWS_ENDPOINT_URL and a key, and nothing else of where services are.
 
-The daemon comes from a Maven repository into build/aws-libraries, the package from a Python index; without them the test is skipped.
-
 usage: aws_daemon.py --bin DIR"""
-import glob
 import os
-import subprocess
 import sys
-import tarfile
 
-from cluster import Cluster, alone, arguments_of, expect, run_all
-from maven import FOLDER, SOURCE, Program, fetch
+from cluster import Cluster, alone, arguments_of, expect, run_all, with_modules
+from maven import SOURCE, Program, prepare
+from tools import run_main
 
 COUNT = 1000
-PACKAGE = os.path.join(FOLDER, "python")
 SETTINGS = """executableName = {python} {processor}
 streamName = words
 applicationName = words-python
@@ -33,29 +28,14 @@ workerMetricsReporterFreqInMillis = 500
 """
 
 
-def fetch_package():
-    """The Python package, as its archive has it: installing it would download the daemon once more. Returns why it is not there."""
-    if not glob.glob(os.path.join(PACKAGE, "amazon_kclpy-*", "amazon_kclpy")):
-        try:
-            subprocess.run([sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--dest", PACKAGE, "amazon_kclpy==3.2.0"],
-                           check=True, capture_output=True, timeout=300)
-        except subprocess.SubprocessError as problem:
-            return f"there is no amazon_kclpy: {problem}"
-        for archive in glob.glob(os.path.join(PACKAGE, "*.tar.gz")):
-            with tarfile.open(archive) as files:
-                files.extractall(PACKAGE)
-    return None
-
-
 class Daemon:
     def __init__(self, cluster):
         self.said_in = os.path.join(cluster.dir, "words.said")
         settings = os.path.join(cluster.dir, "words.properties")
         with open(settings, "w", encoding="utf-8") as file:
             file.write(SETTINGS.format(python=sys.executable, processor=os.path.join(SOURCE, "processor.py")))
-        package = glob.glob(os.path.join(PACKAGE, "amazon_kclpy-*"))[0]
         self.program = Program(cluster, "daemon", "software.amazon.kinesis.multilang.MultiLangDaemon", "--properties-file", settings,
-                               env={"PYTHONPATH": package, "WEIR_TEST_SAID": self.said_in})
+                               env={"WEIR_TEST_SAID": self.said_in})
 
     def of(self, event):
         if not os.path.exists(self.said_in):
@@ -97,16 +77,12 @@ def a_python_record_processor_reads(cluster):
 
 def main():
     options = arguments_of(__doc__)
-    if not os.environ.get("WEIR_TEST_ALONE"):
-        missing = fetch("daemon", "one.xml", "-Dgroup=software.amazon.kinesis", "-Dartifact=amazon-kinesis-client-multilang",
-                        "-Dwanted=3.1.3") or fetch_package()
-        if missing:
-            print(f"skipped: {missing}")
-            return 0
+    with_modules(["amazon_kclpy"], ["amazon_kclpy"])
     alone()
+    prepare("daemon")
     with Cluster(options.bin) as cluster:
         return run_all([("a_python_record_processor_reads", lambda: a_python_record_processor_reads(cluster))])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

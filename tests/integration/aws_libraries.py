@@ -3,15 +3,12 @@
 Library reads, once by polling and once with enhanced fan-out, while a shard splits, and a broker and the active controller are killed.
 Their leases and their metrics are the cluster's affair, too: the network has only loopback.
 
-They come from a Maven repository into build/aws-libraries; where there is none, or no Java, the test is skipped.
-
 usage: aws_libraries.py --bin DIR [--only VERSION]     3.5.1 or 2.7.2 of the client library"""
-import os
-import sys
 import urllib.request
 
 from cluster import Cluster, alone, arguments_of, expect, run_all
-from maven import Program, install
+from maven import Program, prepare
+from tools import run_main
 
 COUNT = 10000
 
@@ -105,15 +102,12 @@ def main():
     options = arguments_of(__doc__, "--only")
     tests = {"3.5.1": the_producer_library_writes_and_the_client_library_reads, "2.7.2": the_client_library_of_before_reads}
     tests = {version: test for version, test in tests.items() if options.only in version}
-    for version in tests:
-        if not os.environ.get("WEIR_TEST_ALONE") and (
-                missing := install(version, "Libraries.java", "pom.xml", f"-Dclient={version}")):
-            print(f"skipped: {missing}")
-            return 0
     alone()
+    for version in tests:
+        prepare(version, "Libraries.java")
     with Cluster(options.bin) as cluster:
         return run_all([(test.__name__, lambda test=test: test(cluster)) for test in tests.values()])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

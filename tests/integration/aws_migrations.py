@@ -3,19 +3,16 @@
 forth again, in a network that has only loopback. It is always the same table of leases, and each version begins where the one
 before it stood. Another one goes from the three tables of version 3.1 to the one of 3.5, back and forth in the same way.
 
-This takes minutes, most of them the library's own waiting, so it runs only when WEIR_TEST_LONG is set. The libraries come from a
-Maven repository into build/aws-libraries; where there is none, or no Java, the test is skipped.
+This takes many minutes, most of them the library's own waiting, so tests/run --full leaves it out.
 
 usage: aws_migrations.py --bin DIR [--only WORDS]"""
 import contextlib
-import os
-import sys
 import time
 
-from cluster import Cluster, arguments_of, expect, run_all
-from kinesis_api import with_boto3
-from maven import Program, install
+from cluster import Cluster, alone, arguments_of, expect, run_all, with_modules
+from maven import Program, prepare
 from neighbours import client
+from tools import run_main
 
 APPLICATION = "moving"
 BATCH = 300
@@ -161,15 +158,11 @@ def three_tables_become_one(cluster):
 
 def main():
     options = arguments_of(__doc__, "--only")
-    missing = None if os.environ.get("WEIR_TEST_LONG") else "WEIR_TEST_LONG is not set"
-    if not os.environ.get("WEIR_TEST_ALONE"):
-        missing = missing or install("1.15.3", "FirstVersion.java", "one.xml", "-Dgroup=com.amazonaws", "-Dartifact=amazon-kinesis-client",
-                                     "-Dwanted=1.15.3")
-        for version in ("2.7.2", "3.1.1", "3.5.1"):
-            missing = missing or install(version, "Libraries.java", "pom.xml", f"-Dclient={version}")
-    if missing := missing or with_boto3():
-        print(f"0 passed, 0 failed\nskipped: {missing}")
-        return 0
+    with_modules(["boto3"], ["boto3"])
+    alone()
+    prepare("1.15.3", "FirstVersion.java")
+    for version in ("2.7.2", "3.1.1", "3.5.1"):
+        prepare(version, "Libraries.java")
 
     def in_a_cluster(test):
         with Cluster(options.bin) as cluster:
@@ -180,4 +173,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

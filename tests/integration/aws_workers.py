@@ -3,20 +3,18 @@
 loopback. They come and go, one is killed, shards are split and merged, brokers and controllers are killed. No record is missed, and
 none comes again once it was checkpointed. And a new application is timed beside one whose tables are in DynamoDB Local.
 
-This takes minutes, most of them the library's own waiting, so it runs only when WEIR_TEST_LONG is set.
+This takes many minutes, most of them the library's own waiting, so tests/run --full leaves it out.
 
 usage: aws_workers.py --bin DIR [--only WORDS]"""
 import collections
 import itertools
-import os
-import sys
 import time
 
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, alone, arguments_of, expect, run_all, with_modules
 from feeder import Feeder
-from kinesis_api import with_boto3
-from maven import Program, fetch, install
+from maven import Program, prepare
 from tables import Local
+from tools import run_main
 
 VERSIONS = "3.5.1", "2.7.2"
 MODES = "polling", "fan-out"
@@ -134,18 +132,15 @@ def new_applications_begin(bin_dir):
 
 def main():
     options = arguments_of(__doc__, "--only")
-    missing = None if os.environ.get("WEIR_TEST_LONG") else "WEIR_TEST_LONG is not set"
-    if not os.environ.get("WEIR_TEST_ALONE"):
-        missing = missing or fetch("local", "one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1")
-        for version in VERSIONS:
-            missing = missing or install(version, "Libraries.java", "pom.xml", f"-Dclient={version}")
-    if missing := missing or with_boto3():
-        print(f"0 passed, 0 failed\nskipped: {missing}")
-        return 0
+    with_modules(["boto3"], ["boto3"])
+    alone()
+    prepare("local")
+    for version in VERSIONS:
+        prepare(version, "Libraries.java")
     tests = [(f"workers of {version} come and go", lambda version=version: with_fleet(options.bin, version)) for version in VERSIONS]
     tests += [("new applications begin", lambda: new_applications_begin(options.bin))]
     return run_all([test for test in tests if options.only in test[0]])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

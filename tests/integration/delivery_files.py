@@ -2,7 +2,7 @@
 """Files of rows are read alike by others: random schemas and rows as Parquet by pyarrow and DuckDB, as ORC by pyarrow and the
 reader of Java programs, which also finds rows by the index; and Snappy by snappy-java and Hadoop's codec.
 
-Readers that are not here are named and skipped. --rounds N tries more schemas.
+--rounds N tries more schemas.
 
 usage: delivery_files.py --bin DIR [--rounds N]"""
 import base64
@@ -12,13 +12,12 @@ import os
 import random
 import struct
 import subprocess
-import sys
 import tempfile
 import time
 
 import maven
-from cluster import arguments_of, expect, run_all
-from delivery_formats import python_with_readers
+from cluster import Failed, arguments_of, expect, run_all, with_modules
+from tools import run_main
 
 EPOCH = datetime.datetime(1970, 1, 1)
 WORDS = ["", "weir", "ä", "a\nb", "𝄞", "x" * 300]
@@ -102,12 +101,11 @@ def make(rng, program, folder, number):
 def compare(what, want, got):
     if want != got:
         at = next((i for i, (a, b) in enumerate(zip(want, got)) if a != b), min(len(want), len(got)))
-        print(f"{what} has {len(got)} rows of {len(want)}; row {at} is {got[at:at + 1]} and not {want[at:at + 1]}")
-        sys.exit(1)
+        raise Failed(f"{what} has {len(got)} rows of {len(want)}; row {at} is {got[at:at + 1]} and not {want[at:at + 1]}")
 
 
 def read(expected, files):
-    """With pyarrow and DuckDB, in a Python that has them."""
+    """With pyarrow and DuckDB."""
     import duckdb  # pylint: disable=import-outside-toplevel
     import pyarrow.orc  # pylint: disable=import-outside-toplevel
     import pyarrow.parquet  # pylint: disable=import-outside-toplevel
@@ -124,23 +122,21 @@ def read(expected, files):
             compare(f"{path} by DuckDB", want, [plain(row) for row in duckdb.sql(f"SELECT * FROM read_parquet('{path}')").fetchall()])
 
 
-def tables(bin_dir, python, java, rounds):
+def tables(bin_dir, rounds):
     rng = random.Random(time.time())
     orc = []
     with tempfile.TemporaryDirectory(prefix="weir-files-") as folder:
         for number in range(rounds):
             expected, files = make(rng, os.path.join(bin_dir, "weir-object"), folder, number)
-            done = subprocess.run([python, __file__, "--read", expected, *files], capture_output=True, text=True, check=False)
-            expect(done.returncode == 0, f"{done.stdout[-2000:]}{done.stderr[-2000:]}")
+            read(expected, files)
             orc += [(expected, path) for path in files if path.endswith(".orc")]
-        if java:
-            by_java(orc)
+        by_java(orc)
     return f"{rounds} schemas in {len(CODECS)} codecs"
 
 
 def run_java(*words):
-    return subprocess.run(["java", "-Xmx1g", "-cp", ".:lib/*", "Files", *words], cwd=os.path.join(maven.FOLDER, "files"), capture_output=True,
-                          check=True).stdout
+    return subprocess.run(["java", *maven.THRIFTY, f"-Djava.io.tmpdir={tempfile.gettempdir()}", "-Xmx1g", "-cp", ".:lib/*", "Files", *words],
+                          cwd=os.path.join(maven.FOLDER, "files"), capture_output=True, check=True).stdout
 
 
 def by_java(orc):
@@ -177,20 +173,12 @@ def snappy(bin_dir):
 
 
 def main():
-    if sys.argv[1:2] == ["--read"]:
-        return read(sys.argv[2], sys.argv[3:])
     arguments = arguments_of(__doc__, "--rounds")
-    python, missing = python_with_readers(), maven.install("files", "Files.java", "files.xml")
-    if missing:
-        print(f"skipped the readers of Java: {missing}")
-    tests = [("Snappy is read by snappy-java and Hadoop", lambda: snappy(arguments.bin))] if not missing else []
-    if python:
-        tests.append(("files of random rows are read alike by others", lambda: tables(arguments.bin, python, not missing,
-                                                                                     int(arguments.rounds or 2))))
-    else:
-        print("skipped files of rows: pyarrow and DuckDB are not here and cannot be had")
-    return run_all(tests)
+    with_modules(["duckdb", "pyarrow"], ["duckdb", "pyarrow"])
+    maven.prepare("files", "Files.java")
+    return run_all([("Snappy is read by snappy-java and Hadoop", lambda: snappy(arguments.bin)),
+                    ("files of random rows are read alike by others", lambda: tables(arguments.bin, int(arguments.rounds or 2)))])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

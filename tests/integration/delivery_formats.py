@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """What deliveries write is read by programs of others: gzip, unzip, zstd, and Parquet by pyarrow and DuckDB, from random rows.
 
-Readers that are not here are named and skipped.
-
 usage: delivery_formats.py --bin DIR"""
 import base64
 import collections
@@ -13,15 +11,13 @@ import http.server
 import json
 import os
 import random
-import shutil
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 import zipfile
 
-from cluster import TREE, Cluster, arguments_of, expect, making, run_all
+from cluster import Cluster, arguments_of, expect, need_program, run_all, wait_until, with_modules
+from tools import run_main
 
 COLUMNS = "id bigint, flag boolean, small smallint, n int, ratio double, word string, long string, day date, at timestamp"
 
@@ -34,15 +30,11 @@ def row(number, rng):
     return {name: value for name, value in values.items() if name == "id" or rng.random() < 0.8}
 
 
-def wait_for(folder, suffix, complete):
-    end = time.monotonic() + 30
-    while True:
-        files = sorted(glob.glob(os.path.join(folder, "**", "*" + suffix), recursive=True))
-        found = complete(files)
-        if found is not None:
-            return found
-        expect(time.monotonic() < end, f"{folder} is not complete: {files}")
-        time.sleep(0.1)
+def wait_for_files(folder, suffix, complete):
+    def files():
+        return sorted(glob.glob(os.path.join(folder, "**", "*" + suffix), recursive=True))
+
+    wait_until(lambda: complete(files()), 30, lambda: f"{folder} is not complete: {files()}")
 
 
 def texts(cluster, lake):
@@ -50,20 +42,18 @@ def texts(cluster, lake):
     lines = "".join(f'{{"n": {i}}}\n' for i in range(3000))
     cluster.create("lines", shards=1)
     readers = {"gzip": (".gz", lambda p: gzip.open(p).read()), "zip": (".zip", lambda p: zipfile.ZipFile(p).read(zipfile.ZipFile(p).namelist()[0]))}
-    if shutil.which("zstd"):
-        readers["zstd"] = (".zst", lambda p: subprocess.run(["zstd", "-dcq", p], capture_output=True, check=True).stdout)
+    readers["zstd"] = (".zst", lambda p: subprocess.run([need_program("zstd"), "-dcq", p], capture_output=True, check=True).stdout)
     for name in readers:
         cluster.run("weirctl", "delivery", "create", name, "--stream", "lines", "--target", "lake", "--interval", "200ms",
                     "--compression", name, "--prefix", name + "/")
     cluster.run("weir", "put", "lines", "--quiet", stdin=lines)
     for name, (suffix, read) in readers.items():
-        wait_for(os.path.join(lake, name), suffix,
-                 lambda files, read=read: True if b"".join(sorted(b"".join(read(p) for p in files).splitlines(True))) ==
-                 b"".join(sorted(lines.encode().splitlines(True))) else None)
+        wait_for_files(os.path.join(lake, name), suffix,
+                       lambda files, read=read: sorted(b"".join(map(read, files)).splitlines(True)) == sorted(lines.encode().splitlines(True)))
     return ", ".join(readers)
 
 
-def parquet(cluster, lake, python):
+def parquet(cluster, lake):
     rng = random.Random(time.time())
     rows = [row(i, rng) for i in range(5000)]
     cluster.create("rows", shards=1)
@@ -72,29 +62,17 @@ def parquet(cluster, lake, python):
                     "--columns", COLUMNS, "--compression", codec, "--prefix", f"rows-{codec}/")
     records = "".join(json.dumps(r) + "\n" for r in rows) + '{"id": "x"}\n'
     cluster.run("weir", "put", "rows", "--quiet", stdin=records)
-    with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
-        json.dump(rows, file)
-        file.flush()
-        for codec in ("snappy", "gzip", "zstd", "none"):
-            def complete(files, codec=codec):
-                done = subprocess.run([python, __file__, "--read", file.name, *files], capture_output=True, text=True, check=False) \
-                    if files else None
-                if done is None or done.returncode == 2:
-                    return None
-                expect(done.returncode == 0, f"{codec}: {done.stdout}{done.stderr}")
-                return True
-            wait_for(os.path.join(lake, "rows-" + codec), ".parquet", complete)
-    wait_for(os.path.join(lake, "errors", "format-conversion-failed"), "",
-             lambda files: True if sum(os.path.isfile(p) for p in files) == 4 else None)
+    for codec in ("snappy", "gzip", "zstd", "none"):
+        wait_for_files(os.path.join(lake, "rows-" + codec), ".parquet", lambda files: has_rows(rows, files))
+    wait_for_files(os.path.join(lake, "errors", "format-conversion-failed"), "",
+                   lambda files: sum(os.path.isfile(p) and not p.endswith(".part") for p in files) == 4)
     return "5,000 rows in four codecs"
 
 
-def read(expected, files):
-    """With pyarrow and DuckDB: 0 equal, 2 not complete."""
+def has_rows(rows, files):
+    """Whether the files are complete. Fails if pyarrow or DuckDB then reads other rows."""
     import duckdb  # pylint: disable=import-outside-toplevel
     import pyarrow.parquet  # pylint: disable=import-outside-toplevel
-    with open(expected, encoding="utf-8") as file:
-        rows = json.load(file)
     names = [column.split()[0] for column in COLUMNS.split(",")]
     want = []
     for one in rows:
@@ -105,19 +83,15 @@ def read(expected, files):
         return value.isoformat() if isinstance(value, datetime.date) else value
     arrow = [tuple(plain(r[name]) for name in names) for path in files for r in pyarrow.parquet.read_table(path).to_pylist()]
     if len(arrow) < len(want):
-        return 2
+        return False
     quoted = ", ".join(f'"{name}"' for name in names)
     duck = [tuple(plain(v) for v in r)
             for r in duckdb.sql(f"SELECT {quoted} FROM read_parquet({files!r}) ORDER BY id").fetchall()]
     for reader, got in (("pyarrow", sorted(arrow, key=lambda r: r[0])), ("DuckDB", duck)):
         for a, b in zip(want, got):
-            if a != b:
-                print(f"{reader} reads {b}, and {a} was put")
-                return 1
-        if len(got) != len(want):
-            print(f"{reader} reads {len(got)} rows, and {len(want)} were put")
-            return 1
-    return 0
+            expect(a == b, f"{reader} reads {b}, and {a} was put")
+        expect(len(got) == len(want), f"{reader} reads {len(got)} rows, and {len(want)} were put")
+    return True
 
 
 class Endpoint(http.server.BaseHTTPRequestHandler):
@@ -155,10 +129,12 @@ def endpoint(cluster):
         cluster.run("weirctl", "delivery", "create", "calls", "--stream", "calls", "--target", "hook", "--interval", "200ms")
         lines = [b"%d" % i for i in range(1200)]
         cluster.run("weir", "put", "calls", "--quiet", stdin="".join(f"{line.decode()}\n" for line in lines))
-        end = time.monotonic() + 40
-        while sum(map(len, Endpoint.requests.values())) < len(lines) or min(Endpoint.asked.values()) < 2:
-            expect(time.monotonic() < end, f"{sum(map(len, Endpoint.requests.values()))} of {len(lines)} records have come")
-            time.sleep(0.1)
+
+        def count():
+            return sum(map(len, list(Endpoint.requests.values())))
+
+        wait_until(lambda: count() >= len(lines) and all(Endpoint.asked[name] >= 2 for name in list(Endpoint.requests)), 40,
+                   lambda: f"{count()} of {len(lines)} records have come")
         expect(sorted(r for records in Endpoint.requests.values() for r in records) == sorted(lines), "records are missing or twice")
         expect(not Endpoint.wrong, f"{Endpoint.wrong}")
         cluster.run("weirctl", "delivery", "delete", "calls")
@@ -166,38 +142,18 @@ def endpoint(cluster):
     return f"{len(Endpoint.requests)} requests, each answered with 503 first"
 
 
-READERS = os.path.join(TREE, "build", "readers")
-
-
-@making(READERS)
-def python_with_readers():
-    """A Python that has pyarrow and DuckDB, made in build/ where packages can be had."""
-    for python in (os.environ.get("WEIR_TEST_READERS"), sys.executable, os.path.join(READERS, "bin", "python3")):
-        if python and shutil.which(python) and subprocess.run([python, "-c", "import duckdb, pyarrow"], capture_output=True, check=False).returncode == 0:
-            return python
-    made = subprocess.run([sys.executable, "-m", "venv", READERS], capture_output=True, check=False).returncode == 0 and \
-        subprocess.run([os.path.join(READERS, "bin", "pip"), "install", "-q", "duckdb", "pyarrow"], capture_output=True, check=False,
-                       timeout=300).returncode == 0
-    return os.path.join(READERS, "bin", "python3") if made else None
-
-
 def main():
-    if sys.argv[1:2] == ["--read"]:
-        return read(sys.argv[2], sys.argv[3:])
     arguments = arguments_of(__doc__)
-    python = python_with_readers()
+    with_modules(["duckdb", "pyarrow"], ["duckdb", "pyarrow"])
     with Cluster(arguments.bin, controllers=1) as cluster:
         lake = os.path.join(cluster.dir, "lake")
         os.mkdir(lake)
         cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", lake)
         tests = [("lines come out of every compression", lambda: texts(cluster, lake)),
-                 ("an HTTP endpoint gets each record, by the same id when it is asked again", lambda: endpoint(cluster))]
-        if python:
-            tests.append(("Parquet is read alike by pyarrow and DuckDB", lambda: parquet(cluster, lake, python)))
-        else:
-            print("skipped Parquet: pyarrow and DuckDB are not here and cannot be had")
+                 ("an HTTP endpoint gets each record, by the same id when it is asked again", lambda: endpoint(cluster)),
+                 ("Parquet is read alike by pyarrow and DuckDB", lambda: parquet(cluster, lake))]
         return run_all(tests)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

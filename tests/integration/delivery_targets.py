@@ -2,7 +2,7 @@
 """Deliveries into databases, search and services that take records: PostgreSQL and Elasticsearch as they are, Splunk's event
 collector, Redshift and a function as their documentation says they behave. Workers are killed meanwhile.
 
-What this machine lacks is named and skipped. It runs in a network that has only loopback.
+It runs in a network that has only loopback.
 
 OpenSearch takes its place where a conda environment with it and a JDK is named: build/opensearch, made by
 `micromamba create -p build/opensearch -c conda-forge opensearch openjdk=21`.
@@ -10,6 +10,8 @@ OpenSearch takes its place where a conda environment with it and a JDK is named:
 usage: delivery_targets.py --bin DIR [--elasticsearch DIR | --opensearch DIR] [--only WORD]"""
 import base64
 import collections
+import contextlib
+import glob
 import http.server
 import json
 import os
@@ -21,16 +23,15 @@ import socket
 import ssl
 import struct
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 import urllib.request
 
-from cluster import TREE, Cluster, alone, arguments_of, expect, run_all
-from delivery import KEY, SECRET, Garage, store_program, wait_until
-
-SEARCH = "org.elasticsearch.distribution.integ-test-zip:elasticsearch:7.17.28:zip"
+import maven
+from cluster import Cluster, alone, arguments_of, expect, need_program, not_installed, run_all, wait_until, with_modules
+from delivery import KEY, SECRET, Garage
+from tools import run_main, tool
 
 
 def free_port():
@@ -39,8 +40,9 @@ def free_port():
 
 
 def as_somebody():
-    """Servers that refuse to run as root run as nobody."""
-    return ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"] if os.geteuid() == 0 else []
+    """Servers that refuse to run as root run as nobody. The tree and TMPDIR may be in directories that only root can enter."""
+    access = ["--securebits=+no_setuid_fixup", "--inh-caps=+dac_override", "--ambient-caps=+dac_override"]
+    return ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", *access] if os.geteuid() == 0 else []
 
 
 class Home:
@@ -71,7 +73,10 @@ class Home:
 
 
 class Postgres(Home):
-    def __init__(self, programs):
+    def __init__(self):
+        versions = glob.glob("/usr/lib/postgresql/*/bin/initdb")
+        expect(versions, not_installed("postgresql"))
+        programs = os.path.dirname(max(versions))
         super().__init__("postgres")
         self.programs, self.port = programs, free_port()
         data = os.path.join(self.home, "data")
@@ -240,9 +245,10 @@ class Elasticsearch(Home):
     name, prefix = "elasticsearch", "ES_"
 
     def java(self, _program):
-        return os.path.dirname(os.path.dirname(os.path.realpath(shutil.which("java"))))
+        return os.path.dirname(os.path.dirname(os.path.realpath(need_program("java"))))
 
     def __init__(self, program):
+        expect(os.path.exists(os.path.join(program, "bin", self.name)), not_installed(program))
         super().__init__(self.name)
         self.port = free_port()
         config = os.path.join(self.home, "config")
@@ -257,7 +263,7 @@ class Elasticsearch(Home):
         subprocess.run(["chmod", "-R", "a+rwX", config], check=True)
         self.start([os.path.join(program, "bin", self.name)], {
             self.prefix + "HOME": program, self.prefix + "PATH_CONF": config, self.prefix + "JAVA_HOME": self.java(program),
-            self.prefix + "JAVA_OPTS": "-Xms400m -Xmx400m -XX:TieredStopAtLevel=1"})
+            self.prefix + "JAVA_OPTS": "-Xms400m -Xmx400m -XX:TieredStopAtLevel=1", self.prefix + "TMPDIR": self.home})
 
     def ask(self, path, body=None, method=None):
         request = urllib.request.Request(f"http://127.0.0.1:{self.port}/{path}", method=method, data=None if body is None else json.dumps(body).encode(),
@@ -285,21 +291,6 @@ class OpenSearch(Elasticsearch):
 
     def java(self, program):
         return os.path.join(program, "..", "..", "lib", "jvm")
-
-
-def search_home(given):
-    """Where Elasticsearch is unpacked; None: it cannot be had."""
-    home = os.path.join(TREE, "build", "elasticsearch")
-    for folder in (given, os.environ.get("WEIR_TEST_ELASTICSEARCH"), os.path.join(home, "elasticsearch-7.17.28")):
-        if folder and os.path.exists(os.path.join(folder, "bin", "elasticsearch")):
-            return folder
-    if not (shutil.which("mvn") and shutil.which("java") and shutil.which("unzip")):
-        return None
-    subprocess.run(["mvn", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy", f"-Dartifact={SEARCH}", f"-DoutputDirectory={home}"],
-                   capture_output=True, check=False, timeout=300)
-    subprocess.run(["unzip", "-q", "-o", os.path.join(home, "elasticsearch-7.17.28.zip"), "-d", home], capture_output=True, check=False)
-    folder = os.path.join(home, "elasticsearch-7.17.28")
-    return folder if os.path.exists(folder) else None
 
 
 def into_search(cluster, search, lake):
@@ -519,9 +510,9 @@ def lying_endpoint(cluster, lake):
     for part, code, _ in lies:
         trouble(cluster, "lied", part)
         if code == 429:
-            time.sleep(2.5)
+            wait_until(lambda: sum(number == now[0] for number, _ in came) >= 2, 30, "the request is not repeated after a 429")
             times = [at for number, at in came if number == now[0]]
-            expect(len(times) >= 2 and min(b - a for a, b in zip(times, times[1:])) >= 1.9, f"Retry-After is not obeyed: {times}")
+            expect(min(b - a for a, b in zip(times, times[1:])) >= 1.9, f"Retry-After is not obeyed: {times}")
         now[0] += 1
         if code != 401:  # the 429 is next, whose pause an update would end
             cluster.run("weirctl", "delivery", "target", "update", "liar", "--http", url)  # which tries at once
@@ -584,59 +575,40 @@ def bad_records(cluster, lake):
     cluster.run("weirctl", "delivery", "delete", "bad")
 
 
-def postgres_programs():
-    found = sorted(os.path.join("/usr/lib/postgresql", version, "bin") for version in os.listdir("/usr/lib/postgresql")) \
-        if os.path.isdir("/usr/lib/postgresql") else []
-    return found[-1] if found and shutil.which("psql") else None
-
-
 def main():
     arguments = arguments_of(__doc__, "--elasticsearch", "--opensearch", "--only")
-    service, search_at = Elasticsearch, None
+    with_modules(["boto3"], ["boto3"])
+    alone()
+    service, search_at = Elasticsearch, arguments.elasticsearch or maven.ELASTICSEARCH
     if arguments.opensearch:
         service, search_at = OpenSearch, os.path.join(os.path.abspath(arguments.opensearch), "libexec", "opensearch")
         os.makedirs(os.path.join(search_at, "plugins"), exist_ok=True)
-    else:
-        search_at = search_home(arguments.elasticsearch)  # before there is no network any more
-    garage, why = store_program()
-    programs = postgres_programs()
-    alone()
-    servers, tests = [], []
-    try:
-        if search_at and arguments.only in service.__name__:
-            search = service(search_at)
-            servers.append(search)
-        with Cluster(arguments.bin, controllers=1, deliveries=2) as cluster:
-            lake = os.path.join(cluster.dir, "lake")
-            os.mkdir(lake)
-            cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", lake)
-            tests = [("a target becomes one of another kind", lambda: another_kind_of_target(cluster, lake)),
-                     ("records pass through a function", lambda: through_a_function(cluster, lake)),
-                     ("an endpoint lies", lambda: lying_endpoint(cluster, lake)),
-                     ("a certificate that does not fit", lambda: certificates(cluster)),
-                     ("keys that are no names, and JSON that is none", lambda: bad_records(cluster, lake)),
-                     ("Splunk acknowledges all events", lambda: into_splunk(cluster))]
-            if programs:
-                database = Postgres(programs)
-                servers.append(database)
-                tests.append(("PostgreSQL has each row once", lambda: into_postgres(cluster, database, lake)))
-            else:
-                print("skipped PostgreSQL and Redshift: Debian's package postgresql is not here")
-            if programs and garage:
-                store = Garage(garage)
-                servers.append(store)
-                tests.append(("Redshift loads each file once", lambda: into_redshift(cluster, database, store)))
-            elif programs:
-                print(f"skipped Redshift: {why}")
-            if search_at and arguments.only in service.__name__:
-                tests.append((f"{service.__name__} has each document once", lambda: into_search(cluster, search, lake)))
-            elif not search_at:
-                print("skipped Elasticsearch: it is not here and cannot be had")
-            return run_all([test for test in tests if arguments.only in test[0]])
-    finally:
-        for server in servers:
-            server.close()
+    with Cluster(arguments.bin, controllers=1, deliveries=2) as cluster:
+        lake = os.path.join(cluster.dir, "lake")
+        os.mkdir(lake)
+        cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", lake)
+
+        def postgres():
+            with contextlib.closing(Postgres()) as database:
+                return into_postgres(cluster, database, lake)
+
+        def redshift():
+            with contextlib.closing(Garage(tool("garage"))) as store, contextlib.closing(Postgres()) as database:
+                return into_redshift(cluster, database, store)
+
+        def search():
+            with contextlib.closing(service(search_at)) as server:
+                return into_search(cluster, server, lake)
+
+        return run_all([("a target becomes one of another kind", lambda: another_kind_of_target(cluster, lake)),
+                        ("records pass through a function", lambda: through_a_function(cluster, lake)),
+                        ("an endpoint lies", lambda: lying_endpoint(cluster, lake)),
+                        ("a certificate that does not fit", lambda: certificates(cluster)),
+                        ("keys that are no names, and JSON that is none", lambda: bad_records(cluster, lake)),
+                        ("Splunk acknowledges all events", lambda: into_splunk(cluster)),
+                        ("PostgreSQL has each row once", postgres), ("Redshift loads each file once", redshift),
+                        (f"{service.__name__} has each document once", search)], arguments.only)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

@@ -2,16 +2,11 @@
 """Flink's own source and sink for Kinesis, in a network that has only loopback: one by polling and one with enhanced fan-out copy a
 stream while a shard of it splits. Their key may do nothing but assume a role.
 
-Flink comes from a Maven repository into build/aws-libraries; where there is none, or no Java, the test is skipped.
-
 usage: flink.py --bin DIR"""
-import os
-import sys
-
-from cluster import Cluster, arguments_of, run_all
+from cluster import Cluster, alone, arguments_of, run_all, with_modules
 from iam import World, role_for
-from kinesis_api import with_boto3
-from maven import OPENED, Program, install
+from maven import OPENED, Program, prepare
+from tools import run_main
 
 COUNT = 1000
 MODES = "polling", "fan-out"
@@ -46,13 +41,12 @@ def flink_copies_a_stream(cluster):
 
 def main():
     options = arguments_of(__doc__)
-    missing = None if os.environ.get("WEIR_TEST_ALONE") else install("flink", "Flink.java", "flink.xml")
-    if missing := missing or with_boto3():
-        print(f"skipped: {missing}")
-        return 0
+    with_modules(["boto3"], ["boto3"])
+    alone()
+    prepare("flink", "Flink.java")
     with Cluster(options.bin) as cluster:
         return run_all([("flink_copies_a_stream", lambda: flink_copies_a_stream(cluster))])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

@@ -1,17 +1,16 @@
 #!/usr/bin/env python3
 """Fluent Bit assumes a role, and puts the lines of a file into a stream and into a delivery stream, in a network that has only
-loopback. Debian has no Fluent Bit: without `fluent-bit` in PATH the test is skipped.
+loopback. Neither Debian nor conda-forge has Fluent Bit: without `fluent-bit` in PATH the test is skipped.
 
 usage: fluent_bit.py --bin DIR"""
 import os
 import shutil
 import subprocess
-import sys
 
-from cluster import Cluster, arguments_of, run_all, wait_until
+from cluster import Cluster, Skipped, alone, arguments_of, run_all, wait_until, with_modules
 from delivery import Folder
 from iam import World, role_for
-from kinesis_api import with_boto3
+from tools import run_main
 
 LINES = sorted(f"line-{number}" for number in range(2000))
 
@@ -40,12 +39,15 @@ def lines_arrive(cluster):
 
 def main():
     options = arguments_of(__doc__)
-    if missing := "no fluent-bit" if not shutil.which("fluent-bit") else "port 443 needs root" if os.geteuid() else with_boto3():
-        print(f"0 passed, 0 failed\nskipped: {missing}")
-        return 0
+    if not shutil.which("fluent-bit"):
+        raise Skipped("neither Debian nor conda-forge has Fluent Bit, and there is no fluent-bit in PATH")
+    if os.geteuid() != 0:
+        raise Skipped("port 443 needs root")
+    with_modules(["boto3"], ["boto3"])
+    alone()
     with Cluster(options.bin) as cluster:
         return run_all([("lines arrive with the rights of a role", lambda: lines_arrive(cluster))])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

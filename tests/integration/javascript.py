@@ -2,42 +2,22 @@
 """Packages of the Node.js community: aws-kinesis-agg and the consumer lifion-kinesis read what our producer wrote with
 aggregation and compression, and our reader and our consumer read what aws-kinesis-agg and the AWS SDK for JavaScript v2 wrote.
 
-The packages come from an npm registry into build/community-js; where there is none, the tests are skipped.
-
 usage: javascript.py --bin DIR [--only NAME]"""
 import json
 import os
-import shutil
-import subprocess
-import sys
 
+import npm
 from cluster import TREE, Cluster, alone, arguments_of, expect, run_all
+from tools import run_main, tool
 
-FOLDER = os.environ.get("WEIR_TEST_JS_DIR") or os.path.join(TREE, "build", "community-js")
+FOLDER = os.path.join(TREE, "build", "community-js")
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "js")
 COUNT = 3000
 
 
-def install():
-    """Why the packages are not to be had, or None."""
-    if not shutil.which("node") or not shutil.which("npm"):
-        return "no node or no npm"
-    os.makedirs(FOLDER, exist_ok=True)
-    for name in ("package.json", "community.cjs"):
-        shutil.copy(os.path.join(SOURCE, name), FOLDER)
-    wanted = [os.path.join(FOLDER, "node_modules", name) for name in ("aws-kinesis-agg", "aws-sdk", "dynalite", "lifion-kinesis")]
-    if not all(os.path.isdir(path) for path in wanted):
-        try:
-            subprocess.run(["npm", "install", "--no-fund", "--no-audit", "--loglevel=error"], cwd=FOLDER, check=True,
-                           capture_output=True, timeout=120)
-        except (OSError, subprocess.SubprocessError) as problem:
-            return f"npm install failed: {problem}"
-    return None
-
-
 def node(cluster, *arguments, timeout=60):
     env = dict(cluster.env, NODE_EXTRA_CA_CERTS=cluster.env["AWS_CA_BUNDLE"])
-    return cluster.run("node", os.path.join(FOLDER, "community.cjs"), *arguments, env=env, timeout=timeout)
+    return cluster.run(tool("node"), os.path.join(FOLDER, "community.cjs"), *arguments, env=env, timeout=timeout)
 
 
 def rows(output):
@@ -85,10 +65,7 @@ def ours_read_agg(cluster):
 
 def main():
     options = arguments_of(__doc__, "--only")
-    missing = install()
-    if missing:
-        print(f"skipped: {missing}")
-        return 0
+    npm.prepare(FOLDER, os.path.join(SOURCE, "community.cjs"))
     alone()
     with Cluster(options.bin) as cluster:
         put_ours(cluster)
@@ -97,4 +74,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)

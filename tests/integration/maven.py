@@ -1,42 +1,105 @@
-"""Java programs of the tests with stock clients: what they need comes from a Maven repository, into build/aws-libraries."""
+"""Java programs of the tests, with third-party libraries from a Maven repository in build/aws-libraries.
+
+Run as a program, which scripts/setup-full does, it downloads all of LIBRARIES and Elasticsearch. Tests only compile and run."""
 import os
 import shutil
 import subprocess
+import sys
 import threading
-import time
 
-from cluster import TREE, expect
+from cluster import TREE, Failed, expect, making, need_program, not_installed, patient, wait_until
 
 FOLDER = os.path.join(TREE, "build", "aws-libraries")
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "java")
-THRIFTY = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"  # these programs end before optimising them pays
+PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1"
+SEARCH_VERSION = "7.17.28"
+ELASTICSEARCH = os.path.join(FOLDER, f"elasticsearch-{SEARCH_VERSION}")
+# Each folder of FOLDER: its POM, and the POM's properties.
+LIBRARIES = {
+    **{version: ("pom.xml", f"-Dclient={version}") for version in ("3.5.1", "3.1.1", "2.7.2")},
+    "1.15.3": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=amazon-kinesis-client", "-Dwanted=1.15.3"),
+    "daemon": ("one.xml", "-Dgroup=software.amazon.kinesis", "-Dartifact=amazon-kinesis-client-multilang", "-Dwanted=3.1.3"),
+    "local": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1"),
+    "flink": ("flink.xml",),
+    "files": ("files.xml",),
+}
+THRIFTY = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"  # these programs end before optimising them pays
 OPENED = [f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in ("util", "lang", "time")]  # as Flink's scripts start it
 SECONDS = 400  # for each thing that is waited for, on a busy machine
 
 
+def maven(goal, *settings, cwd):
+    done = subprocess.run([need_program("mvn"), "-q", "-B", f"-Dmaven.repo.local={os.path.join(FOLDER, 'repository')}", f"{PLUGIN}:{goal}",
+                           *settings], cwd=cwd, env=dict(os.environ, MAVEN_OPTS=f"{' '.join(THRIFTY)} {os.environ.get('MAVEN_OPTS', '')}"),
+                          capture_output=True, text=True, check=False)
+    expect(done.returncode == 0, f"Maven failed in {cwd}: {done.stdout[-3000:]}{done.stderr[-1000:]}")
+
+
+def pins(pom, *settings):
+    with open(os.path.join(SOURCE, pom), encoding="utf-8") as file:
+        return file.read() + " ".join(settings)
+
+
+def is_fetched(name, pom, *settings):
+    try:
+        with open(os.path.join(FOLDER, name, "fetched"), encoding="utf-8") as file:
+            return file.read() == pins(pom, *settings)
+    except FileNotFoundError:
+        return False
+
+
 def fetch(name, pom, *settings):
-    """What a file of Maven's names, into a folder of its own; once. Returns why it is not to be had, or None."""
-    if not all(shutil.which(tool) for tool in ("javac", "keytool", "mvn")):
-        return "no Java or no Maven"
+    """Downloads what a POM names into a folder of its own, unless it is there. For the setup and for benchmarks, not for tests."""
     folder = os.path.join(FOLDER, name)
-    os.makedirs(folder, exist_ok=True)
-    if not os.path.exists(os.path.join(folder, "fetched")):
+    with making(folder):
+        if is_fetched(name, pom, *settings):
+            return
+        print(f"setup: installing the jars of {name}", flush=True)
+        shutil.rmtree(folder, ignore_errors=True)
+        os.mkdir(folder)
         shutil.copy(os.path.join(SOURCE, pom), os.path.join(folder, "pom.xml"))
-        try:
-            subprocess.run(["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib", "-DincludeScope=runtime", *settings],
-                           cwd=folder, check=True, capture_output=True, timeout=400)
-        except subprocess.SubprocessError as problem:
-            return f"Maven fetched nothing: {problem}"
-        open(os.path.join(folder, "fetched"), "w", encoding="utf-8").close()
-    return None
+        maven("copy-dependencies", "-DoutputDirectory=lib", "-DincludeScope=runtime", *settings, cwd=folder)
+        with open(os.path.join(folder, "fetched"), "w", encoding="utf-8") as file:
+            file.write(pins(pom, *settings))
+
+
+def fetch_elasticsearch():
+    if os.path.isdir(ELASTICSEARCH):
+        return
+    print("setup: installing Elasticsearch", flush=True)
+    unpacked = ELASTICSEARCH + ".new"
+    shutil.rmtree(unpacked, ignore_errors=True)
+    os.makedirs(unpacked)
+    maven("copy", f"-Dartifact=org.elasticsearch.distribution.integ-test-zip:elasticsearch:{SEARCH_VERSION}:zip", "-DoutputDirectory=.",
+          cwd=unpacked)
+    subprocess.run(["unzip", "-q", f"elasticsearch-{SEARCH_VERSION}.zip"], cwd=unpacked, check=True)
+    os.rename(os.path.join(unpacked, os.path.basename(ELASTICSEARCH)), ELASTICSEARCH)
+    shutil.rmtree(unpacked)
+
+
+def compile_source(name, source):
+    """Compiles a program of ours against the jars of a folder, if it has changed."""
+    folder, path = os.path.join(FOLDER, name), os.path.join(SOURCE, source)
+    compiled = os.path.join(folder, os.path.basename(source).replace(".java", ".class"))
+    with making(folder):
+        if not os.path.exists(compiled) or os.path.getmtime(compiled) < os.path.getmtime(path):
+            done = subprocess.run([need_program("javac"), *(f"-J{option}" for option in THRIFTY), "-cp", "lib/*", "-d", ".", path], cwd=folder,
+                                  capture_output=True, text=True, check=False)
+            expect(done.returncode == 0, f"javac {source}: {done.stderr[-3000:]}")
 
 
 def install(name, source, pom, *settings):
-    """That, and our program for it. Returns why there is none, or None."""
-    missing = fetch(name, pom, *settings)
-    if missing is None:
-        subprocess.run(["javac", "-cp", "lib/*", "-d", ".", os.path.join(SOURCE, source)], cwd=os.path.join(FOLDER, name), check=True)
-    return missing
+    """For benchmarks, whose jars the setup does not download."""
+    fetch(name, pom, *settings)
+    compile_source(name, source)
+
+
+def prepare(name, source=None):
+    """Fails unless the setup has downloaded this entry of LIBRARIES. Compiles `source` against it."""
+    need_program("java")
+    expect(is_fetched(name, *LIBRARIES[name]), not_installed(os.path.relpath(os.path.join(FOLDER, name), TREE)))
+    if source:
+        compile_source(name, source)
 
 
 class Program:
@@ -51,23 +114,28 @@ class Program:
         self.errors = os.path.join(cluster.dir, f"java-{name}.log")
         with open(self.errors, "a", encoding="utf-8") as errors:
             self.process = subprocess.Popen(
-                ["java", *THRIFTY, f"-Djavax.net.ssl.trustStore={trust}", "-Djavax.net.ssl.trustStorePassword=changeit",
-                 "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", *settings, "-cp", ".:lib/*", main, *map(str, arguments)],
+                ["java", *THRIFTY, f"-Djava.io.tmpdir={cluster.dir}", f"-Djavax.net.ssl.trustStore={trust}",
+                 "-Djavax.net.ssl.trustStorePassword=changeit", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", *settings,
+                 "-cp", ".:lib/*", main, *map(str, arguments)],
                 cwd=os.path.join(FOLDER, name), env=dict(cluster.env, **(env or {})), text=True, stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE, stderr=errors)
         self.listener = threading.Thread(target=lambda: self.said.extend(line.split() for line in self.process.stdout), daemon=True)
         self.listener.start()
 
     def wait(self, what, is_true, seconds=SECONDS):
-        end = time.monotonic() + seconds
-        while not is_true():
+        def has_happened():
             alive = self.process.poll() is None
-            if not alive or time.monotonic() > end:
-                with open(self.errors, encoding="utf-8") as errors:
-                    print("".join("    " + line for line in errors.readlines()[-40:]))
+            if is_true():
+                return True
             expect(alive, f"before {what} the program has ended")
-            expect(time.monotonic() < end, f"{what}: not within {seconds} s")
-            time.sleep(0.1)
+            return False
+
+        try:
+            wait_until(has_happened, seconds, f"{what}: not within {seconds} s")
+        except Failed:
+            with open(self.errors, encoding="utf-8") as errors:
+                print("".join("    " + line for line in errors.readlines()[-40:]))
+            raise
 
     def wait_put(self, count):
         self.wait(f"{count} records are put", lambda: ["put", str(count)] in self.said)
@@ -83,6 +151,20 @@ class Program:
     def end(self):
         self.process.stdin.close()
         try:
-            self.process.wait(150)
+            self.process.wait(patient(150))
         finally:
             self.kill()
+
+
+def main():
+    try:
+        for name, entry in LIBRARIES.items():
+            fetch(name, *entry)
+        fetch_elasticsearch()
+    except Failed as problem:
+        return f"setup: {problem}"
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

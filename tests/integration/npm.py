@@ -1,29 +1,27 @@
-"""The AWS SDK for JavaScript v3, installed once into build/conformance-js."""
-import fcntl
+"""The packages of npm that scripts/setup-full installs from lock files, and our JavaScript programs beside them."""
 import os
 import shutil
-import subprocess
 
-from cluster import TREE
+from cluster import TREE, Failed, Skipped, expect, making, not_installed
+from tools import tool
 
 SOURCE = os.path.join(TREE, "tests", "conformance", "js")
-FOLDER = os.path.join(TREE, "build", "conformance-js")
-NPM_SECONDS = 90
+FOLDER = os.path.join(TREE, "build", "conformance-js")  # the AWS SDK for JavaScript v3
+
+
+def prepare(folder, program):
+    """Copies a program of ours to the packages in `folder`, where node finds them. Raises Skipped or Failed as tools.tool() does."""
+    tool("node")
+    expect(os.path.isdir(os.path.join(folder, "node_modules")), not_installed(os.path.relpath(folder, TREE)))
+    target = os.path.join(folder, os.path.basename(program))
+    with making(folder):  # another test may be running it
+        shutil.copy(program, target + ".new")
+        os.rename(target + ".new", target)
 
 
 def sdk(folder=FOLDER):
-    """None when the folder has it, else why it does not."""
-    if not shutil.which("node") or not shutil.which("npm"):
-        return "no node or no npm"
-    os.makedirs(folder, exist_ok=True)
-    with open(os.path.join(folder, "lock"), "w", encoding="utf-8") as lock:  # tests run side by side
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        for name in ("package.json", "smoke.mjs"):
-            shutil.copy(os.path.join(SOURCE, name), folder)
-        if not os.path.isdir(os.path.join(folder, "node_modules", "@aws-sdk", "client-kinesis")):
-            try:
-                subprocess.run(["npm", "install", "--no-fund", "--no-audit", "--loglevel=error"], cwd=folder, check=True,
-                               capture_output=True, timeout=NPM_SECONDS)
-            except (OSError, subprocess.SubprocessError) as problem:
-                return f"npm install failed: {problem}"
-    return None
+    """None when the folder has the SDK and smoke.mjs, else why it does not."""
+    try:
+        return prepare(folder, os.path.join(SOURCE, "smoke.mjs"))
+    except (Failed, Skipped) as reason:
+        return str(reason)

@@ -2,22 +2,18 @@
 """Tables beside Amazon's own DynamoDB Local: each call goes to both, by boto3 and by the SDK for Java, and both give the same answer,
 or refuse it with the same error.
 
-DynamoDB Local comes from a Maven repository into build/aws-libraries/local, boto3 as in kinesis_api.py; without one of them the test is
-skipped.
-
 usage: tables.py --bin DIR"""
 import base64
 import json
 import os
 import socket
 import subprocess
-import sys
-import time
+import tempfile
 
-from cluster import Cluster, arguments_of, expect, run_all
-from kinesis_api import with_boto3
-from maven import FOLDER, Program, install
+from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until, with_modules
+from maven import FOLDER, Program, prepare
 from neighbours import client
+from tools import run_main
 
 LOCAL = os.path.join(FOLDER, "local")
 
@@ -30,7 +26,8 @@ class Local:
             free.bind(("127.0.0.1", 0))
             self.port = free.getsockname()[1]
         self.process = subprocess.Popen(
-            ["java", "-Dsqlite4java.library.path=lib", "-cp", "lib/*", "com.amazonaws.services.dynamodbv2.local.main.ServerRunner",
+            ["java", "-XX:-UsePerfData", f"-Djava.io.tmpdir={tempfile.gettempdir()}", "-Dsqlite4java.library.path=lib", "-cp", "lib/*",
+             "com.amazonaws.services.dynamodbv2.local.main.ServerRunner",
              "-inMemory", "-disableTelemetry", "-port", str(self.port)], cwd=LOCAL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         return self
 
@@ -40,16 +37,19 @@ class Local:
 
     def client(self, like):
         import boto3
+        from botocore.exceptions import BotoCoreError, ClientError
         made = boto3.client("dynamodb", endpoint_url=f"http://127.0.0.1:{self.port}", region_name="us-east-1",
                             aws_access_key_id="local", aws_secret_access_key="local")
-        end = time.monotonic() + 60
-        while True:
+
+        def serves():
+            expect(self.process.poll() is None, "DynamoDB Local has ended")
             try:
-                made.list_tables()
-                return made
-            except Exception:
-                expect(time.monotonic() < end and self.process.poll() is None, "DynamoDB Local does not serve")
-                time.sleep(0.2)
+                return made.list_tables()
+            except (BotoCoreError, ClientError):
+                return None
+
+        wait_until(serves, 60, "DynamoDB Local does not serve")
+        return made
 
 
 S, N = (lambda text: {"S": text}), (lambda number: {"N": str(number)})
@@ -194,16 +194,13 @@ def the_same_answers(cluster, local, ask):
 
 def main():
     options = arguments_of(__doc__)
-    missing = None
-    if not os.environ.get("WEIR_TEST_ALONE"):
-        missing = install("local", "Tables.java", "one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1")
-    if missing := missing or with_boto3():
-        print(f"skipped: {missing}")
-        return 0
+    with_modules(["boto3"], ["boto3"])
+    alone()
+    prepare("local", "Tables.java")
     with Cluster(options.bin, controllers=1, brokers=1) as cluster, Local() as local:
         return run_all([(f"the same answers {ask.__name__.replace('_', ' ')}", lambda ask=ask: the_same_answers(cluster, local, ask))
                         for ask in (by_boto3, by_java)])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_main(main)
