@@ -4,13 +4,13 @@ import os
 import shutil
 import subprocess
 import tempfile
-import time
 
-from debian import CACHE, lock, run
-from network import Network, missing
-from cluster import expect
+from debian import run
+from network import Network, shield
+from cluster import Failed, wait_until
+from tools import tool
 
-PROGRAMS = os.path.join(CACHE, "kubernetes")
+PROGRAMS = "etcd", "kube-apiserver", "kube-controller-manager", "kubectl"
 ADDRESS, PORT, TOKEN = "10.0.0.254", 6443, "a-test-token"
 
 
@@ -19,6 +19,7 @@ class Kubernetes:
         self.dir = tempfile.mkdtemp(prefix="weir-kubernetes-")
         self.processes = []
         Network("10.0.0")
+        run("sh", "-c", shield(self.path("shield"), "/opt", "/usr/libexec", "/var/lib", "/var/log"))
         self.config = self.write("config", json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": {"server": f"https://{ADDRESS}:{PORT}", "insecure-skip-tls-verify": True}}],
@@ -35,9 +36,8 @@ class Kubernetes:
         return self.path(name)
 
     def start(self, program, *options):
-        """A program of Kubernetes, or a path of another."""
-        with open(self.path(os.path.basename(program) + ".log"), "wb") as log:
-            self.processes.append(subprocess.Popen([os.path.join(PROGRAMS, "bin", program), *options], stdout=log, stderr=log, cwd=self.dir))
+        with open(self.path(program + ".log"), "wb") as log:
+            self.processes.append(subprocess.Popen([tool(program), *options], stdout=log, stderr=log, cwd=self.dir))
 
     def up(self):
         tokens = self.write("tokens", f"{TOKEN},admin,1,system:masters\n")
@@ -54,16 +54,18 @@ class Kubernetes:
         return json.loads(self.kubectl("version", "-o", "json").stdout)["serverVersion"]["gitVersion"]
 
     def wait(self, what, condition, seconds=120):
-        end = time.monotonic() + seconds
-        while not condition():
-            expect(time.monotonic() < end and all(p.poll() is None for p in self.processes), f"{what}: no. {self.logs()}")
-            time.sleep(0.5)
+        def holds():
+            if any(process.poll() is not None for process in self.processes):
+                raise Failed(f"{what}: a process has ended. {self.logs()}")
+            return condition()
+
+        wait_until(holds, seconds, lambda: f"{what}: no. {self.logs()}", every=0.5)
 
     def logs(self):
         return "".join(f"\n{name}: {run('tail', '-n', '5', self.path(name)).stdout}" for name in os.listdir(self.dir) if name.endswith(".log"))
 
     def kubectl(self, *arguments, check=True, stdin=None):
-        return run("kubectl", f"--kubeconfig={self.config}", *arguments, check=check, stdin=stdin)
+        return run(tool("kubectl"), f"--kubeconfig={self.config}", f"--cache-dir={self.path('cache')}", *arguments, check=check, stdin=stdin)
 
     def stop(self):
         for process in reversed(self.processes):
@@ -72,19 +74,11 @@ class Kubernetes:
 
     def close(self):
         self.stop()
+        run("umount", "--lazy", self.path("shield"), check=False)
         shutil.rmtree(self.dir, ignore_errors=True)
 
 
-def prepared():
-    if os.environ.get("WEIR_TEST_KUBERNETES") != "1":
-        return "it downloads Kubernetes; WEIR_TEST_KUBERNETES=1"
-    lacks = missing("kubectl", "openssl", "unshare", "ip")
-    if lacks or os.geteuid() != 0:
-        return lacks or "it needs root"
-    with lock("kubernetes"):
-        if not os.path.exists(os.path.join(PROGRAMS, "bin", "kube-apiserver")):
-            if not shutil.which("micromamba"):
-                return "micromamba is not installed here"
-            run("micromamba", "create", "--yes", "--quiet", "--prefix", PROGRAMS, "--channel", "conda-forge", "kubernetes-server", "etcd",
-                timeout=900)
-    return None
+def need_kubernetes(*more):
+    """Raises Skipped or Failed unless its programs, and `more`, are here."""
+    for program in (*PROGRAMS, *more):
+        tool(program)

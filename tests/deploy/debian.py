@@ -1,5 +1,5 @@
-"""Debian roots of any release, Weir's packages for them, and roots of whole machines. All are kept outside the tree, in
-/var/cache/weir-test (WEIR_TEST_CACHE), and made anew when they are missing."""
+"""Debian roots of any release, Weir's packages for them, and roots of whole machines. All are kept in build/deploy
+(WEIR_TEST_CACHE), and made anew when they are missing."""
 import contextlib
 import fcntl
 import glob
@@ -12,22 +12,27 @@ import tempfile
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(TREE, "tests", "integration"))
 
-from cluster import expect, propagation  # noqa: E402
+from cluster import Skipped, expect, need_program, patient, propagation  # noqa: E402
 
-CACHE = os.environ.get("WEIR_TEST_CACHE", "/var/cache/weir-test")
+CACHE = os.environ.get("WEIR_TEST_CACHE", os.path.join(TREE, "build", "deploy"))
 MACHINE = ("systemd", "systemd-sysv", "dbus", "openssh-server", "openssh-client", "iproute2")  # what an installed Debian has
 
 
-class Skipped(Exception):
-    """Why these tests cannot run here."""
-
-
 def run(*command, check=True, timeout=300, env=None, stdin=None, cwd=None):
-    result = subprocess.run(command, capture_output=True, text=True, timeout=timeout, env=env, input=stdin, check=False, cwd=cwd)
+    result = subprocess.run(command, capture_output=True, text=True, timeout=patient(timeout), env=env, input=stdin, check=False, cwd=cwd)
     if check:
         expect(result.returncode == 0,
                f"{' '.join(command)} exited {result.returncode}: {result.stdout[-1500:]}{result.stderr[-1500:]}")
     return result
+
+
+def need_namespaces(*options):
+    """Raises Skipped unless this is root, and `unshare` works with these options."""
+    if os.geteuid() != 0:
+        raise Skipped("it needs root")
+    tried = run("unshare", *options, "true", check=False)
+    if tried.returncode != 0:
+        raise Skipped(f"no namespaces can be made here: {tried.stderr.strip()}")
 
 
 def release():
@@ -48,8 +53,7 @@ def mirror():
     """Where this machine has its own release from."""
     targets = run("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages").stdout
     found = next((line.split()[0] for line in targets.splitlines() if line.split()[1:] == [release(), "main"]), None)
-    if not found:
-        raise Skipped(f"apt has no source of {release()} main here")
+    expect(found, f"apt has no source of {release()} main here: run apt-get update")
     return found
 
 
@@ -60,13 +64,9 @@ def debian_root(name=None):
     with lock(name):
         if os.path.exists(path):
             return path
-        if not shutil.which("debootstrap"):
-            raise Skipped("debootstrap is not installed here, which makes a Debian root")
         root = tempfile.mkdtemp(prefix=f"{name}.new.", dir=CACHE)
         try:
-            made = run("debootstrap", "--variant=minbase", "--include=ca-certificates", name, root, mirror(), check=False, timeout=900)
-            if made.returncode != 0:
-                raise Skipped(f"debootstrap failed: {(made.stdout + made.stderr).strip().splitlines()[-1]}")
+            run(need_program("debootstrap"), "--variant=minbase", "--include=ca-certificates", name, root, mirror(), timeout=900)
             network = [line for line in run("apt-config", "dump").stdout.splitlines() if "Acquire::" in line and "Proxy" in line]
             with open(os.path.join(root, "etc/apt/apt.conf.d/90machine"), "w", encoding="utf-8") as file:
                 file.write("".join(line + "\n" for line in network))
@@ -103,6 +103,11 @@ def kept_root(kind, name, script):
     return root
 
 
+def copy_packages(build, folder):
+    for path in glob.glob(os.path.join(build, "packages", "*.deb")):
+        shutil.copy(path, folder)
+
+
 def packages(folder, name=None):
     """Weir's Debian packages for a release, with the libraft that they need, into a new folder."""
     os.makedirs(folder)
@@ -111,14 +116,12 @@ def packages(folder, name=None):
         with lock("packages"):
             build = os.path.join(TREE, "build", "release")
             run(os.path.join(TREE, "scripts", "packages"), build, timeout=1800)
-            made = os.path.join(build, "packages")
+            copy_packages(build, folder)
     else:
         root = kept_root("build", name, "true")
         with lock(f"build-{name}"):
             in_root(root, "/weir/scripts/setup && /weir/scripts/packages /build", [(TREE, "/weir")], timeout=3000)
-            made = os.path.join(root, "build", "packages")
-    for path in glob.glob(os.path.join(made, "*.deb")):
-        shutil.copy(path, folder)
+            copy_packages(os.path.join(root, "build"), folder)
 
 
 def machine_root(name, folder):

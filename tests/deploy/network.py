@@ -1,12 +1,24 @@
 """Hosts of a test's own: namespaces with an address each on one bridge. They reach each other and nothing else, and are gone
 when the test ends."""
+import contextlib
 import os
-import shutil
+import shlex
 import sys
+import tempfile
 
-from debian import run
+from debian import need_namespaces, run
+from cluster import Failed, wait_until
 
 INSIDE = "WEIR_TEST_INSIDE"
+NAMESPACES = "--mount", "--propagation", "private", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"
+
+
+def must_prepare():
+    """Whether this is the run before enter(), which has the machine's network. Raises Skipped where enter() cannot work."""
+    if os.environ.get(INSIDE):
+        return False
+    need_namespaces(*NAMESPACES)
+    return True
 
 
 def enter():
@@ -16,8 +28,19 @@ def enter():
         return
     os.environ[INSIDE] = "1"
     sys.stdout.flush()
-    os.execvp("unshare", ["unshare", "--mount", "--propagation", "private", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-                          sys.executable, *sys.argv])
+    os.execvp("unshare", ["unshare", *NAMESPACES, sys.executable, *sys.argv])
+
+
+def shield(scratch, *directories):
+    """Shell commands after which whatever this mount namespace writes to the machine's `directories` stays in memory.
+    `scratch` is a new directory to mount that memory on."""
+    commands = [["mkdir", scratch], ["mount", "-t", "tmpfs", "shield", scratch]]
+    for number, directory in enumerate(directories):
+        if os.path.isdir(directory) and not tempfile.gettempdir().startswith(directory + "/"):
+            changes, work = f"{scratch}/{number}", f"{scratch}/{number}.work"
+            commands += [["mkdir", changes, work],
+                         ["mount", "-t", "overlay", "overlay", "-o", f"lowerdir={directory},upperdir={changes},workdir={work}", directory]]
+    return " && ".join(map(shlex.join, commands))
 
 
 class Network:
@@ -49,6 +72,12 @@ def control_groups(name):
 
 
 def remove_groups(groups):
+    """Waits for the kernel to end their last processes. A group that stays is no fault of Weir, and fails no test."""
+    with contextlib.suppress(Failed):
+        wait_until(lambda: try_to_remove(groups), 20, "control groups are left")
+
+
+def try_to_remove(groups):
     """Whether nothing of them is left."""
     try:
         while os.waitpid(-1, os.WNOHANG)[0]:  # the first process of a namespace gets all orphans
@@ -62,9 +91,3 @@ def remove_groups(groups):
             except OSError:
                 return False
     return True
-
-
-def missing(*programs):
-    """A sentence about the programs that are not here, or None."""
-    names = [program for program in programs if not shutil.which(program)]
-    return f"not installed here: {', '.join(names)}" if names else None
