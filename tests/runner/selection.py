@@ -1,0 +1,61 @@
+"""Decides which steps of the table run."""
+import re
+import subprocess
+from collections.abc import Sequence
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from table import KINDS, Step, UsageError
+
+MAIN = ", main"  # "NAME, main" runs a part of what the step "NAME" runs
+
+
+def changed_files(tree: Path, revision: str) -> list[str]:
+    """Files that differ from `revision` or are untracked. With "", from where HEAD left its upstream branch, or else main."""
+    def git(*arguments: str, check: bool = True) -> str:
+        try:
+            result = subprocess.run(["git", "-C", str(tree), *arguments], capture_output=True, text=True, check=False)
+        except OSError as problem:
+            raise UsageError(f"--changed: {problem}") from None
+        if check and result.returncode != 0:
+            raise UsageError(f"--changed: {result.stderr.strip()}")
+        return result.stdout.rstrip("\n")
+
+    revision = revision or git("merge-base", "HEAD", "@{upstream}", check=False) or git("merge-base", "HEAD", "main")
+    names = git("diff", "-z", "--name-only", "--no-renames", revision, "--") + git("ls-files", "-z", "--others", "--exclude-standard")
+    return names.split("\0")[:-1]
+
+
+def selected_by(step: Step, file: str) -> bool:
+    """Whether the file is the step's own program, or matches one of its patterns, or is in a folder that does."""
+    if step.prepares:
+        return False
+    return file in step.command.split() or any(fnmatchcase(file, path) or fnmatchcase(file, path + "/*") for path in step.paths)
+
+
+def select(steps: list[Step], tier: str | None, only: str | None = None, changed: Sequence[str] = ()) -> list[Step]:
+    """The steps to run, in order, with the setup and builds that they need. No tier means the default one, or with `only` all."""
+    tiers = {"default", "ci", "full"} if tier == "full" else {tier or "default"}
+    chosen = [step for step in steps if tiers.intersection(step.tiers) or any(selected_by(step, file) for file in changed)]
+    chosen = steps if tier is None and only is not None else with_needs(steps, chosen)
+    if only is not None:
+        try:
+            chosen = [step for step in chosen if re.search(only, step.name)]
+        except re.error as problem:
+            raise UsageError(f"--only: {problem}") from None
+    if not chosen:
+        raise UsageError("no step matches (try --full --list)")
+    covered = {step.name + MAIN for step in chosen}
+    chosen = with_needs(steps, [step for step in chosen if step.name not in covered])
+    return sorted(chosen, key=lambda step: KINDS.index(step.kind))
+
+
+def with_needs(steps: list[Step], chosen: list[Step]) -> list[Step]:
+    """One pass from the end is enough, because a step needs only earlier ones."""
+    result: list[Step] = []
+    needed: set[str] = set()
+    for step in reversed(steps):
+        if step in chosen or (step.prepares and step.key in needed):
+            result.insert(0, step)
+            needed.update(step.needs)
+    return result
