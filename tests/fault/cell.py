@@ -10,7 +10,7 @@ import checkers
 import workloads
 from faults import FAULTS
 from prepare import PREPARE, clocks, set_clock
-from world import Failed, expect
+from world import Failed, expect, patient, wait_until
 
 WARM, SETTLE, RETENTION_EVERY = 1.5, 1.0, 6
 WORKLOADS = {  # name -> (shards, keys, records a second, what else runs)
@@ -104,7 +104,7 @@ class Cell:
                            ("resharding", lambda: workloads.Resharding(self, self.rng)),
                            ("upgrading", lambda: workloads.Upgrading(self)),
                            ("catalogue", lambda: workloads.Catalogue(self, self.rng))):
-            if name in self.more and (name != "tips" or workloads.has_boto3()):
+            if name in self.more:
                 it = make()
                 it.start()
                 self.running.append(it)
@@ -130,13 +130,9 @@ class Cell:
         return {op["shard"] for op in self.history() if op["result"] == "ok" and op["end"] > moment}
 
     def wait_acknowledged(self, moment, shards, seconds, what):
-        end = time.monotonic() + seconds
-        while True:
-            missing = set(shards) - self.acknowledged_since(moment)
-            if not missing:
-                return
-            expect(time.monotonic() < end, f"{what}: nothing was acknowledged in {sorted(missing)[:4]} for {seconds} s")
-            time.sleep(0.05)
+        def missing():
+            return sorted(set(shards) - self.acknowledged_since(moment))
+        wait_until(lambda: not missing(), seconds, lambda: f"{what}: nothing was acknowledged in {missing()[:4]} for {seconds} s", every=0.05)
 
     # -- the course of it -------------------------------------------------------------------------------
 
@@ -232,7 +228,7 @@ class Cell:
         if self.tips is not None:
             found += checkers.tips(self.tips.finish(), history)
         if self.fault.limit is not None and self.resharding is None:
-            found += checkers.availability(history, self.begun, self.recovered, self.open, self.fault.limit)
+            found += checkers.availability(history, self.begun, self.recovered, self.open, patient(self.fault.limit))
         if self.consumers is not None:
             events = self.consumers.finish({op["id"]: op["shard"] for op in history if op["result"] == "ok"})
             found += checkers.leases(events)

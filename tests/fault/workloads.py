@@ -8,7 +8,7 @@ import subprocess
 import threading
 import time
 
-from world import Failed, expect
+from world import Failed, expect, wait_until
 from partition import die_with_parent
 
 PAD = "x" * 400
@@ -118,14 +118,6 @@ class Native(threading.Thread):
             self.put.kill()
             self.put.wait()
         self.errors.close()
-
-
-def has_boto3():
-    try:
-        import boto3  # noqa: F401
-    except ImportError:
-        return False
-    return True
 
 
 def clients_of(env, attempts):
@@ -291,11 +283,11 @@ class Readers:
 
     def finish(self, total):
         """Waits until the positional reader has as many records as are there, then {reader: records}."""
-        end = time.monotonic() + 60
-        while sum(1 for _ in open(self.files["positional"], "rb")) < total:
-            expect(time.monotonic() < end, f"a reader from the oldest record did not get all {total} records in 60 s")
+        def has_all():
             expect(self.processes[0].poll() is None, "weir get --follow has ended")
-            time.sleep(0.1)
+            with open(self.files["positional"], "rb") as file:
+                return sum(1 for _ in file) >= total
+        wait_until(has_all, 60, f"a reader from the oldest record did not get all {total} records")
         self.stop()
         reads = {}
         for name, path in self.files.items():
@@ -354,15 +346,12 @@ class Consumers:
         self.over.set()
         expect(self.calm.wait(20), "workers go on being killed")
         expect(all(worker.poll() is None for worker in self.workers), "a worker has ended by itself")
-        end = time.monotonic() + 60
-        while True:
-            events = self.events()
-            missing = set(wanted) - {event[5][2] for event in events if event[2] == "R" and len(event[5]) > 2}
-            if not missing:
-                break
-            expect(time.monotonic() < end, f"{len(missing)} of {len(wanted)} records were not processed within 60 s, all "
-                   f"of {sorted({wanted[i] for i in missing})}; the last that was heard: {events[-8:]}")
-            time.sleep(0.5)
+
+        def missing():
+            return set(wanted) - {event[5][2] for event in self.events() if event[2] == "R" and len(event[5]) > 2}
+        wait_until(lambda: not missing(), 60, lambda: (
+            f"{len(missing())} of {len(wanted)} records were not processed, all of {sorted({wanted[i] for i in missing()})}; "
+            f"the last events: {self.events()[-8:]}"), every=0.5)
         self.stop()
         return self.events()
 
@@ -522,17 +511,12 @@ class Moves(threading.Thread):
         self.over.set()
         self.join(120)
         expect(not self.is_alive(), "a move does not end")
-        end = time.monotonic() + 90
         for broker in self.DRAINED:
-            while not self.weirctl("broker", "undrain", broker):
-                expect(time.monotonic() < end, f"{broker} cannot be taken back")
-                time.sleep(0.5)
-        while True:
-            moves = self.cell.world.json("weirctl", "moves", "list")["moves"]
-            if not moves:
-                return
-            expect(time.monotonic() < end, f"moves do not end within 90 s: {moves}")
-            time.sleep(0.3)
+            wait_until(lambda broker=broker: self.weirctl("broker", "undrain", broker), 90, f"{broker} cannot be taken back", every=0.5)
+
+        def moves():
+            return self.cell.world.json("weirctl", "moves", "list")["moves"]
+        wait_until(lambda: not moves(), 90, lambda: f"moves do not end: {moves()}", every=0.3)
 
     def stop(self):
         self.over.set()
@@ -597,11 +581,11 @@ class Retention(threading.Thread):
         for record in scan:
             log_start.setdefault(record["shard"], record["seq"])
         last = {record["shard"]: record["seq"] for record in scan}
-        end = time.monotonic() + 60
-        while {r["shard"]: r["seq"] for r in list(self.read)} != last:
-            expect(time.monotonic() < end, "the slow reader does not come to the end")
+
+        def is_at_the_end():
             expect(self.slow.poll() is None, f"the slow reader has ended: {''.join(self.said)[-300:]}")
-            time.sleep(0.2)
+            return {r["shard"]: r["seq"] for r in list(self.read)} == last
+        wait_until(is_at_the_end, 60, "the slow reader does not come to the end", every=0.2)
         end_process(self.slow)
         for thread in self.threads:
             thread.join(10)

@@ -3,6 +3,7 @@
 Clients live in the namespace with the bridge ("hub"), or beside a broker (run_beside). Addresses of weir-local, which are
 on loopback, are translated to those of the namespaces. Links are cut, thinned and delayed with iptables in the namespace
 of a process. Everything here belongs to the caller's network and mount namespace and goes with it."""
+import contextlib
 import glob
 import os
 import shutil
@@ -14,7 +15,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration"))
-from cluster import FAKETIME, TREE, Cluster, Failed, expect  # noqa: E402, F401
+from cluster import FAKETIME, TREE, Cluster, Failed, expect, patient, wait_until  # noqa: E402, F401
 from partition import die_with_parent, ip  # noqa: E402
 
 HUB = "10.77.0.1"
@@ -90,10 +91,7 @@ class Network:
         own = os.readlink("/proc/self/ns/net")
         holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"], preexec_fn=die_with_parent)
         self.holders[name] = holder
-        end = time.monotonic() + 20
-        while os.readlink(f"/proc/{holder.pid}/ns/net") == own:
-            expect(holder.poll() is None and time.monotonic() < end, "no network namespace can be made")
-            time.sleep(0.01)
+        wait_until(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != own, 20, "no network namespace can be made", every=0.01)
         device = self.device(name)
         ip("link", "add", device, "type", "veth", "peer", "name", "eth0", "netns", str(holder.pid))
         ip("link", "set", device, "master", "hub", "up")
@@ -224,11 +222,7 @@ class World(Cluster):
             pids = [pid for pid in map(self.pid, names) if pid]
         for pid in pids:
             os.kill(pid, signal.SIGKILL)
-        end = time.monotonic() + 20
-        for pid in pids:
-            while is_there(pid):
-                expect(time.monotonic() < end, f"process {pid} does not end")
-                time.sleep(0.005)
+        wait_until(lambda: not any(map(is_there, pids)), 20, f"one of the processes {pids} does not end", every=0.005)
         self.reap()
 
     def signal(self, number_, *names):
@@ -259,12 +253,11 @@ class World(Cluster):
 
     def end(self, *names):
         self.signal(signal.SIGTERM, *names)
-        end = time.monotonic() + 40
-        for name in names:
-            while self.pid(name):
-                self.reap()
-                expect(time.monotonic() < end, f"{name} does not end after SIGTERM")
-                time.sleep(0.02)
+
+        def running():
+            self.reap()
+            return [name for name in names if self.pid(name)]
+        wait_until(lambda: not running(), 40, lambda: f"{running()} do not end after SIGTERM", every=0.02)
 
     def upgrade(self, name):
         """NAME goes on with the programs under test; one that a fault has ended finds them when it is started again."""
@@ -309,29 +302,25 @@ class World(Cluster):
 
     def wait_serving(self, seconds=60):
         """Until every broker has a session and there is an active controller."""
-        end = time.monotonic() + seconds
-        while True:
+        brokers = None
+
+        def serves():
+            nonlocal brokers
             self.reap()
             try:
                 brokers = self.json("weirctl", "broker", "list")["brokers"]
-                if all(b["session"] for b in brokers):
-                    return
             except Failed as problem:
                 brokers = problem
-            dead = [name for name in self.all_names if not self.pid(name)]
-            expect(time.monotonic() < end, f"the cluster does not serve after {seconds} s (not running: {dead}): {brokers}")
-            time.sleep(0.2)
+                return False
+            return all(b["session"] for b in brokers)
+        wait_until(serves, seconds, lambda: (
+            f"the cluster does not serve (not running: {[name for name in self.all_names if not self.pid(name)]}): {brokers}"), every=0.2)
 
     def wait_leaders(self, stream, seconds=60):
-        end = time.monotonic() + seconds
-        while True:
-            try:
-                if all(s["leader"] for s in self.shards(stream)):
-                    return
-            except Failed:
-                pass
-            expect(time.monotonic() < end, f"{stream}: shards without a leader after {seconds} s")
-            time.sleep(0.05)
+        def are_led():
+            with contextlib.suppress(Failed):
+                return all(s["leader"] for s in self.shards(stream))
+        wait_until(are_led, seconds, f"{stream}: shards without a leader", every=0.05)
 
     # -- disks ------------------------------------------------------------------------------------------
 
