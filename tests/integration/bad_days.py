@@ -15,7 +15,7 @@ import tempfile
 import threading
 import time
 
-from cluster import FAKETIME, TREE, Cluster, arguments_of, expect, run_all
+from cluster import FAKETIME, TREE, Cluster, arguments_of, expect, fail_all, not_installed, run_all, wait_until
 
 SHARDS = 12
 SLOW_MS = 3000  # a sync; far more than ten times what a busy machine's take
@@ -44,8 +44,7 @@ data=$(sed -n 's/^data-dir = //p' "$2")
 mkdir -p "$data"
 export BAD_DISK_ROOT="$data" BAD_DISK_LOG="$own/log" BAD_DISK_KEEP="$own/keep" BAD_DISK_CONTROL="$own" BAD_DISK_SLOW_MS={SLOW_MS}
 export FAKETIME_TIMESTAMP_FILE="$own/clock" FAKETIME_DONT_FAKE_MONOTONIC=1 DONT_FAKE_MONOTONIC=1 FAKETIME_CACHE_DURATION=1
-preload={library}
-[ ! -e {FAKETIME} ] || preload="$preload {FAKETIME}"
+preload="{library} {FAKETIME}"
 LD_PRELOAD="$preload" exec "{bin_dir}/weir-broker" "$@" --io-backend threads
 """)
     os.chmod(path, os.stat(path).st_mode | stat.S_IXUSR)
@@ -97,12 +96,6 @@ class BadDays:
     def led(self, stream, name):
         return [s["id"] for s in self.cluster.shards(stream) if s["leader"] == name]
 
-    def wait(self, condition, seconds, sentence):
-        end = time.monotonic() + seconds
-        while not condition():
-            expect(time.monotonic() < end, f"{sentence}, {seconds} s later")
-            time.sleep(0.2)
-
     def victim(self, stream):
         """Who leads most of it."""
         leaders = [s["leader"] for s in self.cluster.shards(stream)]
@@ -116,15 +109,19 @@ class BadDays:
 
     def others_lead(self, stream, name, why):
         """It says why; its leaderships go, one after another; and elections pass it over, as long as that lasts."""
-        self.wait(lambda: self.broker(name)["unfit_to_lead"] == why, 90, f"{name} is not '{why}'")
-        led, begin = self.led(stream, name), time.monotonic()
-        self.wait(lambda: not self.led(stream, name), 60, f"{name} leads still")
-        expect(len(led) < 3 or time.monotonic() - begin > 1, f"{len(led)} leaderships moved in {time.monotonic() - begin:.1f} s")
+        wait_until(lambda: self.broker(name)["unfit_to_lead"] == why, 90, f"{name} is not '{why}'")
+        counts, begin = [], time.monotonic()
+
+        def leads_nothing():
+            counts.append(len(self.led(stream, name)))
+            return counts[-1] == 0
+        wait_until(leads_nothing, 60, f"{name} leads still", every=0.05)
+        expect(counts[0] < 3 or len(set(counts)) > 2, f"{counts[0]} leaderships moved all at once")
         shown = self.cluster.run("weirctl", "broker", "list").stdout
         expect(why in shown, f"broker list does not show '{why}': {shown}")
         self.cluster.run("weirctl", "leader", "balance", check=False)
         expect(not self.led(stream, name), f"{name} leads again although it is '{why}'")
-        return f"{len(led)} leaderships moved in {time.monotonic() - begin:.1f} s"
+        return f"{counts[0]} leaderships moved in {time.monotonic() - begin:.1f} s"
 
     def slow_disk(self):
         stream = "slow-disk"
@@ -141,12 +138,12 @@ class BadDays:
         self.records(stream, load.count)
         self.cluster.local("term", name)
         self.cluster.local("start", name)
-        self.wait(lambda: self.broker(name)["session"] and self.broker(name)["unfit_to_lead"] == "", 30, f"{name} is slow still")
+        wait_until(lambda: self.broker(name)["session"] and self.broker(name)["unfit_to_lead"] == "", 30, f"{name} is slow still")
         return said
 
     def signatures_are_good(self, name):
         """A Kinesis client need not know that this broker's clock is wrong: it is served, and told the right time."""
-        env = self.cluster.env
+        env, before = self.cluster.env, time.time()
         endpoint = env["WEIR_KINESIS_ENDPOINTS"].split(",")[int(name.split("-")[1]) - 1]
         said = self.cluster.run("curl", "-sSi", "--http1.1", "--max-time", "20", "--cacert", env["AWS_CA_BUNDLE"], "--aws-sigv4",
                                 f"aws:amz:{env['AWS_REGION']}:kinesis", "--user", f"{env['AWS_ACCESS_KEY_ID']}:{env['AWS_SECRET_ACCESS_KEY']}",
@@ -154,7 +151,7 @@ class BadDays:
                                 "-d", "{}", endpoint + "/").stdout
         expect(said.startswith("HTTP/1.1 200 "), f"{name} refuses what was signed a moment ago: {said}")
         date = email.utils.parsedate_to_datetime(re.search(r"(?im)^date: (.*)$", said)[1].strip()).timestamp()
-        expect(abs(date - time.time()) < 5, f"{name} tells clients a time that is {date - time.time():.0f} s off")
+        expect(before - 5 < date < time.time() + 5, f"{name} tells clients a time that is {date - time.time():.0f} s off")
 
     def clock(self, text, off_ms):
         stream = "clock" + text.replace("+", "-ahead-").replace("-", "-behind-", 1 if text[0] == "-" else 0)
@@ -162,17 +159,17 @@ class BadDays:
         self.cluster.wait_in_sync(stream)
         name = self.victim(stream)
         with Load(self.cluster, stream) as load:
-            time.sleep(1)
+            self.cluster.run("weir", "get", stream, "--follow", "--count", "100")
             set_clock(self.work, name, text)
             said = self.others_lead(stream, name, "clock off")
             offset = self.broker(name)["clock_offset_ms"]
             expect(abs(offset - off_ms) < 5000, f"its clock is said to be off by {offset} ms")
             self.signatures_are_good(name)
             set_clock(self.work, name, "+0")
-        worst = 0
+        worst, over = 0, time.time()
         for row in self.records(stream, load.count):
             late = row["arrival_ms"] / 1000 - float(row["data"].split()[2])
-            expect(-1 < late < 10, f"a record was stamped {late:.1f} s after it was sent: {row}")
+            expect(-1 < late and row["arrival_ms"] / 1000 < over + 1, f"a record was stamped {late:.1f} s after it was sent: {row}")
             worst = max(worst, -late)
         self.cluster.local("term", name)
         self.cluster.local("start", name)
@@ -188,17 +185,16 @@ class BadDays:
 
 def main():
     arguments = arguments_of(__doc__, "--only")
+    if not os.path.exists(FAKETIME):
+        return fail_all("setup", not_installed("faketime", "--tests"))
     work = tempfile.mkdtemp(prefix="weir-bad-days-")
     try:
         programs = os.path.join(work, "bin")
         wrap_programs(programs, os.path.abspath(arguments.bin), work)
         with Cluster(programs) as cluster:
             days = BadDays(cluster, work)
-            tests = [("a disk that has become slow", days.slow_disk)]
-            if os.path.exists(FAKETIME):
-                tests += [("a clock that is an hour ahead", days.clock_ahead), ("a clock that is an hour behind", days.clock_behind)]
-            else:
-                print("skipped: clocks: libfaketime is not there")
+            tests = [("a disk that has become slow", days.slow_disk), ("a clock that is an hour ahead", days.clock_ahead),
+                     ("a clock that is an hour behind", days.clock_behind)]
             if arguments.only:
                 tests = [(name, test) for name, test in tests if arguments.only in test.__name__]
             result = run_all(tests + [("no process reports a fault of ours", cluster.no_reports)])

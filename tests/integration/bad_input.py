@@ -11,11 +11,10 @@ import ssl
 import subprocess
 import sys
 import tempfile
-import time
 import uuid
 
 import wire
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, Skipped, arguments_of, expect, run_all, wait_until
 from wire import Wire, field, frame
 
 
@@ -324,14 +323,14 @@ def placement(bin_dir):
 def full_disk(bin_dir):
     """Full disks: puts are refused with the reason, reads go on, space that returns is used."""
     if os.geteuid() != 0:
-        return "skipped: needs root to mount a small file system"
+        raise Skipped("needs root to mount a small file system")
     directory = tempfile.mkdtemp(prefix="weir-full-")
     mounts = [os.path.join(directory, f"broker-{i}") for i in (1, 2, 3)]
     try:
         for mount in mounts:
             os.mkdir(mount)
             if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=120m", "tmpfs", mount], capture_output=True, check=False).returncode:
-                return "skipped: no mounts here"
+                raise Skipped("no file system can be mounted here")
         with Cluster(bin_dir, directory=directory, settings=FULL_DISK_SETTINGS) as c:
             acks = os.path.join(directory, "acks")
             c.create("filling", 3)
@@ -352,13 +351,10 @@ def full_disk(bin_dir):
             expect(acked <= out, f"{len(acked - out)} acknowledged lines cannot be read while the disk is full")
             for mount in mounts:
                 subprocess.run(["mount", "-o", "remount,size=1g", mount], check=True)
-            end = time.monotonic() + 30
-            while True:
-                again = c.run("weir", "put", "filling", "--key", "k", "--give-up", "4s", check=False, stdin="after\n")
-                if again.returncode == 0:
-                    break
-                expect(time.monotonic() < end, f"puts fail although there is space again: {again.stderr[-300:]}")
-                time.sleep(0.5)
+
+            def put_again():
+                return c.run("weir", "put", "filling", "--key", "k", "--give-up", "4s", check=False, stdin="after\n")
+            wait_until(lambda: put_again().returncode == 0, 30, lambda: f"puts fail although there is space again: {put_again().stderr[-300:]}")
             return f"{len(acked)} lines acknowledged before the disks were full"
     finally:
         for mount in mounts:

@@ -10,7 +10,7 @@ import sys
 import time
 
 import moves
-from cluster import Cluster, arguments_of, expect, run_all, wait_for
+from cluster import Cluster, arguments_of, expect, run_all, wait_for, wait_until
 from moves import SHARDS, STREAM, Moves
 
 SPREAD_S, FILLED_S = 30, 40
@@ -121,17 +121,11 @@ def restored_numbers(bin_dir):
         def waits():
             result = c.run("weirctl", "balance", "status", "--json", check=False)
             return [] if result.returncode != 0 else json.loads(result.stdout)["restored_wait"]
-        end = time.monotonic() + 40
-        while waits() != [3]:
-            expect(time.monotonic() < end, f"only broker-3 should be missing: {waits()}")
-            time.sleep(0.3)
+        wait_until(lambda: waits() == [3], 40, lambda: f"only broker-3 should be missing: {waits()}", every=0.3)
         refused = c.run("weirctl", "shard", "split", "kept", "0", check=False)
         expect(refused.returncode != 0 and "broker-3 must first report" in refused.stderr, f"split: {refused}")
         c.local("start", "broker-3")
-        end = time.monotonic() + 40
-        while c.json("weirctl", "balance", "status")["restored_wait"]:
-            expect(time.monotonic() < end, "broker-3 is back, and has not reported what it holds")
-            time.sleep(0.3)
+        wait_for("broker-3 reports what it holds", 40, lambda: not c.json("weirctl", "balance", "status")["restored_wait"])
         c.run("weirctl", "shard", "split", "kept", "0")
         numbers = numbers_of(c)
         open_now = [s["id"][-1] for s in c.shards("kept") if s["takes_records"]]
@@ -140,10 +134,8 @@ def restored_numbers(bin_dir):
         got = c.run("weir", "get", "kept", "--from", "trim-horizon").stdout.splitlines()
         wanted = sorted([f"old {i}" for i in range(100)] + [f"new {i}" for i in range(100)])
         expect(sorted(got) == wanted, f"{len(got)} lines; those that were lost are not among them: {sorted(set(got) ^ set(wanted))[:5]}")
-        end = time.monotonic() + 30
-        while not all(b["quarantined"] >= 2 for b in c.json("weirctl", "broker", "list")["brokers"]):
-            expect(time.monotonic() < end, "the lost children are not in quarantine")
-            time.sleep(0.3)
+        wait_for("the lost children are in quarantine", 30,
+                 lambda: all(b["quarantined"] >= 2 for b in c.json("weirctl", "broker", "list")["brokers"]))
         for b in c.json("weirctl", "broker", "list")["brokers"]:
             expect(b["reclaimed"] == 0, f"{b['name']} thinks that somebody wants them again")
         c.no_reports()

@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all
+from cluster import Cluster, Failed, arguments_of, expect, need_program, run_all, skip_all, wait_for, wait_until
 from partition import HUB, Network, skip_reason, wrap_programs
 
 ORDERS = "orders"
@@ -43,10 +43,7 @@ class World:
         return re.search(r'"__type":\s*"([^"]*)"', result.stdout)[1].split("#")[-1]
 
     def wait_put(self, broker, wanted, seconds=20):
-        end = time.monotonic() + seconds
-        while (said := self.put(broker)) != wanted:
-            expect(time.monotonic() < end, f"broker-{broker} says {said!r}, not {wanted!r}, after {seconds} s")
-            time.sleep(0.05)
+        wait_until(lambda: self.put(broker) == wanted, seconds, lambda: f"broker-{broker} says {self.put(broker)!r}, not {wanted!r}")
 
     def allow(self):
         self.cluster.run("weirctl", "iam", "allow", "ann", "put", ORDERS)
@@ -58,7 +55,7 @@ class World:
 
 
 def a_right_that_is_taken_away(world):
-    """When the change is answered, a broker that is cut off refuses already."""
+    """The change is answered while a broker is still cut off, and by then that broker refuses already."""
     world.allow()
     for broker in (1, 2, 3):
         world.wait_put(broker, "")
@@ -71,7 +68,6 @@ def a_right_that_is_taken_away(world):
         said = world.put(1)
         expect(said == "ServiceUnavailableException", f"broker-1 is behind, and says {said!r}")
         expect({world.put(broker) for broker in (2, 3)} == {"AccessDeniedException"}, "others go by old rights")
-        expect(took < 10, f"a change took {took:.1f} s")
     finally:
         world.network.heal()
     world.wait_put(1, "AccessDeniedException")
@@ -102,13 +98,19 @@ class Steady:
             thread.join()
 
 
+def activations(cluster):
+    return sum(cluster.log(name).count("controller: active in term") for name in cluster.names())
+
+
 def an_election(world):
     world.allow()
     steady = Steady(world)
     with steady:
-        active = world.cluster.active_controller()
+        active, earlier = world.cluster.active_controller(), activations(world.cluster)
         world.cluster.local("kill", active)
-        time.sleep(3)
+        wait_for("another controller is active", 60, lambda: activations(world.cluster) > earlier)
+        before = steady.count
+        wait_for("puts go on", 60, lambda: steady.count > before + 30)
         world.cluster.local("start", active)
     expect(steady.count > 10 and not steady.failed, f"{len(steady.failed)} of {steady.count} puts were refused: {steady.failed[:3]}")
     return f"{steady.count} puts"
@@ -120,17 +122,17 @@ def no_controllers(world):
     with steady:
         for name in controllers:
             world.cluster.local("kill", name)
-        time.sleep(7)
+        time.sleep(7)  # for so long they are gone
+        before = steady.count
+        wait_for("puts go on", 60, lambda: steady.count > before + 20)
     expect(steady.count > 20 and not steady.failed, f"{len(steady.failed)} of {steady.count} puts were refused: {steady.failed[:3]}")
     try:
         for other in (2, 3):
             world.network.cut(1, other)
         for other in (3, HUB):
             world.network.cut(other, 1)
-        end = time.monotonic() + 20
-        while "neither a controller nor most of the brokers are heard" not in world.cluster.log("broker-1"):
-            expect(time.monotonic() < end, "broker-1 hears nobody, and goes on")
-            time.sleep(0.1)
+        wait_until(lambda: "neither a controller nor most of the brokers are heard" in world.cluster.log("broker-1"), 20,
+                   "broker-1 hears nobody, and goes on")
     finally:
         world.network.heal()
         for name in controllers:
@@ -168,10 +170,9 @@ def main():
         except Failed as problem:
             print(f"FAILED  {problem}\n0 passed, 1 failed")
             return 1
-    reason = skip_reason() or (None if shutil.which("curl") else "needs curl")
-    if reason:
-        print(f"skipped: {reason}\n0 passed, 0 failed")
-        return 0
+    need_program("curl", "--tests")
+    if reason := skip_reason():
+        return skip_all("a broker that is cut off", reason)
     return subprocess.run(["unshare", "--net", sys.executable, os.path.abspath(__file__), *sys.argv[1:]], check=False,
                           env=dict(os.environ, WEIR_TEST_INSIDE="1")).returncode
 

@@ -10,11 +10,10 @@ import json
 import os
 import random
 import sys
-import tempfile
 import threading
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all
+from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_until
 from feeder import Feeder
 
 KILLS = 36
@@ -53,7 +52,8 @@ class Tests:
     def __init__(self, cluster, kills, seed):
         self.c, self.kills = cluster, kills
         self.random = random.Random(seed)
-        self.folder = tempfile.mkdtemp(prefix="weir-once-")
+        self.folder = os.path.join(cluster.dir, "sql")
+        os.mkdir(self.folder)
         self.version, self.changes, self.killed = 0, 0, 0
         self.wanted = {stream: 2 for stream in ("events", *OUTPUTS)}
 
@@ -129,12 +129,9 @@ class Tests:
             self.kill(self.kills)
         count, wanted = self.undisturbed()
         expect(count == feeder.count, f"{count} of {feeder.count} records are there")
-        end = time.monotonic() + 60
-        while size_of(found := self.stored()) < size_of(wanted):
-            expect(time.monotonic() < end, f"rows are missing: {self.differences(wanted, found)} "
-                                           f"{self.c.run('weirctl', 'sql', 'list').stdout}")
-            time.sleep(0.3)
-        time.sleep(1)
+        wait_until(lambda: size_of(self.stored()) >= size_of(wanted), 60, lambda: (
+            f"rows are missing: {self.differences(wanted, self.stored())} {self.c.run('weirctl', 'sql', 'list').stdout}"), every=0.3)
+        time.sleep(1)  # rows that are too many would come now
         found = self.stored()
         expect(found == wanted, self.differences(wanted, found))
         return f"{count} records, {size_of(found)} rows, {self.killed} kills, " \

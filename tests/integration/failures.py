@@ -73,9 +73,10 @@ class Campaign:
         self.text = [f"key-{i % KEYS:04d} {i // KEYS} line {i} {'x' * (400 + i % 397)}" for i in range(lines)]
         self.streams = []
 
-    def put_during(self, name, prepare, hold=0):
+    def put_during(self, name, prepare, hold=0, mend=lambda: None):
         """Puts all lines; when a fifth is acknowledged, what `prepare(stream)` returned is called, and then what that returns in
-        turn. The last fifth is put only after the failure, `hold` seconds after it. Returns a sentence."""
+        turn. The last fifth is put only after the failure, `hold` seconds after it. mend() is called when the put is
+        over, before the lines are read. Returns a sentence."""
         c = self.cluster
         c.create(name, SHARDS)
         self.streams.append(name)
@@ -102,6 +103,8 @@ class Campaign:
                 put.kill()
                 put.wait()
                 raise
+            finally:
+                mend()
             output.seek(0)
             said = output.read()
         took = time.monotonic() - begin
@@ -205,11 +208,7 @@ class Campaign:
                 for pid in pids:
                     os.kill(pid, signal.SIGKILL)
             return failure
-        try:  # they come back only when the put is over
-            return self.put_during("controllers-gone", prepare, hold=4)
-        finally:
-            for name in names:
-                self.cluster.local("start", name)
+        return self.put_during("controllers-gone", prepare, hold=4, mend=lambda: [self.cluster.local("start", name) for name in names])
 
     def damaged(self):
         """Bytes of a stopped follower's journal change: it is uncertain of what it had, and promised, until others tell."""

@@ -3,7 +3,7 @@ import subprocess
 import threading
 import time
 
-from cluster import expect
+from cluster import expect, patient
 
 
 class Feeder(threading.Thread):
@@ -27,8 +27,8 @@ class Feeder(threading.Thread):
 
     def end(self):
         self.over.set()
-        self.join(150)
-        said = self.put.communicate(timeout=150)[1]
+        self.join(patient(150))
+        said = self.put.communicate(timeout=patient(150))[1]
         expect(self.put.returncode == 0, f"weir put exited {self.put.returncode}: {said[-400:]}")
 
     def __enter__(self):

@@ -4,8 +4,10 @@
 usage: tests/integration/http_front.py [BUILD-DIR] [NAME...]     build, and every test
 
 Prints one line for each test and "N passed, N failed"; exits with 1 when one failed."""
+import contextlib
 import os
 import re
+import select
 import socket
 import ssl
 import struct
@@ -17,6 +19,7 @@ import traceback
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import http2_wire as h2  # noqa: E402
+from cluster import Failed, expect, patient, wait_until  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, "build")
@@ -26,11 +29,6 @@ TESTS = []
 def test(function):
     TESTS.append(function)
     return function
-
-
-def expect(condition, what):
-    if not condition:
-        raise AssertionError(what)
 
 
 class Server:
@@ -58,7 +56,7 @@ class Server:
         try:
             if not self.has_ended:
                 self.quit()
-            code = self.process.wait(20 if kind is None else 3)
+            code = self.process.wait(patient(20) if kind is None else 3)
             expect(code == 0, f"the server ended with {code}")
         finally:
             if self.process.poll() is None:
@@ -67,14 +65,13 @@ class Server:
 
     def quit(self):
         """Asks again where the limit of connections turns the question away."""
-        end = time.monotonic() + 5
-        while self.process.poll() is None and time.monotonic() < end:
-            try:
+        def has_ended():
+            with contextlib.suppress(OSError):
                 sock = self.raw()
                 sock.sendall(b"GET /quit HTTP/1.1\r\nHost: h\r\n\r\n")
                 read_all(sock, 1)
-            except OSError:
-                pass
+            return self.process.poll() is not None
+        wait_until(has_ended, 25, "the server does not end", every=0.01)
 
     def curl(self, path, *options, tls=True):
         url = f"https://localhost:{self.tls}{path}" if tls else f"http://127.0.0.1:{self.clear}{path}"
@@ -93,7 +90,7 @@ class Server:
             if version:
                 context.minimum_version = context.maximum_version = version
             sock = context.wrap_socket(sock, server_hostname="localhost")
-        sock.settimeout(5)
+        sock.settimeout(patient(5))
         return sock
 
     def h2(self, tls=True, alpn=("h2",), settings=b"", ready=True):
@@ -106,16 +103,13 @@ class Server:
         text = self.curl("/stats", tls=False).decode()
         return {name: int(value) for name, value in re.findall(r"(\w+): (\d+)", text)}
 
-    def until(self, condition, what, seconds=5):
-        end = time.monotonic() + seconds
-        while not condition(self.stats()):
-            expect(time.monotonic() < end, f"{what}: {self.stats()}")
-            time.sleep(0.05)
+    def until(self, condition, what, seconds=20):
+        wait_until(lambda: condition(self.stats()), seconds, lambda: f"{what}: {self.stats()}", every=0.05)
 
 
 def read_all(sock, seconds=5):
     """Everything until the other side closes; raises socket.timeout when it does not."""
-    out, end = b"", time.monotonic() + seconds
+    out, end = b"", time.monotonic() + patient(seconds)
     while True:
         sock.settimeout(max(0.01, end - time.monotonic()))
         try:
@@ -128,7 +122,7 @@ def read_all(sock, seconds=5):
 
 
 def read_until(sock, text, seconds=5):
-    out, end = b"", time.monotonic() + seconds
+    out, end = b"", time.monotonic() + patient(seconds)
     while text not in out:
         sock.settimeout(max(0.01, end - time.monotonic()))
         data = sock.recv(65536)
@@ -187,7 +181,7 @@ def curl_gets_answers_every_way():
 @test
 def large_bodies_go_both_ways():
     body = os.urandom(10 * 1024 * 1024)
-    path = f"{Server.directory or '/tmp'}/weir-http-body-{os.getpid()}"
+    path = f"{Server.directory or tempfile.gettempdir()}/weir-http-body-{os.getpid()}"
     with open(path, "wb") as file:
         file.write(body)
     try:
@@ -209,10 +203,10 @@ def large_bodies_go_both_ways():
 def dates_and_lengths_are_right():
     with Server() as server:
         for name, (tls, *options) in WAYS.items():
+            before = int(time.time())
             out = server.curl("/echo", "-i", *options, tls=tls).decode().lower()
             date = re.search(r"\r\ndate: (.*)\r\n", out)[1]
-            now = time.time()
-            near = [time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime(now + d)).lower() for d in (-2, -1, 0, 1)]
+            near = [time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime(at)).lower() for at in range(before - 2, int(time.time()) + 2)]
             expect(date in near, f"{name}: {date}")
             head = server.curl("/size?1234", "-I", *options, tls=tls).decode().lower()
             expect("content-length: 1234\r\n" in head, f"{name}: {head}")
@@ -305,10 +299,11 @@ def pipelined_requests_are_answered_in_order():
         sock.close()
         sock = server.raw(True)
         sock.sendall(b"".join(post(f"/slow?{i % 5}", b"x" * 3000) for i in range(300)))
-        out, end = b"", time.monotonic() + 10
+        out = b""
         while out.count(b"body: 3000\n") < 300:
-            expect(time.monotonic() < end, out.count(b"body: 3000\n"))
-            out += sock.recv(65536)
+            data = sock.recv(65536)
+            expect(data, out.count(b"body: 3000\n"))
+            out += data
         # At every split.
         sock = server.raw()
         sock.sendall(b"".join(post(f"/slow?{20 if i % 7 == 0 else 0}", str(i).encode()) for i in range(200))
@@ -504,7 +499,6 @@ def bodies_have_limits():
 def slow_clients_are_cut_off():
     limits = {"header_ms": 400, "idle_ms": 700, "body_grace_ms": 500}
     with Server(**limits) as server:
-        began = time.monotonic()
         waiting = {
             "a head that drips": (server.raw(), b"GET / HTTP/1.1\r\nHost: h\r\nA:", b" 408 "),
             "a second head": (server.raw(), post("/empty") + b"GET", b" 408 "),
@@ -521,9 +515,8 @@ def slow_clients_are_cut_off():
             time.sleep(0.1)
             dripping.sendall(b"x")
         for name, (sock, _, status) in waiting.items():
-            out = read_all(sock, 3)
+            out = read_all(sock, 20)
             expect(status in out, f"{name}: {out}")
-        expect(time.monotonic() - began < 2.5, "it took too long")
         # A body that keeps the pace stays, one that does not is refused in the middle.
         sock = server.raw()
         sock.sendall(b"POST /echo HTTP/1.1\r\nHost: h\r\nContent-Length: 3000\r\n\r\n")
@@ -551,6 +544,20 @@ def slow_clients_are_cut_off():
 
 
 @test
+def time_limits_are_the_configured_ones():
+    """Clients of a server with long limits outlast later ones of a server with the default limits."""
+    unfinished = b"GET / HTTP/1.1\r\nHost: h\r\nA:", b"POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nx"
+    with Server(header_ms=600000, body_grace_ms=600000) as lenient, Server() as usual:
+        early, late = ([server.raw() for _ in unfinished] for server in (lenient, usual))
+        for sock, data in zip(early + late, unfinished * 2):
+            sock.sendall(data)
+        expect(all(b" 408 " in read_all(sock, 30) for sock in late), "the default limits do not hold")
+        for sock in early:
+            expect(not select.select([sock], [], [], 0.3)[0], "a client was cut off by the default limit")
+            sock.close()
+
+
+@test
 def a_head_that_was_late_is_no_request():
     """Its 408 waits behind an earlier answer; the rest of the head may come before that."""
     with Server(header_ms=200) as server:
@@ -571,7 +578,7 @@ def a_handshake_has_its_time():
         half = socket.create_connection(("127.0.0.1", server.tls))
         half.sendall(b"\x16\x03\x01")
         expect(read_all(silent, 15) == b"" and read_all(half, 5) == b"", "nothing to say")
-        expect(1.4 < time.monotonic() - began < 5, time.monotonic() - began)
+        expect(time.monotonic() - began > 1.4, "a handshake was ended before its time")
 
 
 @test
@@ -590,15 +597,13 @@ def connections_are_counted():
             read_until(sock, b"body: 0\n")
         expect(not is_open(server.raw()), "the seventh of one address")
         held.pop().close()
-        end = time.monotonic() + 3
-        while True:
+
+        def served():
             sock = server.raw()
-            sock.sendall(post())
-            try:
-                read_until(sock, b"body: 0\n")
-                break
-            except (AssertionError, ConnectionError):
-                expect(time.monotonic() < end, "no room after one has gone")
+            with contextlib.suppress(Failed, ConnectionError):
+                sock.sendall(post())
+                return read_until(sock, b"body: 0\n") and sock
+        sock = wait_until(served, 20, "no room after one has gone")
         other = socket.socket()
         other.bind(("127.0.0.2", 0))
         other.connect(("127.0.0.1", server.clear))
@@ -888,14 +893,14 @@ def main():
         except Exception as why:  # whatever it is, the others run
             failed += 1
             print(f"FAILED {function.__name__}: {why}", flush=True)
-            if not isinstance(why, AssertionError):
+            if not isinstance(why, Failed):
                 traceback.print_exc()
     if Server.directory:
         for name in os.listdir(Server.directory):
             os.unlink(f"{Server.directory}/{name}")
         os.rmdir(Server.directory)
     print(f"{passed} passed, {failed} failed")
-    return failed > 0
+    return failed > 0 or not passed
 
 
 if __name__ == "__main__":

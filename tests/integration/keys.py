@@ -9,9 +9,8 @@ import json
 import os
 import re
 import sys
-import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all
+from cluster import Cluster, arguments_of, expect, run_all, wait_until
 
 
 def create(cluster, name):
@@ -28,14 +27,10 @@ def fetched(cluster, broker):
     return (int(found[-1][0]), int(found[-1][1])) if found else (None, 0)
 
 
-def wait_at_brokers(cluster, count, seconds=2.0):
-    end = time.monotonic() + seconds
-    brokers = [name for name in cluster.names() if name.startswith("broker")]
-    while time.monotonic() < end:
-        if all(fetched(cluster, broker)[0] == count for broker in brokers):
-            return
-        time.sleep(0.02)
-    raise Failed(f"after {seconds} s not every broker has {count} keys: {[fetched(cluster, b) for b in brokers]}")
+def wait_at_brokers(cluster, count):
+    def counts():
+        return [fetched(cluster, name)[0] for name in cluster.names() if name.startswith("broker")]
+    wait_until(lambda: set(counts()) == {count}, 20, lambda: f"not every broker has {count} keys: {counts()}", every=0.02)
 
 
 def expect_calls(cluster, key, secret, allowed, token=None):
@@ -144,7 +139,7 @@ def failover(cluster, secrets):
     expect(made["access_key_id"] in rows, "a key is gone with the active controller")
     after = create(cluster, "after")
     secrets.append(after["secret_access_key"])
-    wait_at_brokers(cluster, 3, seconds=5)
+    wait_at_brokers(cluster, 3)
     cluster.local("start", active)
     return f"{active} killed"
 
@@ -156,7 +151,7 @@ def restart(cluster):
     cluster.up()
     expect((cluster.env["AWS_ACCESS_KEY_ID"], cluster.env["AWS_SECRET_ACCESS_KEY"]) == credentials, "other credentials")
     expect(keys(cluster) == before, f"before {before}, now {keys(cluster)}")
-    wait_at_brokers(cluster, 3, seconds=5)
+    wait_at_brokers(cluster, 3)
     expect_calls(cluster, *credentials, True)
 
 

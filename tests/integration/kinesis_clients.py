@@ -3,13 +3,10 @@
 answers, two applications that follow splits and merges under load (one polls, one subscribes), subscriptions whose broker is
 restarted, weirctl's changes as the Kinesis API tells them, and the lines of README.md as they stand there.
 
-boto3 as in kinesis_api.py; without it the tests are skipped.
-
 usage: kinesis_clients.py --bin DIR [--only NAME]"""
 import json
 import os
 import re
-import shutil
 import socket
 import ssl
 import sys
@@ -19,18 +16,16 @@ import urllib.request
 from urllib.parse import urlsplit
 
 import http2_wire
-from cluster import TREE, Cluster, arguments_of, expect, run_all
-from kinesis_api import S0, Api, told, with_boto3
+import npm
+from cluster import TREE, Cluster, arguments_of, expect, need_program, patient, run_all, wait_for, wait_until
+from kinesis_api import S0, Api, more_of, told, wait_for_consumer, with_boto3
 
 
 def consumer_arn(api, stream, name):
     """Registers a consumer, and waits until every broker has it ACTIVE."""
     arn = api.any().describe_stream_summary(StreamName=stream)["StreamDescriptionSummary"]["StreamARN"]
     arn = api.any().register_stream_consumer(StreamARN=arn, ConsumerName=name)["Consumer"]["ConsumerARN"]
-    end = time.monotonic() + 10
-    while any(c.describe_stream_consumer(ConsumerARN=arn)["ConsumerDescription"]["ConsumerStatus"] != "ACTIVE" for c in api.clients):
-        expect(time.monotonic() < end, "the consumer did not become ACTIVE")
-        time.sleep(0.05)
+    wait_for_consumer(api, arn)
     return arn
 
 
@@ -166,11 +161,8 @@ class Application:
 
     def finish(self, seconds=25):
         self.over.set()
-        end = time.monotonic() + seconds
-        for thread in self.threads:
-            thread.join(max(0.1, end - time.monotonic()))
+        wait_until(lambda: self.problems or not any(t.is_alive() for t in self.threads), seconds, "it does not come to the end")
         expect(not self.problems, f"{self.problems[:2]}")
-        expect(not any(t.is_alive() for t in self.threads), "it does not come to the end")
 
 
 def check_application(app, acked, name):
@@ -206,25 +198,23 @@ def two_applications_follow_a_reshard(api):
     for writer in writers:
         writer.start()
     try:
-        time.sleep(0.5)
+        more_of(acked, problems)
         api.any().split_shard(StreamName="lineage", ShardToSplit=S0, NewStartingHashKey=str(1 << 126))
         api.wait_active("lineage")
-        time.sleep(1)
+        more_of(acked, problems)
         api.any().merge_shards(StreamName="lineage", ShardToMerge="shardId-000000000003", AdjacentShardToMerge="shardId-000000000001")
         api.wait_active("lineage")
-        time.sleep(1)
+        more_of(acked, problems)
         api.any().update_shard_count(StreamName="lineage", TargetShardCount=3, ScalingType="UNIFORM_SCALING")
         api.wait_active("lineage")
-        time.sleep(1)
+        more_of(acked, problems)
     finally:
         stop.set()
         for writer in writers:
             writer.join()
     expect(not problems, f"{len(problems)} puts failed: {problems[:2]}")
     shards = len(api.any().list_shards(StreamName="lineage")["Shards"])
-    end = time.monotonic() + 20
-    while any(len(app.began) < shards and not app.problems for app in apps) and time.monotonic() < end:
-        time.sleep(0.1)
+    wait_for("the applications begin every shard", 30, lambda: all(len(app.began) >= shards or app.problems for app in apps))
     for name, app in zip(("polling", "push"), apps):
         app.finish()
         check_application(app, acked, name)
@@ -256,18 +246,15 @@ def a_subscription_outlives_its_broker(api):
             number += 1
             time.sleep(0.3)
 
-    def wait_for(count):
-        end = time.monotonic() + 20
-        while len(got) < count:
-            expect(time.monotonic() < end, f"{len(got)} of {count} records were pushed, {broken[0]} subscriptions broke")
-            time.sleep(0.05)
+    def pushed(count):
+        wait_until(lambda: len(got) >= count, 20, lambda: f"{len(got)} of {count} records were pushed, {broken[0]} subscriptions broke")
     listener = threading.Thread(target=listen, daemon=True)
     listener.start()
     try:
         for turn in range(2):
             for i in range(50):
                 api.any().put_record(StreamName="restarted", Data=b"%d" % (turn * 50 + i), PartitionKey="k")
-            wait_for(turn * 50 + 50)
+            pushed(turn * 50 + 50)
             name = f"broker-{serving[0] + 1}"
             api.cluster.local("term", name)
             api.cluster.local("start", name)
@@ -275,7 +262,7 @@ def a_subscription_outlives_its_broker(api):
             api.wait_serving()
         for i in range(100, 150):
             api.any().put_record(StreamName="restarted", Data=b"%d" % i, PartitionKey="k")
-        wait_for(150)
+        pushed(150)
     finally:
         stop.set()
         api.any().put_record(StreamName="restarted", Data=b"150", PartitionKey="k")
@@ -315,20 +302,19 @@ def subscribers_that_do_not_read_leave_nothing(api):
     api.wait_active("unread")
     metrics = api.cluster.env["WEIR_METRICS"].split(",")[api.cluster.names().index("broker-1")]
 
-    def wait_for(count):
-        end, page = time.monotonic() + 10, ""
-        while f"\nweir_http_requests {count}\n" not in page:
-            expect(time.monotonic() < end, f"there are not {count} requests: {re.findall('weir_http_requests .*', page)}")
-            with urllib.request.urlopen(metrics, timeout=5) as answer:
-                page = answer.read().decode()
-            time.sleep(0.05)
-    wait_for(0)
+    def requests():
+        with urllib.request.urlopen(metrics, timeout=patient(5)) as answer:
+            return int(re.search(r"^weir_http_requests (\d+)$", answer.read().decode(), re.M)[1])
+
+    def open_requests(count):
+        wait_until(lambda: requests() == count, 20, lambda: f"there are {requests()} requests, not {count}")
+    open_requests(0)
     wire = subscribe_by_hand(api, 0, arn)
     expect(wire.wait(lambda f: f[0] == http2_wire.DATA) is not None, "no event came")
-    wait_for(1)
+    open_requests(1)
     time.sleep(1)  # the last event is made meanwhile, and finds no room
     wire.send(http2_wire.frame(http2_wire.RST_STREAM, 0, 1, b"\0\0\0\x08"))
-    wait_for(0)
+    open_requests(0)
     wire.sock.close()
 
 
@@ -345,13 +331,8 @@ def weirctl_and_the_api_agree(api):
         return client.describe_stream_summary(StreamName="ruled")["StreamDescriptionSummary"]
 
     def settled(what, wanted, of):
-        end, got = time.monotonic() + 10, None
-        while time.monotonic() < end:
-            got = [of(client) for client in api.clients]
-            if all(one == wanted for one in got):
-                return
-            time.sleep(0.1)
-        expect(False, f"{what}: {got} instead of {wanted}")
+        wait_until(lambda: all(of(client) == wanted for client in api.clients), 20,
+                   lambda: f"{what}: {[of(client) for client in api.clients]} instead of {wanted}")
     ctl("shard", "split", "ruled", "0", "--at", str(1 << 126))
     settled("split", 3, lambda c: summary(c)["OpenShardCount"])
     ctl("shard", "merge", "ruled", "2", "3")
@@ -378,8 +359,7 @@ def weirctl_and_the_api_agree(api):
     ctl("stream", "mode", "ruled", "provisioned")
     settled("provisioned", "PROVISIONED", lambda c: summary(c)["StreamModeDetails"]["StreamMode"])
     ctl("stream", "record-size", "ruled", "2048")
-    if hasattr(api.clients[0], "update_max_record_size"):  # else a boto3 that does not know of it, as that of Debian 12
-        settled("record size", 2048, lambda c: summary(c).get("MaxRecordSizeInKiB"))
+    settled("record size", 2048, lambda c: summary(c).get("MaxRecordSizeInKiB"))
     ctl("stream", "monitor", "ruled", "IncomingBytes,OutgoingBytes")
     settled("monitor", ["IncomingBytes", "OutgoingBytes"], lambda c: sorted(summary(c)["EnhancedMonitoring"][0]["ShardLevelMetrics"]))
     ctl("stream", "unmonitor", "ruled", "ALL")
@@ -406,44 +386,25 @@ def readme_lines_work(api):
     cluster = api.cluster
     cli, = lines_of("README.md", "kinesis()")
     python, javascript = lines_of("docs/kinesis.md", "import boto3", "import {")
-    done = []
-    if shutil.which("aws"):
-        said = cluster.run("bash", "-euc", cli).stdout
-        expect("aGVsbG8=" in said or "YUdWc2JHOD0=" in said, f"the CLI reads: {said}")  # version 1 takes it as it is
-        done.append("CLI")
-    else:
-        api.create("orders", 2)
+    need_program("aws", "--tests")
+    said = cluster.run("bash", "-euc", cli).stdout
+    expect("aGVsbG8=" in said or "YUdWc2JHOD0=" in said, f"the CLI reads: {said}")  # version 1 takes it as it is
     api.wait_active("orders")
     shown = cluster.run(sys.executable, "-c", python).stdout
     found = "hello from Python" in shown
     records, _ = api.read(api.iterator("orders", S0))
     expect(found == (b"hello from Python" in [r["Data"] for r in records]) and shown.startswith("["), f"Python prints: {shown}")
-    done.append("Python")
-    for folder in (os.environ.get("KDS_JS_DIR", ""), os.path.join(TREE, "build", "conformance-js")):
-        if shutil.which("node") and os.path.isdir(os.path.join(folder, "node_modules", "@aws-sdk", "client-kinesis")):
-            program = os.path.join(folder, f"readme-{os.getpid()}.mjs")
-            with open(program, "w", encoding="utf-8") as file:
-                file.write(javascript)
-            try:
-                env = dict(cluster.env, NODE_EXTRA_CA_CERTS=cluster.env["AWS_CA_BUNDLE"])
-                said = cluster.run("node", program, env=env).stdout
-            finally:
-                os.unlink(program)
-            expect(re.match(r"shardId-\d{12} \d{56}$", said.strip()), f"JavaScript prints: {said}")
-            done.append("JavaScript")
-            break
     for name in ("WEIR_KINESIS_ENDPOINT", "WEIR_KINESIS_ENDPOINTS", "AWS_ENDPOINT_URL_KINESIS", "AWS_CA_BUNDLE", "AWS_REGION",
                  "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         expect(cluster.env.get(name), f"weir-local env does not export {name}")
-    return ", ".join(done)
+    npm.prepare(npm.FOLDER, os.path.join(npm.SOURCE, "smoke.mjs"))
+    said = cluster.run("sh", "-c", 'cd "$0" && exec node --input-type=module', npm.FOLDER, stdin=javascript).stdout
+    expect(re.match(r"shardId-\d{12} \d{56}$", said.strip()), f"JavaScript prints: {said}")
 
 
 def main():
     arguments = arguments_of(__doc__, "--only")
-    missing = with_boto3()
-    if missing:
-        print(f"skipped: {missing}")
-        return 0
+    with_boto3()
     tests = (rules_of_the_client_library, two_applications_follow_a_reshard, a_subscription_outlives_its_broker,
              subscribers_that_do_not_read_leave_nothing, weirctl_and_the_api_agree, readme_lines_work)
     with Cluster(arguments.bin) as cluster:

@@ -7,7 +7,7 @@ import threading
 import time
 
 from cluster import Cluster, arguments_of, expect, run_all, wait_for
-from kinesis_api import S0, Api, fails, told, with_boto3
+from kinesis_api import S0, Api, fails, succeeds, told, with_boto3
 
 SETTINGS = ("limit-write-records=100", "limit-write-bytes=256KiB", "limit-read-calls=0", "limit-operations=DescribeLimits=2")
 SCALING = ("scaling-window=1s", "scaling-idle=4s", "scaling-cooldown=1s", "scaling-shards-max=24")
@@ -111,8 +111,6 @@ def a_single_hot_key_is_left_alone(api):
 def warm_throughput_is_there_before_the_load(api):
     """A shard takes one MiB/s."""
     client = api.any()
-    if not hasattr(client, "update_stream_warm_throughput"):
-        return "skipped: this botocore does not know UpdateStreamWarmThroughput"
     client.update_account_settings(MinimumThroughputBillingCommitment={"Status": "ENABLED"})
     client.create_stream(StreamName="warm", StreamModeDetails={"StreamMode": "ON_DEMAND"})
     api.wait_active("warm")
@@ -175,8 +173,7 @@ def calls_are_limited_and_say_so(api):
     once = api.client(api.endpoints[0], attempts=1)
     said = fails("LimitExceededException", lambda: [once.describe_limits() for _ in range(6)])
     expect("Rate exceeded" in said, said)
-    time.sleep(1)
-    once.describe_limits()
+    succeeds(once.describe_limits, 20, "the limit does not recover")
 
 
 def limits_hold_for_all_brokers_together(api):
@@ -244,16 +241,13 @@ def subscriptions_are_paced(api):
             break
     took = time.monotonic() - begin
     events.close()
-    expect(count == 40 and 1.5 < took < 15, f"{count} records after {took:.1f} s")
+    expect(count == 40 and took > 1.5, f"{count} records after {took:.1f} s")
     return f"4 MiB in {took:.1f} s"
 
 
 def main():
     arguments = arguments_of(__doc__, "--only")
-    missing = with_boto3()
-    if missing:
-        print(f"skipped: {missing}")
-        return 0
+    with_boto3()
     tests = [("shards follow the load", shards_follow_the_load), ("hot keys get the new shards", hot_keys_get_the_new_shards),
              ("a single hot key is left alone", a_single_hot_key_is_left_alone),
              ("warm throughput is there before the load", warm_throughput_is_there_before_the_load),

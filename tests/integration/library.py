@@ -11,9 +11,8 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 
-from cluster import TREE, Cluster, expect, run_all
+from cluster import TREE, Cluster, expect, need_program, patient, run_all, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 STRICT = ["-Wall", "-Wextra", "-Werror"]
@@ -64,7 +63,7 @@ def documented():
 def headers_stand_alone(lib):
     headers = sorted(os.path.basename(p) for p in glob.glob(os.path.join(lib.prefix, "include", "weir", "*.h")))
     expect({"client.h", "consumer.h", "producer.h", "reader.h", "weir.h"} <= set(headers), f"headers: {headers}")
-    languages = [("c", ["cc", "-std=c11"])] + ([("cpp", ["c++", "-std=c++17"])] if shutil.which("c++") else [])
+    languages = [("c", ["cc", "-std=c11"]), ("cpp", [need_program("c++"), "-std=c++17"])]
     for header in headers:
         for suffix, compiler in languages:
             source = lib.write(f"alone.{suffix}", f"#include <weir/{header}>\n")
@@ -82,15 +81,18 @@ def first_programs(lib):
     got = cluster.run("weir", "get", "orders").stdout.splitlines()
     expect(got == ["opened", "paid", "shipped"], f"the first producer wrote {got}")
     out = lib.path("consumed")
+
+    def printed():
+        with open(out, encoding="utf-8") as written:
+            return written.read()
     with open(out, "w", encoding="utf-8") as file:
         with subprocess.Popen(["stdbuf", "-oL", lib.compile(lib.write("first_consumer.c", consumer))], env=cluster.env, stdout=file) as process:
-            end, lines = time.monotonic() + 20, []
-            while len(lines) < 3 and time.monotonic() < end:
-                time.sleep(0.1)
-                with open(out, encoding="utf-8") as written:
-                    lines = written.read().splitlines()
-            process.send_signal(signal.SIGTERM)
-            code = process.wait(timeout=40)
+            try:
+                wait_for("the first consumer prints three records", 20, lambda: printed().count("\n") >= 3)
+            finally:
+                process.send_signal(signal.SIGTERM)
+            code = process.wait(timeout=patient(40))
+    lines = printed().splitlines()[:3]
     expect(code == 0 and [line.split(": ")[1] for line in lines] == ["opened", "paid", "shipped"], f"the first consumer: {code}, {lines}")
     rest = cluster.run("timeout", "4", "weir", "consume", "billing", "orders", check=False).stdout
     expect(not rest, f"the first consumer did not checkpoint: {rest}")

@@ -2,6 +2,7 @@
 """usage: life.py BIN: the controllers' set changes under load, their state comes back from a backup, certificates are
 rotated, a zone is lost; brokers and clients go on."""
 import atexit
+import contextlib
 import os
 import shutil
 import socket
@@ -12,7 +13,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import LOCAL, Cluster, Failed, expect, run_all  # noqa: E402
+from cluster import LOCAL, Cluster, Failed, expect, run_all, wait_for  # noqa: E402
 
 BIN = sys.argv[1] if len(sys.argv) > 1 else "build/release/bin"
 
@@ -75,15 +76,11 @@ def members(cluster):
 
 
 def wait(sentence, condition, seconds=20):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        try:
-            if condition():
-                return
-        except Failed:
-            pass
-        time.sleep(0.2)
-    raise Failed(f"not within {seconds} s: {sentence}")
+    """As wait_for(), while commands may fail because no controller is active."""
+    def holds():
+        with contextlib.suppress(Failed):
+            return condition()
+    wait_for(sentence, seconds, holds)
 
 
 def runs(cluster, name):
@@ -163,7 +160,7 @@ def the_state_comes_back_from_a_backup():
     with Cluster(BIN, settings=("quarantine-after=2s",)) as c:
         c.create("kept", 2)
         load = Load(c, "kept")
-        time.sleep(1)
+        c.run("weir", "get", "kept", "--follow", "--count", "50")
         file = os.path.join(c.dir, "backup")
         said = c.json("weirctl", "controller", "backup", "--out", file)
         expect(said["bytes"] == os.path.getsize(file), f"the file has the bytes that are told: {said}")
@@ -308,7 +305,7 @@ def a_zone_is_lost_and_comes_back():
     with Cluster(BIN, brokers=6) as c:
         c.create("orders", 6)
         load = Load(c, "orders")
-        time.sleep(1)
+        c.run("weir", "get", "orders", "--follow", "--count", "50")
         lost = [b["name"] for b in c.json("weirctl", "broker", "list")["brokers"] if b["zone"] == "a"]
         expect(len(lost) == 2, f"two brokers in zone a: {lost}")
         for name in lost + [c.active_controller()]:
@@ -318,7 +315,7 @@ def a_zone_is_lost_and_comes_back():
         wait("every shard is led from another zone",
              lambda: all(s["leader"] and s["leader"] not in lost for s in c.shards("orders")), 30)
         took = time.monotonic() - began
-        time.sleep(1)
+        c.run("weir", "get", "orders", "--follow", "--count", str(load.sent + 50))
         for name in lost:
             c.local("start", name)
         c.wait_in_sync("orders")

@@ -2,8 +2,7 @@
 """Thousands of clients that all have one address, as behind a NAT, a load balancer or Kubernetes: nobody is refused, also while
 others ask for TLS handshakes without end. And a load balancer in front that looks at /serving while a broker is away.
 
-It runs in a network namespace that has only loopback. nginx, HAProxy and the AWS SDK for JavaScript are used where they are
-there; what is missing is said.
+It runs in a network namespace that has only loopback, with nginx, HAProxy and the AWS SDK for JavaScript.
 
 usage: many_clients.py --bin DIR [--only NAME]"""
 import concurrent.futures
@@ -15,7 +14,6 @@ import http.client
 import json
 import os
 import resource
-import shutil
 import signal
 import socket
 import ssl
@@ -26,7 +24,8 @@ import time
 import uuid
 
 import npm
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until
+from tools import tool
 from wire import Wire
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -117,17 +116,19 @@ class Flood:
             thread.join()
 
 
+def listens(port):
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 1):
+        return True
+    return False
+
+
 @contextlib.contextmanager
 def daemon(command, port):
     """A program that listens on a port."""
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
-            end = time.monotonic() + 10
-            while True:
-                with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 1):
-                    break
-                expect(process.poll() is None and time.monotonic() < end, f"{command[0]} does not listen on port {port}")
-                time.sleep(0.05)
+            wait_until(lambda: process.poll() is not None or listens(port), 20, f"{command[0]} does not listen on port {port}")
+            expect(process.poll() is None, f"{command[0]} has ended")
             yield
         finally:
             process.terminate()
@@ -153,16 +154,13 @@ class Tests:
 
     def puts_at_once(self):
         """Each opens an HTTP/2 connection of its own."""
-        if not shutil.which("node") or not os.path.isdir(os.path.join(SDK, "node_modules", "@aws-sdk", "client-kinesis")):
-            return f"skipped: no node, or no AWS SDK in {SDK}"
-        shutil.copy(os.path.join(HERE, "js", "burst.mjs"), SDK)
+        npm.prepare(SDK, os.path.join(HERE, "js", "burst.mjs"))
         for endpoint, count in (("WEIR_KINESIS_CLEARTEXT_ENDPOINT", AT_ONCE), ("WEIR_KINESIS_ENDPOINT", AT_ONCE_BY_TLS)):
             env = dict(self.env, ENDPOINT_URL=self.env[endpoint], NODE_EXTRA_CA_CERTS=self.env["AWS_CA_BUNDLE"], COUNT=str(count),
                        STREAM="crowd")
             said = json.loads(self.cluster.run("node", os.path.join(SDK, "burst.mjs"), env=env).stdout)
             expect(said["failed"] == 0, f"{endpoint}: {said['failed']} of {count} puts failed, first: {said['first']}")
         self.nobody_was_refused()
-        return None
 
     def a_busy_broker(self):
         """One whose loop did not get to its sockets for a while, as in a burst, does not take itself for cut off."""
@@ -224,8 +222,6 @@ class Tests:
 
     def nginx(self):
         """It opens a connection for each request unless it is told to keep them."""
-        if not shutil.which("nginx"):
-            return "skipped: no nginx"
         path = os.path.join(self.cluster.dir, "nginx.conf")
         with open(path, "w", encoding="ascii") as file:
             file.write(f"""daemon off; pid {path}.pid; error_log {path}.log; user root;
@@ -234,15 +230,12 @@ http {{ access_log off; client_body_temp_path {path}.body; proxy_temp_path {path
   uwsgi_temp_path {path}.u; scgi_temp_path {path}.s;
   server {{ listen 127.0.0.1:{self.free}; location / {{ proxy_pass http://127.0.0.1:{self.clear}; proxy_set_header Host $http_host; }} }} }}
 """)
-        with daemon(["nginx", "-c", path], self.free):
+        with daemon([tool("nginx"), "-e", path + ".log", "-c", path], self.free):
             Client(self.env, self.free, "crowd").put_many(3000)
         self.nobody_was_refused()
-        return None
 
     def haproxy(self):
         """As docs/install.md sets it up: it goes on while a broker is away."""
-        if not shutil.which("haproxy"):
-            return "skipped: no haproxy"
         path = os.path.join(self.cluster.dir, "haproxy.cfg")
         servers = "".join(f"    server b{i} 127.0.0.1:{self.clear + i} check port {self.pages + i} inter 200ms\n" for i in range(3))
         with open(path, "w", encoding="ascii") as file:
@@ -256,7 +249,7 @@ listen kinesis
     option httpchk HEAD /serving
 {servers}""")
         client = Client(self.env, self.free + 1, "crowd")
-        with daemon(["haproxy", "-f", path], self.free + 1):
+        with daemon([tool("haproxy"), "-f", path], self.free + 1):
             client.put_many(500)
             self.cluster.local("kill", "broker-3")
             try:
@@ -265,17 +258,10 @@ listen kinesis
             finally:
                 self.cluster.local("start", "broker-3")
         self.nobody_was_refused()
-        return None
 
 
 def main():
-    if os.environ.get("WEIR_TEST_INSIDE") is None:
-        command = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, *sys.argv]
-        if os.geteuid() != 0 or not shutil.which("unshare") or not shutil.which("ip"):
-            print("skipped: needs root, unshare and ip to make a network namespace\n0 passed, 0 failed")
-            return 0
-        npm.sdk(SDK)  # while there is a network
-        return subprocess.run(command, check=False, env=dict(os.environ, WEIR_TEST_INSIDE="1", AWS_EC2_METADATA_DISABLED="true")).returncode
+    alone()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     arguments = arguments_of(__doc__, "--only")
     with Cluster(arguments.bin, cleartext=True) as cluster:

@@ -6,7 +6,7 @@ import json
 import sys
 import time
 
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, arguments_of, expect, run_all, wait_for
 
 
 class Night:
@@ -19,12 +19,6 @@ class Night:
     def events(self, *more):
         return self.cluster.json("weirctl", "events", *more)["events"]
 
-    def wait(self, what, condition, seconds=30):
-        end = time.monotonic() + seconds
-        while not condition():
-            expect(time.monotonic() < end, f"not within {seconds} s: {what}")
-            time.sleep(0.2)
-
     def kinesis(self, operation, body):
         env = self.cluster.env
         said = self.cluster.run(
@@ -36,7 +30,7 @@ class Night:
 
     def a_good_night(self):
         """Nothing is wrong with a cluster that is well, nor does anything say so."""
-        self.wait("all is well", lambda: self.cluster.run("weirctl", "health", check=False).returncode == 0)
+        wait_for("all is well", 30, lambda: self.cluster.run("weirctl", "health", check=False).returncode == 0)
         said = self.cluster.run("weirctl", "health").stdout
         expect("problem" not in said, said)
 
@@ -90,12 +84,12 @@ class Night:
     def a_lost_broker(self):
         lost = self.cluster.shards("orders")[0]["leader"]
         self.cluster.local("kill", lost)
-        self.wait("the loss and the new leader", lambda: {"member", "leader"} <= {
+        wait_for("the loss and the new leader", 30, lambda: {"member", "leader"} <= {
             event["topic"] for event in self.events() if lost in event["what"] and event["by"].startswith("controller-") and
             (event["topic"] == "member" or 0 in event["shards"])})
         self.cluster.local("start", lost)
         self.cluster.wait_in_sync("orders")
-        self.wait("it is back", lambda: any(f"{lost} is back" in event["what"] or f"{lost} was restarted" in event["what"]
+        wait_for("it is back", 30, lambda: any(f"{lost} is back" in event["what"] or f"{lost} was restarted" in event["what"]
                                             for event in self.events()))
 
     def nothing_can_be_written(self):
@@ -103,7 +97,7 @@ class Night:
         self.cluster.local("kill", "broker-2")
         self.cluster.local("kill", "broker-3")
         wanted = "none of 9 shards takes records: broker-2, broker-3 are away"
-        self.wait("health sees it", lambda: wanted in self.cluster.run("weirctl", "health", check=False).stdout)
+        wait_for("health sees it", 30, lambda: wanted in self.cluster.run("weirctl", "health", check=False).stdout)
         expect(self.cluster.run("weirctl", "health", check=False).returncode == 1, "health ends with 0")
         for command in (("weirctl", "cluster", "status"), ("weirctl", "top", "--once", "--interval", "200ms")):
             said = self.cluster.run(*command).stdout
@@ -120,7 +114,7 @@ class Night:
             cluster.run("weirctl", "stream", "create", "s", "--shards", "2")
             for command, wanted in ((("cluster", "status"), "none of 2 shards takes records: the brokers do not reach each other"),
                                     (("health",), "no-such-host.invalid")):
-                self.wait(wanted, lambda command=command, wanted=wanted: wanted in cluster.run("weirctl", *command, check=False).stdout)
+                wait_for(wanted, 30, lambda command=command, wanted=wanted: wanted in cluster.run("weirctl", *command, check=False).stdout)
             said = cluster.run("weir", "put", "s", "--give-up", "1s", stdin="x\n", check=False)
             expect(said.returncode == 1 and "do not reach each other" in said.stderr, f"weir put: {said.stderr}")
 
@@ -128,7 +122,7 @@ class Night:
         before = self.events()
         for name in ("controller-1", "controller-2"):
             self.cluster.local("kill", name)
-        self.wait("the last one tells what it knows", lambda: "no controller is active: this is what controller-3 knows" in
+        wait_for("the last one tells what it knows", 30, lambda: "no controller is active: this is what controller-3 knows" in
                   self.cluster.run("weirctl", "events", "--timeout", "2s", check=False).stderr)
         after = self.events()
         expect(after[:len(before)] == before, f"the last controller knows something else: {after}")

@@ -13,9 +13,10 @@ import subprocess
 import sys
 import tarfile
 import tempfile
-import time
 
-from cluster import TREE, Cluster, alone, arguments_of, expect, run_all
+from cluster import TREE, Cluster, alone, arguments_of, expect, patient, run_all, wait_for, wait_until, with_modules
+from feeder import Feeder
+from terminal import read_until
 
 STREAM = "seen"
 RECORDS = 500
@@ -57,22 +58,16 @@ class Observe:
         return sum(value for i in range(self.cluster.brokers) for name, value in self.page(f"broker-{i + 1}").items()
                    if name.split("{")[0] == metric)
 
-    def wait(self, what, condition, seconds=20):
-        end = time.monotonic() + seconds
-        while not condition():
-            expect(time.monotonic() < end, f"not within {seconds} s: {what}")
-            time.sleep(0.1)
-
     def metrics_move(self):
         before = self.total("weir_in_records_total")
         self.cluster.run("weir", "put", STREAM, "--key-random", stdin="".join(f"line {i}\n" for i in range(RECORDS)))
-        self.wait("all records counted", lambda: self.total("weir_in_records_total") == before + RECORDS)
+        wait_for("all records counted", 20, lambda: self.total("weir_in_records_total") == before + RECORDS)
         expect(self.total("kinesis_incoming_records_total") == before + RECORDS, "the stream's count is another")
         for metric in ("weir_commit_seconds_count", "weir_journal_sync_seconds_count", "weir_rpc_calls_total"):
             expect(self.total(metric) > 0, f"{metric} is 0")
         out = self.cluster.run("weir", "get", STREAM, "--from", "trim-horizon").stdout.splitlines()
         expect(len(out) == RECORDS, f"{len(out)} records read")
-        self.wait("all reads counted", lambda: self.total("weir_out_records_total") >= RECORDS)
+        wait_for("all reads counted", 20, lambda: self.total("weir_out_records_total") >= RECORDS)
         active = self.page(self.cluster.active_controller())
         expect(active["weir_controller_active"] == 1 and active["weir_leaders_opened_total"] >= 4 and active["weir_raft_term"] > 0,
                f"the active controller shows {active}")
@@ -80,10 +75,6 @@ class Observe:
 
     def kinesis_moves(self):
         """The names of Kinesis, by a request of the AWS SDK's kind."""
-        try:
-            import boto3  # noqa: F401  pylint: disable=import-outside-toplevel,unused-import
-        except ImportError:
-            return "skipped: there is no boto3"
         self.cluster.run(sys.executable, "-c", f"""
 import boto3, os, subprocess
 client = boto3.client("kinesis", region_name="us-east-1", endpoint_url=os.environ["WEIR_KINESIS_ENDPOINT"])
@@ -97,10 +88,9 @@ assert client.get_records(ShardIterator=it)["Records"]
         expect(self.total("kinesis_put_records_successful_records_total") == 20, "PutRecords.SuccessfulRecords")
         expect(self.total("kinesis_put_records_total_records_total") == 20, "PutRecords.TotalRecords")
         expect(self.total("kinesis_get_records_success_total") == 1, "GetRecords.Success")
-        self.wait("shard metrics", lambda: self.total("kinesis_shard_incoming_records_total") >= 20)
+        wait_for("shard metrics", 20, lambda: self.total("kinesis_shard_incoming_records_total") >= 20)
         code = 'weir_kinesis_requests_total{operation="PutRecords",code="2xx"}'
         expect(sum(self.page(f"broker-{i + 1}").get(code, 0) for i in range(3)) == 1, code)
-        return None
 
     def aws_env(self):
         return dict(self.cluster.env, AWS_SHARED_CREDENTIALS_FILE=os.path.join(self.cluster.dir, "credentials"))
@@ -130,15 +120,15 @@ assert client.get_records(ShardIterator=it)["Records"]
 
     def readiness(self):
         names = self.cluster.names()
-        self.wait("all ready", lambda: all(self.ready(name)[0] == 200 for name in names))
+        wait_for("all ready", 20, lambda: all(self.ready(name)[0] == 200 for name in names))
         self.cluster.local("kill", "broker-3")
         try:
             for name in ("broker-1", "broker-2"):
-                self.wait(f"{name} is not ready", lambda name=name: self.ready(name)[0] == 503)
+                wait_for(f"{name} is not ready", 20, lambda name=name: self.ready(name)[0] == 503)
                 expect(self.get(name, "/serving")[0] == 200, f"{name} serves, and its load balancer must know")
-            self.wait("under-replicated shards", lambda: self.page("broker-1")["weir_under_replicated_shards"] +
+            wait_for("under-replicated shards", 20, lambda: self.page("broker-1")["weir_under_replicated_shards"] +
                       self.page("broker-2")["weir_under_replicated_shards"] == 4)
-            self.wait("the controllers say so", lambda: self.page(self.cluster.active_controller()).get(
+            wait_for("the controllers say so", 20, lambda: self.page(self.cluster.active_controller()).get(
                 'weir_broker_up{broker="broker-3",broker_zone="c"}') == 0)
             top = self.cluster.json("weirctl", "top", "--once", "--interval", "200ms")
             down = [b["name"] for b in top["brokers"] if not b["up"]]
@@ -147,23 +137,23 @@ assert client.get_records(ShardIterator=it)["Records"]
             expect("replica" in why or "leader" in why, f"the reason is {why!r}")
         finally:
             self.cluster.local("start", "broker-3")
-        self.wait("all ready again", lambda: all(self.ready(name)[0] == 200 for name in names), 40)
+        wait_for("all ready again", 40, lambda: all(self.ready(name)[0] == 200 for name in names))
 
     def frozen_follower(self):
         """A broker that says nothing: the one that leads all shards notices, and tells the third."""
         for shard in range(4):
             self.cluster.run("weirctl", "leader", "move", STREAM, str(shard), "broker-1")
-        self.wait("all ready", lambda: all(self.ready(name)[0] == 200 for name in self.cluster.names()), 40)
+        wait_for("all ready", 40, lambda: all(self.ready(name)[0] == 200 for name in self.cluster.names()))
         self.cluster.local("stop", "broker-2")
         try:
             for name in ("broker-1", "broker-3"):
-                self.wait(f"{name} is not ready", lambda name=name: self.ready(name)[0] == 503)
+                wait_for(f"{name} is not ready", 20, lambda name=name: self.ready(name)[0] == 503)
             expect(all(s["leader"] == "broker-1" for s in self.cluster.shards(STREAM)), "broker-1 does not lead all shards")
             why = self.ready("broker-3")[1]
             expect("of its leader lacks a replica" in why, f"broker-3 gives as its reason {why!r}")
         finally:
             self.cluster.local("cont", "broker-2")
-        self.wait("all ready again", lambda: all(self.ready(name)[0] == 200 for name in self.cluster.names()), 40)
+        wait_for("all ready again", 40, lambda: all(self.ready(name)[0] == 200 for name in self.cluster.names()))
 
     def sizes(self):
         """Leaders were elected since the last record: what they write is no record, and nobody is behind for it."""
@@ -176,17 +166,17 @@ assert client.get_records(ShardIterator=it)["Records"]
             stream = next(s for s in self.cluster.json("weirctl", "stream", "list")["streams"] if s["name"] == STREAM)
             app = next(a for a in self.cluster.json("weirctl", "app", "list")["applications"] if a["application"] == "reader")
             return stream["records"], app["records_behind"], app["ms_behind"]
-        self.wait(f"{records} records, none of them unread", lambda: said() == (records, 0, 0), 40)
+        wait_for(f"{records} records, none of them unread", 40, lambda: said() == (records, 0, 0))
 
     def controller_readiness(self):
         active = self.cluster.active_controller()
         other = next(name for name in self.cluster.names() if name.startswith("controller") and name != active)
         self.cluster.local("term", other)
         try:
-            self.wait("the active controller is not ready", lambda: self.ready(active)[0] == 503)
+            wait_for("the active controller is not ready", 20, lambda: self.ready(active)[0] == 503)
         finally:
             self.cluster.local("start", other)
-        self.wait("ready again", lambda: all(self.ready(name)[0] == 200 for name in (active, other)), 40)
+        wait_for("ready again", 40, lambda: all(self.ready(name)[0] == 200 for name in (active, other)))
 
     def log_levels(self):
         run = self.cluster.run
@@ -195,10 +185,10 @@ assert client.get_records(ShardIterator=it)["Records"]
         size = len(self.cluster.log("broker-1"))
         run("weirctl", "cluster", "status")
         run("weir", "get", STREAM, "--count", "1")
-        self.wait("debug lines", lambda: " debug " in self.cluster.log("broker-1")[size:])
+        wait_for("debug lines", 20, lambda: " debug " in self.cluster.log("broker-1")[size:])
         pid = int(self.cluster.local("pid", "broker-1"))
         os.kill(pid, signal.SIGHUP)
-        self.wait("SIGHUP", lambda: "SIGHUP: log-level and log-format are read again" in self.cluster.log("broker-1")[size:])
+        wait_for("SIGHUP", 20, lambda: "SIGHUP: log-level and log-format are read again" in self.cluster.log("broker-1")[size:])
         said = self.cluster.json("weirctl", "log-level", "broker-1", "info")
         expect(said[0]["before"] == "info", f"SIGHUP did not bring the configured level back: {said}")
         # A configuration that has become bad changes nothing and ends nothing.
@@ -208,7 +198,7 @@ assert client.get_records(ShardIterator=it)["Records"]
         with open(config, "w", encoding="utf-8") as file:
             file.write(text + "log-level = loud\n")
         os.kill(pid, signal.SIGHUP)
-        self.wait("it is refused", lambda: "SIGHUP: nothing changes" in self.cluster.log("broker-1")[size:])
+        wait_for("it is refused", 20, lambda: "SIGHUP: nothing changes" in self.cluster.log("broker-1")[size:])
         with open(config, "w", encoding="utf-8") as file:
             file.write(text)
         expect(run("weirctl", "log-level", "broker-1", "loud", check=False).returncode == 2, "a level that is none")
@@ -228,13 +218,12 @@ assert client.get_records(ShardIterator=it)["Records"]
         text = self.cluster.run("weirctl", "top", "--once", "--interval", "300ms").stdout
         expect(all(len(line) <= 80 for line in text.splitlines() if "not ready" not in line), f"lines of more than 80 columns: {text}")
         expect("broker-3" in text and STREAM in text, f"top says {text}")
-        put = subprocess.Popen(["weir", "bench", STREAM, "--duration", "5s", "--rate", "300", "--consumers", "0"],
-                               env=self.cluster.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        time.sleep(1)
-        top = self.cluster.json("weirctl", "top", "--once", "--interval", "2s")
-        expect(put.wait(60) == 0, f"weir bench exited {put.returncode}")
-        moved = [sum(row["in_records_per_s"] for row in top[rows]) for rows in ("brokers", "streams")]
-        expect(all(100 < rate < 900 for rate in moved), f"300 records a second, and top says {moved}")
+
+        def rates():
+            top = self.cluster.json("weirctl", "top", "--once", "--interval", "2s")
+            return [sum(row["in_records_per_s"] for row in top[rows]) for rows in ("brokers", "streams")]
+        with Feeder(self.cluster, STREAM, 300, str):
+            wait_until(lambda: all(100 < rate < 600 for rate in rates()), 30, lambda: f"300 records per second, and top says {rates()}")
         refused = self.cluster.run("weirctl", "top", check=False)
         expect(refused.returncode == 2 and "--once" in refused.stderr, f"without a terminal: {refused.stderr}")
 
@@ -249,16 +238,12 @@ assert client.get_records(ShardIterator=it)["Records"]
         before = termios.tcgetattr(theirs)
         process = subprocess.Popen(["weirctl", "top", "--interval", "300ms"], stdin=theirs, stdout=theirs, stderr=theirs,
                                    env=self.cluster.env)
-        text, end = b"", time.monotonic() + 20
-        while text.count(b"BROKER") < 3 and time.monotonic() < end:
-            text += os.read(ours, 65536)
+        text = read_until(ours, b"BROKER", 3)
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 10, 40, 0, 0))
         process.send_signal(signal.SIGWINCH)
-        resized, end = b"", time.monotonic() + 20
-        while resized.count(b"BROKER") < 3 and time.monotonic() < end:
-            resized += os.read(ours, 65536)
+        resized = read_until(ours, b"BROKER", 3)
         os.write(ours, b"q")
-        expect(process.wait(10) == 0, f"top exited {process.returncode}")
+        expect(process.wait(patient(10)) == 0, f"top exited {process.returncode}")
         text, rest = text.decode(), os.read(ours, 65536).decode()
         for shown, columns in ((text, 60), (resized.decode().split("BROKER", 2)[2], 40)):
             plain = re.sub(r"\x1b\[[?0-9;]*[A-Za-z]", "", shown)
@@ -300,6 +285,7 @@ assert client.get_records(ShardIterator=it)["Records"]
 
 
 def main():
+    with_modules(["boto3"], ["boto3"])
     alone()
     with Cluster(arguments_of(__doc__).bin) as cluster:
         observe = Observe(cluster)

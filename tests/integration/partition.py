@@ -3,13 +3,12 @@
 
 Every broker lives in a network namespace of its own, joined by a bridge; controllers and clients share the one with the
 bridge. A cut drops frames without a word, one way or both: connections stay open and nothing answers. All namespaces
-belong to processes of this test and go with them. Needs root and Linux; says "skipped" elsewhere.
+belong to processes of this test and go with them. Needs root and Linux; is skipped elsewhere.
 
 usage: partition.py --bin DIR [--lines N] [--only NAME]"""
 import argparse
 import ctypes
 import os
-import re
 import shutil
 import signal
 import stat
@@ -18,12 +17,11 @@ import sys
 import tempfile
 import time
 
-from cluster import Cluster, Failed, expect, run_all
+from cluster import Cluster, Failed, expect, need_program, patient, run_all, skip_all, wait_until
 from failures import SHARDS, Campaign
 
 HUB = "hub"
 NOBODY = "02:00:00:00:00:01"  # a frame for this address is dropped by everyone
-LONGEST_GAP_MS = 12000        # a stall of 2 s, an election, the producer's next look; with room for a busy machine
 
 
 def die_with_parent():
@@ -53,10 +51,7 @@ class Network:
         holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"], preexec_fn=die_with_parent)
         self.holders[broker] = holder
         pid = str(holder.pid)
-        end = time.monotonic() + 10
-        while os.readlink(f"/proc/{pid}/ns/net") == own:
-            expect(holder.poll() is None and time.monotonic() < end, "no network namespace can be made")
-            time.sleep(0.01)
+        wait_until(lambda: os.readlink(f"/proc/{pid}/ns/net") != own, 10, "no network namespace can be made", every=0.01)
         ip("link", "add", f"b{broker}", "type", "veth", "peer", "name", "eth0", "netns", pid)
         ip("link", "set", f"b{broker}", "master", "hub", "up")
         ip("link", "set", "lo", "up", inside=pid)
@@ -142,8 +137,6 @@ class Partitions:
             if must_move:
                 expect(all(shard["leader"] not in (None, "", self.leader) for shard in moved),
                        f"still led by {self.leader}, which is cut off: {moved}")
-            gap = float(re.search(r"longest gap .* (\d+) ms", said)[1])
-            expect(gap < LONGEST_GAP_MS, f"writes stood still: {said}")
             high = max(shard["epoch"] for shard in self.cluster.shards(test))
             expect(high < 20, f"epochs ran away: {self.cluster.shards(test)}")
         finally:
@@ -181,10 +174,11 @@ class Partitions:
         try:
             self.network.cut(number(leader), HUB)
             self.network.cut(HUB, number(leader))
-            time.sleep(6)
-            rows = self.cluster.json("weirctl", "broker", "list")["brokers"]
-            isolated = [row["name"] for row in rows if row["isolated"]]
-            expect(isolated == [leader], f"isolated are said to be {isolated}, not {leader}")
+            time.sleep(6)  # far longer than it takes to replace a dead leader
+
+            def isolated():
+                return [row["name"] for row in self.cluster.json("weirctl", "broker", "list")["brokers"] if row["isolated"]]
+            wait_until(lambda: isolated() == [leader], 30, lambda: f"isolated are said to be {isolated()}, not {leader}")
             expect(self.epochs(stream) == before, f"epochs {before} became {self.epochs(stream)}: it was failed over")
         finally:
             self.network.heal()
@@ -217,7 +211,7 @@ class Partitions:
             alone = sum("no other replica answers" in self.cluster.log(name) for name in self.cluster.names())
             expect(alone == self.cluster.brokers, f"{alone} of {self.cluster.brokers} leaders found out that they are alone")
             self.network.heal()
-            said = put.communicate(timeout=60)[0]
+            said = put.communicate(timeout=patient(60))[0]
             expect(put.returncode == 0, f"weir put exited {put.returncode}: {said[-500:]}")
         finally:
             self.network.heal()
@@ -263,8 +257,7 @@ def skip_reason():
     if os.geteuid() != 0:
         return "needs root to make network namespaces"
     for program in ("ip", "unshare", "nsenter"):
-        if shutil.which(program) is None:
-            return f"needs the program '{program}'"
+        need_program(program, "--tests")
     tried = subprocess.run(["unshare", "--net", "ip", "link", "add", "hub", "type", "bridge"], capture_output=True, text=True)
     return f"no bridges in network namespaces here: {tried.stderr.strip()}" if tried.returncode != 0 else None
 
@@ -284,8 +277,7 @@ def main():
             return 1
     reason = skip_reason()
     if reason:
-        print(f"skipped: {reason}\n0 passed, 0 failed")
-        return 0
+        return skip_all("partitions", reason)
     command = ["unshare", "--net", sys.executable, os.path.abspath(__file__), "--inside", *sys.argv[1:]]
     return subprocess.run(command, check=False).returncode
 

@@ -6,12 +6,11 @@ import concurrent.futures
 import sys
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all
+from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_for, wait_until
 
 STREAM = "orders"
 ZONE = [1, 4, 5, 6, 7, 8]  # of eight brokers; 2 is alone in b, and 3 in c
 AT_ONCE = 4
-PATIENCE_S = 90
 
 
 class Rejoin:
@@ -22,10 +21,7 @@ class Rejoin:
         return {row["name"]: row for row in self.cluster.json("weirctl", "broker", "list")["brokers"]}
 
     def until(self, good, sentence):
-        end = time.monotonic() + PATIENCE_S
-        while not good(self.brokers()):
-            expect(time.monotonic() < end, f"{sentence}: {self.brokers()}")
-            time.sleep(0.1)
+        wait_until(lambda: good(self.brokers()), 90, lambda: f"{sentence}: {self.brokers()}")
 
     def storm(self):
         """They end one by one, so that 2 and 3 lead, and start together."""
@@ -60,10 +56,7 @@ class Rejoin:
         """With broker-2 gone, some shards have one replica left but for those that wait."""
         self.cluster.local("kill", "broker-2")
         self.until(lambda rows: all(rows[f"broker-{number}"]["session"] for number in ZONE), "who is missed does not come")
-        end = time.monotonic() + PATIENCE_S
-        while not all(shard["leader"] for shard in self.cluster.shards(STREAM)):
-            expect(time.monotonic() < end, "shards are left without a leader")
-            time.sleep(0.1)
+        wait_for("every shard has a leader", 90, lambda: all(shard["leader"] for shard in self.cluster.shards(STREAM)))
         called = [name for name in self.cluster.names() if "is missed: its turn is now" in self.cluster.log(name)]
         expect(called, "nobody was called")
 

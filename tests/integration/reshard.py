@@ -14,7 +14,7 @@ import sys
 import threading
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all
+from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_until
 
 KEYS = 200
 STEPS = (4, 3, 6, 1)
@@ -129,7 +129,7 @@ def under_load(cluster):
     looker.start()
     took, killed = [], None
     try:
-        time.sleep(0.5)
+        cluster.run("weir", "get", stream, "--follow", "--count", "100")
         for target in STEPS:
             if target == 6:
                 killed = next(s["leader"] for s in cluster.shards(stream) if s["takes_records"] and s["leader"])
@@ -198,16 +198,14 @@ def with_failing_controller(cluster):
     active = cluster.active_controller()
     cluster.run("weirctl", "stream", "reshard", stream, "5", "--no-wait")
     cluster.local("kill", active)
-    end = time.monotonic() + 30
-    state = None
-    while time.monotonic() < end:
+
+    def state():
         result = cluster.run("weirctl", "stream", "describe", stream, "--json", check=False)
-        state = json.loads(result.stdout)["state"] if result.returncode == 0 else None
-        if state == "ACTIVE":
-            break
-        time.sleep(0.1)
-    cluster.local("start", active)
-    expect(state == "ACTIVE", f"the stream is {state} after 30 s")
+        return json.loads(result.stdout)["state"] if result.returncode == 0 else None
+    try:
+        wait_until(lambda: state() == "ACTIVE", 30, lambda: f"the stream is {state()}")
+    finally:
+        cluster.local("start", active)
     expect(check_partition(cluster.shards(stream)) == 5, "the stream has not 5 open shards")
     cluster.run("weirctl", "stream", "delete", stream)
 

@@ -8,6 +8,7 @@ Their minutes are seconds here, so that windows end within the test.
 usage: sql_shapes.py --bin DIR [--only NAME]"""
 import collections
 import concurrent.futures
+import contextlib
 import json
 import pathlib
 import re
@@ -17,7 +18,7 @@ import tempfile
 import time
 from datetime import UTC, datetime, timedelta
 
-from cluster import TREE, Cluster, arguments_of, expect, run_all
+from cluster import TREE, Cluster, Failed, arguments_of, expect, run_all, wait_until
 
 sys.path.insert(0, f"{TREE}/tests/analytics")
 import cases
@@ -139,14 +140,15 @@ class Tests:
         self.records = dict(zip(lines, self.pool.map(self.read, lines)))
         until = max(r["arrival_ms"] for records in self.records.values() for r in records) + 60000
         wanted = sum(self.pool.map(lambda a: counted(r["row"] for r in self.replay(a, until)), self.all), collections.Counter())
-        end, got = time.monotonic() + 90, collections.Counter()
-        while got != wanted and time.monotonic() < end:
-            got = counted(json.loads(line) for line in self.c.run("weir", "get", "rows").stdout.splitlines())
-            time.sleep(0.2)
+
+        def stored():
+            return counted(json.loads(line) for line in self.c.run("weir", "get", "rows").stdout.splitlines())
+        with contextlib.suppress(Failed):  # what follows says why
+            wait_until(lambda: stored() == wanted, 90, "", every=0.2)
         listed = self.c.json("weirctl", "sql", "list")["applications"]
         blocked = [a for a in listed if a["state"] != "RUNNING"]
         expect(not blocked, f"{blocked}")
-        compare("applications", wanted, got)
+        compare("applications", wanted, stored())
 
     def run_from_files(self):
         def run(application):

@@ -11,7 +11,7 @@ import subprocess
 import threading
 import time
 
-from cluster import expect
+from cluster import expect, patient, wait_until
 
 KEYS = 8  # of each native client: order is looked at within each
 MOST_REFUSED = 1.5  # seconds for which the port of a broker that restarts is closed; 0.5 to 0.7 on a quiet machine
@@ -83,14 +83,12 @@ class Native:
         """All that was put is acknowledged, and read once, in the order of each key: by the reader that was there all the time,
         and by one that comes now."""
         self.stopping = True
-        code = self.writer.wait(90)
+        code = self.writer.wait(patient(90))
         expect(code == 0, f"{self.name}: weir put exited {code}: {self.writer.stderr.read()[-500:]}")
-        end = time.monotonic() + 20
-        while self.acked < self.sent and time.monotonic() < end:
-            time.sleep(0.02)
+        wait_until(lambda: self.acked >= self.sent, 20, lambda: f"{self.name}: {self.acked} acknowledgements for {self.sent} lines")
         expect(self.acked == self.sent, f"{self.name}: {self.acked} acknowledgements for {self.sent} lines")
-        while self.count_read() < self.sent and time.monotonic() < end:
-            time.sleep(0.05)
+        wait_until(lambda: self.count_read() >= self.sent or self.reader.poll() is not None, 20,
+                   lambda: f"{self.name}: the reader that was there has {self.count_read()} of {self.sent} lines")
         expect(self.reader.poll() is None, f"{self.name}: weir get --follow ended: {self.reader.poll()}")
         self.end()
         with open(self.got, encoding="utf-8") as file:

@@ -2,6 +2,8 @@
 """What people meet first: help, mistakes in commands, pipes, terminals, Ctrl-C, and a machine that installs something else.
 
 usage: terminal.py --bin DIR [--only NAME]"""
+import contextlib
+import json
 import os
 import pty
 import re
@@ -12,9 +14,22 @@ import sys
 import tempfile
 import time
 
-from cluster import TREE, Cluster, arguments_of, expect, run_all
+from cluster import TREE, Cluster, Failed, arguments_of, expect, patient, run_all, wait_for, wait_until
 
 LINES = 20000
+
+
+def read_until(terminal, text, count=1):
+    """What a pseudo-terminal shows until `text` has come `count` times, or until the time is up: the caller has a process to end."""
+    shown = bytearray()
+
+    def has_come():
+        if select.select([terminal], [], [], 0.1)[0]:
+            shown.extend(os.read(terminal, 65536))
+        return shown.count(text) >= count
+    with contextlib.suppress(Failed):
+        wait_until(has_come, 60, "", every=0)
+    return bytes(shown)
 
 
 class Tests:
@@ -84,12 +99,18 @@ class Tests:
                 self.c.local("cont", name)
         expect(get.returncode == 4 and "no broker has answered for 1 s" in said, f"weir get without brokers ({get.returncode}): {said}")
 
+    def has_read_all(self, application):
+        said = self.c.run("weirctl", "app", "describe", application, "--json", check=False).stdout
+        return said and {lease["lag_records"] for lease in json.loads(said)["leases"]} == {0}
+
     def silence_of_lag(self):
         """They do at any moment of `app describe`, which asks 40 shards, one after the other."""
         self.c.run("weir", "put", "many", "--key-field", "1", stdin="".join(f"k{i} {i}\n" for i in range(2000)))
         with subprocess.Popen(["weir", "consume", "lagging", "many"], env=self.c.env, stdout=subprocess.DEVNULL) as worker:
-            time.sleep(2)
-            worker.terminate()
+            try:
+                wait_for("every shard has a checkpoint", 60, lambda: self.has_read_all("lagging"))
+            finally:
+                worker.terminate()
         brokers = [name for name in self.c.names() if name.startswith("broker")]
         for moment in range(10):
             with subprocess.Popen(["weirctl", "app", "describe", "lagging", "--timeout", "1s"], stdout=subprocess.DEVNULL, env=self.c.env) as describe:
@@ -97,7 +118,7 @@ class Tests:
                 for name in brokers:
                     self.c.local("stop", name)
                 try:
-                    describe.wait(timeout=10)
+                    describe.wait(timeout=patient(10))
                 except subprocess.TimeoutExpired:
                     describe.kill()
                 for name in brokers:
@@ -123,10 +144,10 @@ class Tests:
         put = subprocess.Popen(["weir", "put", "cut", "--key-random", "--ack-log", log], stdin=source.stdout, stderr=subprocess.PIPE,
                                text=True, env=self.c.env)
         source.stdout.close()
-        end = time.monotonic() + 60
-        while (not os.path.exists(log) or os.path.getsize(log) < 100000) and time.monotonic() < end:
-            time.sleep(0.02)
-        put.send_signal(signal.SIGINT)
+        try:
+            wait_for("records are acknowledged", 60, lambda: os.path.exists(log) and os.path.getsize(log) >= 100000)
+        finally:
+            put.send_signal(signal.SIGINT)
         said = put.communicate(timeout=60)[1]
         source.wait(timeout=60)
         expect(put.returncode == -signal.SIGINT, f"weir put ended with {put.returncode}: {said}")
@@ -148,7 +169,7 @@ class Tests:
                     worker.send_signal(signal.SIGINT)
                     time.sleep(0.5)
                 try:
-                    worker.wait(timeout=10)
+                    worker.wait(timeout=patient(10))
                 except subprocess.TimeoutExpired:
                     worker.kill()
             expect(worker.returncode == -signal.SIGINT, f"weir {' '.join(command)} ended with {worker.returncode} after Ctrl-C")
@@ -159,10 +180,7 @@ class Tests:
         controllers = [name for name in self.c.names() if name.startswith("controller")]
         with subprocess.Popen(["weirctl", "top", "--interval", "200ms"], stdin=terminal, stdout=terminal, stderr=terminal, env=self.c.env) as top:
             os.close(terminal)
-            shown = b""
-            end = time.monotonic() + 60
-            while b"BROKER" not in shown and time.monotonic() < end and select.select([parent], [], [], 60)[0]:
-                shown += os.read(parent, 65536)
+            shown = read_until(parent, b"BROKER")
             for name in controllers:
                 self.c.local("stop", name)
             until = time.monotonic() + 1
@@ -171,13 +189,13 @@ class Tests:
                     os.read(parent, 65536)
             top.send_signal(signal.SIGINT)
             try:
-                top.wait(timeout=8)
+                top.wait(timeout=patient(8))
             except subprocess.TimeoutExpired:
                 top.kill()
             for name in controllers:
                 self.c.local("cont", name)
         os.close(parent)
-        expect(top.returncode == 0, f"weirctl top ended with {top.returncode} after Ctrl-C")
+        expect(b"BROKER" in shown and top.returncode == 0, f"weirctl top ended with {top.returncode} after Ctrl-C: {shown}")
 
     def typed(self):
         """Somebody types lines: nothing is drawn over them, and it is told how to end."""
@@ -185,11 +203,7 @@ class Tests:
         parent, terminal = pty.openpty()
         with subprocess.Popen(["weir", "put", "typed"], stdin=terminal, stdout=terminal, stderr=terminal, env=self.c.env) as put:
             os.close(terminal)
-            shown = b""
-            end = time.monotonic() + 60
-            while b"Ctrl-D" not in shown and time.monotonic() < end:
-                if select.select([parent], [], [], 1)[0]:
-                    shown += os.read(parent, 4096)
+            shown = read_until(parent, b"Ctrl-D")
             os.write(parent, b"a line\n")
             time.sleep(0.7)  # in which progress would be drawn three times
             os.write(parent, b"\x04")
@@ -207,10 +221,7 @@ class Tests:
         parent, terminal = pty.openpty()
         with subprocess.Popen(["weir", "get", "lines", "--follow"], stdout=subprocess.DEVNULL, stderr=terminal, env=self.c.env) as get:
             os.close(terminal)
-            shown = b""
-            end = time.monotonic() + 60
-            while b" records, " not in shown and time.monotonic() < end and select.select([parent], [], [], 60)[0]:
-                shown += os.read(parent, 4096)
+            shown = read_until(parent, b" records, ")
             get.terminate()
         os.close(parent)
         expect(re.search(rb"\d+ records, \d+ a second", shown), f"the terminal shows {shown}")
@@ -289,6 +300,7 @@ def another_apt():
 
 def main():
     options = arguments_of(__doc__, "--only")
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it in background jobs, and children inherit that
     with Cluster(options.bin) as cluster:
         t = Tests(cluster)
         tests = [("help of one command", t.help),

@@ -4,13 +4,11 @@
 usage: third_copy.py --bin DIR"""
 import re
 import sys
-import time
 
-from cluster import Cluster, arguments_of, expect, run_all
+from cluster import Cluster, arguments_of, expect, run_all, wait_until
 
 STREAM = "orders"
 WAIT_MS = 50
-PATIENCE_S = 90
 
 
 class ThirdCopy:
@@ -42,12 +40,7 @@ class ThirdCopy:
 
     def until(self, good, sentence):
         """Puts until they are as they should be: on a busy machine a replica may be late for a while."""
-        end = time.monotonic() + PATIENCE_S
-        while True:
-            put = self.put()
-            if good(put):
-                return put
-            expect(time.monotonic() < end, f"{sentence}: {put}")
+        return wait_until(lambda: good(put := self.put()) and put, 90, lambda: f"{sentence}: {self.put()}", every=0)
 
     def waits(self):
         self.until(lambda put: put["alone"] == 0, "records are acknowledged without their third copy")
