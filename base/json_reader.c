@@ -12,6 +12,11 @@ static void skip_blanks(struct json_reader *json)
     }
 }
 
+static bool is_at(const struct json_reader *json, uint8_t byte)
+{
+    return json->at < json->end && *json->at == byte;
+}
+
 /* The byte after any blanks, 0 at the end. */
 uint8_t json_peek(struct json_reader *json)
 {
@@ -22,7 +27,8 @@ uint8_t json_peek(struct json_reader *json)
 /* Consumes that byte after any blanks, if it is there. */
 bool json_take(struct json_reader *json, uint8_t byte)
 {
-    if (json_peek(json) != byte) {
+    skip_blanks(json);
+    if (!is_at(json, byte)) {
         return false;
     }
     json->at++;
@@ -44,6 +50,9 @@ bool json_take_word(struct json_reader *json, const char *word)
 /* What is between the quotes, as it stands; `at` was on the first quote and is behind the last. */
 enum status json_read_raw(struct json_reader *json, struct bytes *out, bool *out_escaped)
 {
+    if (!is_at(json, '"')) {
+        return STATUS_INVALID;
+    }
     const uint8_t *start = json->at + 1;
     const uint8_t *from = start;
     const uint8_t *quote;
@@ -214,7 +223,7 @@ static bool short_string(struct json_reader *json, struct bytes *out)
 
 enum status json_read_string(struct json_reader *json, struct bytes *out)
 {
-    if (short_string(json, out)) {
+    if (is_at(json, '"') && short_string(json, out)) {
         return STATUS_OK;
     }
     struct bytes raw = {0};
@@ -265,8 +274,8 @@ static bool read_digits(struct json_reader *json, struct json_decimal *number, u
 static bool read_exponent(struct json_reader *json, struct json_decimal *number)
 {
     json->at++;
-    bool negative = json->at < json->end && *json->at == '-';
-    if (negative || (json->at < json->end && *json->at == '+')) {
+    bool negative = is_at(json, '-');
+    if (negative || is_at(json, '+')) {
         json->at++;
     }
     if (!is_digit(json)) {
@@ -284,15 +293,17 @@ static bool read_exponent(struct json_reader *json, struct json_decimal *number)
 
 enum status json_read_number(struct json_reader *json, struct json_decimal *out)
 {
-    struct json_decimal number = {.negative = *json->at == '-'};
+    struct json_decimal number = {.negative = is_at(json, '-')};
     unsigned count = 0;
-    json->at += number.negative;
-    if (is_digit(json) && *json->at == '0') {
+    if (number.negative) {
+        json->at++;
+    }
+    if (is_at(json, '0')) {
         json->at++; /* a digit behind it is no part of the number, nor of anything else */
     } else if (!read_digits(json, &number, &count, 0)) {
         return STATUS_INVALID;
     }
-    if (json->at < json->end && *json->at == '.') {
+    if (is_at(json, '.')) {
         json->at++;
         if (!read_digits(json, &number, &count, -1)) {
             return STATUS_INVALID;

@@ -2,6 +2,7 @@
  * copied only to take escapes out. No tree, and nothing is allocated but in the caller's arena.
  * What a value means is the caller's: lib/aws/json.c is guided by shapes.
  *
+ * No function reads at or beyond `end`, or moves `at` beyond it, wherever the text stops.
  * INVALID: this is no JSON, or deeper than `depth_max`; NO_MEMORY: the arena has failed. Pure. */
 #pragma once
 
@@ -30,7 +31,7 @@ uint8_t json_peek(struct json_reader *json);
 bool json_take(struct json_reader *json, uint8_t byte);
 bool json_take_word(struct json_reader *json, const char *word);
 
-/* What is between the quotes, as it stands and unchecked; `at` is on the first quote. */
+/* What is between the quotes, as it stands and unchecked. INVALID unless `at` is on a quote. */
 NODISCARD enum status json_read_raw(struct json_reader *json, struct bytes *out, bool *out_escaped);
 
 /* That without its escapes, in the arena. An escape is never shorter than what it stands for. */
