@@ -17,24 +17,3 @@ NODISCARD enum status attribute_from_json(struct bytes json, struct arena *arena
 /* `key` as in base/json.h. */
 void item_to_json(struct json *json, const char *key, const struct attribute *item);
 void attribute_to_json(struct json *json, const struct attribute *attribute);
-
-/* ---- objects whose members are read later ---- */
-
-struct json_member {
-    struct bytes name, value; /* the value as it stands */
-};
-struct json_members {
-    struct json_member *member;
-    uint32_t count;
-};
-
-/* INVALID: no object. NO_MEMORY. */
-NODISCARD enum status members_from_json(struct bytes json, struct arena *arena,
-                                        struct json_members *out);
-/* The elements of an array, without names. */
-NODISCARD enum status elements_from_json(struct bytes json, struct arena *arena,
-                                         struct json_members *out);
-/* {NULL, 0}: not there, or null. Of two the last counts. */
-struct bytes member_of_json(const struct json_members *members, const char *name);
-/* INVALID: no string. */
-NODISCARD enum status text_from_json(struct bytes json, struct arena *arena, struct bytes *out);

@@ -36,18 +36,19 @@ const char *text_of(const struct attribute *from)
 struct placeholders placeholders(const char *names, const char *values)
 {
     struct placeholders out = {0};
-    struct json_members members = {0};
-    if (names[0] != '\0') {
-        assert_int_equal(members_from_json(bytes_of_string(names), &item_arena, &members),
-                         STATUS_OK);
+    struct bytes text = bytes_of_string(names);
+    struct json_reader json = {
+        .at = text.data, .end = text.data + text.size, .arena = &item_arena, .depth_max = 1};
+    out.names = arena_take(&item_arena, (text.size + 1) * sizeof(*out.names));
+    (void)json_take(&json, '{');
+    while (json_peek(&json) == '"') {
+        struct placeholder *name = &out.names[out.name_count++];
+        assert_int_equal(json_read_name(&json, &name->token), STATUS_OK);
+        assert_int_equal(json_peek(&json), '"');
+        assert_int_equal(json_read_string(&json, &name->name), STATUS_OK);
+        (void)json_take(&json, ',');
     }
-    out.names = arena_take(&item_arena, (members.count + 1) * sizeof(*out.names));
-    for (uint32_t i = 0; i < members.count; i++) {
-        out.names[i].token = members.member[i].name;
-        assert_int_equal(text_from_json(members.member[i].value, &item_arena, &out.names[i].name),
-                         STATUS_OK);
-    }
-    out.name_count = members.count;
+    assert_true(text.size == 0 || json_take(&json, '}'));
     struct attribute map = item(values[0] == '\0' ? "{}" : values);
     out.values = arena_take(&item_arena, (map.count + 1) * sizeof(*out.values));
     for (uint32_t i = 0; i < map.count; i++) {
