@@ -74,6 +74,7 @@ struct shape {
      * without braces and name. */
     bool may_be_alone;
     bool is_literal; /* of a string: numbers and truth values are taken as they are written */
+    bool is_lenient; /* of a number in JSON: a value of another type counts as null */
     bool is_raw;     /* of a document: decoded as a VALUE_BLOB with its JSON text, not as a tree */
     const char *package; /* of a structure: messages put it before the name; may be NULL */
     const struct shape_member *members; /* of a structure */

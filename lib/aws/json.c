@@ -294,6 +294,9 @@ static enum status read_value(struct body *in, const struct shape *shape, struct
     if (shape->type == SHAPE_DOCUMENT && first != 'n') {
         return shape->is_raw ? read_raw(in, out) : tree_read_value(&in->json, out);
     }
+    if (shape->is_lenient && first != '-' && (first < '0' || first > '9')) {
+        return json_skip(&in->json);
+    }
     if (shape->may_be_alone && first != (shape->type == SHAPE_LIST ? '[' : '{')) {
         return read_alone(in, shape, out);
     }

@@ -206,7 +206,7 @@ static bool too_large(const struct shape *shape, int64_t size)
 static void add_words(struct faults *faults, const struct shape *shape)
 {
     add_text(faults, "Member must satisfy enum value set: [");
-    for (const char *const *word = shape->words; *word; word++) {
+    for (const char *const *word = shape->words; *word && **word; word++) {
         add_text(faults, word == shape->words ? "" : ", ");
         add_text(faults, *word);
     }

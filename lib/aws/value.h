@@ -37,10 +37,18 @@ struct value {
     };
 };
 
+/* The first item; NULL when `value` is NULL, empty or no container. */
+static inline const struct value *value_first(const struct value *value)
+{
+    return value && (value->kind == VALUE_LIST || value->kind == VALUE_MAP ||
+                     value->kind == VALUE_STRUCT)
+               ? value->items.first
+               : NULL;
+}
+
 /* NOLINTBEGIN(bugprone-macro-parentheses): the name of a variable takes none */
-#define VALUE_FOR_EACH(item, container)                                                  \
-    for (const struct value *item = (container) ? (container)->items.first : NULL; item; \
-         item = item->next)
+#define VALUE_FOR_EACH(item, container) \
+    for (const struct value *item = value_first(container); item; item = item->next)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 /* ---- reading ----

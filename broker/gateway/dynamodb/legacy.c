@@ -114,7 +114,7 @@ static bool read_operator(struct call *c, struct bytes name, const struct value 
 static bool read_one_expected(struct call *c, const struct value *member, struct buf *out)
 {
     bool exists = value_bool(member, "Exists", true);
-    if (value_has(member, "ComparisonOperator")) {
+    if (value_bytes(member, "ComparisonOperator").size > 0) {
         return read_operator(c, member->name, member, out);
     }
     struct bytes json = value_bytes(member, "Value");
@@ -233,7 +233,7 @@ void read_attributes_to_get(struct call *c, const struct value *in, ProtobufCBin
         const struct path path = {.count = 1, .element[0].name = name->bytes};
         note(c, item_path_encode(&paths, &path));
     }
-    if (names != NULL) {
+    if (value_count(names) > 0) {
         *out = call_keep(c, &paths);
     }
 }

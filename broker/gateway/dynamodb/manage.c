@@ -83,7 +83,9 @@ static bool read_kind(struct call *c, const char *name, uint32_t *out)
     {
         if (value_is(definition, "AttributeName", name)) {
             *out = attribute_kind_of(value_bytes(definition, "AttributeType"));
-            return true;
+            if (*out <= ATTRIBUTE_B) {
+                return true;
+            }
         }
     }
     table_call_refuse(
@@ -190,7 +192,7 @@ static void read_settings(const struct call *c, struct managing *m)
     read_units(c->in, &m->table.read_units, &m->table.write_units);
     m->table.on_demand = value_is(c->in, "BillingMode", "PAY_PER_REQUEST");
     m->table.is_protected = value_bool(c->in, "DeletionProtectionEnabled", false);
-    if (value_has(c->in, "BillingMode") || m->table.read_units > 0) {
+    if (value_bytes(c->in, "BillingMode").size > 0 || m->table.read_units > 0) {
         m->message.settings |= WEIR__TABLE_CONTROL__SETTING__BILLING;
     }
     if (value_has(c->in, "DeletionProtectionEnabled")) {
@@ -389,7 +391,8 @@ void run_list_tables(struct call *c)
     struct managing *m = managing_new(c, WEIR__TABLE_CONTROL__ACTION__NONE);
     if (m != NULL && gateway_allows(c->r, c->action, "*") &&
         read_text(c, c->in, "ExclusiveStartTableName", &m->read.list_after)) {
-        m->read.list = (uint32_t)value_int(c->in, "Limit", NAMES_MAX);
+        int64_t limit = value_int(c->in, "Limit", 0);
+        m->read.list = limit == 0 ? NAMES_MAX : (uint32_t)limit;
         gateway_ask_controller(c->r, RPC_TABLE_READ, &m->read.base, listed);
     }
 }

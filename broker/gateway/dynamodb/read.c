@@ -250,6 +250,10 @@ void run_batch_get_item(struct call *c)
             return;
         }
     }
+    if (r->message.n_gets == 0) {
+        table_call_refuse(c, VALIDATION, "RequestItems has no keys");
+        return;
+    }
     gateway_ask_controller(c->r, RPC_TABLE_READ, &r->message.base, got_batch);
 }
 

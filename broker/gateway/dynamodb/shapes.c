@@ -2,6 +2,8 @@
 
 #include "lib/aws/validate.h"
 
+enum { BATCH_WRITE_MAX = 25 };
+
 struct bytes table_name_of(struct bytes text)
 {
     static const char kind[] = ":table/";
@@ -10,6 +12,26 @@ struct bytes table_name_of(struct bytes text)
                             : NULL;
     size_t skipped = at == NULL ? 0 : (size_t)(at - text.data) + sizeof(kind) - 1;
     return skipped == 0 ? text : bytes_of(text.data + skipped, text.size - skipped);
+}
+
+enum status dynamodb_check_batch_write(const struct value *input, struct arena *arena,
+                                       uint32_t *out_count, struct api_error *error)
+{
+    uint32_t count = 0;
+    VALUE_FOR_EACH(table, value_get(input, "RequestItems"))
+    {
+        count += value_count(table);
+    }
+    *out_count = count;
+    if (count == 0) {
+        return validate_reject(error, arena, NULL, "requestItems",
+                               "have length greater than or equal to 1");
+    }
+    if (count > BATCH_WRITE_MAX) {
+        return validate_reject(error, arena, NULL, "requestItems",
+                               "have length less than or equal to %d", BATCH_WRITE_MAX);
+    }
+    return STATUS_OK;
 }
 
 static bool is_table(struct bytes text)

@@ -1,11 +1,9 @@
 /* Several writes in one request: all or nothing, or each for itself. */
 #include "base/check.h"
 #include "broker/gateway/dynamodb/private.h"
-#include "lib/aws/validate.h"
+#include "broker/gateway/dynamodb/shapes.h"
 
 #define VALIDATION "com.amazon.coral.validate#ValidationException"
-
-enum { BATCH_MAX = 25 };
 
 struct many {
     Weir__TableWrite *write, **writes;
@@ -229,14 +227,8 @@ void run_batch_write_item(struct call *c)
 {
     const struct value *tables = value_get(c->in, "RequestItems");
     uint32_t count = 0;
-    VALUE_FOR_EACH(table, tables)
-    {
-        count += value_count(table);
-    }
-    if (count > BATCH_MAX) { /* the shape limits each table's list, not their sum */
-        struct api_error error;
-        validate_reject(&error, &c->r->arena, NULL, "requestItems",
-                        "have length less than or equal to %d", BATCH_MAX);
+    struct api_error error;
+    if (dynamodb_check_batch_write(c->in, &c->r->arena, &count, &error) != STATUS_OK) {
         call_reject(c, &error);
         return;
     }

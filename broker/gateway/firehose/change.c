@@ -87,6 +87,17 @@ static void store(struct call *call, const struct view *view)
     json_release(&json);
 }
 
+/* For members that the shapes take as documents. False: answered. */
+static bool check_container(struct call *call, const struct value *value)
+{
+    if (value != NULL && value->kind != VALUE_LIST && value->kind != VALUE_STRUCT) {
+        call_refuse(call, "SerializationException", "The member %.*s has a wrong type.",
+                    PRINT_BYTES(value->name));
+        return false;
+    }
+    return true;
+}
+
 /* False: answered. */
 static bool check_tags(struct call *call, const struct value *tags)
 {
@@ -289,7 +300,8 @@ void firehose_create(struct call *call)
 {
     call->merged = find_destination(call);
     spec_init(&call->spec);
-    if (call->merged == NULL || !check_tags(call, value_get(call->in, "Tags")) ||
+    const struct value *tags = value_get(call->in, "Tags");
+    if (call->merged == NULL || !check_container(call, tags) || !check_tags(call, tags) ||
         !take_source(call)) {
         return;
     }
@@ -388,7 +400,10 @@ static void merge_destination(struct call *call)
             call->name, now, (int)version.size, (const char *)version.data);
     } else if (update == NULL) {
         call_refuse(call, INVALID_ARGUMENT, "The type of a destination cannot be changed.");
-    } else {
+    } else if (check_container(call, update) &&
+               check_container(call, value_get(update, "S3Update")) &&
+               check_container(call, value_get(update, "S3BackupUpdate")) &&
+               check_container(call, value_get(update, CONVERSION))) {
         configure_update(call, update);
     }
 }
@@ -521,10 +536,14 @@ static void change_tags(struct call *call)
 
 void firehose_tag(struct call *call)
 {
-    call_fetch(call, change_tags);
+    if (check_container(call, value_get(call->in, "Tags"))) {
+        call_fetch(call, change_tags);
+    }
 }
 
 void firehose_untag(struct call *call)
 {
-    call_fetch(call, change_tags);
+    if (check_container(call, value_get(call->in, "TagKeys"))) {
+        call_fetch(call, change_tags);
+    }
 }
