@@ -41,7 +41,7 @@ def policy(action, resource="*", effect="Allow", **more):
 
 def create_role(iam, name, document):
     """A role that the user `admin` may assume."""
-    trust = {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": f"arn:aws:iam::{ACCOUNT}:user/admin"}}
+    trust = {"Effect": "Allow", "Action": ["sts:AssumeRole", "sts:TagSession"], "Principal": {"AWS": f"arn:aws:iam::{ACCOUNT}:user/admin"}}
     iam.create_role(RoleName=name, AssumeRolePolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": [trust]}))
     iam.put_role_policy(RoleName=name, PolicyName="inline", PolicyDocument=document)
 
