@@ -57,8 +57,8 @@ def parse_step(line: str, earlier: list[Step]) -> Step:
         raise ValueError(f"unknown kind '{columns[3]}'")
     if unknown := set(step.tiers) - set(TIERS):
         raise ValueError(f"unknown tier '{min(unknown)}'")
-    if not step.tiers and not step.prepares:
-        raise ValueError("a test needs a tier")
+    if not step.tiers and not step.paths and not step.prepares:
+        raise ValueError("a test needs a tier, or paths that select it")
     if unknown := set(step.needs) - {other.key for other in earlier if other.prepares}:
         raise ValueError(f"no earlier setup or build step is called '{min(unknown)}'")
     if any(other.name == name for other in earlier):
