@@ -3,7 +3,7 @@
  *
  * A member's word counts until it says another one: also while it is away, so that a cluster with
  * a dead member goes on. One that has said nothing since this process started knows what the
- * release before knew.
+ * oldest release knew.
  *
  * Pure: no clock, no I/O. One thread. */
 #pragma once

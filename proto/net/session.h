@@ -10,7 +10,7 @@
 
 enum {
     PROTOCOL_VERSION = FORMAT_PROTOCOL,     /* of the messages that this build prefers */
-    PROTOCOL_VERSION_MIN = OLDEST_PROTOCOL, /* the release before this one speaks it */
+    PROTOCOL_VERSION_MIN = OLDEST_PROTOCOL, /* the oldest release speaks it */
     SOFTWARE_BYTES = 64,
     OPENING_MS = 10000,           /* a dialler's: connect, handshake and HELLO together */
     LINGER_MS = 1000,             /* for the other side to read why it was refused */
