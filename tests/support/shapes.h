@@ -17,7 +17,8 @@ static inline void assert_validated(const struct shape *shape, const char *body,
     if (status == STATUS_OK) {
         assert_null(text);
     } else {
-        assert_string_equal(arena_copy(&arena, error.text).data, text == NULL ? "valid" : text);
+        assert_string_equal((const char *)arena_copy(&arena, error.text).data,
+                            text == NULL ? "valid" : text);
         assert_int_equal(error.exception, EXCEPTION_VALIDATION);
     }
     arena_release(&arena);
