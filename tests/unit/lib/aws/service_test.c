@@ -122,9 +122,10 @@ TEST(other_rules_get_the_same_message)
     struct api_error error;
     assert_int_equal(validate_reject(&error, &arena, "null", "key", "not be null"), STATUS_INVALID);
     assert_int_equal(error.exception, EXCEPTION_VALIDATION);
-    assert_string_equal(arena_copy(&arena, error.text).data,
+    assert_string_equal((const char *)arena_copy(&arena, error.text).data,
                         ONE_FAULT "null at 'key" MUST "not be null");
     validate_reject(&error, &arena, NULL, "a.b", "be below %d", 5);
-    assert_string_equal(arena_copy(&arena, error.text).data, ONE_FAULT "at 'a.b" MUST "be below 5");
+    assert_string_equal((const char *)arena_copy(&arena, error.text).data,
+                        ONE_FAULT "at 'a.b" MUST "be below 5");
     arena_release(&arena);
 }
