@@ -25,8 +25,9 @@ class Local:
         with socket.socket() as free:
             free.bind(("127.0.0.1", 0))
             self.port = free.getsockname()[1]
+        self.scratch = tempfile.TemporaryDirectory(prefix="weir-dynamodb-")
         self.process = subprocess.Popen(
-            ["java", "-XX:-UsePerfData", f"-Djava.io.tmpdir={tempfile.gettempdir()}", "-Dsqlite4java.library.path=lib", "-cp", "lib/*",
+            ["java", "-XX:-UsePerfData", f"-Djava.io.tmpdir={self.scratch.name}", "-Dsqlite4java.library.path=lib", "-cp", "lib/*",
              "com.amazonaws.services.dynamodbv2.local.main.ServerRunner",
              "-inMemory", "-disableTelemetry", "-port", str(self.port)], cwd=LOCAL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         return self
@@ -34,6 +35,7 @@ class Local:
     def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
+        self.scratch.cleanup()
 
     def client(self, like):
         import boto3
