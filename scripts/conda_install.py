@@ -8,7 +8,7 @@ import asyncio
 import sys
 from pathlib import Path
 
-import rattler  # type: ignore[import-not-found]
+import rattler  # type: ignore[import]
 
 UNAVAILABLE = 3
 COMPLETE_PLATFORM = "linux-64"  # it has every pinned package, so a missing one is an error there
