@@ -67,6 +67,8 @@ def environment(step: Step, tree: Path, directory: Path) -> dict[str, str]:
     return env | {
         "PATH": os.pathsep.join(path),
         "TMPDIR": str(directory / "tmp"),
+        # Steps that share the machine's network must also share the locks of their ports.
+        "WEIR_LOCAL_LOCKS": str(directory / "tmp" if prefix_of(step) else tree / "build"),
         "AWS_EC2_METADATA_DISABLED": "true",
         "PIP_NO_CACHE_DIR": "1",
         "PYTHONUNBUFFERED": "1",
