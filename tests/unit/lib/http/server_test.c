@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <nghttp2/nghttp2.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
@@ -224,7 +225,7 @@ static struct client client_open(uint16_t port, bool is_tls, const char *protoco
         assert_int_equal(SSL_set_alpn_protos(client.ssl, (const unsigned char *)protocol,
                                              (unsigned)strlen(protocol)),
                          0);
-        assert_int_equal(SSL_connect(client.ssl), 1);
+        assert_int_equal(TEMP_FAILURE_RETRY(SSL_connect(client.ssl)), 1);
     }
     return client;
 }
@@ -245,10 +246,12 @@ static void client_send(struct client *client, const void *data, size_t size)
     }
 }
 
+/* A socket with a timeout returns EINTR even without a signal, when the kernel tears down an
+ * io_uring of this thread: newer libuv has one in each loop, such as the previous test's. */
 static size_t client_receive(struct client *client, void *data, size_t size)
 {
-    ssize_t rc = client->ssl != NULL ? SSL_read(client->ssl, data, (int)size)
-                                     : recv(client->fd, data, size, 0);
+    ssize_t rc = client->ssl != NULL ? TEMP_FAILURE_RETRY(SSL_read(client->ssl, data, (int)size))
+                                     : TEMP_FAILURE_RETRY(recv(client->fd, data, size, 0));
     return rc < 0 ? 0 : (size_t)rc;
 }
 
@@ -349,7 +352,7 @@ static void ask_from(uint32_t address, uint16_t port, struct bytes header, SSL_C
     if (ctx != NULL) {
         client.ssl = SSL_new(ctx);
         assert_int_equal(SSL_set_fd(client.ssl, client.fd), 1);
-        assert_int_equal(SSL_connect(client.ssl), 1);
+        assert_int_equal(TEMP_FAILURE_RETRY(SSL_connect(client.ssl)), 1);
     }
     size_t size = 0, more = 1;
     (void)(ctx != NULL ? SSL_write(client.ssl, request, sizeof(request) - 1)
