@@ -9,7 +9,7 @@ from execution import Result
 from table import Step
 
 COLORS = {"ok": 32, "skipped": 33, "FAILED": 31}
-EXPLAINS = re.compile(r"FAILED|ERROR|Failure|CHECK failed|Sanitizer|runtime error|[Ee]rror:|mismatch|Timeout|not found")
+EXPLAINS = re.compile(r"FAILED|ERROR|Failure|CHECK failed|Sanitizer|runtime error|[Ee]rror:|mismatch|Timeout|not found|\*\*\*")
 ROUTINE = re.compile(r"FAILED TEST|tests FAILED|^ok |^\[ +(OK|RUN) | Passed +[\d.]+ sec|^ +Start +\d+:")
 
 
