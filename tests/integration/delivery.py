@@ -71,7 +71,7 @@ class Store:
 
     def __init__(self, program):
         self.home, self.program = tempfile.mkdtemp(prefix="weir-store-"), program
-        self.bucket, self.env = ("--bucket", "lake"), dict(os.environ)
+        self.bucket, self.env = ("--bucket", "lake"), dict(os.environ, TMPDIR=self.home)
         command = self.prepare()
         with open(os.path.join(self.home, "log"), "wb") as log:
             self.process = subprocess.Popen(command, env=self.env, stdout=log, stderr=log)
