@@ -3,13 +3,13 @@
 forth again, in a network that has only loopback. It is always the same table of leases, and each version begins where the one
 before it stood. Another one goes from the three tables of version 3.1 to the one of 3.5, back and forth in the same way.
 
-This takes many minutes, most of them the library's own waiting, so without --long yes it is reported as skipped.
+This takes many minutes, most of them the library's own waiting, so tests/run --full leaves it out.
 
-usage: aws_migrations.py --bin DIR --long yes [--only WORDS]"""
+usage: aws_migrations.py --bin DIR [--only WORDS]"""
 import contextlib
 import time
 
-from cluster import Cluster, Skipped, alone, arguments_of, expect, run_all, with_modules
+from cluster import Cluster, alone, arguments_of, expect, run_all, with_modules
 from maven import Program, prepare
 from neighbours import client
 from tools import run_main
@@ -157,9 +157,7 @@ def three_tables_become_one(cluster):
 
 
 def main():
-    options = arguments_of(__doc__, "--only", "--long")
-    if not options.long:
-        raise Skipped("it takes up to 20 minutes: run it with --long yes")
+    options = arguments_of(__doc__, "--only")
     with_modules(["boto3"], ["boto3"])
     alone()
     prepare("1.15.3", "FirstVersion.java")

@@ -3,14 +3,14 @@
 loopback. They come and go, one is killed, shards are split and merged, brokers and controllers are killed. No record is missed, and
 none comes again once it was checkpointed. And a new application is timed beside one whose tables are in DynamoDB Local.
 
-This takes many minutes, most of them the library's own waiting, so without --long yes it is reported as skipped.
+This takes many minutes, most of them the library's own waiting, so tests/run --full leaves it out.
 
-usage: aws_workers.py --bin DIR --long yes [--only WORDS]"""
+usage: aws_workers.py --bin DIR [--only WORDS]"""
 import collections
 import itertools
 import time
 
-from cluster import Cluster, Skipped, alone, arguments_of, expect, run_all, with_modules
+from cluster import Cluster, alone, arguments_of, expect, run_all, with_modules
 from feeder import Feeder
 from maven import Program, prepare
 from tables import Local
@@ -131,9 +131,7 @@ def new_applications_begin(bin_dir):
 
 
 def main():
-    options = arguments_of(__doc__, "--only", "--long")
-    if not options.long:
-        raise Skipped("it takes up to 20 minutes: run it with --long yes")
+    options = arguments_of(__doc__, "--only")
     with_modules(["boto3"], ["boto3"])
     alone()
     prepare("local")
