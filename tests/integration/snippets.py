@@ -78,6 +78,7 @@ OTHERS = {
     ("README.md", "./deploy/local/quickstart"): "installs packages and builds; tests/integration/local_cluster and tests/run are these commands",
     ("README.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
     ("docs/architecture.md", "  weir, libweir"): "a drawing",
+    ("docs/architecture.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
     ("docs/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/client.md", "#include"): "tests/integration/library.py, with the installed library",
     ("docs/delivery.md", "export AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
