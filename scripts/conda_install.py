@@ -5,6 +5,7 @@ py-rattler. Exits with 3, and prints why, if conda-forge has no such packages fo
 usage: conda_install.py PREFIX CACHE NAME==VERSION..."""
 import argparse
 import asyncio
+import os
 import sys
 from pathlib import Path
 
@@ -38,4 +39,7 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    status = main()
+    # rattler's threads may still call into Python while it shuts down, which aborts the process after a good installation.
+    sys.stdout.flush()
+    os._exit(status)
