@@ -87,6 +87,7 @@ enum status tree_read_value(struct json_reader *json, struct value **out)
 
 enum status tree_read(struct arena *arena, struct bytes text, const struct value **out)
 {
+    text = text.size == 0 ? bytes_of_string("") : text; /* no arithmetic on NULL */
     struct json_reader json = {
         .at = text.data, .end = text.data + text.size, .arena = arena, .depth_max = 16};
     struct value *value = NULL;

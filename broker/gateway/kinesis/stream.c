@@ -58,8 +58,7 @@ static struct bytes cut(struct bytes *text, char end)
     const uint8_t *at = text->size == 0 ? NULL : memchr(text->data, end, text->size);
     size_t size = at == NULL ? text->size : (size_t)(at - text->data);
     struct bytes part = bytes_of(text->data, size);
-    size_t skip = at == NULL ? size : size + 1;
-    *text = bytes_of(text->data + skip, text->size - skip);
+    *text = at == NULL ? bytes_of_string("") : bytes_of(at + 1, text->size - size - 1);
     return part;
 }
 
