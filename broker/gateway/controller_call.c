@@ -174,7 +174,7 @@ struct refresh {
     gateway_step *step;
 };
 
-/* What older metadata lack is not reported as missing: consumers would take a shard for finished. */
+/* What older metadata lack is not reported missing: consumers would take a shard for finished. */
 static void on_metadata_waited(struct gateway_request *r)
 {
     const struct refresh *refresh = CONTAINER_OF(r->controller_call, struct refresh, call);

@@ -33,7 +33,7 @@ struct controller_call {
 
 /* Starts a call for one request, with its deadline. */
 void gateway_call_controller(struct gateway_request *r, struct controller_call *call);
-/* Starts a call for several requests, which the caller holds. `deadline_ms` is on gateway_now_ms(). */
+/* Starts a call for several requests, which the caller holds. `deadline_ms`: as a request's. */
 void gateway_call_controller_until(struct gateway *gateway, struct controller_call *call,
                                    uint64_t deadline_ms);
 

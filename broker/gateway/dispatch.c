@@ -44,9 +44,11 @@ static struct bytes form_action(struct bytes form)
 
 static uint32_t find_operation(const struct gateway_request *r)
 {
-    struct bytes name = r->protocol == AWS_QUERY ? form_action(r->http->query) : gateway_target(r);
+    /* A target counts with a form, too: curl calls JSON a form, unless it is told otherwise. */
+    struct bytes name = gateway_target(r);
     if (r->protocol == AWS_QUERY && name.size == 0) {
-        name = form_action(r->http->body);
+        name = form_action(r->http->query);
+        name = name.size > 0 ? name : form_action(r->http->body);
     }
     for (uint32_t i = 0; i < r->entry->operation_count; i++) {
         if (bytes_equal(name, bytes_of_string(r->entry->service->operation_name(i)))) {
@@ -69,8 +71,10 @@ static bool read_head(struct gateway_request *r)
     }
     r->content_type = aws_protocol_type(r->protocol);
     if (!is_in_query && !(is_known && is_method(r, "POST"))) {
-        gateway_reject_code(r, 400, "UnknownOperationException",
-                            "The request is no POST of a form that this service understands.");
+        gateway_reject_code(
+            r, 400, "UnknownOperationException",
+            "The request must be a POST whose Content-Type is application/x-amz-json-1.0, "
+            "application/x-amz-json-1.1, application/x-www-form-urlencoded, or application/cbor with a smithy-protocol header.");
         return false;
     }
     r->operation = find_operation(r);

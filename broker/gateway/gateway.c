@@ -72,7 +72,7 @@ NODISCARD static enum status open_service(struct gateway *g, struct service_entr
         entry->operation_count++;
     }
     CHECK(entry->operation_count > 0);
-    entry->operations = calloc(entry->operation_count, sizeof(*entry->operations));
+    entry->operations = calloc(entry->operation_count + (size_t)1, sizeof(*entry->operations));
     if (entry->operations == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }

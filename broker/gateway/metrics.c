@@ -7,12 +7,22 @@ enum { FAMILY_BYTES = 64 };
 
 void metrics_count_response(const struct gateway_request *r, uint16_t http_status)
 {
-    if (r->operation >= r->entry->operation_count) {
-        return; /* labels come from our own tables, never from a client */
+    const struct service_entry *entry = r->entry;
+    bool is_known = r->operation < entry->operation_count;
+    if (!entry->is_open || (!is_known && gateway_header(r, "authorization").size == 0)) {
+        return; /* a browser's preflight or a port scan is no request for a service */
     }
-    struct operation_stats *stats = &r->entry->operations[r->operation];
+    struct operation_stats *stats =
+        &entry->operations[is_known ? r->operation : entry->operation_count];
     stats->responses[http_status < 300 ? 0 : http_status < 500 ? 1 : 2]++;
     histogram_note(&stats->duration, net_clock_us() - r->came_us);
+}
+
+/* Labels come from our own tables, never from a client. */
+static const char *label_of(const struct service_entry *entry, uint32_t operation)
+{
+    return operation < entry->operation_count ? entry->service->operation_name(operation)
+                                              : "unknown";
 }
 
 static void write_requests(const struct service_entry *entry, struct metrics *m)
@@ -23,19 +33,19 @@ static void write_requests(const struct service_entry *entry, struct metrics *m)
     (void)snprintf(family, sizeof(family), "weir_%s_requests_total", service->name);
     metrics_family(m, family, METRIC_COUNTER,
                    "Responses to requests for this AWS service, by operation and status.");
-    for (uint32_t i = 0; i < entry->operation_count; i++) {
+    for (uint32_t i = 0; i <= entry->operation_count; i++) {
         for (uint32_t code = 0; entry->operations[i].duration.count > 0 && code < 3; code++) {
             metrics_put(m, (double)entry->operations[i].responses[code], "operation",
-                        service->operation_name(i), "code", codes[code], NULL);
+                        label_of(entry, i), "code", codes[code], NULL);
         }
     }
     (void)snprintf(family, sizeof(family), "weir_%s_request_seconds", service->name);
     metrics_family(m, family, METRIC_HISTOGRAM,
                    "From the last byte of a request to the beginning of its response.");
-    for (uint32_t i = 0; i < entry->operation_count; i++) {
+    for (uint32_t i = 0; i <= entry->operation_count; i++) {
         if (entry->operations[i].duration.count > 0) {
             metrics_put_histogram(m, &entry->operations[i].duration, "operation",
-                                  service->operation_name(i), NULL);
+                                  label_of(entry, i), NULL);
         }
     }
     m->family = NULL; /* `family` ends here */

@@ -21,7 +21,7 @@ struct service_entry {
     bool is_open;                          /* false: it is turned off */
     void *state;
     uint32_t operation_count;
-    struct operation_stats *operations;
+    struct operation_stats *operations; /* and one more, for unknown ones */
 };
 
 struct gateway {

@@ -16,19 +16,20 @@ struct bytes gateway_header(const struct gateway_request *r, const char *name)
     return found == NULL ? (struct bytes){0} : found->value;
 }
 
+/* What follows the first `marker`; {NULL, 0} if there is none. */
+static struct bytes after(struct bytes text, const char *marker)
+{
+    size_t size = strlen(marker);
+    const uint8_t *at = text.size == 0 ? NULL : memmem(text.data, text.size, marker, size);
+    return at == NULL ? (struct bytes){0}
+                      : bytes_of(at + size, text.size - size - (size_t)(at - text.data));
+}
+
 struct bytes gateway_target(const struct gateway_request *r)
 {
-    static const char marker[] = "/operation/";
-    bool is_in_path = r->protocol == AWS_CBOR;
-    struct bytes text = is_in_path ? r->http->path : gateway_header(r, "x-amz-target");
-    struct bytes before = bytes_of_string(is_in_path ? marker : ".");
-    const uint8_t *at =
-        text.size == 0 ? NULL : memmem(text.data, text.size, before.data, before.size);
-    if (at == NULL) {
-        return (struct bytes){0};
-    }
-    at += before.size;
-    return bytes_of(at, text.size - (size_t)(at - text.data));
+    struct bytes name =
+        r->protocol == AWS_CBOR ? after(r->http->path, "/operation/") : (struct bytes){0};
+    return name.size > 0 ? name : after(gateway_header(r, "x-amz-target"), ".");
 }
 
 static struct bytes header_of(const void *request, const char *name)

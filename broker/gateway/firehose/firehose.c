@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "broker/gateway/firehose/internal.h"
 #include "broker/gateway/firehose/shapes.h"
 #include "lib/aws/api.h"
@@ -190,7 +191,9 @@ static void on_request(struct gateway_request *r)
         return;
     }
     if (r->operation == GATEWAY_NO_OPERATION) {
-        gateway_reject_code(r, 400, "UnknownOperationException", "%s", "");
+        gateway_reject_code(r, 400, "UnknownOperationException",
+                            "Firehose has no operation '%.*s'.",
+                            PRINT_BYTES(utf8_cut(gateway_target(r), 64)));
         return;
     }
     const struct operation *found = &operations[r->operation];

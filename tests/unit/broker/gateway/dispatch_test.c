@@ -87,6 +87,29 @@ TEST_IN(rig_setup, rig_teardown, kinesis_rejects_what_names_no_service_of_ours)
     assert_body_has("IncompleteSignatureException");
 }
 
+TEST_IN(rig_setup, rig_teardown, json_that_curl_calls_a_form_reaches_its_operation)
+{
+    struct rig_request request = dynamodb;
+    request.content_type = FORM;
+    request.target = "DynamoDB_20120810.ListTables";
+    rig_send(&request);
+    assert_int_equal(rig.method, RPC_TABLE_READ);
+    gateway_close(rig.gateway);
+    rig_reply(STATUS_CLOSING, "", NULL);
+}
+
+TEST_IN(rig_setup, rig_teardown, errors_name_an_unknown_content_type_or_operation)
+{
+    struct rig_request request = firehose;
+    request.content_type = "application/json";
+    rig_send(&request);
+    assert_body_has("Content-Type");
+    request = firehose;
+    request.target = "Firehose_20150804.MadeUp";
+    rig_send(&request);
+    assert_body_has("no operation 'MadeUp'");
+}
+
 TEST_IN(rig_setup, rig_teardown, a_forged_request_never_reaches_its_service)
 {
     for (size_t i = 0; i < VERIFIED_HERE; i++) {
@@ -189,6 +212,7 @@ TEST_IN(rig_setup, rig_teardown, every_service_counts_its_requests_by_operation_
         "weir_sts_requests_total{operation=\"GetCallerIdentity\",code=\"5xx\"} 1\n",
         "weir_iam_requests_total{operation=\"ListUsers\",code=\"5xx\"} 1\n",
         "weir_kms_requests_total{operation=\"ListKeys\",code=\"5xx\"} 1\n",
+        "weir_firehose_requests_total{operation=\"unknown\",code=\"4xx\"} 1\n",
         "weir_firehose_request_seconds_count{operation=\"PutRecord\"} 1\n"};
     struct rig_request made_up = firehose;
     made_up.target = "Firehose_20150804.MadeUp";
