@@ -27,6 +27,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--list", action="store_true")
     parser.add_argument("--seconds-before", type=int, default=0)  # spent on installing Python
     options = parser.parse_args()
+    if options.only == "":
+        parser.error("--only needs a pattern")
     if options.repeat < 1:
         parser.error("--repeat needs a number from 1")
     return options

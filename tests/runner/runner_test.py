@@ -87,13 +87,14 @@ def test_a_wrong_line_is_rejected(line: str) -> None:
 
 def test_the_table_is_checked_against_the_tree(tmp_path: Path) -> None:
     files = {"broker/log/log.c": "", "apps/a.c": "", "tests/integration/module.py": "import os\n", "tests/deploy/new": "#!/bin/sh\n",
-             "tests/integration/new.py": "\nif __name__ == '__main__':\n", "tests/integration/tool": "#!/bin/sh\n"}
+             "tests/integration/new.py": "\nif __name__ == '__main__':\n", "tests/integration/tool": "#!/bin/sh\n",
+             "tests/integration/short.py": "from cluster import *\nrun_all([])\n"}
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     assert table.problems(table.parse(TABLE + "not_tests = tests/integration/tool"), tmp_path) == [
         "broker/disk* matches nothing", "tests/integration/sql.py matches nothing",
-        "no step runs tests/integration/new.py", "no step runs tests/deploy/new"]
+        "no step runs tests/integration/new.py", "no step runs tests/integration/short.py", "no step runs tests/deploy/new"]
 
 
 @pytest.mark.parametrize("output, succeeded, line", [

@@ -51,6 +51,8 @@ def parse_step(line: str, earlier: list[Step]) -> Step:
     if len(columns) != 7 or not all(columns):
         raise ValueError("a step has seven columns, and none is empty")
     name, tiers, budget, kind, needs, paths, command = columns
+    if not budget.isdigit():
+        raise ValueError(f"the budget '{budget}' is not a whole number of seconds")
     kind, *flags = kind.split("+")
     step = Step(name, words(tiers), int(budget), kind, "net" in flags, "root" in flags, words(needs), words(paths), command)
     if kind not in KINDS or set(flags) - {"net", "root"}:
@@ -89,7 +91,7 @@ def is_program(path: Path) -> bool:
     if not path.is_file():
         return False
     text = path.read_bytes()
-    return text.startswith(b"#!") or b"\nif __name__ ==" in text
+    return text.startswith(b"#!") or bool(re.search(rb"^(if __name__ ==|sys\.exit\(|run_all\()", text, re.M))
 
 
 def problems(table: Table, tree: Path) -> list[str]:
