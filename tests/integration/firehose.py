@@ -156,7 +156,7 @@ def from_a_stream(rig):
 
 
 def expressions(rig):
-    """Partition keys by expressions of jq. A record that eats memory, or with WEIR_TEST_LONG one that never ends, fails alone."""
+    """Partition keys by expressions of jq. A record that eats memory, or one that never ends, fails alone."""
     query = """{
         "kind": (if .n % 2 == 0 then "even, \\(.n)" else (["odd", .n] | map(tostring) | join("-")) end),
         size: .n | if . == 7 then reduce range(40) as $i ("x"; . + .) | length elif . == 8 then last(repeat(1)) elif . == 9 then error("no") else . + 0.5 end
@@ -169,7 +169,7 @@ def expressions(rig):
                 {"Type": "MetadataExtraction", "Parameters": [{"ParameterName": "MetadataExtractionQuery", "ParameterValue": value},
                                                               {"ParameterName": "JsonParsingEngine", "ParameterValue": "JQ-1.6"}]}]}))
     create("sorted", query)
-    numbers = [1, 2, 7, 9, 3] + ([8] if os.environ.get("WEIR_TEST_LONG") else [])
+    numbers = [1, 2, 7, 9, 3, 8]
     rig.firehose.put_record_batch(DeliveryStreamName="sorted", Records=[{"Data": b'{"n": %d}' % n} for n in numbers])
     for folder, n in ("k=odd-1/s=1.5", 1), ("k=even, 2/s=2.5", 2), ("k=odd-3/s=3.5", 3):
         rig.wait_for("sorted/" + folder, b'{"n": %d}' % n, 90)
@@ -178,7 +178,7 @@ def expressions(rig):
         return {json.loads(base64.b64decode(line["rawData"]))["n"]: line["errorMessage"]
                 for line in map(json.loads, rig.text("unsorted").splitlines())}
     wait_until(lambda: len(failed()) == len(numbers) - 3, 90, lambda: f"failed are only {failed()}")
-    expect("256 MiB" in failed()[7] and failed()[9] == "no" and "5 seconds" in failed().get(8, "5 seconds"), failed())
+    expect("256 MiB" in failed()[7] and failed()[9] == "no" and "5 seconds" in failed()[8], failed())
     refused("InvalidArgumentException", "has env", create, name="x", value="{kind: env.HOME, size: 1}")
     create("wrong", "{kind: .a | nothing, size: .n}")
     wait_until(lambda: "nothing/0 is not defined" in rig.cluster.run("weirctl", "delivery", "list").stdout, 20,

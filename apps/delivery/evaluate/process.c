@@ -1,4 +1,5 @@
 /* The process that evaluates. What a user wrote may break it: then it ends, and nothing else does. */
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -83,6 +84,14 @@ static void limit_all(void)
     (void)setrlimit(RLIMIT_DATA, &memory);
     (void)setrlimit(RLIMIT_NOFILE, &files);
     (void)setrlimit(RLIMIT_CORE, &none);
+
+    /* The thread that started us may block all signals, and the mask is inherited. The others stay
+     * blocked: a record must not be blamed for a Ctrl-C. */
+    sigset_t profiling;
+    (void)sigemptyset(&profiling);
+    (void)sigaddset(&profiling, SIGPROF);
+    (void)signal(SIGPROF, SIG_DFL);
+    (void)sigprocmask(SIG_UNBLOCK, &profiling, NULL);
 }
 
 /* ---- answers ---- */
