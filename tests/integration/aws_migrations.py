@@ -3,7 +3,7 @@
 forth again, in a network that has only loopback. It is always the same table of leases, and each version begins where the one
 before it stood. Another one goes from the three tables of version 3.1 to the one of 3.5, back and forth in the same way.
 
-This takes many minutes, most of them the library's own waiting, so tests/run --full leaves it out.
+This takes many minutes, most of them the library's own waiting.
 
 usage: aws_migrations.py --bin DIR [--only WORDS]"""
 import contextlib

@@ -3,7 +3,7 @@
 loopback. They come and go, one is killed, shards are split and merged, brokers and controllers are killed. No record is missed, and
 none comes again once it was checkpointed. And a new application is timed beside one whose tables are in DynamoDB Local.
 
-This takes many minutes, most of them the library's own waiting, so tests/run --full leaves it out.
+This takes many minutes, most of them the library's own waiting.
 
 usage: aws_workers.py --bin DIR [--only WORDS]"""
 import collections
