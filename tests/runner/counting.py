@@ -39,8 +39,8 @@ def count_pytest(summary: str) -> Count:
     return Count(numbers.get("passed", 0), numbers.get("failed", 0) + numbers.get("error", 0), numbers.get("skipped", 0))
 
 
-def count(output: str, succeeded: bool, may_skip: bool = True) -> Count:
-    """The last summary in the output counts. A step without one is a single test, which passed only if it skipped nothing."""
+def count(output: str, succeeded: bool, may_skip: bool = True, needs_summary: bool = False) -> Count:
+    """The last summary in the output counts. A step that needs none and has none is a single test, which passed only if it skipped nothing."""
     skips, counted_as_passed = SKIP.findall(output), SKIP_AS_PASS.findall(output)
     if found := CTEST.findall(output):
         result = count_ctest(output, int(found[-1][0] or 0), int(found[-1][1]))
@@ -49,6 +49,9 @@ def count(output: str, succeeded: bool, may_skip: bool = True) -> Count:
         result = Count(passed, failed, skipped)
     elif found := PYTEST.findall(output):
         result = count_pytest(found[-1])
+    elif needs_summary and succeeded:
+        result = Count()
+        result.fail("it printed no closing line")
     else:
         result = Count(passed=int(succeeded and not skips))
     result.skips += skips

@@ -86,7 +86,8 @@ class Execution:
                                        stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=step.kind != "setup")
             cpu_seconds, stopped = self.wait(process, self.limit_of(step))
         result = Result(step, Count(), log, time.monotonic() - begin, cpu_seconds)
-        result.count = count(result.output(), process.returncode == 0, self.default_may_skip or "default" not in step.tiers)
+        result.count = count(result.output(), process.returncode == 0, may_skip=self.default_may_skip or "default" not in step.tiers,
+                             needs_summary=step.kind == "process")
         if stopped:
             result.count.fail(stopped)
         return result

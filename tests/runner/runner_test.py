@@ -115,6 +115,10 @@ def test_counting(output: str, succeeded: bool, line: str) -> None:
     assert count(output, succeeded).closing_line() == line
 
 
+def test_a_process_test_that_ends_early_has_not_passed() -> None:
+    assert count("starting\n", True, needs_summary=True).closing_line() == "0 passed, 1 failed"
+
+
 def execute(tree: Path, text: str, full: bool = False) -> list[Result]:
     results: list[Result] = []
     Execution(tree, results.append, one_lane=True, default_may_skip=full).run(table.parse(text).steps)
@@ -150,7 +154,7 @@ def test_a_step_has_its_own_directories_and_network(tmp_path: Path, monkeypatch:
 
 @pytest.mark.parametrize("ending, problem", [("true", ""), ("touch stop; sleep 600", "interrupted")])
 def test_a_daemon_ends_with_its_step(tmp_path: Path, ending: str, problem: str) -> None:
-    steps = table.parse(f"a | full | 1 | process | - | - | (setsid sleep 600 & echo $$! >pid); {ending}").steps
+    steps = table.parse(f"a | full | 1 | compute | - | - | (setsid sleep 600 & echo $$! >pid); {ending}").steps
     results: list[Result] = []
 
     class Interruptible(Execution):
