@@ -20,7 +20,7 @@
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
  *
- * docs/upgrades.md explains them, `weirctl upgrade check` shows those of each process. */
+ * docs/operating/upgrades.md explains them, `weirctl upgrade check` shows those of each process. */
 #pragma once
 
 #include <stddef.h>

@@ -12,7 +12,7 @@
 #   WEIR_HOST  this machine's name or address, as the clients and the containers reach it: brokers report that one
 #   WEIR_BIND  the address that the ports are published on (default 127.0.0.1): 0.0.0.0 for other machines
 #
-# Other settings: WEIR_IMAGE (weir), WEIR_CPUS, WEIR_MEMORY, and the keys of docs/configuration.md that stand below as
+# Other settings: WEIR_IMAGE (weir), WEIR_CPUS, WEIR_MEMORY, and the keys of docs/reference/configuration.md that stand below as
 # ${WEIR_...}. A key that does not needs a line there: WEIR_SCRUB_RATE: 64MiB
 x-server: &server
   image: ${WEIR_IMAGE:-weir}
@@ -170,7 +170,7 @@ services:
     networks: {weir: {ipv4_address: 172.30.73.23}}
     volumes: ["broker-3:/var/lib/weir", "broker-certificates:/etc/weir/certs:ro"]
 
-  # Delivers streams into stores and databases (docs/delivery.md); a target that is a folder is /var/lib/weir here.
+  # Delivers streams into stores and databases (docs/using/delivery.md); a target that is a folder is /var/lib/weir here.
   delivery:
     <<: *server
     hostname: delivery-1
@@ -181,7 +181,7 @@ services:
     networks: [weir]
     volumes: ["delivery:/var/lib/weir", "worker-certificates:/etc/weir/certs:ro"]
 
-  # Runs SQL applications (docs/analytics.md).
+  # Runs SQL applications (docs/using/analytics.md).
   analyst:
     <<: *server
     hostname: analyst-1

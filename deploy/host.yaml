@@ -1,10 +1,10 @@
 # One host of a cluster on several: a controller and a broker in containers, on the host's own network. /etc/weir is what
-# `weirctl certificates` has made for this host (docs/install.md has the lines to type).
+# `weirctl certificates` has made for this host (docs/operating/install.md has the lines to type).
 #
 #   docker-compose -f host.yaml up -d            the first three hosts
 #   docker-compose -f host.yaml up -d broker     every further one, which has no controller
 #
-# Settings: WEIR_IMAGE (weir), and all keys of docs/configuration.md in /etc/weir/controller.conf and broker.conf.
+# Settings: WEIR_IMAGE (weir), and all keys of docs/reference/configuration.md in /etc/weir/controller.conf and broker.conf.
 x-server: &server
   image: ${WEIR_IMAGE:-weir}
   restart: unless-stopped

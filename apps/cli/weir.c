@@ -101,7 +101,7 @@ static const char *const help[] = {
     "                     (default: it may take for ever)\n"
     "\n"
     "sql: queries on streams, until Ctrl-C. Without a query or a file it asks for them. Rows are\n"
-    "a table on a terminal, else one JSON object a line; docs/analytics.md has the dialect.\n"
+    "a table on a terminal, else one JSON object a line; docs/using/analytics.md has the dialect.\n"
     "  -c QUERY           one query\n"
     "  --from WHERE       trim-horizon, latest (the default, unless the file says START AT) or\n"
     "                     at-timestamp TIME\n"

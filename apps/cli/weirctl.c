@@ -141,7 +141,7 @@ static const char controllers[] =
     "three, or no majority that is there, is refused. All of it may be given again.\n"
     "controller backup: a consistent copy of the controllers' state in one file. Keep the\n"
     "cluster key elsewhere: without it the secrets in the backup stay sealed. How it comes\n"
-    "back: weir-controller --restore-file FILE, docs/recovery.md.\n"
+    "back: weir-controller --restore-file FILE, docs/operating/recovery.md.\n"
     "upgrade check: what each process runs, which versions of protocol and disk formats it\n"
     "writes and reads, whether one of them may be stopped now, and which is next. The exit\n"
     "code is 1, with the reasons, when none may; lines that begin with \"careful\" are only\n"

@@ -43,7 +43,7 @@ struct api_options {
     const struct route *route;
     uint32_t broker;
     /* Asks the other voters of a shard that is led here whether that is still so; tip->done comes
-     * later (docs/replication.md, "Tips"). */
+     * later (docs/internals/replication.md, "Tips"). */
     void (*confirm)(void *context, struct api_tip *tip);
     /* Whether the caller of a subscription may still read the shard. */
     bool (*may_read)(void *context, const struct session_call *call, uint64_t shard);

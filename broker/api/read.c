@@ -1,5 +1,5 @@
 /* READ: whole batches below the commit, from memory or from segments; waits for a record
- * when asked to. Any replica answers, up to the commit that it knows (docs/replication.md, "Tips").
+ * when asked to. Any replica answers, up to the commit that it knows (docs/internals/replication.md, "Tips").
  * */
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* Answers that say what is newest: only a leader knows, and it makes sure that it is one still
- * (docs/replication.md, "Tips"). */
+ * (docs/internals/replication.md, "Tips"). */
 #include <stdlib.h>
 
 #include "broker/api/internal.h"

@@ -1,6 +1,6 @@
 /* Encryption at rest: the leader encrypts the payload of each batch once; the log, the tail ring,
  * the journal and all replicas hold that ciphertext, and whoever serves a reader decrypts a copy
- * (docs/security.md, docs/replication.md, "State").
+ * (docs/operating/security.md, docs/internals/replication.md, "State").
  *
  * A batch is encrypted by AES-256-GCM under
  *
@@ -10,7 +10,7 @@
  * is the header from payload_bytes on: everything but magic and checksums.
  *
  * A nonce is never used twice with one K. Within an epoch, offsets that a leader writes only rise:
- * one process leads an epoch (docs/replication.md R6), it never truncates what it wrote in its own
+ * one process leads an epoch (docs/internals/replication.md R6), it never truncates what it wrote in its own
  * epoch, and shard and epoch are in the derivation. Should an epoch come again
  * after all (controllers restored from a backup), or a leader's batch fail before it is in its log
  * and its offset be given to another, the salt is another one: 128 random bits for each leadership,

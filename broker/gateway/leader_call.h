@@ -27,7 +27,7 @@ struct leader_call {
     uint64_t deadline_ms; /* on gateway_now_ms(); 0: the request's */
     uint32_t patience_ms; /* how long one attempt may take, if longer than usual */
     /* While the leader does not reply, any replica may: it has what it knows as committed
-     * (docs/replication.md, "Tips"). */
+     * (docs/internals/replication.md, "Tips"). */
     bool any_replica;
     /* Comes exactly once, perhaps before the call's start returns. */
     void (*done)(struct leader_call *call, const struct leader_reply *reply);

@@ -1,7 +1,7 @@
 /* What an AWS service gives the gateway.
  *
  * A service is a folder broker/gateway/FOLDER that defines `const struct gateway_service
- * FOLDER_service`, and a line in lib/aws/services.def. docs/architecture.md has the steps.
+ * FOLDER_service`, and a line in lib/aws/services.def. docs/internals/architecture.md has the steps.
  *
  * Only `name`, `operation_name` and `on_request` are required. All callbacks run on the loop's
  * thread; `state` is what `open` returned, and requests have it as r->service_state. */

@@ -1,6 +1,6 @@
 /* What time it is in the cluster: the middle one of the controllers' clocks, as this broker has
  * measured them against its own monotonic clock, half of the way there and back taken off
- * (docs/failures.md, "Clocks are wrong").
+ * (docs/operating/failures.md, "Clocks are wrong").
  *
  * So the broker's own wall clock may be wrong, jump or stand still: append times are never further
  * from cluster time than CLUSTER_CLOCK_CLAMP_MS. Once known, cluster time goes on by the monotonic

@@ -1,6 +1,6 @@
 /* Batches that this broker has sent to their shard's leader for a client, and that come back to it
  * because it follows that shard: the leader then sends their headers alone, and the payloads are
- * taken from here (docs/replication.md, "Normal operation"). Each is known by its token, and
+ * taken from here (docs/internals/replication.md, "Normal operation"). Each is known by its token, and
  * believed by its checksum, which is computed over the bytes here again.
  *
  * A help only: what is not here any more is sent whole. Bounded: the oldest go. Pure; one thread,

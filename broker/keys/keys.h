@@ -1,5 +1,5 @@
 /* What a broker knows of access keys: for each enabled one its owner's name and the signing keys of
- * yesterday, today and tomorrow, never a secret; and the keys that seal tokens (docs/security.md).
+ * yesterday, today and tomorrow, never a secret; and the keys that seal tokens (docs/operating/security.md).
  *
  * The controllers derive them. They are fetched again when the metadata image has another version
  * of the keys, and when a day begins. Without controllers the last ones stay good as long as their

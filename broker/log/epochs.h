@@ -3,7 +3,7 @@
  * Every file of the journal begins with the state of all shards, which must fit the ring. So when
  * their histories take too much of it, they are written to this file, and a STATE record has only
  * the newest epoch of the file and those since. The file is replaced as a whole. It needs no order
- * with the journal: two logs that have an epoch in common are equal up to it (docs/replication.md
+ * with the journal: two logs that have an epoch in common are equal up to it (docs/internals/replication.md
  * I2), so whatever it says up to such an epoch is true. What it lacks, or what is lost with it, is
  * read from the headers of the batches.
  *

@@ -206,7 +206,7 @@ NODISCARD enum status shard_log_truncate(struct shard_log *log, uint64_t end, ui
 NODISCARD enum status shard_log_set_uncertain(struct shard_log *log, bool uncertain, uint64_t end,
                                               uint64_t *out_lsn);
 
-/* The log begins and ends at `start` (docs/replication.md, "Where two logs part"): all that it held
+/* The log begins and ends at `start` (docs/internals/replication.md, "Where two logs part"): all that it held
  * goes, once the record is durable. */
 NODISCARD enum status shard_log_install(struct shard_log *log, const struct log_point *start,
                                         uint64_t *out_lsn);
@@ -219,7 +219,7 @@ void shard_log_commit_hint(struct shard_log *log, uint64_t offset);
 NODISCARD enum status shard_log_trim(struct shard_log *log, uint64_t offset, uint64_t *out_lsn);
 
 /* The greatest segment boundary <= limit such that no record below it is younger than `cutoff_ms`;
- * log_start when there is none. The guards of docs/moves.md, "Trimming", are the caller's. */
+ * log_start when there is none. The guards of docs/operating/moves.md, "Trimming", are the caller's. */
 uint64_t shard_log_retention(const struct shard_log *log, uint64_t cutoff_ms, uint64_t limit);
 uint64_t shard_log_segment_bytes(const struct shard_log *log); /* of all its segments */
 
@@ -338,7 +338,7 @@ struct log_seek {
 };
 NODISCARD enum status store_seek(struct store *store, struct log_seek *seek);
 
-/* ---- damage (docs/damage.md): finding it, and writing what other replicas have ---- */
+/* ---- damage (docs/operating/damage.md): finding it, and writing what other replicas have ---- */
 
 /* Told whenever a read has met bytes that are not what was written, or cannot be read: the read
  * waits until shard_log_repaired(), and then begins anew, or ends with CORRUPT. Called from

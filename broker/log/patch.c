@@ -124,7 +124,7 @@ static void finish(struct patch_job *job, enum status status)
 
 /* What does not close the gap is written all the same as far as its epochs are those of our
  * history: one process wrote all of an epoch, so what begins where ours began, in the same epoch,
- * is ours (docs/replication.md R6, I2). */
+ * is ours (docs/internals/replication.md R6, I2). */
 static bool take_known_epochs(struct patch_job *job)
 {
     const struct log_patch *patch = job->patch;

@@ -1,5 +1,5 @@
 /* What metadata no longer knows, or what stood behind damage: kept for a while, then removed
- * (docs/replication.md R16).
+ * (docs/internals/replication.md R16).
  *
  * How long a thing has been here is part of its name, so that it survives everything that the thing
  * itself does. The clock is the caller's: whoever moves a thing here need not have a good one. */

@@ -523,7 +523,7 @@ uint64_t shard_log_segment_bytes(const struct shard_log *log)
 }
 
 /* What cannot be read for any reason is damaged, not absent: to take it for another log would cut
- * what may be committed (docs/replication.md R13). */
+ * what may be committed (docs/internals/replication.md R13). */
 enum status shard_log_point_at(void *context, uint64_t end, struct log_point *out)
 {
     struct shard_log *log = context;

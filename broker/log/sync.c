@@ -1,6 +1,6 @@
 /* Syncing of segments, on a thread of its own: a sync takes longer than the ring takes to fill at
  * full speed, so the writer must not stand still meanwhile. The files of a sync belong to it alone.
- * A copy counts when it is synced (docs/replication.md R9): a sync covers what was written when it
+ * A copy counts when it is synced (docs/internals/replication.md R9): a sync covers what was written when it
  * began, and nothing that came later. */
 #include "base/check.h"
 #include "broker/log/private.h"
@@ -22,7 +22,7 @@ enum status store_sync_names(struct store *store, const char *path)
 }
 
 /* What a failed sync has lost is unknown, and the next one succeeds without it: also when there was
- * no space, nothing of that is tried again (docs/failures.md). */
+ * no space, nothing of that is tried again (docs/operating/failures.md). */
 enum status store_sync_file(struct store *store, int fd)
 {
     return store->disk->sync(store->disk->context, fd) < 0 ? STATUS_IO : STATUS_OK;

@@ -297,7 +297,7 @@ static void read_done(struct log_read *read)
 
 /* ---- installing a copy ---- */
 
-/* What the follower lacks is trimmed here: its log begins where ours does (docs/replication.md,
+/* What the follower lacks is trimmed here: its log begins where ours does (docs/internals/replication.md,
  * "Where two logs part"), with what producers wrote before. A frame of its own; it is rare. */
 static void send_install(struct peer *peer, struct shard_peer *to,
                          const struct replica_append *append)
@@ -319,7 +319,7 @@ static void send_install(struct peer *peer, struct shard_peer *to,
 /* ---- gathering ---- */
 
 /* How many of `count` batches go in one piece: those that the follower has itself go alone, and
- * without their payload, but once only, for it may have forgotten them (docs/replication.md,
+ * without their payload, but once only, for it may have forgotten them (docs/internals/replication.md,
  * "Normal operation").
  */
 static uint32_t spare(const struct peer *peer, const struct shard_peer *to, struct log_batch *batch,

@@ -1,4 +1,4 @@
-/* What may be dropped: retention by cluster time, guarded (docs/moves.md). Nothing is
+/* What may be dropped: retention by cluster time, guarded (docs/operating/moves.md). Nothing is
  * ever deleted on one clock's word, and not much faster than it was written unless an operator has
  * lowered retention. */
 #pragma once

@@ -8,7 +8,7 @@
  *     third.c      when producers are told of a commit
  *     move.c       learners (R14), handing the leadership over, installing a copy
  *     holes.c      known damage below the end
- *     uncertain.c  the mark of a damaged log (docs/damage.md, R13)
+ *     uncertain.c  the mark of a damaged log (docs/operating/damage.md, R13)
  *     durable.c    which effects the disk holds
  *     history.c    where epochs begin in the log
  *     search.c     the divergence search */

@@ -1,4 +1,4 @@
-/* Rules of docs/replication.md taken out on purpose, one at a time, to see that the tests notice
+/* Rules of docs/internals/replication.md taken out on purpose, one at a time, to see that the tests notice
  * (2.17, base/mutant.h). The numbers are shared with controller/election and tests/sim. */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* Agreement on one shard's log: Raft's log rules with elections run by the controllers.
  *
- * docs/replication.md is the protocol; R1 … R17 are its rules, I1 … I18 its invariants. This core
+ * docs/internals/replication.md is the protocol; R1 … R17 are its rules, I1 … I18 its invariants. This core
  * is a pure state machine: no I/O, no clock, no threads, no randomness. It never sees a record's
  * bytes; it counts offsets and compares (epoch, crc) pairs at the ends of batches. Batches are
  * indivisible: every boundary it names is the end of a batch (or 0).
@@ -261,7 +261,7 @@ NODISCARD enum status replica_step(struct replica *r, const struct replica_input
                                    struct replica_effects *out);
 
 /* Where the next proposed batch goes. NOT_LEADER; BUSY while it hands over, or fills its holes;
- * NO_QUORUM while a leader is stalled (docs/failures.md, "A leader is cut off": REPLICA_STALL_MS
+ * NO_QUORUM while a leader is stalled (docs/operating/failures.md, "A leader is cut off": REPLICA_STALL_MS
  * without progress). */
 struct replica_slot {
     uint64_t base_offset;

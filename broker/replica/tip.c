@@ -1,4 +1,4 @@
-/* What a leader is told that asks whether it is followed still (docs/replication.md, "Tips"). */
+/* What a leader is told that asks whether it is followed still (docs/internals/replication.md, "Tips"). */
 #include "broker/replica/core.h"
 
 bool replica_follows(const struct replica *r, uint32_t epoch)

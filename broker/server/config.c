@@ -1,4 +1,4 @@
-/* The broker's configuration keys; docs/configuration.md explains them. */
+/* The broker's configuration keys; docs/reference/configuration.md explains them. */
 #include <stddef.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* A broker's own metrics (docs/metrics.md). One home thread, that of the loop. */
+/* A broker's own metrics (docs/reference/metrics.md). One home thread, that of the loop. */
 #pragma once
 
 #include "broker/api/api.h"

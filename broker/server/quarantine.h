@@ -1,4 +1,4 @@
-/* Replicas that the controllers do not list (docs/replication.md R16): said, after a while moved to
+/* Replicas that the controllers do not list (docs/internals/replication.md R16): said, after a while moved to
  * DATA-DIR/quarantine/, kept there for days. Never deleted because metadata are missing. */
 #pragma once
 

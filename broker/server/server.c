@@ -90,7 +90,7 @@ static void on_disk(struct net_watch *watch, void *data)
 }
 
 /* A damaged journal may have lost promises. The metadata of our registration or later have every
- * epoch that we can have promised in an earlier boot (docs/damage.md). */
+ * epoch that we can have promised in an earlier boot (docs/operating/damage.md). */
 static void set_floors(struct server *s)
 {
     uint64_t version = s->controllers == NULL ? 0 : controllers_floor_version(s->controllers);

@@ -1,4 +1,4 @@
-/* How time passes for what is forgotten after a while (docs/replication.md, "Retries"): as the
+/* How time passes for what is forgotten after a while (docs/internals/replication.md, "Retries"): as the
  * batches of the log say, but from one to the next by LOG_TIME_STEP_MS at most. Else a single stamp
  * that is far ahead, of a leader whose clock was wrong, would make everything old at once, and
  * retries of what was stored before it would be stored again. */

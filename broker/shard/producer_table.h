@@ -1,4 +1,4 @@
-/* What a shard remembers of its idempotent producers (docs/replication.md, "Retries"): for each
+/* What a shard remembers of its idempotent producers (docs/internals/replication.md, "Retries"): for each
  * producer id its epoch and its newest batches, so that a retry is answered with the original's
  * offset and never stored twice.
  *

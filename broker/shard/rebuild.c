@@ -124,7 +124,7 @@ static void give_up(struct shard *shard, enum status status)
     shard->producers_upto = shard->end;
 }
 
-/* A retry of what cannot be read looks like a new batch (docs/replication.md, "Retries"). So
+/* A retry of what cannot be read looks like a new batch (docs/internals/replication.md, "Retries"). So
  * nothing is given up while that may be repaired, or memory and descriptors may come back: whoever
  * may send a retry is refused, and has the log read once more. After as long as a token lives there
  * is none left that the log would have to know. */

@@ -164,7 +164,7 @@ struct shard {
 
     struct shard_counters counters; /* broker/api's */
 
-    /* For retention (docs/moves.md). The caller's. */
+    /* For retention (docs/operating/moves.md). The caller's. */
     uint32_t retention_hours;
     bool retention_lowered;
     uint64_t trimmed_minute_ms;
@@ -203,7 +203,7 @@ NODISCARD enum status shards_create(struct shards *set, uint64_t id, uint32_t di
  * are told NOT_FOUND. The pointer is gone afterwards. IO, BUSY: it is still there. */
 NODISCARD enum status shards_drop(struct shards *set, struct shard *shard);
 
-/* Metadata do not list it (docs/replication.md R16): as shards_drop(), but its files are moved to
+/* Metadata do not list it (docs/internals/replication.md R16): as shards_drop(), but its files are moved to
  * quarantine, and nobody is told that it was deleted. */
 NODISCARD enum status shards_quarantine(struct shards *set, struct shard *shard);
 
@@ -282,10 +282,10 @@ struct shard_absence {
 };
 void shard_absent(struct shard *shard, const struct shard_absence *absence);
 
-/* Leader: others confirmed that it led at `at_ms` (docs/replication.md, "Tips"). */
+/* Leader: others confirmed that it led at `at_ms` (docs/internals/replication.md, "Tips"). */
 void shard_confirmed(struct shard *shard, uint64_t at_ms);
 
-/* All parents are sealed (docs/replication.md I12): puts may come. */
+/* All parents are sealed (docs/internals/replication.md I12): puts may come. */
 void shard_open_child(struct shard *shard);
 
 /* From a leader. `head` has everything but the batches, which are `data`: they are checked (both
@@ -363,7 +363,7 @@ struct shard_put {
  *     SEALED                                      not in the log, and never will be
  *     INVALID, CORRUPT, UNSUPPORTED, TOO_LARGE    the batch
  *     KEY_...                                     encryption
- *     OUT_OF_ORDER, PRODUCER_FENCED, UNKNOWN_PRODUCER    docs/replication.md, "Retries" */
+ *     OUT_OF_ORDER, PRODUCER_FENCED, UNKNOWN_PRODUCER    docs/internals/replication.md, "Retries" */
 NODISCARD enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put *put,
                                 struct error *error);
 

@@ -1,5 +1,5 @@
 /* Which batches of clients without a producer id the log has, by the token in their headers: so
- * that a retry is answered with the original's offset (docs/replication.md, "Retries"). Part of the
+ * that a retry is answered with the original's offset (docs/internals/replication.md, "Retries"). Part of the
  * producer table, with its life: filled by every replica from the log, taken back when that is
  * truncated.
  *

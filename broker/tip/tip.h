@@ -1,4 +1,4 @@
-/* Whether a leader still leads, and so knows what is newest (docs/replication.md, "Tips").
+/* Whether a leader still leads, and so knows what is newest (docs/internals/replication.md, "Tips").
  *
  * A leader that was deposed may not know: it commits nothing any more, but what it holds is no
  * longer the end of the log. So before it says what the end is, it asks the other voters whether

@@ -1,5 +1,5 @@
 /* Brings the batches of one shard to its leader: in order, each once, whatever fails on the way
- * (docs/replication.md, "Retries").
+ * (docs/internals/replication.md, "Retries").
  *
  * Batches are numbered by record (producer id, producer epoch, sequence) when they are first sent,
  * and keep their number over all retries: the brokers recognise what they have. Several are on

@@ -1,6 +1,6 @@
 /* Replicas that have never been made.
  *
- * A replica is made by a fence that calls it fresh, and by nothing else (docs/replication.md R14),
+ * A replica is made by a fence that calls it fresh, and by nothing else (docs/internals/replication.md R14),
  * and an election needs only a majority: a broker that was away then has no replica, and no
  * election may come for a long time. So a voter that has never reported is fenced again in the
  * epoch that is led, which changes nothing for the others. That it has reported is committed; from

@@ -50,7 +50,7 @@ struct balance_settings {
     uint32_t replica_moves; /* at a time */
 };
 
-/* The defaults (docs/configuration.md). */
+/* The defaults (docs/reference/configuration.md). */
 struct balance_settings balance_defaults(void);
 
 struct balance_traffic { /* bytes and requests a second */

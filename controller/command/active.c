@@ -1,5 +1,5 @@
 /* ACTIVE(epoch, leader, boot, configurations): the outcome of an election. The grant goes out only
- * after this (docs/replication.md, "What is durable before a reply"). What does not fit the row
+ * after this (docs/internals/replication.md, "What is durable before a reply"). What does not fit the row
  * changes nothing. */
 #include "controller/command/internal.h"
 

@@ -1,4 +1,4 @@
-/* A block of producer ids that nobody has had (docs/replication.md, "Retries"). */
+/* A block of producer ids that nobody has had (docs/internals/replication.md, "Retries"). */
 #include "controller/command/internal.h"
 
 void command_allocate_producers(struct db *db, const Weir__Command *command,

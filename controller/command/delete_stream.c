@@ -1,5 +1,5 @@
 /* A stream goes: its shards are DELETED at once, and every broker that holds a replica owes its
- * deletion (docs/replication.md R16). The stream's rows go when all brokers alive have confirmed.
+ * deletion (docs/internals/replication.md R16). The stream's rows go when all brokers alive have confirmed.
  */
 #include <stdlib.h>
 

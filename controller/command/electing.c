@@ -1,5 +1,5 @@
 /* ELECTING(epoch): a number is committed before anybody is asked to promise it, and is used once
- * (docs/replication.md R1). What does not fit the row changes nothing. */
+ * (docs/internals/replication.md R1). What does not fit the row changes nothing. */
 #include "controller/command/internal.h"
 
 void command_electing(struct db *db, const Weir__Command *command, struct db_result *result)

@@ -1,5 +1,5 @@
 /* FORCE_RECOVER: an administrator accepts that what a shard's other replicas had is lost
- * (docs/moves.md). The shard goes on with one voter, in a new epoch and a new recovery
+ * (docs/operating/moves.md). The shard goes on with one voter, in a new epoch and a new recovery
  * generation; the others are no voters any more, whatever they hold. */
 #include "controller/command/internal.h"
 #include "proto/wire/batch.h"

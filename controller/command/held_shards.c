@@ -2,7 +2,7 @@
  * by a split or merge after the backup was taken. Their numbers must not be given out again: their
  * records lie on brokers, and in the hands of those who have read them. So no shard gets a number
  * before every broker has told what it holds; numbers that are found become rows of shards that are
- * gone, without replicas (docs/replication.md R16: they delete nothing). */
+ * gone, without replicas (docs/internals/replication.md R16: they delete nothing). */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* Private to controller/command: what the commands of consumer leases share (docs/leases.md). */
+/* Private to controller/command: what the commands of consumer leases share (docs/using/leases.md). */
 #pragma once
 
 #include "controller/command/internal.h"

@@ -2,7 +2,7 @@
  *
  * What was numbered since it was taken is not in the rows, but lives on in brokers' promises, on
  * their disks, in clients. An epoch that is used twice would be led by two brokers
- * (docs/replication.md R1): so every shard is elected anew, in an epoch that nobody has heard of.
+ * (docs/internals/replication.md R1): so every shard is elected anew, in an epoch that nobody has heard of.
  *
  * And replicas may have moved since. Where the rows think them nobody answers, or, worse, somebody
  * who lacks the newest records. Brokers remember the metadata that they had: before anything is

@@ -1,5 +1,5 @@
 /* STABLE(epoch): EPOCH_START of the epoch is committed under the new configuration, so the previous
- * one is no longer possible (docs/replication.md R15). And the log may be of a newer recovery
+ * one is no longer possible (docs/internals/replication.md R15). And the log may be of a newer recovery
  * generation than a row that comes from a backup: the next forced recovery must go above it.
  */
 #include "controller/command/internal.h"

@@ -390,7 +390,7 @@ void db_token_key_each(struct db *db,
                        void (*visit)(uint32_t id, struct bytes sealed, void *context),
                        void *context);
 
-/* ---- consumer leases (docs/leases.md) ---- */
+/* ---- consumer leases (docs/using/leases.md) ---- */
 
 /* The numbers are those of proto/schema/lease.proto. */
 enum db_position_type {
@@ -505,7 +505,7 @@ void db_lease_each(struct db *db, uint64_t application, uint64_t first, uint64_t
                    bool (*visit)(const struct db_lease *lease, void *context), void *context);
 
 /* A broker was told to delete its replica of a shard and has not confirmed it. These rows are the
- * positive record that a deletion needs (docs/replication.md R16): they outlive the shard's. */
+ * positive record that a deletion needs (docs/internals/replication.md R16): they outlive the shard's. */
 void db_drop_put(struct db *db, uint32_t broker, uint64_t shard);
 bool db_drop_delete(struct db *db, uint32_t broker, uint64_t shard); /* whether it was there */
 void db_drops_forget(struct db *db);                                 /* all of them */

@@ -1,4 +1,4 @@
-/* Consumer applications, their workers and their leases (docs/leases.md). None of it is in the
+/* Consumer applications, their workers and their leases (docs/using/leases.md). None of it is in the
  * image that everybody watches. */
 #include <stdlib.h>
 #include <string.h>

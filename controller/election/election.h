@@ -1,5 +1,5 @@
 /* Elections of shard leaders, as the active controller runs them: rules R1, R3 to R6 and R15 of
- * docs/replication.md, which stand at the steps below.
+ * docs/internals/replication.md, which stand at the steps below.
  *
  * A pure state machine in the memory of the active controller: no I/O, no clock, no threads, no
  * randomness. What must survive is in the shards' rows, which the controllers' Raft commits; the

@@ -1,4 +1,4 @@
-/* The rules of docs/replication.md that elections and moves can leave out on purpose
+/* The rules of docs/internals/replication.md that elections and moves can leave out on purpose
  * (base/mutant.h); numbered with those of broker/replica/mutant.h. */
 #pragma once
 

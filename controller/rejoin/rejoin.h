@@ -1,4 +1,4 @@
-/* Who may come back when, after many brokers of a zone have ended (docs/failures.md).
+/* Who may come back when, after many brokers of a zone have ended (docs/operating/failures.md).
  *
  * Each start costs the controllers a command and a whole image, and the others elections and
  * copying. So of each zone REJOIN_AT_ONCE brokers come back at once, and one every REJOIN_EVERY_MS

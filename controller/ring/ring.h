@@ -1,4 +1,4 @@
-/* The cluster's key ring: finding keys, and what their states allow (docs/security.md). Commands
+/* The cluster's key ring: finding keys, and what their states allow (docs/operating/security.md). Commands
  * change it (controller/command), calls use it (controller/rpc).
  *
  * Thread: that of the database. */

@@ -1,5 +1,5 @@
 /* Whether the controllers' states are the same: each says what it has at certain indexes, and the
- * odd one out must go (docs/controllers.md).
+ * odd one out must go (docs/internals/controllers.md).
  *
  * Pure: no clock, no I/O. One thread. */
 #pragma once

@@ -1,5 +1,5 @@
 /* Comparing the controllers' states: every so many entries each takes a digest of all rows as they
- * are after the same entry, on another thread, and tells the others (docs/controllers.md). Who
+ * are after the same entry, on another thread, and tells the others (docs/internals/controllers.md). Who
  * has another one than a majority stops for good: its directory must not be started again. */
 #include <errno.h>
 #include <fcntl.h>

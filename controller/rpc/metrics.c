@@ -1,4 +1,4 @@
-/* A controller's metrics: docs/metrics.md has them all. And whether it is ready. */
+/* A controller's metrics: docs/reference/metrics.md has them all. And whether it is ready. */
 #include <stdio.h>
 
 #include "controller/rpc/internal.h"

@@ -4,7 +4,7 @@
  * Sealed: format (1 byte), id of the cluster key (4), nonce (12), ciphertext, tag (16), by
  * AES-256-GCM with a random nonce under a key that HKDF-SHA256 derives from the cluster key. What
  * it is for (an access key's id, a stream's) is authenticated with it, so that one cannot be
- * put in the place of another (docs/security.md).
+ * put in the place of another (docs/operating/security.md).
  *
  * Thread: any; the ring never changes. */
 #pragma once

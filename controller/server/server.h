@@ -8,7 +8,7 @@
 #include "base/status.h"
 #include "controller/raft/raft.h"
 
-/* ---- configuration: docs/configuration.md has every key ---- */
+/* ---- configuration: docs/reference/configuration.md has every key ---- */
 
 struct server_config {
     uint32_t id;

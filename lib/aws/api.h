@@ -46,7 +46,7 @@ NODISCARD enum status api_encode_error(enum api_encoding encoding, const struct 
 bool api_conforms(const struct shape *shape, const struct value *value, char *where,
                   size_t where_size);
 
-/* Bounds of what is read, whatever the shape (docs/security.md). */
+/* Bounds of what is read, whatever the shape (docs/operating/security.md). */
 enum {
     API_DEPTH_MAX = 16,
     API_LIST_ITEMS_MAX = 10000,

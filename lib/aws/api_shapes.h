@@ -1,5 +1,5 @@
 /* The interface, described once: api.def names every shape and every operation, and from it follow
- * decoding, validation, encoding and the table of docs/kinesis.md. Adding an operation is one
+ * decoding, validation, encoding and the table of docs/using/kinesis.md. Adding an operation is one
  * description there and one handler. That file is Kinesis's; other services have one in their own
  * folder, in the same language (api_begin.def).
  *

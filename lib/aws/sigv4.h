@@ -4,7 +4,7 @@
  * Only the Authorization header counts: signatures in the query, of other versions and of unsigned
  * bodies are refused. Pure but for libcrypto's digests: the caller gives time and keys. Any thread.
  *
- * docs/security.md; AWS's "Signature Version 4 signing process". */
+ * docs/operating/security.md; AWS's "Signature Version 4 signing process". */
 #pragma once
 
 #include "base/credentials.h"

@@ -1,4 +1,4 @@
-/* Files of cases: policies, and what they are expected to decide (docs/security.md). Pure. */
+/* Files of cases: policies, and what they are expected to decide (docs/operating/security.md). Pure. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,5 +1,5 @@
 /* Which shard, which broker: the image of the metadata that brokers and clients watch
- * (docs/architecture.md).
+ * (docs/internals/architecture.md).
  *
  * Rows replace rows with the same id; the image only moves forward. It stays as it was while no
  * controller can be reached: the data path never asks for more. Pointers that look-ups return stay

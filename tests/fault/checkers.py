@@ -7,7 +7,7 @@ A history is a list of operations, one JSON object a line in the files of a cell
 
 Times are of the monotonic clock. rank counts a producer's operations of one key, in the order of sending. A scan is a list
 of records as a reader got them: {"shard", "seq", "id", "key", "hash"}. Every checker returns a list of sentences, one for
-each violation; [] when all is well. The letters are those of docs/testing.md."""
+each violation; [] when all is well. The letters are those of docs/internals/testing.md."""
 
 SHOWN = 5
 

@@ -9,7 +9,7 @@ FAULTS, PREPARE = {}, {}
 class Fault:
     """seconds: how long it lasts; limit: of a shard's longest gap, None where no majority is left; recovery: within which every
     shard acknowledges again when it is over; needs: a file without which it is skipped. The limits are for machines with
-    much else to do: what is usual is in docs/testing.md."""
+    much else to do: what is usual is in docs/internals/testing.md."""
 
     def __init__(self, function, seconds, limit, recovery, needs):
         self.run, self.seconds, self.limit, self.recovery, self.needs = function, seconds, limit, recovery, needs

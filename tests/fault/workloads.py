@@ -392,7 +392,7 @@ class Resharding(threading.Thread):
 
 
 class Upgrading(threading.Thread):
-    """A cluster of older programs gets those under test, process by process, brokers first (docs/upgrades.md), whatever else
+    """A cluster of older programs gets those under test, process by process, brokers first (docs/operating/upgrades.md), whatever else
     happens to it."""
 
     def __init__(self, cell):

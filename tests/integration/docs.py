@@ -2,6 +2,7 @@
 """The documents are true: every configuration key is documented, every link and path they name exists.
 
 usage: docs.py --bin DIR"""
+import glob
 import os
 import re
 import subprocess
@@ -9,8 +10,8 @@ import sys
 
 from cluster import TREE, arguments_of, expect, run_all
 
-DOCUMENTS = ["README.md", "CHANGELOG.md"] + [os.path.join("docs", name) for name in sorted(os.listdir(os.path.join(TREE, "docs")))
-                                             if name.endswith(".md")]
+DOCUMENTS = ["README.md", "CHANGELOG.md"] + sorted(page for page in glob.glob("docs/**/*.md", root_dir=TREE, recursive=True)
+                                   if "/decisions/" not in page)
 
 
 def read(path):
@@ -27,7 +28,7 @@ def keys_of(program):
 
 
 def configuration(bin_dir):
-    text = read("docs/configuration.md")
+    text = read("docs/reference/configuration.md")
     count = 0
     for program in ("weir-broker", "weir-controller", "weir-delivery", "weir-analyst"):
         part = text.split(f"\n## {program}\n")[1].split("\n## ")[0]
@@ -36,7 +37,7 @@ def configuration(bin_dir):
         expect(known, f"{program} lists no keys")
         for key in sorted(known.keys() | documented.keys()):
             expect(known.get(key) == documented.get(key),
-                   f"{key} of {program}: docs/configuration.md has {documented.get(key)}, --help {known.get(key)}")
+                   f"{key} of {program}: docs/reference/configuration.md has {documented.get(key)}, --help {known.get(key)}")
         count += len(known)
     return f"{count} keys"
 

@@ -118,7 +118,7 @@ def limits_on_shards(cluster):
     for shards, text in ((of_stream + 1, f"1 to {of_stream} "), (of_cluster + 1, f"the limit is {of_cluster},"), (of_cluster, "")):
         refusal = call_aws(cluster, "kinesis", "Kinesis_20131202.CreateStream", {"StreamName": "huge", "ShardCount": shards})
         expect("__type" in refusal and text in refusal["message"], f"{shards} shards: {refusal}")
-    for page in ("README.md", "docs/install.md"):
+    for page in ("README.md", "docs/operating/install.md"):
         with open(os.path.join(TREE, page), encoding="utf-8") as file:
             text = " ".join(file.read().split())
         expect(f"A stream has up to {of_stream:,} open shards" in text and f"up to {of_cluster:,} open shards in a cluster" in text,

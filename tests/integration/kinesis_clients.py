@@ -372,7 +372,7 @@ def weirctl_and_the_api_agree(api):
     expect("ruled" not in api.any().list_streams()["StreamNames"], "deleted, and still listed")
 
 
-# ---- README.md, docs/kinesis.md ----
+# ---- README.md, docs/using/kinesis.md ----
 
 def lines_of(page, *words):
     """The blocks of code in a page that have these words, each as it stands there."""
@@ -385,7 +385,7 @@ def readme_lines_work(api):
     """The first calls of the AWS CLI, Python and JavaScript, with nothing but what weir-local env exports."""
     cluster = api.cluster
     cli, = lines_of("README.md", "kinesis()")
-    python, javascript = lines_of("docs/kinesis.md", "import boto3", "import {")
+    python, javascript = lines_of("docs/using/kinesis.md", "import boto3", "import {")
     need_program("aws", "--tests")
     said = cluster.run("bash", "-euc", cli).stdout
     expect("aGVsbG8=" in said or "YUdWc2JHOD0=" in said, f"the CLI reads: {said}")  # version 1 takes it as it is

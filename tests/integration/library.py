@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """libweir as programs of others meet it: installed elsewhere, found by pkg-config and by CMake, its headers compiled one by one in
-C and in C++, the programs of docs/client.md as they stand there, and what producers promise about futures, full buffers and time.
+C and in C++, the programs of docs/using/client.md as they stand there, and what producers promise about futures, full buffers and time.
 
 usage: library.py --build BUILD_DIR [--bin DIR] [--only NAME]"""
 import argparse
@@ -52,8 +52,8 @@ class Installed:
 
 
 def documented():
-    """The programs of docs/client.md: (first producer, first consumer)."""
-    with open(os.path.join(TREE, "docs", "client.md"), encoding="utf-8") as file:
+    """The programs of docs/using/client.md: (first producer, first consumer)."""
+    with open(os.path.join(TREE, "docs/using/client.md"), encoding="utf-8") as file:
         text = file.read()
     producer = re.search(r"```c\n(.*?)```", text, re.S).group(1)
     consumer = re.search(r"The first consumer:\n\n((?:    .*\n|\n)+)", text).group(1)

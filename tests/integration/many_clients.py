@@ -235,7 +235,7 @@ http {{ access_log off; client_body_temp_path {path}.body; proxy_temp_path {path
         self.nobody_was_refused()
 
     def haproxy(self):
-        """As docs/install.md sets it up: it goes on while a broker is away."""
+        """As docs/operating/install.md sets it up: it goes on while a broker is away."""
         path = os.path.join(self.cluster.dir, "haproxy.cfg")
         servers = "".join(f"    server b{i} 127.0.0.1:{self.clear + i} check port {self.pages + i} inter 200ms\n" for i in range(3))
         with open(path, "w", encoding="ascii") as file:

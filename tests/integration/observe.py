@@ -104,8 +104,8 @@ assert client.get_records(ShardIterator=it)["Records"]
         expect('href="/serving"' in self.get("broker-1", "/")[1], "the index page")
 
     def documented(self):
-        """docs/metrics.md has all there is, and nothing else."""
-        with open(os.path.join(TREE, "docs", "metrics.md"), encoding="utf-8") as file:
+        """docs/reference/metrics.md has all there is, and nothing else."""
+        with open(os.path.join(TREE, "docs/reference/metrics.md"), encoding="utf-8") as file:
             parts = re.split(r"^## ", file.read(), flags=re.M)
         here = [part for part in parts if not part.startswith("weir-") or part.startswith(("weir-broker", "weir-controller"))]
         documented = set(re.findall(r"^\| `([a-z_0-9]+)`", "".join(here), re.M))

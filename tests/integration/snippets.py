@@ -4,6 +4,7 @@ theirs is in TYPED, or in OTHERS, which says why it is not typed here. The direc
 temporary ones, and HOME is temporary, too. --main leaves out what needs node.
 
 usage: snippets.py --bin DIR [--main] [--only FILE]"""
+import glob
 import os
 import re
 import shutil
@@ -17,7 +18,8 @@ import npm
 from cluster import LOCAL, TREE, Cluster, alone, arguments_of, expect, patient, run_all, wait_until, with_modules
 from markdown import blocks
 
-DOCUMENTS = ["README.md"] + [os.path.join("docs", name) for name in sorted(os.listdir(os.path.join(TREE, "docs"))) if name.endswith(".md")]
+DOCUMENTS = ["README.md"] + sorted(page for page in glob.glob("docs/**/*.md", root_dir=TREE, recursive=True)
+                                   if "/decisions/" not in page)
 
 
 class Typed(typing.NamedTuple):
@@ -55,50 +57,50 @@ TYPED = [
     Typed("README.md", "weirctl key create --name ann", "denied|no statement|not allowed"),
     Typed("README.md", "mkdir /tmp/lake", before="mkdir -p $(dirname /tmp/lake)"),
     Typed("README.md", "weir sql -c", r"\b[1-9]\b", ORDERS, ends=False),
-    Typed("docs/analytics.md", "CREATE INPUT", run="weir sql check typed"),
-    Typed("docs/analytics.md", "weir sql -c", "ACME", TRADES, ends=False),
-    Typed("docs/analytics.md", "weirctl sql create", "minutes", QUERY),
-    Typed("docs/analytics.md", '{"table"', "Acme Incorporated", run="weir sql replay app.sql typed"),
-    Typed("docs/client.md", "weir consume-exec", "a: hello", "echo hello | weir put orders --key a", ends=False),
-    Typed("docs/delivery.md", "weirctl delivery target create lake --folder", "raw", ANOTHER_LAKE),
-    Typed("docs/delivery.md", "weirctl delivery create by-user"),
-    Typed("docs/columns.md", "weirctl delivery create table"),
-    Typed("docs/columns.md", "weirctl delivery schema infer", "user string", """echo '{"user": "ann"}' | weir put clicks"""),
-    Typed("docs/firehose.md", "aws firehose", "DeliveryStreamARN"),
-    Typed("docs/kinesis.md", "import boto3", "hello from Python", run="python3 typed"),
-    Typed("docs/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),
-    Typed("docs/operations.md", "weirctl health", "take records", run=TERMINAL, ready="weirctl app delete billing; weirctl health"),
-    Typed("docs/recovery.md", "weirctl controller backup --out FILE"),
-    Typed("docs/security.md", "weirctl key create --name mary"),
-    Typed("docs/security.md", "weirctl key create --name bea"),
-    Typed("docs/security.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
-    Typed("docs/security.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
+    Typed("docs/using/analytics.md", "CREATE INPUT", run="weir sql check typed"),
+    Typed("docs/using/analytics.md", "weir sql -c", "ACME", TRADES, ends=False),
+    Typed("docs/using/analytics.md", "weirctl sql create", "minutes", QUERY),
+    Typed("docs/using/analytics.md", '{"table"', "Acme Incorporated", run="weir sql replay app.sql typed"),
+    Typed("docs/using/client.md", "weir consume-exec", "a: hello", "echo hello | weir put orders --key a", ends=False),
+    Typed("docs/using/delivery.md", "weirctl delivery target create lake --folder", "raw", ANOTHER_LAKE),
+    Typed("docs/using/delivery.md", "weirctl delivery create by-user"),
+    Typed("docs/using/columns.md", "weirctl delivery create table"),
+    Typed("docs/using/columns.md", "weirctl delivery schema infer", "user string", """echo '{"user": "ann"}' | weir put clicks"""),
+    Typed("docs/using/firehose.md", "aws firehose", "DeliveryStreamARN"),
+    Typed("docs/using/kinesis.md", "import boto3", "hello from Python", run="python3 typed"),
+    Typed("docs/using/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),
+    Typed("docs/operating/operations.md", "weirctl health", "take records", run=TERMINAL, ready="weirctl app delete billing; weirctl health"),
+    Typed("docs/operating/recovery.md", "weirctl controller backup --out FILE"),
+    Typed("docs/operating/security.md", "weirctl key create --name mary"),
+    Typed("docs/operating/security.md", "weirctl key create --name bea"),
+    Typed("docs/operating/security.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
+    Typed("docs/operating/security.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
 ]
 
 OTHERS = {
     ("README.md", "./deploy/local/quickstart"): "installs packages and builds; tests/integration/local_cluster and tests/run are these commands",
     ("README.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
-    ("docs/architecture.md", "  weir, libweir"): "a drawing",
-    ("docs/architecture.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
-    ("docs/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
-    ("docs/client.md", "#include"): "tests/integration/library.py, with the installed library",
-    ("docs/delivery.md", "export AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
-    ("docs/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",
-    ("docs/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
-    ("docs/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",
-    ("docs/install.md", "kubectl"): "needs a Kubernetes: tests/deploy/kubelet",
-    ("docs/install.md", "listen kinesis"): "a part of HAProxy's configuration",
-    ("docs/kcl.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
-    ("docs/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
-    ("docs/moves.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
-    ("docs/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
-    ("docs/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
-    ("docs/performance.md", "tests/bench/run"): "needs other systems, and minutes",
-    ("docs/security.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
-    ("docs/security.md", "weirctl endpoint list"): "needs those doors: tests/integration/doors.py",
-    ("docs/security.md", '{"Version"'): "the policy of such a door: tests/integration/doors.py",
-    ("docs/security.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
-    ("docs/security.md", "aws iam create-role"): "an administrator's lines and ann's: tests/integration/iam.py",
+    ("docs/internals/architecture.md", "  weir, libweir"): "a drawing",
+    ("docs/internals/architecture.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
+    ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
+    ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
+    ("docs/using/delivery.md", "export AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
+    ("docs/using/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",
+    ("docs/operating/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
+    ("docs/operating/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",
+    ("docs/operating/install.md", "kubectl"): "needs a Kubernetes: tests/deploy/kubelet",
+    ("docs/operating/install.md", "listen kinesis"): "a part of HAProxy's configuration",
+    ("docs/using/kcl.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
+    ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
+    ("docs/operating/moves.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
+    ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
+    ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
+    ("docs/reference/performance.md", "tests/bench/run"): "needs other systems, and minutes",
+    ("docs/operating/security.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
+    ("docs/operating/security.md", "weirctl endpoint list"): "needs those doors: tests/integration/doors.py",
+    ("docs/operating/security.md", '{"Version"'): "the policy of such a door: tests/integration/doors.py",
+    ("docs/operating/security.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
+    ("docs/operating/security.md", "aws iam create-role"): "an administrator's lines and ann's: tests/integration/iam.py",
 }
 
 

@@ -128,7 +128,7 @@ def sdk_client(env, endpoint, mode):
     import boto3
     from botocore.config import Config
     # No limits or times of our own, and the five attempts that boto3 makes when nothing is set. Its mode `standard` makes five
-    # within 0.75 s, which may all fall into a broker's restart, so it gets the ten that docs/upgrades.md asks for.
+    # within 0.75 s, which may all fall into a broker's restart, so it gets the ten that docs/operating/upgrades.md asks for.
     return boto3.client("kinesis", endpoint_url=endpoint, region_name=env["AWS_REGION"], verify=env["AWS_CA_BUNDLE"],
                         aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"],
                         config=Config(retries={"mode": mode, "total_max_attempts": 10 if mode == "standard" else 5}))

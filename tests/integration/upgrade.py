@@ -111,7 +111,7 @@ def formats_written(said):
 
 
 def expect_formats(said):
-    """Every process tells what it writes and reads, as docs/upgrades.md has it."""
+    """Every process tells what it writes and reads, as docs/operating/upgrades.md has it."""
     for process in said["processes"]:
         kind = process["name"].split("-")[0]
         names = {f["name"] for f in process["formats"]}

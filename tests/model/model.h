@@ -18,7 +18,7 @@
  *
  * What is left out. Windows in bytes, BUSY and stalls (they only delay); a refusal of a fence with
  * a higher promise (controllers that come from a backup); two shards; batches of which only the
- * payload is damaged. docs/testing.md has the
+ * payload is damaged. docs/internals/testing.md has the
  * bounds that are searched. Pure: no clock but for the progress line; one thread. */
 #pragma once
 

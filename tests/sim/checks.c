@@ -1,4 +1,4 @@
-/* The invariants of docs/replication.md, "Invariants", at every step that could break them. */
+/* The invariants of docs/internals/replication.md, "Invariants", at every step that could break them. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -82,7 +82,7 @@ void ending_on_acked(struct world *w, uint32_t shard, uint64_t attempt)
 /* A leader that can neither fill its hole nor learn that nobody ever could stays where it is as
  * long as those whom it asks, or it itself, are of a version that does not speak of holes, and it
  * cannot be done without. It was so in the version before; the end of the upgrade ends it
- * (docs/upgrades.md). Children wait for their parents. */
+ * (docs/operating/upgrades.md). Children wait for their parents. */
 static bool has_hole(const struct world *w, uint32_t shard)
 {
     bool hole = holes_beside(w, shard, NULL);

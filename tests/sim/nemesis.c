@@ -1,4 +1,4 @@
-/* Whole stories of faults. Each is the kind of day on which one rule of docs/replication.md is what
+/* Whole stories of faults. Each is the kind of day on which one rule of docs/internals/replication.md is what
  * saves the records; chance alone would bring them together too rarely. */
 #include "tests/sim/world.h"
 

@@ -25,7 +25,7 @@
  *     tip.c        … and asks leaders what is newest
  *     dedup.c      the real tables of producers and tokens, on the simulated logs
  *     reshard.c    shards are closed, and their children opened
- *     checks.c     the invariants I1 … I14 of docs/replication.md (I15: tests/sim/lease)
+ *     checks.c     the invariants I1 … I14 of docs/internals/replication.md (I15: tests/sim/lease)
  *     ending.c     heals everything and waits for I16 */
 #pragma once
 

@@ -13,7 +13,7 @@
 struct op;
 struct scratch;
 
-/* Of what depends on records of any age (docs/sql-time.md), so much is read again after a failure:
+/* Of what depends on records of any age (docs/using/sql-time.md), so much is read again after a failure:
  * where the number of rows depends on it, and where only their values do. */
 #define REACH_OF_ROWS_MS   MS_DAY
 #define REACH_OF_VALUES_MS MS_HOUR

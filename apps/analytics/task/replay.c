@@ -1,4 +1,4 @@
-/* A file of records instead of a stream: docs/analytics.md describes its lines. */
+/* A file of records instead of a stream: docs/using/analytics.md describes its lines. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -446,8 +446,8 @@ void judge_limit(struct judge *judge, const char *where, const char *limit, doub
             todo, sizeof(todo),
             "merge shards or delete streams: at the limit the Kinesis API makes no more");
     } else {
-        (void)snprintf(todo, sizeof(todo), "use less of it, or raise %s (docs/configuration.md)",
-                       limit);
+        (void)snprintf(todo, sizeof(todo),
+                       "use less of it, or raise %s (docs/reference/configuration.md)", limit);
     }
     find(judge, used >= 1 ? at_the_limit : WARNING, todo, "%s: %.0f percent of %s are used", where,
          used * 100, limit);

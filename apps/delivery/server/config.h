@@ -1,4 +1,4 @@
-/* What weir-delivery is told when it starts: docs/configuration.md. */
+/* What weir-delivery is told when it starts: docs/reference/configuration.md. */
 #pragma once
 
 #include "lib/process/config.h"

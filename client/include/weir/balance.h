@@ -1,5 +1,5 @@
 /* Automatic balancing: what the active controller sees of brokers' loads, what it moves or would
- * move, and the settings that decide it (docs/configuration.md). Changes are for administrators
+ * move, and the settings that decide it (docs/reference/configuration.md). Changes are for administrators
  * (role `admin` of the certificate), hold at once and for all controllers. */
 #pragma once
 
@@ -17,7 +17,7 @@ extern "C" {
 #define WEIR_BALANCE_DEFAULT UINT64_MAX
 
 struct weir_balance_change {
-    const char *key; /* "leaders", "replicas": 0 or 1; else as in docs/configuration.md */
+    const char *key; /* "leaders", "replicas": 0 or 1; else as in docs/reference/configuration.md */
     uint64_t value;  /* times in milliseconds; WEIR_BALANCE_DEFAULT: the default again */
 };
 

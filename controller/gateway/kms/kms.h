@@ -1,4 +1,4 @@
-/* The operations of KMS that manage keys, on the key ring (docs/security.md): from a request to its
+/* The operations of KMS that manage keys, on the key ring (docs/operating/security.md): from a request to its
  * answer, or to the command that has to be applied first.
  *
  * Thread: that of the database. */

@@ -1,4 +1,4 @@
-# Workers that run SQL applications (docs/analytics.md). They share the applications among them: any number will do.
+# Workers that run SQL applications (docs/using/analytics.md). They share the applications among them: any number will do.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

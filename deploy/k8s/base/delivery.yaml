@@ -1,4 +1,4 @@
-# Workers that deliver streams into object stores (docs/delivery.md). They share the shards among them: any number will do.
+# Workers that deliver streams into object stores (docs/using/delivery.md). They share the shards among them: any number will do.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

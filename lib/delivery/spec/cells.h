@@ -1,5 +1,5 @@
 /* Reads the JSON objects of a record into rows: a cell for each column. No value is rounded, cut or
- * guessed; one that does not fit its column rejects the row. docs/columns.md has the rules. Pure. */
+ * guessed; one that does not fit its column rejects the row. docs/using/columns.md has the rules. Pure. */
 #pragma once
 
 #include "lib/delivery/spec/columns.h"

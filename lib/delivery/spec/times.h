@@ -1,5 +1,5 @@
 /* Times and dates as records spell them. A spelling with one meaning is read; one with several is
- * rejected, and the reason says so. docs/columns.md lists the spellings. A time without a zone is
+ * rejected, and the reason says so. docs/using/columns.md lists the spellings. A time without a zone is
  * UTC. Pure, any thread.
  *
  * The readers return NULL, or why the text is rejected (a static text). `is_quoted` says that it

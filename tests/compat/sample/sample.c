@@ -1,6 +1,6 @@
 /* The smallest AWS service: each operation checks its permission and responds with its own name.
  *
- * It follows docs/architecture.md, "Adding an AWS service". tests/compat/new_service.py copies this
+ * It follows docs/internals/architecture.md, "Adding an AWS service". tests/compat/new_service.py copies this
  * folder to broker/gateway/sample in a copy of the tree. The loop's thread only. */
 #include "broker/gateway/service.h"
 

@@ -1,4 +1,4 @@
-/* A log that begins anew where its leader's does, over restarts: docs/replication.md, "Where two
+/* A log that begins anew where its leader's does, over restarts: docs/internals/replication.md, "Where two
  * logs part". */
 
 #include "tests/support/store_fixture.h"

@@ -1,4 +1,4 @@
-/* Known damage below the end of the log: docs/damage.md. */
+/* Known damage below the end of the log: docs/operating/damage.md. */
 #include "fixture.h"
 #include "tests/support/test.h"
 

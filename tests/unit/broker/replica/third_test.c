@@ -1,4 +1,4 @@
-/* When producers are told of a commit (docs/replication.md, "Normal operation"). */
+/* When producers are told of a commit (docs/internals/replication.md, "Normal operation"). */
 #include "fixture.h"
 #include "tests/support/test.h"
 

@@ -1,4 +1,4 @@
-/* Closing a shard against real stores: docs/moves.md. */
+/* Closing a shard against real stores: docs/operating/moves.md. */
 
 #include "base/trace.h"
 #include "tests/support/test.h"

@@ -1,4 +1,4 @@
-/* Replicas that move, as rows: docs/moves.md, R14 to R16. */
+/* Replicas that move, as rows: docs/operating/moves.md, R14 to R16. */
 
 #include "controller/moves/move.h"
 #include "tests/support/test.h"

@@ -1,5 +1,5 @@
 /* What brokers tell the active controller again and again has a fixed size, whatever they hold
- * (docs/failures.md): at its largest it stays below 4 KiB. */
+ * (docs/operating/failures.md): at its largest it stays below 4 KiB. */
 
 #include "proto/schema/balance.pb-c.h"
 #include "proto/schema/control.pb-c.h"
