@@ -164,8 +164,8 @@ static void put(struct expression *e, const struct rows *rows, const struct colu
 void run_case(struct expression *e, const struct rows *rows)
 {
     uint16_t open[BATCH_ROWS], chosen[BATCH_ROWS];
-    struct rows rest = some(rows, open, rows->count);
     memcpy(open, rows->selection, rows->count * sizeof(open[0]));
+    struct rows rest = some(rows, open, rows->count);
     size_t i = 0;
     for (; i + 1 < e->argument_count && rest.count > 0; i += 2) {
         const struct column *when = expression_run(e->arguments[i], &rest);
@@ -197,8 +197,8 @@ void run_case(struct expression *e, const struct rows *rows)
 void run_coalesce(struct expression *e, const struct rows *rows)
 {
     uint16_t open[BATCH_ROWS];
-    struct rows rest = some(rows, open, rows->count);
     memcpy(open, rows->selection, rows->count * sizeof(open[0]));
+    struct rows rest = some(rows, open, rows->count);
     for (size_t i = 0; i < e->argument_count && rest.count > 0; i++) {
         put(e, &rest, expression_run(e->arguments[i], &rest));
         size_t left = 0;
