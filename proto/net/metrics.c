@@ -13,6 +13,11 @@ static const struct {
 #undef X
 };
 
+#define X(number, NAME, kind, from, to, what) \
+    static_assert((number) < NET_METHODS_MAX, #NAME " has no counter");
+RPC_METHODS(X)
+#undef X
+
 enum { CALLS = sizeof(calls) / sizeof(calls[0]) };
 
 void net_metrics(const struct net_loop *loop, struct metrics *m)
