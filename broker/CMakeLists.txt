@@ -1,3 +1,5 @@
-foreach(folder disk health journal log crypt replica tip kept shard api keys gateway peers controllers repair server)
+file(GLOB lists CONFIGURE_DEPENDS */CMakeLists.txt)
+foreach(list IN LISTS lists)
+    cmake_path(GET list PARENT_PATH folder)
     add_subdirectory(${folder})
 endforeach()

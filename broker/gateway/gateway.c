@@ -114,7 +114,7 @@ enum status gateway_open(const struct gateway_options *options, struct gateway *
     g->options = *options;
     list_init(&g->requests);
     list_init(&g->waiting);
-    list_init(&g->leader_calls);
+    leader_calls_open(g);
     list_init(&g->controller_calls);
     enum status status = STATUS_OK;
     for (uint32_t i = 0; i < GATEWAY_ENTRIES && status == STATUS_OK; i++) {
@@ -202,7 +202,7 @@ void gateway_close(struct gateway *g)
             entry->service->on_close(entry->state);
         }
     }
-    leader_calls_close(g);
+    router_close(&g->router);
     controller_calls_close(g);
     requests_reject_waiting(g);
 }

@@ -17,6 +17,8 @@
 #include "proto/route/route.h"
 #include "proto/schema/data.pb-c.h"
 
+struct catalog;
+struct front;
 struct gateway;
 struct gateway_service;
 struct kept;
@@ -34,6 +36,8 @@ struct gateway_options {
     struct api *api; /* serves the shards that this broker leads */
     const struct route *route;
     struct rights *rights;
+    struct catalog *catalog; /* the rows of queues */
+    struct front *front;     /* their data path */
     struct kept *kept; /* for batches that go to leaders which we follow; NULL: none are kept */
     struct verify_source signatures;
 

@@ -1,22 +1,9 @@
-/* Calls from the gateway to the leader of a shard, at this broker or at another. The loop's thread
- * only.
- *
- * A call is repeated, with a growing pause, until a leader replies or the deadline passes. It follows
- * hints of who leads, and moves on as soon as the metadata name another leader. It fails early when
- * this broker is cut off from all others, so that the client can try another one (attempt.h). */
+/* Calls to the leader of a shard (broker/route/route.h) for a request, which they hold while they
+ * run. The loop's thread only. */
 #pragma once
 
-#include "broker/gateway/attempt.h"
 #include "broker/gateway/request.h"
-
-/* Valid until `done` returns. */
-struct leader_reply {
-    enum status status;
-    const char *text;           /* if it is not OK */
-    struct bytes body;          /* the reply's message */
-    const struct bytes *pieces; /* its attachment */
-    uint32_t piece_count;
-};
+#include "broker/route/route.h"
 
 /* It must live as long as its request, and what it sends until `done`. It may be set anew and
  * started again from `done`, unless it is a put that ended as UNAVAILABLE. */
@@ -25,9 +12,7 @@ struct leader_call {
     uint64_t shard;
     enum rpc_method method;
     uint64_t deadline_ms; /* on gateway_now_ms(); 0: the request's */
-    uint32_t patience_ms; /* how long one attempt may take, if longer than usual */
-    /* While the leader does not reply, any replica may: it has what it knows as committed
-     * (docs/internals/replication.md, "Tips"). */
+    uint32_t patience_ms; /* these two as in struct routed_call */
     bool any_replica;
     /* Comes exactly once, perhaps before the call's start returns. */
     void (*done)(struct leader_call *call, const struct leader_reply *reply);
@@ -35,18 +20,7 @@ struct leader_call {
     struct arena *arena; /* for its messages; NULL: the request's */
 
     /* Private. */
-    const ProtobufCMessage *message;
-    struct bytes body, attachment;
-    struct session_call local;
-    struct session_request remote;
-    struct net_timer timer;
-    struct list node; /* while it pauses */
-    uint32_t leader;  /* from a hint; 0: as the metadata say */
-    uint32_t attempts;
-    uint32_t asked, asked_epoch; /* as struct attempt has them */
-    uint64_t began_ms;
-    enum attempt_next next; /* of a remote attempt that was cancelled: not WAIT */
-    bool is_local, is_remote, is_pausing;
+    struct routed_call routed;
     bool is_left; /* `done` has come, and this broker's own reply has not */
 };
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/gateway/service.h"
+#include "broker/route/route.h"
 
 enum {
     FORWARDED_SERVICES = 3, /* IAM, STS and KMS */
@@ -30,9 +31,9 @@ struct gateway {
     struct service_entry entries[GATEWAY_ENTRIES];
     struct list requests;         /* gateway_request.node */
     struct list waiting;          /* gateway_request.waiting */
-    struct list leader_calls;     /* leader_call.node: those between two attempts */
-    struct list controller_calls; /* controller_call.node: the same */
-    uint32_t forwarded;           /* requests in flight at the active controller */
+    struct list controller_calls; /* controller_call.node: those between two attempts */
+    struct router router;
+    uint32_t forwarded; /* requests in flight at the active controller */
     bool draining, closing;
 };
 
@@ -63,8 +64,10 @@ void requests_free(struct gateway *gateway);
 /* response.c: to a browser's OPTIONS. */
 void respond_to_preflight(struct gateway_request *r);
 
-/* These fail the calls that are between two attempts. */
-void leader_calls_close(struct gateway *gateway);
+/* leader_call.c */
+void leader_calls_open(struct gateway *gateway);
+
+/* controller_call.c: fails the calls that are between two attempts. */
 void controller_calls_close(struct gateway *gateway);
 
 /* metrics.c */

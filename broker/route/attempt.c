@@ -1,4 +1,4 @@
-#include "broker/gateway/attempt.h"
+#include "broker/route/attempt.h"
 
 bool attempt_is_vain(const struct attempt *attempt)
 {

@@ -1,4 +1,4 @@
-/* The pure part of leader_call.c: how long it is worth waiting for a broker's answer.
+/* The pure part of route.c: how long it is worth waiting for a broker's answer.
  *
  * A broker that is cut off does not answer and says nothing of it. What was asked of it is sent
  * again as soon as somebody else leads the shard: the same bytes with the same token, so that it is

@@ -1,4 +1,4 @@
-#include "broker/gateway/attempt.h"
+#include "broker/route/attempt.h"
 #include "tests/support/test.h"
 
 /* Broker 1 leads in epoch 4 and was asked, nothing has changed. */
