@@ -48,6 +48,8 @@ enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_A
     X(SCRUB, "scrub", 1, 1, FORMAT_OF_BROKERS)                                                     \
     /* The list of known damage (broker/log/holes.c): found again when of another version. */      \
     X(DAMAGE, "damage", 1, 1, FORMAT_OF_BROKERS)                                                   \
+    /* The records of queues in a ledger (broker/queue). */                                        \
+    X(LEDGER, "ledger", 1, 1, FORMAT_OF_BROKERS)                                                   \
     /* A controller's data directory: its file `identity`. */                                      \
     X(CONTROLLER, "controller", 1, 1, FORMAT_OF_CONTROLLERS)                                       \
     /* raft.db, and what is in it but commands: configurations. */                                 \

@@ -45,18 +45,25 @@ LAYERS = {
     "proto/route": "proto/schema",
     "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
     "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt proto/route broker/shard",
+    "broker/route": "proto/net proto/route proto/schema",
+    "broker/history": "proto/net proto/route proto/schema broker/api broker/shard",
+    "broker/queue": "proto/wire proto/schema",
+    "broker/catalog": "lib/iam lib/iam/rights proto/schema",
+    "broker/ledgers": "proto/* broker/api broker/catalog broker/crypt broker/log broker/queue broker/route broker/shard",
+    "broker/front": "lib/aws proto/net proto/route proto/schema broker/catalog broker/queue broker/route",
     "broker/keys": "lib/aws proto/schema",
     "broker/gateway": "lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
-                      "broker/api broker/kept broker/keys",
+                      "broker/api broker/catalog broker/front broker/kept broker/keys broker/route",
     # The AWS services. None uses another.
     "broker/gateway/*": "lib/aws lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* "
-                        "broker/api broker/gateway broker/kept broker/keys",
+                        "broker/api broker/catalog broker/front broker/gateway broker/history broker/kept broker/keys",
     "broker/peers": "proto/net proto/schema broker/api broker/health proto/route broker/shard broker/tip",
     "broker/controllers": "lib/iam/rights proto/net proto/schema broker/crypt broker/health broker/keys broker/peers proto/route "
-                          "broker/shard",
+                          "broker/catalog broker/shard",
     "broker/repair": "proto/net proto/schema broker/peers proto/route broker/shard",
     "broker/server": "lib/aws lib/iam/rights lib/process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
-                     "broker/gateway broker/gateway/* broker/peers broker/repair proto/route broker/shard broker/tip",
+                     "broker/gateway broker/gateway/* broker/peers broker/repair proto/route broker/shard broker/tip "
+                     "broker/catalog broker/front broker/history broker/ledgers broker/route",
     "controller/election": "",
     "controller/fitness": "",
     "controller/lag": "",
@@ -100,6 +107,7 @@ LAYERS = {
     "client/producer": "proto/wire proto/codec proto/schema client/handle",
     "client/reader": "proto/wire proto/codec proto/schema client/handle",
     "client/consumer": "proto/schema client/handle client/reader",
+    "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
 }
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
@@ -114,7 +122,7 @@ OPEN = ("lib/aws", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dyna
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/schema")
-PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/window/", "broker/health/", "broker/kept/", "broker/replica/", "broker/tip/",
+PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/window/", "broker/health/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",
         "controller/placement/", "controller/rejoin/", "controller/reshard/", "controller/scaling/", "controller/zone/",

@@ -1,1 +1,1 @@
-weir_protobuf_c(proto_schema common.proto metadata.proto keyring.proto control.proto data.proto raft.proto moves.proto repair.proto command.proto lease.proto process.proto life.proto balance.proto service.proto table.proto definition.proto rights.proto event.proto)
+weir_protobuf_c(proto_schema common.proto metadata.proto keyring.proto control.proto data.proto raft.proto moves.proto repair.proto command.proto lease.proto process.proto life.proto balance.proto service.proto table.proto definition.proto rights.proto event.proto history.proto queue.proto queue_rows.proto)
