@@ -85,6 +85,17 @@ static enum status missed(struct vault *vault, const struct batch_header *h, enu
     return status;
 }
 
+enum status vault_check(struct vault *vault, uint64_t now_ms, uint32_t stream)
+{
+    const uint8_t *key = NULL;
+    uint32_t version = 0;
+    enum status status = data_keys_newest(vault->keys, stream, now_ms, &version, &key);
+    if (status == STATUS_KEY_UNAVAILABLE) {
+        vault->want(vault->context, stream);
+    }
+    return status;
+}
+
 enum status vault_seal(struct vault *vault, uint64_t now_ms, struct batch_header *h,
                        struct bytes *payload)
 {

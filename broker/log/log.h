@@ -119,6 +119,7 @@ NODISCARD enum status store_sync(struct store *store, bool segments);
 struct store_status {
     bool out;  /* a write or sync failed: the disk is out until the process is started again */
     bool full; /* below the reserve: data is refused, promises and truncations are not */
+    bool low;  /* full, or less than a fifth of the disk is free */
     uint64_t free_bytes, reserve_bytes;
     uint64_t unapplied_bytes; /* in the journal, not yet in segments */
     struct journal_view journal;
@@ -178,6 +179,12 @@ void shard_log_recovered(const struct shard_log *log, struct replica_recovered *
  * cache for those who are late. Not at first. */
 void shard_log_set_read(struct shard_log *log, bool is_read);
 
+/* From now on this log takes batches until half of the reserve is used: it is one whose space is
+ * freed by writing to it. Not stored. */
+void shard_log_use_reserve(struct shard_log *log);
+/* store_admit() for this log. */
+NODISCARD enum status shard_log_admit(struct shard_log *log, size_t bytes);
+
 /* The owner's pointer, NULL at first. */
 void shard_log_set_owner(struct shard_log *log, void *owner);
 void *shard_log_owner(const struct shard_log *log);
@@ -191,7 +198,7 @@ struct log_appended {
 
 /* Appends a batch with a final header at the log's end; `parts` are its bytes in order, the first
  * with the whole header, which decodes to *header. It must continue the log (CHECKed: offset and
- * prev_crc). Errors as store_admit(). */
+ * prev_crc). Errors as shard_log_admit(). */
 NODISCARD enum status shard_log_append(struct shard_log *log, const struct batch_header *header,
                                        const struct bytes *parts, uint32_t part_count,
                                        struct log_appended *out);

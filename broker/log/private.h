@@ -84,6 +84,7 @@ struct shard_log {
     bool uncertain;
     bool listed;  /* its CREATE is journaled: states of shards include it */
     bool is_read; /* readers come here */
+    bool uses_reserve;
 
     struct epoch_pair *history;
     uint32_t history_count, history_capacity;

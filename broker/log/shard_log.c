@@ -36,6 +36,23 @@ void shard_log_set_read(struct shard_log *log, bool is_read)
     log->is_read = is_read;
 }
 
+void shard_log_use_reserve(struct shard_log *log)
+{
+    log->uses_reserve = true;
+}
+
+static bool has_space(const struct shard_log *log)
+{
+    const struct store *store = log->store;
+    return !store_is_full(store) || (log->uses_reserve && store->stalled != STATUS_DISK_FULL &&
+                                     store->space.free_bytes >= store->reserve_bytes / 2);
+}
+
+enum status shard_log_admit(struct shard_log *log, size_t bytes)
+{
+    return has_space(log) ? store_admit_control(log->store, bytes) : store_admit(log->store, bytes);
+}
+
 void shard_log_recovered(const struct shard_log *log, struct replica_recovered *out)
 {
     struct replica_recovered recovered = {
@@ -217,9 +234,9 @@ enum status shard_log_append(struct shard_log *log, const struct batch_header *h
     CHECK(header->base_offset == log->last.end);
     CHECK(header->prev_crc == log->last.crc);
     bool control = (header->flags & BATCH_CONTROL) != 0;
-    enum status status = log->store->out != STATUS_OK            ? log->store->out
-                         : store_is_full(log->store) && !control ? STATUS_DISK_FULL
-                                                                 : STATUS_OK;
+    enum status status = log->store->out != STATUS_OK  ? log->store->out
+                         : !has_space(log) && !control ? STATUS_DISK_FULL
+                                                       : STATUS_OK;
     struct append_plan plan;
     if (status == STATUS_OK) {
         status = plan_append(log, header, &plan);

@@ -36,10 +36,11 @@ struct peer {
 
     /* Liveness. */
     struct pings pings;
-    uint64_t came_ms;               /* when anything came on our session last */
-    uint32_t quiet_pings;           /* sent since then */
-    uint64_t pong_ms;               /* when the last answer of any age came */
-    uint64_t pong_wall_ms;          /* its wall clock then */
+    uint64_t came_ms;      /* when anything came on our session last */
+    uint32_t quiet_pings;  /* sent since then */
+    uint64_t pong_ms;      /* when the last answer of any age came */
+    uint64_t pong_wall_ms; /* its wall clock then */
+    struct peer_disk disk;
     struct slow_figures figures;    /* as its last PONG said */
     bool reset;                     /* reset or refused, and not back */
     uint32_t lacking;               /* what we tell it: as Ping.lacking */

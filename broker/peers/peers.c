@@ -147,6 +147,7 @@ static void on_pong(struct peer *peer, struct bytes body)
     }
     peer->pong_ms = now(peer->peers);
     peer->pong_wall_ms = pong->time_ms;
+    peer->disk = (struct peer_disk){.full = pong->disk_full, .low = pong->disk_low};
     peer->figures = (struct slow_figures){.sync_us = pong->sync_us, .stall_us = pong->stall_us};
     pings_answered(&peer->pings, pong->sequence);
     weir__pong__free_unpacked(pong, NULL);
@@ -287,6 +288,10 @@ static void on_ping(struct peers *peers, struct session *session, struct bytes b
     pong.time_ms = net_wall_ms();
     pong.sync_us = peers->figures.sync_us;
     pong.stall_us = peers->figures.stall_us;
+    struct store_status disk;
+    store_status(shards_store(peers->options.shards), &disk);
+    pong.disk_full = disk.full;
+    pong.disk_low = disk.low;
     weir__ping__free_unpacked(message, NULL);
     status_ignore(session_send(session, RPC_PONG, (struct session_payload){.body = &pong.base}),
                   "the next ping asks again");
@@ -405,6 +410,12 @@ bool peers_wall_ms(const struct peers *peers, uint32_t broker, uint64_t *out_ms)
     }
     *out_ms = peer->pong_wall_ms + (now(peers) - peer->pong_ms);
     return true;
+}
+
+struct peer_disk peers_disk(const struct peers *peers, uint32_t broker)
+{
+    const struct peer *peer = peers_find(peers, broker);
+    return peer != NULL && is_heard(peer) ? peer->disk : (struct peer_disk){0};
 }
 
 void peers_set_figures(struct peers *peers, const struct slow_figures *figures)

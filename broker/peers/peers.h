@@ -102,6 +102,12 @@ size_t peers_reset(const struct peers *peers, uint32_t *out, size_t capacity);
 /* Its wall clock as its last PONG said, carried on to now. False: not heard lately. */
 bool peers_wall_ms(const struct peers *peers, uint32_t broker, uint64_t *out_ms);
 
+/* Its disk as its last PONG said (struct store_status); neither if it was not heard lately. */
+struct peer_disk {
+    bool full, low;
+};
+struct peer_disk peers_disk(const struct peers *peers, uint32_t broker);
+
 /* How slow we are, for the PONGs; how slow those are that are heard, at most `capacity`. */
 void peers_set_figures(struct peers *peers, const struct slow_figures *figures);
 size_t peers_figures(const struct peers *peers, struct slow_figures *out, size_t capacity);

@@ -294,6 +294,9 @@ enum status shard_step(struct shard *shard, const struct input_batches *batches)
         carry_out(shard, &effects->effect[i], batches);
     }
     note_view(shard);
+    if (shard->observer != NULL) {
+        shard->observer->on_change(shard->observer, false);
+    }
     deadline_set(shard, deadline_next(shard));
     shards_schedule(set);
     if (start_epoch != 0) {

@@ -273,7 +273,7 @@ NODISCARD static enum status seal(struct shard *shard, bool must, struct batch_h
 NODISCARD static enum status append(struct shard *shard, const struct replica_slot *slot,
                                     struct bytes batch, struct shard_put *put, struct error *error)
 {
-    enum status status = store_admit(shard->set->store, batch.size + BATCH_SEAL_BYTES);
+    enum status status = shard_log_admit(shard->log, batch.size + BATCH_SEAL_BYTES);
     if (status != STATUS_OK) {
         return error_set(error, status, "broker-%u: %s", shard->set->broker, status_text(status));
     }

@@ -91,13 +91,14 @@ static size_t journal_bytes(const struct scratch *s, uint32_t at, uint32_t count
 /* How many of `count` batches from `at` on the journal takes at once, for a step cannot be taken
  * back: as many as go into the ring, which may be smaller than the leader's. Below the disk reserve
  * only the control batches in front: a slow follower that still hears of epochs and commits. */
-NODISCARD static enum status admit_batches(struct shards *set, uint32_t at, uint32_t *count)
+NODISCARD static enum status admit_batches(struct shard *shard, uint32_t at, uint32_t *count)
 {
+    struct shards *set = shard->set;
     const struct scratch *s = &set->scratch;
-    enum status status = store_admit(set->store, journal_bytes(s, at, *count));
+    enum status status = shard_log_admit(shard->log, journal_bytes(s, at, *count));
     while (status == STATUS_TOO_LARGE && *count > 1) {
         *count /= 2;
-        status = store_admit(set->store, journal_bytes(s, at, *count));
+        status = shard_log_admit(shard->log, journal_bytes(s, at, *count));
     }
     if (status == STATUS_DISK_FULL) {
         uint32_t control = 0;
@@ -153,7 +154,7 @@ enum status shard_receive(struct shard *shard, const struct replica_append *head
     struct replica_append part = *head;
     for (uint32_t at = 0, count = came; at < came && count > 0; at += count) {
         count = came - at;
-        status = admit_batches(set, at, &count);
+        status = admit_batches(shard, at, &count);
         status = status == STATUS_OK ? follow(shard, &part, at, count, bytes_of(NULL, 0)) : status;
         if (status != STATUS_OK) {
             return status;

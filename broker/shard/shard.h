@@ -96,6 +96,13 @@ struct shard_counters {
     uint64_t iterator_age_ms;        /* of the last record of the last read; 0 at the tip */
 };
 
+/* Embedded in what follows a shard's leadership and commit. `on_change` comes from inside whatever
+ * changed the shard, so it may only note that: after each step of the replica, and with `is_gone`
+ * before the pointer to the shard becomes invalid. */
+struct shard_observer {
+    void (*on_change)(struct shard_observer *observer, bool is_gone);
+};
+
 /* Read by everyone, written by this folder only. */
 struct shard {
     struct shards *set;
@@ -162,7 +169,8 @@ struct shard {
     bool dropped, quarantined;
     struct shard_peer peers[SHARD_PEERS_MAX];
 
-    struct shard_counters counters; /* broker/api's */
+    struct shard_counters counters;  /* broker/api's */
+    struct shard_observer *observer; /* broker/ledgers's; NULL for the shards of streams */
 
     /* For retention (docs/operating/moves.md). The caller's. */
     uint32_t retention_hours;

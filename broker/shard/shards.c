@@ -6,6 +6,10 @@
 
 static void shard_release(struct shard *shard)
 {
+    if (shard->observer != NULL) {
+        shard->observer->on_change(shard->observer, true);
+        shard->observer = NULL;
+    }
     deadline_set(shard, UINT64_MAX);
     list_remove(&shard->job);
     replica_free(shard->replica);

@@ -41,6 +41,29 @@ TEST(below_the_reserve_data_is_refused_and_promises_are_not)
     world_close(&w);
 }
 
+TEST(a_log_that_may_use_the_reserve_gets_half_of_it)
+{
+    struct world w;
+    world_open(&w);
+    w.f.options.reserve_bytes = 1000000;
+    fixture_close(&w.f);
+    FAKE_SET(&w.fake, free_bytes, 500000);
+    fixture_open(&w.f);
+    w.log = store_find_shard(w.f.store, 1);
+    assert_int_equal(shard_log_admit(w.log, 1), STATUS_DISK_FULL);
+    shard_log_use_reserve(w.log);
+    assert_int_equal(shard_log_admit(w.log, 1), STATUS_OK);
+    assert_int_equal(store_admit(w.f.store, 1), STATUS_DISK_FULL);
+    uint64_t lsn;
+    assert_int_equal(world_append(&w, 100, &lsn), STATUS_OK);
+    fixture_wait(&w.f, lsn);
+    FAKE_SET(&w.fake, free_bytes, 499999);
+    store_check_space(w.f.store);
+    assert_int_equal(shard_log_admit(w.log, 1), STATUS_DISK_FULL);
+    assert_int_equal(world_append(&w, 100, &lsn), STATUS_DISK_FULL);
+    world_close(&w);
+}
+
 TEST(segments_that_meet_a_full_disk_go_on_when_space_returns)
 {
     struct world w;
