@@ -15,7 +15,7 @@
  *   ecd3ef3   command 2, state 5, journal 2,
  *             and 1 of all others
  *   557dabd   command 3, state 6, directory 2  9b7c3c4
- *   next      command 4, directory 3           72b65b2
+ *   next      command 4, directory 3, epochs 1 72b65b2
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
@@ -44,6 +44,8 @@ enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_A
     X(JOURNAL, "journal", 2, 2, FORMAT_OF_BROKERS)                                                 \
     /* The index of a segment: made anew from the segment when it is of another version. */        \
     X(INDEX, "index", 1, 1, FORMAT_OF_BROKERS)                                                     \
+    /* Old leader epochs (broker/log/epochs.h): rebuilt from segments if of another version. */    \
+    X(EPOCHS, "epochs", 1, 1, FORMAT_OF_BROKERS)                                                   \
     /* How far the scrubber is: begins anew when it is of another version. */                      \
     X(SCRUB, "scrub", 1, 1, FORMAT_OF_BROKERS)                                                     \
     /* The list of known damage (broker/log/holes.c): found again when of another version. */      \
