@@ -197,8 +197,7 @@ void metrics_one(struct metrics *m, const char *name, enum metric_type type, con
 void metrics_finish(struct metrics *m)
 {
     metrics_one(m, "weir_metrics_left_out", METRIC_GAUGE,
-                "Samples that are not on this page, because their families are full.",
-                (double)m->left_out);
+                "Samples omitted because their metric families are full.", (double)m->left_out);
 }
 
 void metrics_release(struct metrics *m)

@@ -59,15 +59,17 @@ static struct http_stats server_stats(const struct gateway *g)
 void gateway_write_metrics(struct gateway *g, struct metrics *m)
 {
     const struct http_stats http = server_stats(g);
-    metrics_one(m, "weir_http_connections", METRIC_GAUGE, "Connections of Kinesis clients.",
+    metrics_one(m, "weir_http_connections", METRIC_GAUGE, "Connections to the AWS APIs.",
                 http.connections);
-    metrics_one(m, "weir_http_requests", METRIC_GAUGE, "Their requests under way.", http.requests);
+    metrics_one(m, "weir_http_requests", METRIC_GAUGE, "AWS API requests in progress.",
+                http.requests);
     metrics_one(m, "weir_http_connections_accepted_total", METRIC_COUNTER,
-                "Connections of Kinesis clients.", (double)http.accepted);
+                "Connections to the AWS APIs.", (double)http.accepted);
     metrics_one(m, "weir_http_connections_turned_away_total", METRIC_COUNTER,
-                "Connections of Kinesis clients above a limit.", (double)http.turned_away);
+                "Connections to the AWS APIs rejected because of a limit.",
+                (double)http.turned_away);
     metrics_one(m, "weir_http_requests_refused_total", METRIC_COUNTER,
-                "Requests that were no good HTTP, or beyond a limit of it.", (double)http.refused);
+                "HTTP requests rejected as malformed or over a limit.", (double)http.refused);
     metrics_one(m, "weir_http_unverified_bytes", METRIC_GAUGE,
                 "Bodies of requests whose signature is not checked yet.", (double)http.unverified);
     FOR_EACH_OPEN_SERVICE(g)

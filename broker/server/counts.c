@@ -92,9 +92,9 @@ static const struct field stream_fields[] = {
     FIELD("kinesis_outgoing_bytes_total", out_bytes, "Data and keys of records read here."),
     FIELD("kinesis_outgoing_records_total", out_records, "Records read here."),
     FIELD("kinesis_write_provisioned_throughput_exceeded_total", write_exceeded,
-          "WriteProvisionedThroughputExceeded: records that a limit refused."),
+          "WriteProvisionedThroughputExceeded: throttled records."),
     FIELD("kinesis_read_provisioned_throughput_exceeded_total", read_exceeded,
-          "ReadProvisionedThroughputExceeded: calls that a limit refused."),
+          "ReadProvisionedThroughputExceeded: throttled calls."),
 };
 /* In the order of the bits of StreamAttributes.monitoring (proto/schema/metadata.proto). */
 static const struct field shard_fields[] = {

@@ -134,7 +134,7 @@ void entrances_metrics(const struct entrances *e, const struct gateway *gateway,
         net_listener_each(listener, count_session, &all);
     }
     metrics_family(m, "weir_endpoint_connections", METRIC_GAUGE,
-                   "Connections that came by each door.");
+                   "Open connections per VPC endpoint.");
     for (uint32_t i = 0; i < all.count; i++) {
         metrics_put(m, all.of[i].connections, "endpoint", all.of[i].door.id, "network",
                     all.of[i].door.network, NULL);

@@ -144,10 +144,9 @@ void health_metrics(const struct health *h, struct metrics *m)
                 "How far this machine's clock is ahead of cluster time.",
                 (double)offset_ms(h) / 1e3);
     metrics_one(m, "weir_sync_p99_seconds", METRIC_GAUGE,
-                "Of the last seconds, 99 of 100 journal writes took no longer; 0: there were none.",
-                figures.sync_us / 1e6);
-    metrics_one(m, "weir_loop_late_seconds", METRIC_GAUGE,
-                "The latest that this process was in the last seconds.", figures.stall_us / 1e6);
+                "p99 latency of recent journal writes; 0: there were none.", figures.sync_us / 1e6);
+    metrics_one(m, "weir_loop_late_seconds", METRIC_GAUGE, "Maximum recent event loop delay.",
+                figures.stall_us / 1e6);
     metrics_family(m, "weir_unfit_to_lead", METRIC_GAUGE,
                    "1: this broker says that others should lead, because of this.");
     for (uint32_t i = UNFIT_DISK; i <= UNFIT_CLOCK; i++) {

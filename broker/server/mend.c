@@ -61,21 +61,21 @@ void mend_metrics(const struct mend *mend, struct metrics *m)
     struct scrub_status scrub;
     repairs_counters(mend->repairs, &repairs);
     scrub_status(mend->scrub, &scrub);
-    metrics_one(m, "weir_damage_found_total", METRIC_COUNTER,
-                "Damaged pieces of segments that were found.", (double)repairs.found);
+    metrics_one(m, "weir_damage_found_total", METRIC_COUNTER, "Damaged segment ranges detected.",
+                (double)repairs.found);
     metrics_one(m, "weir_damage_repaired_total", METRIC_COUNTER,
-                "Of these, repaired from other replicas.", (double)repairs.repaired);
-    metrics_one(m, "weir_damage_repaired_bytes_total", METRIC_COUNTER, "Bytes fetched for that.",
-                (double)repairs.bytes);
+                "Damaged ranges repaired from other replicas.", (double)repairs.repaired);
+    metrics_one(m, "weir_damage_repaired_bytes_total", METRIC_COUNTER,
+                "Bytes fetched from other replicas for repairs.", (double)repairs.bytes);
     metrics_one(m, "weir_damaged_replicas", METRIC_GAUGE,
                 "Replicas with damage that is known and not repaired yet.",
                 repairs_holes(mend->repairs));
     metrics_one(m, "weir_repairs_served_total", METRIC_COUNTER,
-                "Pieces given to other brokers for their repairs.", (double)repairs.served);
-    metrics_one(m, "weir_scrub_passes_total", METRIC_COUNTER,
-                "Times that every byte of the disk was checked.", (double)scrub.passes);
-    metrics_one(m, "weir_scrub_progress_ratio", METRIC_GAUGE, "Part of this pass that is done.",
-                scrub.permille / 1000.0);
+                "Ranges sent to other brokers for their repairs.", (double)repairs.served);
+    metrics_one(m, "weir_scrub_passes_total", METRIC_COUNTER, "Completed scrubber passes.",
+                (double)scrub.passes);
+    metrics_one(m, "weir_scrub_progress_ratio", METRIC_GAUGE,
+                "Progress of the current scrubber pass.", scrub.permille / 1000.0);
     metrics_one(m, "weir_scrub_bytes_total", METRIC_COUNTER, "Bytes checked by the scrubber.",
                 (double)scrub.bytes);
     metrics_one(m, "weir_scrub_late", METRIC_GAUGE,
@@ -84,5 +84,5 @@ void mend_metrics(const struct mend *mend, struct metrics *m)
                 "Whole segments whose hash was compared with another replica's.",
                 (double)scrub.compared);
     metrics_one(m, "weir_segments_differ_total", METRIC_COUNTER,
-                "Of these, with other bytes there: must stay 0.", (double)scrub.differ);
+                "Segments that differ from another replica's; must stay 0.", (double)scrub.differ);
 }

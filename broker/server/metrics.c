@@ -46,27 +46,25 @@ static void write_replication(const struct measured *of, struct metrics *m)
     }
     metrics_one(m, "weir_replicas", METRIC_GAUGE, "Replicas of shards here.", held);
     metrics_one(m, "weir_leaderships", METRIC_GAUGE, "Shards that this broker leads.", leading);
-    metrics_one(m, "weir_open_leaderships", METRIC_GAUGE, "Of these, which take records.",
+    metrics_one(m, "weir_open_leaderships", METRIC_GAUGE, "Shards led here that accept records.",
                 all.open);
     metrics_one(m, "weir_under_replicated_shards", METRIC_GAUGE,
-                "Shards led here of which a replica is away or lacks what was committed a second "
-                "ago.",
+                "Shards led here with a replica that is down or more than a second behind.",
                 peers_lacking(of->peers));
     metrics_one(m, "weir_third_copy_behind_shards", METRIC_GAUGE,
                 "Shards led here that have committed records of which there are two copies.",
                 all.behind);
     metrics_one(m, "weir_third_copy_lag_records", METRIC_GAUGE,
-                "Committed records that the last replica of a shard led here lacks; the worst.",
+                "Committed records missing on the slowest replica; maximum over shards led here.",
                 (double)all.third);
     metrics_one(m, "weir_third_copy_lag_seconds", METRIC_GAUGE,
-                "For how long a committed record of a shard led here has lacked its last copy; the "
-                "worst.",
+                "Age of the oldest commit not yet on all replicas; maximum over shards led here.",
                 (double)all.third_ms / 1000);
     metrics_one(m, "weir_acked_with_two_copies_total", METRIC_COUNTER,
                 "Records that were acknowledged before the last of their replicas had them.",
                 (double)shards_two_copies(of->shards));
     metrics_family(m, "weir_replication_lag_records", METRIC_GAUGE,
-                   "Records that a follower lacks of a shard led here; the worst.");
+                   "Maximum follower lag of shards led here, in records.");
     for (uint32_t i = 0; i < route_broker_count(of->route); i++) {
         const struct route_broker *broker = route_broker_at(of->route, i);
         if (broker->id != of->broker && i < sizeof(all.lag) / sizeof(all.lag[0])) {
@@ -74,7 +72,7 @@ static void write_replication(const struct measured *of, struct metrics *m)
         }
     }
     metrics_one(m, "weir_halted_replicas", METRIC_GAUGE,
-                "Replicas that refuse to go on because their log is damaged.", all.halted);
+                "Replicas halted because their log is damaged.", all.halted);
     metrics_one(m, "weir_puts_waiting", METRIC_GAUGE,
                 "Puts that wait for their commit, or for their last copy.", all.puts);
     metrics_one(m, "weir_readers_waiting", METRIC_GAUGE, "Reads that wait for a record.",
@@ -91,21 +89,21 @@ static void write_disk(const struct measured *of, struct metrics *m)
     struct store_status disk;
     store_status(of->store, &disk);
     metrics_one(m, "weir_disk_out", METRIC_GAUGE,
-                "1: a write failed, nothing more is written before a restart.",
+                "1: a disk write failed; writes are disabled until a restart.",
                 shards_are_out(of->shards) ? 1 : 0);
     metrics_one(m, "weir_disk_full", METRIC_GAUGE,
-                "1: less than the reserve is free, puts are refused.", disk.full ? 1 : 0);
+                "1: free space is below the reserve, and puts are rejected.", disk.full ? 1 : 0);
     metrics_one(m, "weir_disk_free_bytes", METRIC_GAUGE, "Free space of the data directory.",
                 (double)disk.free_bytes);
-    metrics_one(m, "weir_disk_reserve_bytes", METRIC_GAUGE, "Puts are refused below this.",
-                (double)disk.reserve_bytes);
+    metrics_one(m, "weir_disk_reserve_bytes", METRIC_GAUGE,
+                "Free space below which puts are rejected.", (double)disk.reserve_bytes);
     metrics_family(m, "weir_journal_sync_seconds", METRIC_HISTOGRAM,
                    "From the beginning of a journal write to its being durable.");
     metrics_put_histogram(m, &disk.journal.synced, NULL);
     metrics_one(m, "weir_journal_written_bytes_total", METRIC_COUNTER,
                 "Bytes written to the journal.", (double)disk.journal.bytes_written);
     metrics_one(m, "weir_journal_files", METRIC_GAUGE, "Journal files.", disk.journal.files);
-    metrics_one(m, "weir_journal_files_free", METRIC_GAUGE, "Of these, which may be overwritten.",
+    metrics_one(m, "weir_journal_files_free", METRIC_GAUGE, "Journal files available for reuse.",
                 disk.journal.files_free);
     metrics_one(m, "weir_journal_state_bytes", METRIC_GAUGE,
                 "The state of all shards, with which every journal file begins.",
@@ -118,7 +116,7 @@ static void write_disk(const struct measured *of, struct metrics *m)
     metrics_one(m, "weir_quarantined_replicas", METRIC_GAUGE, "Things in quarantine.",
                 beat->quarantined);
     metrics_one(m, "weir_reclaimed_replicas", METRIC_GAUGE,
-                "Of these, replicas that the metadata list again, here.", beat->reclaimed);
+                "Quarantined replicas that are assigned to this broker again.", beat->reclaimed);
 }
 
 /* ---- the rest ---- */
@@ -131,7 +129,7 @@ static void write_links(const struct measured *of, struct metrics *m)
     metrics_one(m, "weir_watching", METRIC_GAUGE,
                 "1: a controller sends it every change of the metadata.",
                 controllers_is_watching(of->controllers) ? 1 : 0);
-    metrics_one(m, "weir_watch_version", METRIC_GAUGE, "Version of the metadata that it has.",
+    metrics_one(m, "weir_watch_version", METRIC_GAUGE, "Metadata version of this process.",
                 (double)route_version(of->route));
     metrics_family(m, "weir_peer_heard", METRIC_GAUGE,
                    "1: that broker answered a ping within the last second.");
@@ -151,9 +149,8 @@ static void write_api(const struct measured *of, struct metrics *m)
     metrics_family(m, "weir_commit_seconds", METRIC_HISTOGRAM,
                    "From a put's coming to its being on a majority of disks.");
     metrics_put_histogram(m, &stats.committed, NULL);
-    metrics_one(m, "weir_segment_reads", METRIC_GAUGE, "Reads from segments under way.",
-                stats.reading);
-    metrics_one(m, "weir_segment_reads_queued", METRIC_GAUGE, "Reads that wait for those.",
+    metrics_one(m, "weir_segment_reads", METRIC_GAUGE, "Segment reads in progress.", stats.reading);
+    metrics_one(m, "weir_segment_reads_queued", METRIC_GAUGE, "Segment reads waiting to start.",
                 stats.reads_queued);
     metrics_one(m, "weir_subscriptions", METRIC_GAUGE, "Native clients' subscriptions.",
                 stats.subscriptions);

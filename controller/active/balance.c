@@ -375,15 +375,15 @@ void balance_metrics(const struct controller *c, struct metrics *m)
     const struct balancer *b = balancer(c);
     bool known = c->active && b->broker_count > 0;
     metrics_one(m, "weir_balance_leader_moves_total", METRIC_COUNTER,
-                "Leaderships that it moved to balance brokers, since it is active.",
+                "Leadership transfers by the balancer since this controller became active.",
                 (double)b->leaders_moved);
     metrics_one(m, "weir_balance_replica_moves_total", METRIC_COUNTER,
-                "Moves of replicas that it began to balance brokers, since it is active.",
+                "Replica moves started by the balancer since this controller became active.",
                 (double)b->replicas_moved);
     metrics_one(m, "weir_balance_leader_gap_ratio", METRIC_GAUGE,
-                "The greatest difference of two brokers' load by leaderships, of the mean.",
+                "Largest difference in leader load between brokers, relative to the mean.",
                 known ? b->plan.leaders.percent / 100.0 : 0);
     metrics_one(m, "weir_balance_replica_gap_ratio", METRIC_GAUGE,
-                "The greatest difference of two brokers' load by replicas, of the mean.",
+                "Largest difference in replica load between brokers, relative to the mean.",
                 known ? b->plan.replicas.percent / 100.0 : 0);
 }

@@ -40,23 +40,23 @@ static void write_raft(const struct controller *c, struct metrics *m)
     metrics_one(m, "weir_controller_activations_total", METRIC_COUNTER,
                 "How often this controller became the active one.", (double)c->counts.activations);
     metrics_one(m, "weir_raft_term", METRIC_GAUGE, "Its Raft term.", (double)raft.term);
-    metrics_one(m, "weir_raft_commit_index", METRIC_GAUGE, "Committed up to here, as it knows.",
-                (double)raft.commit);
-    metrics_one(m, "weir_raft_applied_index", METRIC_GAUGE, "Applied up to here.",
+    metrics_one(m, "weir_raft_commit_index", METRIC_GAUGE,
+                "Highest Raft index known to be committed.", (double)raft.commit);
+    metrics_one(m, "weir_raft_applied_index", METRIC_GAUGE, "Highest Raft index applied.",
                 (double)raft.applied);
-    metrics_one(m, "weir_raft_stored_index", METRIC_GAUGE, "Durable here up to here.",
+    metrics_one(m, "weir_raft_stored_index", METRIC_GAUGE, "Highest Raft index stored durably.",
                 (double)raft.stored);
-    metrics_one(m, "weir_raft_log_bytes", METRIC_GAUGE, "Of the log behind the last snapshot.",
-                (double)raft.log_bytes);
+    metrics_one(m, "weir_raft_log_bytes", METRIC_GAUGE,
+                "Size of the Raft log after the last snapshot.", (double)raft.log_bytes);
     metrics_one(m, "weir_raft_snapshots_total", METRIC_COUNTER, "Snapshots taken or received.",
                 (double)raft.snapshots);
-    metrics_one(m, "weir_raft_snapshot_index", METRIC_GAUGE, "What the newest snapshot holds.",
-                (double)raft.snapshot);
+    metrics_one(m, "weir_raft_snapshot_index", METRIC_GAUGE,
+                "Last Raft index in the newest snapshot.", (double)raft.snapshot);
     metrics_family(m, "weir_raft_commit_seconds", METRIC_HISTOGRAM,
                    "From an entry's being proposed here to its being applied here.");
     metrics_put_histogram(m, &c->engine->pipeline.committed, NULL);
     metrics_one(m, "weir_commands_waiting", METRIC_GAUGE,
-                "Commands that wait for the entry in flight.",
+                "Commands queued for the next Raft entry.",
                 (double)c->engine->pipeline.waiting_count);
     write_peers(c, &raft, m);
 }
@@ -79,7 +79,7 @@ static void write_shards(const struct controller *c, struct metrics *m)
     for (uint32_t i = 0; i < PHASES; i++) {
         metrics_put(m, count[i], "phase", phases[i], NULL);
     }
-    metrics_one(m, "weir_shards_without_leader", METRIC_GAUGE, "Shards that nobody leads.",
+    metrics_one(m, "weir_shards_without_leader", METRIC_GAUGE, "Shards without a leader.",
                 leaderless);
 }
 
@@ -94,7 +94,7 @@ static void write_brokers(const struct controller *c, struct metrics *m)
         metrics_put(m, broker[i].alive ? 1 : 0, "broker", name, "broker_zone", broker[i].zone,
                     NULL);
     }
-    metrics_one(m, "weir_watch_version", METRIC_GAUGE, "Version of the metadata that it has.",
+    metrics_one(m, "weir_watch_version", METRIC_GAUGE, "Metadata version of this process.",
                 (double)watch_version(c->watch));
 }
 
@@ -105,16 +105,15 @@ static void write_work(const struct controller *c, struct metrics *m)
                 "Elections of shards' leaders that it began, while it was active.",
                 (double)counts->elections);
     metrics_one(m, "weir_leaders_opened_total", METRIC_COUNTER,
-                "Leaders that have begun to take records.", (double)counts->leaders);
+                "Leaders that started accepting records.", (double)counts->leaders);
     metrics_one(m, "weir_brokers_lost_total", METRIC_COUNTER,
                 "Brokers that it found dead or disconnected.", (double)counts->brokers_lost);
-    metrics_one(m, "weir_lease_moves_total", METRIC_COUNTER,
-                "Leases that it gave to a worker, or took away.", (double)counts->leases_assigned);
+    metrics_one(m, "weir_lease_moves_total", METRIC_COUNTER, "Leases granted or revoked.",
+                (double)counts->leases_assigned);
     metrics_one(m, "weir_lease_expiries_total", METRIC_COUNTER,
-                "Workers that lost their leases because they were silent or left.",
+                "Workers that lost their leases by timing out or leaving.",
                 (double)counts->lease_workers_gone);
-    metrics_one(m, "weir_replicas_to_move", METRIC_GAUGE,
-                "Replicas that should move to other brokers and do not yet.",
+    metrics_one(m, "weir_replicas_to_move", METRIC_GAUGE, "Replica moves waiting to start.",
                 c->active ? moves_missing(c) : 0);
     balance_metrics(c, m);
     sizes_metrics(c, m);
@@ -141,7 +140,7 @@ static void write_limits(const struct controller *c, struct metrics *m)
         {"tables-bytes", db_tables_bytes(c->db), c->options.tables.bytes},
     };
     metrics_family(m, "weir_limit_used_ratio", METRIC_GAUGE,
-                   "How much of a limit is used; 1: all.");
+                   "Fraction of a limit in use, by configuration key.");
     for (size_t i = 0; c->active && i < sizeof(limits) / sizeof(limits[0]); i++) {
         metrics_put(m, (double)limits[i].used / (double)limits[i].most, "limit", limits[i].name,
                     NULL);

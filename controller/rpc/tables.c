@@ -471,13 +471,13 @@ void tables_metrics(const struct controller *c, struct metrics *m)
     const struct table_traffic *t = &c->node->tables;
     struct counting tables = {0};
     db_table_each(c->db, "", count_table, &tables);
-    metrics_one(m, "weir_tables", METRIC_GAUGE, "Tables of items.", (double)tables.items);
-    metrics_one(m, "weir_table_bytes", METRIC_GAUGE, "Bytes of their items.",
+    metrics_one(m, "weir_tables", METRIC_GAUGE, "DynamoDB tables.", (double)tables.items);
+    metrics_one(m, "weir_table_bytes", METRIC_GAUGE, "Total size of table items.",
                 (double)db_tables_bytes(c->db));
-    metrics_one(m, "weir_table_bytes_max", METRIC_GAUGE, "How many there may be: tables-bytes.",
+    metrics_one(m, "weir_table_bytes_max", METRIC_GAUGE, "Size limit of all tables (tables-bytes).",
                 (double)c->options.tables.bytes);
     metrics_one(m, "weir_table_writes_total", METRIC_COUNTER,
-                "Writes of items that came to the active controller.", (double)t->writes);
+                "Item writes received by the active controller.", (double)t->writes);
     metrics_one(m, "weir_table_throttled_total", METRIC_COUNTER,
-                "Of these, refused: table-writes, tables-writes.", (double)t->throttled);
+                "Item writes throttled by table-writes or tables-writes.", (double)t->throttled);
 }

@@ -12,16 +12,15 @@
 enum { DAEMON_SIGNALS = 3 };
 
 /* Rows of a table, as PROCESS_CONFIG_KEYS: who the daemon is to the cluster. */
-#define DAEMON_CONFIG_KEYS                                                                         \
-    KEY("name", CONFIG_STRING, name, "",                                                           \
-        "what this worker is called, of which there is one at a time; empty: host name, process "  \
-        "id and a random part"),                                                                   \
-        KEY("controllers", CONFIG_STRING, controllers, NULL,                                       \
-            "the cluster's controllers, any of them: host:port,host:port"),                        \
-        KEY("ca-file", CONFIG_STRING, ca_file, NULL, "PEM: the authority that signs the cluster"), \
-        KEY("cert-file", CONFIG_STRING, cert_file, NULL,                                           \
-            "PEM: this worker's certificate, of the role worker"),                                 \
-        KEY("key-file", CONFIG_STRING, key_file, NULL, "PEM: its key")
+#define DAEMON_CONFIG_KEYS                                                                   \
+    KEY("name", CONFIG_STRING, name, "",                                                     \
+        "unique name of this worker; empty: host name, process ID and a random suffix"),     \
+        KEY("controllers", CONFIG_STRING, controllers, NULL,                                 \
+            "the cluster's controllers, any of them: host:port,host:port"),                  \
+        KEY("ca-file", CONFIG_STRING, ca_file, NULL, "CA certificate of the cluster (PEM)"), \
+        KEY("cert-file", CONFIG_STRING, cert_file, NULL,                                     \
+            "this worker's certificate, with the role worker (PEM)"),                        \
+        KEY("key-file", CONFIG_STRING, key_file, NULL, "private key of the certificate (PEM)")
 
 struct daemon_options {
     struct process_config *program; /* that has loaded `config` */

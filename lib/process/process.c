@@ -24,10 +24,10 @@ static double seconds(struct timeval time)
 static void write_usage(const struct process *p, struct metrics *m)
 {
     struct rusage usage;
-    metrics_one(m, "process_start_time_seconds", METRIC_GAUGE, "Unix time when it began.",
+    metrics_one(m, "process_start_time_seconds", METRIC_GAUGE, "Start time, in Unix seconds.",
                 (double)p->started_ms / 1000);
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
-        metrics_one(m, "process_cpu_seconds_total", METRIC_COUNTER, "User and system time.",
+        metrics_one(m, "process_cpu_seconds_total", METRIC_COUNTER, "User and system CPU time.",
                     seconds(usage.ru_utime) + seconds(usage.ru_stime));
     }
     unsigned long size = 0, resident = 0;
@@ -35,7 +35,7 @@ static void write_usage(const struct process *p, struct metrics *m)
     if (file != NULL) {
         /* NOLINTNEXTLINE(cert-err34-c): the kernel prints no number that is too large for it */
         if (fscanf(file, "%lu %lu", &size, &resident) == 2) {
-            metrics_one(m, "process_resident_memory_bytes", METRIC_GAUGE, "Memory that it has.",
+            metrics_one(m, "process_resident_memory_bytes", METRIC_GAUGE, "Resident memory.",
                         (double)resident * (double)sysconf(_SC_PAGESIZE));
         }
         (void)fclose(file);
@@ -45,7 +45,7 @@ static void write_usage(const struct process *p, struct metrics *m)
 static void write_certificates(const struct process *p, struct metrics *m)
 {
     metrics_family(m, "weir_certificate_end_seconds", METRIC_GAUGE,
-                   "When a certificate that it serves with ends, in Unix seconds.");
+                   "Expiry time of a server certificate, in Unix seconds.");
     const char *files[NET_RELOAD_MAX];
     for (size_t i = 0; i < NET_RELOAD_MAX; i++) {
         files[i] = "";
@@ -66,12 +66,12 @@ static void write_certificates(const struct process *p, struct metrics *m)
 static void write_metrics(const struct process *p, struct metrics *m)
 {
     char why[PROCESS_WHY_BYTES] = "";
-    metrics_family(m, "weir_build_info", METRIC_GAUGE, "Which process and version this is.");
+    metrics_family(m, "weir_build_info", METRIC_GAUGE, "Identity and version of the process.");
     metrics_put(m, 1, "process", p->options.name, "version", WEIR_SOFTWARE, NULL);
     metrics_one(m, "weir_ready", METRIC_GAUGE,
-                "Whether it is safe to go on to the next process of a rolling update.",
+                "1: a rolling restart can safely continue with the next process.",
                 p->options.ready(p->options.context, why) ? 1 : 0);
-    metrics_one(m, "weir_boot", METRIC_GAUGE, "Its boot id: rises with every start.",
+    metrics_one(m, "weir_boot", METRIC_GAUGE, "Boot ID, which increases with every start.",
                 (double)p->options.boot);
     write_usage(p, m);
     write_certificates(p, m);
