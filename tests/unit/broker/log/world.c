@@ -38,7 +38,7 @@ enum status world_append(struct world *w, size_t payload, uint64_t *out_lsn)
     struct bytes batch =
         test_batch(w->log, 1, 2, payload, 1000 + fixture_last(w->log).end, &header);
     struct log_appended appended;
-    enum status status = store_admit(w->f.store, batch.size);
+    enum status status = shard_log_admit(w->log, batch.size);
     if (status == STATUS_OK) {
         status = shard_log_append(w->log, &header, &batch, 1, &appended);
     }
