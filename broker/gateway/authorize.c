@@ -17,7 +17,7 @@ struct rights_request gateway_rights_request(struct gateway_request *r, const ch
             .action = action,
             .resource = resource,
             .account = gateway_account(r->gateway),
-            .region = gateway_region(r->gateway)};
+            .region = r->caller.region};
     }
     if (r->who.name == NULL &&
         !rights_signer(r->caller.principal, r->caller.token, &r->arena, &r->who)) {
@@ -29,7 +29,7 @@ struct rights_request gateway_rights_request(struct gateway_request *r, const ch
                                    .action = action,
                                    .resource = resource,
                                    .account = gateway_account(r->gateway),
-                                   .region = gateway_region(r->gateway),
+                                   .region = r->caller.region,
                                    .source = r->http->source,
                                    .door = r->http->door,
                                    .is_secure = r->http->tls,
@@ -134,7 +134,7 @@ static bool allows_on_stream(struct gateway_request *r, const char *action, cons
 
 bool gateway_allows_reading(struct gateway_request *r, const char *stream)
 {
-    const char *account = gateway_account(r->gateway), *region = gateway_region(r->gateway);
+    const char *account = gateway_account(r->gateway), *region = r->caller.region;
     const struct route_stream *found = route_stream_by_name(r->options->route, stream);
     const Weir__StreamAttributes *attributes = found == NULL ? NULL : found->attributes;
     char arn[RIGHTS_ARN_BYTES], key[RIGHTS_ARN_BYTES];

@@ -1,4 +1,5 @@
 /* From an HTTP request to its service. The caller is authenticated before the body is decoded. */
+#include "base/dev_cluster.h"
 #include "broker/gateway/private.h"
 
 static bool is_method(const struct gateway_request *r, const char *method)
@@ -9,6 +10,11 @@ static bool is_method(const struct gateway_request *r, const char *method)
 static bool is_forwarded(const struct gateway_request *r)
 {
     return r->entry->signing == SIGNING_SERVICES;
+}
+
+static bool is_dev(const struct gateway_request *r)
+{
+    return is_dev_cluster(route_cluster(r->options->route));
 }
 
 /* ---- the head ---- */
@@ -116,6 +122,7 @@ static void authenticate(struct gateway_request *r)
     const struct verify_source *source = &r->options->signatures;
     const struct verify_rules rules = {.service = r->entry->signing,
                                        .region = gateway_region(r->gateway),
+                                       .is_dev = is_dev(r),
                                        .any_path = r->entry->service->any_path,
                                        .any_encoding = r->entry->service->any_encoding};
     struct api_error error = {0};
@@ -133,6 +140,31 @@ static void authenticate(struct gateway_request *r)
         gateway_wait(r, GATEWAY_NO_VERSION, VERIFY_WAIT_MS, authenticate);
     } else {
         gateway_reject_error(r, &error);
+    }
+}
+
+/* `weir dev` gives its user a policy as the last step of its start. A client that only waited for
+ * the port to open must not find a cluster without its streams. */
+static bool is_dev_starting(const struct gateway_request *r)
+{
+    if (!is_dev(r)) {
+        return false;
+    }
+    const Weir__RightsRow *user =
+        rights_find(r->options->rights, WEIR__RIGHTS_ROW__KIND__USER, DEV_USER);
+    return user == NULL || user->n_attached == 0;
+}
+
+static void begin(struct gateway_request *r)
+{
+    if (!is_dev_starting(r)) {
+        (is_forwarded(r) ? r->entry->service->on_request : authenticate)(r);
+    } else if (verify_may_wait(&r->patience)) {
+        gateway_wait(r, GATEWAY_NO_VERSION, VERIFY_WAIT_MS, begin);
+    } else {
+        gateway_reject(r, EXCEPTION_SERVICE_UNAVAILABLE,
+                       "weir dev is still starting, or its IAM user '" DEV_USER
+                       "' has lost its policy.");
     }
 }
 
@@ -157,10 +189,8 @@ static void dispatch(struct gateway_request *r)
                             "This cluster has no identity providers, so AssumeRoleWithWebIdentity "
                             "and AssumeRoleWithSAML are not supported. Use AssumeRole with an "
                             "access key.");
-    } else if (is_forwarded(r)) {
-        service->on_request(r);
     } else {
-        authenticate(r);
+        begin(r);
     }
 }
 

@@ -47,6 +47,7 @@ enum status verify_request(const struct verify_source *source, const struct veri
                                        .service = signing_services[rules->service],
                                        .any_path = rules->any_path,
                                        .any_encoding = rules->any_encoding,
+                                       .is_dev = rules->is_dev,
                                        .now_ms = source->wall_ms(source->context),
                                        .skew_ms = source->skew_ms,
                                        .lookup = look_up,

@@ -54,6 +54,14 @@ static enum status allocate(const struct disk *disk, int fd, uint64_t bytes)
                                  : disk_status(disk->sync(disk->context, fd));
 }
 
+/* Only the last block: the rest reads as zeros, and takes no space until it is written. */
+static enum status extend(const struct disk *disk, int fd, uint64_t bytes)
+{
+    _Alignas(BLOCK_UNIT) const uint8_t zeros[BLOCK_UNIT] = {0};
+    enum status status = disk_write_all(disk, fd, zeros, BLOCK_UNIT, bytes - BLOCK_UNIT);
+    return status != STATUS_OK ? status : disk_status(disk->sync(disk->context, fd));
+}
+
 static enum status make_file(const struct journal_options *options, uint32_t number,
                              enum status (*fill)(const struct disk *disk, int fd, uint64_t bytes))
 {
@@ -84,12 +92,12 @@ static enum status make_file(const struct journal_options *options, uint32_t num
 
 enum status journal_make_file(const struct journal_options *options, uint32_t number)
 {
-    return make_file(options, number, prewrite);
+    return make_file(options, number, options->sparse ? extend : prewrite);
 }
 
 enum status journal_allocate_file(const struct journal_options *options, uint32_t number)
 {
-    return make_file(options, number, allocate);
+    return make_file(options, number, options->sparse ? extend : allocate);
 }
 
 static int file_flags(const struct journal *j, bool direct)

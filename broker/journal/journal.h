@@ -95,6 +95,7 @@ struct journal_options {
     uint64_t ring_bytes;  /* power of two */
     uint32_t block_bytes; /* a block is closed when it reaches this; one batch may be larger */
     enum journal_backend backend;
+    bool sparse;    /* new files reserve no space: slower writes, which fail on a full disk */
     bool buffered;  /* no O_DIRECT */
     bool read_only; /* for inspection: journal_start() is refused */
     int event_fd;   /* written to when journal_poll() has something to do */

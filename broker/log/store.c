@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/dev_cluster.h"
 #include "broker/log/identity.h"
 #include "broker/log/open.h"
 #include "broker/log/private.h"
@@ -315,6 +316,7 @@ enum status store_new(const struct store_options *options, struct store **out, s
         .block_bytes = options->block_bytes,
         .backend = options->backend,
         .buffered = options->buffered,
+        .sparse = is_dev_cluster(options->cluster_id),
         .event_fd = -1,
         .write_state = store_write_state,
         .state_bytes = store_state_bytes,

@@ -60,7 +60,7 @@ static void committed(struct pipeline_request *request, const struct db_result *
     struct under_way *u = CONTAINER_OF(request, struct under_way, request);
     const Weir__ClusterSettings *settings = watch_settings(u->r.c->watch);
     u->r.account = settings->account_id;
-    u->r.region = settings->region;
+    u->r.region = u->r.caller.region;
     answer_result(&u->r, result);
     arena_release(&u->r.arena);
     free(u);
@@ -84,6 +84,7 @@ NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call
                                 .protocol = r->protocol,
                                 .operation = bytes_of_string(u->operation)};
     memcpy(u->r.caller.principal, r->caller.principal, sizeof(r->caller.principal));
+    memcpy(u->r.caller.region, r->caller.region, sizeof(r->caller.region));
     Weir__Command command = COMMAND(RING, ring, &call->command);
     command.request = (ProtobufCBinaryData){.data = token, .len = DB_REQUEST_BYTES};
     command_sign(r->c, &command);

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "base/dev_cluster.h"
 #include "base/sha256.h"
 #include "controller/context/engine.h"
 #include "controller/gateway/keys.h"
@@ -104,6 +105,7 @@ static enum status verify(struct aws_request *r, const Weir__ServiceRequest *in,
                                       .service = r->service,
                                       .any_query = r->protocol == AWS_QUERY && r->body.size == 0,
                                       .now_ms = controller_clock_ms(r->c),
+                                      .is_dev = is_dev_cluster(r->c->cluster),
                                       .skew_ms = SKEW_MS,
                                       .lookup = look_up,
                                       .data = &lookup};
@@ -229,6 +231,7 @@ static void requested(struct aws_request *r, const Weir__ServiceRequest *in)
         aws_refuse(r, 500, "InternalFailure", "The controller is out of memory.");
     } else {
         (void)snprintf(r->c->engine->by, sizeof(r->c->engine->by), "%s", r->caller.principal);
+        r->region = r->caller.region;
         dispatch(r);
     }
 }

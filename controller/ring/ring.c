@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/dev_cluster.h"
 
 void ring_key_free(Weir__RingKey **key)
 {
@@ -41,7 +42,10 @@ static const char *without_arn(struct db *db, const char *name)
     if (settings == NULL) {
         return NULL;
     }
-    (void)snprintf(prefix, sizeof(prefix), "arn:aws:kms:%s:%s:", settings->region,
+    char named[33]; /* a development cluster is in every region */
+    bool is_any =
+        is_dev_cluster(db_meta(db)->cluster) && sscanf(name, "arn:aws:kms:%32[^:]", named) == 1;
+    (void)snprintf(prefix, sizeof(prefix), "arn:aws:kms:%s:%s:", is_any ? named : settings->region,
                    settings->account_id);
     size_t length = strlen(prefix);
     if (strncmp(name, prefix, length) != 0) {

@@ -2,7 +2,9 @@
 
 #include <ctype.h>
 #include <openssl/crypto.h>
+#include <stdio.h>
 
+#include "base/dev_cluster.h"
 #include "base/hex.h"
 #include "base/sha256.h"
 #include "lib/aws/sigv4_private.h"
@@ -362,16 +364,26 @@ static enum status no_key(enum sigv4_key found, struct arena *arena, struct api_
                          "The security token included in the request is invalid.");
 }
 
-static enum status check_signature(const struct sigv4_request *request,
-                                   const struct sigv4_parts *parts, const struct sigv4_time *when,
-                                   const struct sigv4_rules *rules, struct arena *arena,
-                                   struct sigv4_result *out, struct api_error *error)
+static struct sigv4_result claimed_caller(const struct sigv4_request *request,
+                                          const struct sigv4_parts *parts,
+                                          const struct sigv4_time *when,
+                                          const struct sigv4_rules *rules)
 {
     struct sigv4_result result = {.signed_ms = when->unix_ms};
     memcpy(result.access_key, parts->access_key.data, parts->access_key.size);
     memcpy(result.signature, parts->signature_bytes, sizeof(result.signature));
     const struct sigv4_header *token = sigv4_find(request, "x-amz-security-token", NULL);
     result.token = token ? token->value : bytes_of(NULL, 0);
+    (void)snprintf(result.region, sizeof(result.region), "%s", rules->region);
+    return result;
+}
+
+static enum status check_signature(const struct sigv4_request *request,
+                                   const struct sigv4_parts *parts, const struct sigv4_time *when,
+                                   const struct sigv4_rules *rules, struct arena *arena,
+                                   struct sigv4_result *out, struct api_error *error)
+{
+    struct sigv4_result result = claimed_caller(request, parts, when, rules);
     char date[SIGV4_DATE_BYTES] = {0};
     memcpy(date, when->text, sizeof date - 1);
     uint8_t key[SIGV4_KEY_BYTES] = {0};
@@ -403,6 +415,78 @@ static enum status order_query(struct sigv4_request *request, struct arena *aren
                                : refuse(error, arena, "The query is no form, or has a name twice.");
 }
 
+/* ---- development clusters ---- */
+
+static bool is_region_name(struct bytes text)
+{
+    bool good = text.size > 0 && text.size <= SIGV4_REGION_MAX;
+    for (size_t i = 0; good && i < text.size; i++) {
+        good = islower(text.data[i]) || isdigit(text.data[i]) || text.data[i] == '-';
+    }
+    return good;
+}
+
+/* The form of our permanent and temporary access keys. */
+static bool is_our_key(struct bytes id)
+{
+    enum { ID_CHARACTERS = 20 };
+    return id.size == ID_CHARACTERS && (has_prefix(id, "WEIR") || has_prefix(id, "WEIT"));
+}
+
+static bool is_local_origin(struct bytes origin)
+{
+    static const char *const local[] = {"http://localhost",  "http://127.0.0.1",  "http://[::1]",
+                                        "https://localhost", "https://127.0.0.1", "https://[::1]"};
+    for (size_t i = 0; i < sizeof(local) / sizeof(*local); i++) {
+        size_t size = strlen(local[i]);
+        if (has_prefix(origin, local[i]) && (origin.size == size || origin.data[size] == ':')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum status accept_unverified(const struct sigv4_request *request,
+                                     const struct sigv4_parts *parts, const struct sigv4_time *when,
+                                     const struct sigv4_rules *rules, struct arena *arena,
+                                     struct sigv4_result *out, struct api_error *error)
+{
+    /* Loopback does not keep out the web pages that the developer's browser has open. */
+    const struct sigv4_header *origin = sigv4_find(request, "origin", NULL);
+    if (origin != NULL && !is_local_origin(origin->value)) {
+        return api_error_set(error, arena, EXCEPTION_ACCESS_DENIED,
+                             "weir dev accepts browser requests only from pages on localhost.");
+    }
+    if (!bytes_equal(parts->service, bytes_of_string(rules->service))) {
+        return api_error_set(error, arena, EXCEPTION_UNKNOWN_OPERATION,
+                             "Weir does not implement the service '%.*s'.",
+                             PRINT_BYTES(short_form(parts->service)));
+    }
+    struct sigv4_result result = claimed_caller(request, parts, when, rules);
+    if (is_region_name(parts->region)) {
+        (void)snprintf(result.region, sizeof(result.region), "%.*s", PRINT_BYTES(parts->region));
+    }
+    if (is_our_key(parts->access_key)) {
+        char today[SIGV4_DATE_BYTES];
+        uint8_t key[SIGV4_KEY_BYTES];
+        sigv4_date(rules->now_ms, today);
+        enum sigv4_key found = rules->lookup(result.access_key, today, result.token, key,
+                                             result.principal, rules->data);
+        OPENSSL_cleanse(key, sizeof key);
+        if (found != SIGV4_KEY_FOUND) {
+            return no_key(found, arena, error);
+        }
+    } else {
+        result.is_foreign = true;
+        result.token = bytes_of(NULL, 0);
+        memcpy(result.principal, DEV_USER, sizeof(DEV_USER));
+    }
+    *out = result;
+    return STATUS_OK;
+}
+
+/* ---- all checks, in order ---- */
+
 enum status sigv4_verify(const struct sigv4_request *request, const struct sigv4_rules *rules,
                          struct arena *arena, struct sigv4_result *out, struct api_error *error)
 {
@@ -414,6 +498,9 @@ enum status sigv4_verify(const struct sigv4_request *request, const struct sigv4
     }
     if (status == STATUS_OK) {
         status = sigv4_parse(request, arena, &parts, &when, error);
+    }
+    if (status == STATUS_OK && rules->is_dev) {
+        return accept_unverified(request, &parts, &when, rules, arena, out, error);
     }
     if (status == STATUS_OK) {
         status = check_signed(request, &parts, arena, error);

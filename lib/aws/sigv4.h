@@ -16,6 +16,7 @@ enum {
     SIGV4_DATE_BYTES = SIGNING_DATE_BYTES,
     SIGV4_ACCESS_KEY_MAX = 128,
     SIGV4_PRINCIPAL_BYTES = 256,
+    SIGV4_REGION_MAX = 32,
     SIGV4_SIGNATURE_BYTES = 32,
     SIGV4_SKEW_DEFAULT_MS = 5 * 60 * 1000,
 };
@@ -35,6 +36,9 @@ struct sigv4_result {
     char access_key[SIGV4_ACCESS_KEY_MAX + 1];
     char principal[SIGV4_PRINCIPAL_BYTES]; /* as the key's owner is called; the lookup filled it */
     struct bytes token; /* of the session, as it was checked, borrowed; empty: none */
+    /* For the ARNs of this request: the cluster's, or with `is_dev` the one that the client named. */
+    char region[SIGV4_REGION_MAX + 1];
+    bool is_foreign; /* only with `is_dev`: the cluster has not issued this access key */
     uint64_t signed_ms;
     uint8_t signature[SIGV4_SIGNATURE_BYTES];
 };
@@ -52,7 +56,10 @@ struct sigv4_rules {
     /* Some services have paths of plain characters beside "/", and bodies with a Content-Encoding.
      */
     bool any_path, any_encoding;
-    bool any_query;  /* a form may stand there */
+    bool any_query; /* a form may stand there */
+    /* base/dev_cluster.h: any signature, time and region is accepted. Access keys of our own form
+     * are still looked up; all others are DEV_USER's. */
+    bool is_dev;
     uint64_t now_ms; /* the cluster's time */
     uint32_t skew_ms;
     /* The signing key of an access key for that day (and our region and service). `token` is the

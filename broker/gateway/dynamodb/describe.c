@@ -5,9 +5,8 @@
 
 const char *table_arn(struct call *c, const char *name)
 {
-    struct bytes arn =
-        arena_format(&c->r->arena, "arn:aws:dynamodb:%s:%s:table/%s", gateway_region(c->r->gateway),
-                     gateway_account(c->r->gateway), name);
+    struct bytes arn = arena_format(&c->r->arena, "arn:aws:dynamodb:%s:%s:table/%s",
+                                    c->r->caller.region, gateway_account(c->r->gateway), name);
     return arn.data == NULL ? "" : (const char *)arn.data;
 }
 

@@ -116,7 +116,7 @@ static bool is_over_shard_limit(struct gateway_request *r, int64_t shards)
 static bool may_create(struct gateway_request *r, struct bytes name)
 {
     struct bytes arn =
-        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", gateway_region(r->gateway),
+        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", r->caller.region,
                      gateway_account(r->gateway), PRINT_BYTES(name));
     return request_may_seek(r, name) &&
            (!value_has(r->input, "Tags") ||
@@ -242,7 +242,7 @@ static void monitoring_changed(struct gateway_request *r, const Weir__StreamRepl
     if (info != NULL) {
         value_add_text(&r->arena, output, "StreamName", info->name);
         value_add_format(&r->arena, output, "StreamARN", "arn:aws:kinesis:%s:%s:stream/%s",
-                         gateway_region(r->gateway), gateway_account(r->gateway), info->name);
+                         r->caller.region, gateway_account(r->gateway), info->name);
     }
     add_monitoring(r, output, "CurrentShardLevelMetrics", before);
     add_monitoring(r, output, "DesiredShardLevelMetrics", after);
@@ -397,7 +397,7 @@ static void warm_changed(struct gateway_request *r, const Weir__StreamReply *rep
     if (info != NULL) {
         value_add_text(&r->arena, output, "StreamName", info->name);
         value_add_format(&r->arena, output, "StreamARN", "arn:aws:kinesis:%s:%s:stream/%s",
-                         gateway_region(r->gateway), gateway_account(r->gateway), info->name);
+                         r->caller.region, gateway_account(r->gateway), info->name);
     }
     struct value *warm = value_add_struct(&r->arena, output, "WarmThroughput");
     value_add_int(&r->arena, warm, "TargetMiBps", value_int(r->input, "WarmThroughputMiBps", 0));

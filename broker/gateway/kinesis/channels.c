@@ -72,7 +72,7 @@ static void make_id(struct channel *c, struct bytes name)
 static const char *arn_of(struct gateway_request *r, const char *id)
 {
     return (const char *)arena_format(&r->arena, "arn:aws:kinesis:%s:%s:channel/%s",
-                                      gateway_region(r->gateway), gateway_account(r->gateway), id)
+                                      r->caller.region, gateway_account(r->gateway), id)
         .data;
 }
 

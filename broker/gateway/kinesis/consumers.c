@@ -18,8 +18,8 @@ static void add_consumer(struct gateway_request *r, struct value *v, const char 
     struct arena *arena = &r->arena;
     value_add_text(arena, v, "ConsumerName", consumer->name);
     value_add_format(arena, v, "ConsumerARN", "arn:aws:kinesis:%s:%s:stream/%s/consumer/%s:%llu",
-                     gateway_region(r->gateway), gateway_account(r->gateway), stream_name,
-                     consumer->name, (unsigned long long)consumer->created_s);
+                     r->caller.region, gateway_account(r->gateway), stream_name, consumer->name,
+                     (unsigned long long)consumer->created_s);
     value_add_text(arena, v, "ConsumerStatus", state_text(consumer->state));
     value_add_time(arena, v, "ConsumerCreationTimestamp", (int64_t)consumer->created_s * 1000);
 }

@@ -102,7 +102,7 @@ static bool may_call(struct gateway_request *r)
     }
     if (strcmp(action, "kinesis:ListStreams") == 0) { /* as at AWS */
         struct bytes arn = arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/*",
-                                        gateway_region(r->gateway), gateway_account(r->gateway));
+                                        r->caller.region, gateway_account(r->gateway));
         resource = (const char *)arn.data;
     }
     return request_may(r, action, resource, NULL, NULL);

@@ -152,8 +152,7 @@ static void counted(struct gateway_request *r, const Weir__StreamReply *reply)
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     value_add_bytes(&r->arena, output, "StreamName", counts->name);
     value_add_format(&r->arena, output, "StreamARN", "arn:aws:kinesis:%s:%s:stream/%.*s",
-                     gateway_region(r->gateway), gateway_account(r->gateway),
-                     PRINT_BYTES(counts->name));
+                     r->caller.region, gateway_account(r->gateway), PRINT_BYTES(counts->name));
     value_add_int(&r->arena, output, "CurrentShardCount", counts->before);
     value_add_int(&r->arena, output, "TargetShardCount",
                   value_int(r->input, "TargetShardCount", 0));

@@ -125,8 +125,8 @@ static bool may_use_key(struct gateway_request *r, const struct route_stream *st
 {
     char arn[RIGHTS_ARN_BYTES];
     const char *action = key_action_of(r);
-    if (action == NULL || !rights_key_arn(stream->attributes, gateway_account(r->gateway),
-                                          gateway_region(r->gateway), arn)) {
+    if (action == NULL ||
+        !rights_key_arn(stream->attributes, gateway_account(r->gateway), r->caller.region, arn)) {
         return true;
     }
     const char *via = stream_arn(r, stream);
@@ -155,7 +155,7 @@ bool request_is_denied(struct gateway_request *r, const struct route_stream *str
 bool request_may_seek(struct gateway_request *r, struct bytes stream)
 {
     struct bytes arn =
-        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", gateway_region(r->gateway),
+        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%.*s", r->caller.region,
                      gateway_account(r->gateway), PRINT_BYTES(stream));
     return request_may(r, action_of(r), (const char *)arn.data, NULL, NULL);
 }

@@ -97,19 +97,17 @@ bool arn_parse(struct bytes text, struct arn *out)
 
 const char *stream_arn(struct gateway_request *r, const struct route_stream *stream)
 {
-    struct bytes text =
-        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s", gateway_region(r->gateway),
-                     gateway_account(r->gateway), stream->name);
+    struct bytes text = arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s", r->caller.region,
+                                     gateway_account(r->gateway), stream->name);
     return (const char *)text.data;
 }
 
 const char *consumer_arn(struct gateway_request *r, const struct route_stream *stream,
                          const Weir__Consumer *consumer)
 {
-    struct bytes text =
-        arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s/consumer/%s:%llu",
-                     gateway_region(r->gateway), gateway_account(r->gateway), stream->name,
-                     consumer->name, (unsigned long long)consumer->created_s);
+    struct bytes text = arena_format(&r->arena, "arn:aws:kinesis:%s:%s:stream/%s/consumer/%s:%llu",
+                                     r->caller.region, gateway_account(r->gateway), stream->name,
+                                     consumer->name, (unsigned long long)consumer->created_s);
     return (const char *)text.data;
 }
 

@@ -1,0 +1,38 @@
+/* weir dev: a complete cluster as child processes of one foreground process (docs/using/dev.md). */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/status.h"
+
+/* As typed on the command line, borrowed. NULL: the default. */
+struct dev_options {
+    const char *port, *host, *dir;
+    const char *const *streams; /* NAME or NAME:SHARDS */
+    size_t stream_count;
+    const char *const *settings; /* KEY=VALUE, for the brokers */
+    size_t setting_count;
+    bool verbose;
+};
+
+/* Runs the cluster until SIGINT, SIGTERM or SIGHUP. It forks, so the process must have no other
+ * thread. INVALID: a bad option. IO: a port or the directory is unusable, or a server exited. */
+NODISCARD enum status dev_run(const struct dev_options *options, struct error *error);
+
+enum { DEV_PATH_BYTES = 512, DEV_ADDRESS_BYTES = 80 };
+
+/* How clients reach a running cluster. */
+struct dev_cluster {
+    char endpoint[DEV_ADDRESS_BYTES]; /* "http://127.0.0.1:4566" */
+    char bootstrap[DEV_ADDRESS_BYTES];
+    char ca_file[DEV_PATH_BYTES], cert_file[DEV_PATH_BYTES], key_file[DEV_PATH_BYTES];
+};
+
+/* This user's cluster on the default port. Waits while it starts; false if there is none. */
+bool dev_find(struct dev_cluster *out);
+
+/* Waits until this user's cluster on `port` is ready, and prints `export` lines for a shell.
+ * INVALID: not a port. UNAVAILABLE: not ready in time. DENIED: another user runs it. */
+NODISCARD enum status dev_print_env(const char *port, uint32_t timeout_ms, struct error *error);

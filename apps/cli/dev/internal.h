@@ -1,0 +1,90 @@
+/* What the files of weir dev share. */
+#pragma once
+
+#include <sys/types.h>
+
+#include "apps/cli/dev/dev.h"
+#include "base/limits.h"
+
+/* In the order in which they start. The first broker has the AWS endpoint. */
+enum dev_server {
+    DEV_CONTROLLER,
+    DEV_BROKER_1,
+    DEV_BROKER_2,
+    DEV_BROKER_3,
+    DEV_DELIVERY,
+    DEV_ANALYST,
+    DEV_SERVERS,
+};
+
+enum {
+    DEV_DEFAULT_PORT = 4566,
+    DEV_BROKERS = 3,
+    DEV_LISTENERS = 1 + DEV_BROKERS, /* the servers with a native port */
+    DEV_DIR_BYTES = DEV_PATH_BYTES - 64,
+};
+
+struct dev_server_kind {
+    const char *name, *role, *program;
+};
+extern const struct dev_server_kind dev_servers[DEV_SERVERS];
+
+/* `fd` is bound and does not listen. That keeps the kernel from giving the port to another
+ * process, while our server can still bind it. */
+struct dev_port {
+    int fd;
+    uint16_t number;
+};
+
+/* Descriptors are -1 and process ids 0 while there are none. */
+struct dev {
+    const struct dev_options *options;
+    struct error *error;
+    char host[48]; /* of the AWS endpoint, numeric */
+    struct dev_port endpoint, ports[DEV_LISTENERS];
+    struct dev_cluster cluster;
+    char dir[DEV_DIR_BYTES]; /* absolute */
+    /* Inherited by every child, so it is closed when the last has exited: the lock of --dir, or
+     * the pipe whose end tells the cleaner to remove the temporary directory. */
+    int in_use;
+    int signals, discovery;
+    pid_t servers[DEV_SERVERS], cleaner;
+};
+
+/* ---- directory.c ---- */
+
+/* Creates or locks the directory, and adds the keys and certificates that it lacks. */
+NODISCARD enum status dev_directory_open(struct dev *dev);
+/* After the servers have exited. Removes the directory if it is temporary. */
+void dev_directory_close(struct dev *dev);
+void dev_path(const struct dev *dev, const char *name, const char *suffix,
+              char out[DEV_PATH_BYTES]);
+
+/* ---- servers.c ---- */
+
+/* As fork(), for a child that dies with this process and gets no signals from the terminal. */
+pid_t dev_fork(void);
+NODISCARD enum status dev_servers_start(struct dev *dev, enum dev_server first,
+                                        enum dev_server last);
+/* IO if a server has exited; the end of its log is then on standard error. */
+NODISCARD enum status dev_servers_check(struct dev *dev);
+void dev_servers_stop(struct dev *dev);
+
+/* ---- setup.c ---- */
+
+struct dev_stream {
+    char name[STREAM_NAME_MAX + 1];
+    uint32_t shards;
+};
+NODISCARD enum status dev_stream_parse(const char *text, struct dev_stream *out,
+                                       struct error *error);
+
+/* Steps that block, and therefore run in a child process. False: the reason has been printed. */
+bool dev_wait_for_controller(const struct dev *dev);
+bool dev_create_resources(const struct dev *dev);
+
+/* ---- discovery.c ---- */
+
+NODISCARD enum status dev_discovery_open(struct dev *dev);
+/* When dev->discovery is readable. */
+void dev_discovery_respond(const struct dev *dev);

@@ -1,0 +1,123 @@
+/* What weir dev does as a client of its cluster: waits for it, and creates streams and its user. */
+#include <poll.h>
+#include <stdio.h>
+
+#include <weir/weir.h>
+
+#include "apps/cli/common/args.h"
+#include "apps/cli/dev/internal.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/dev_cluster.h"
+
+enum { TIMEOUT_MS = 60000, POLL_MS = 10, HTTP_OK = 200, HTTP_CONFLICT = 409 };
+
+enum status dev_stream_parse(const char *text, struct dev_stream *out, struct error *error)
+{
+    size_t length = strcspn(text, ":");
+    uint64_t shards = 1;
+    (void)snprintf(out->name, sizeof(out->name), "%.*s", (int)length, text);
+    if (length == 0 || length > STREAM_NAME_MAX) {
+        return error_set(error, STATUS_INVALID, "--stream: a name has 1 to %d characters",
+                         STREAM_NAME_MAX);
+    }
+    if (text[length] == ':' && args_number(text + length + 1, "--stream: the shard count", 1,
+                                           SHARDS_PER_STREAM_MAX, &shards, error) != STATUS_OK) {
+        return STATUS_INVALID;
+    }
+    out->shards = (uint32_t)shards;
+    return STATUS_OK;
+}
+
+static bool fail(const char *what, const char *reason)
+{
+    (void)fprintf(stderr, "weir: %s: %s\n", what, reason);
+    return false;
+}
+
+static void close_client(struct weir_client **client)
+{
+    weir_client_close(*client);
+}
+
+static bool open_client(const struct dev *dev, struct weir_client **out)
+{
+    struct weir_error error;
+    const struct weir_options options = {.bootstrap = dev->cluster.bootstrap,
+                                         .ca_file = dev->cluster.ca_file,
+                                         .cert_file = dev->cluster.cert_file,
+                                         .key_file = dev->cluster.key_file};
+    return weir_client_open(&options, out, &error) == WEIR_OK || fail("connecting", error.text);
+}
+
+/* What exists already, from an earlier run in the same directory, is no failure. */
+static bool call_iam(struct weir_client *client, const char *form)
+{
+    struct weir_error error;
+    struct weir_rights_answer *response = NULL;
+    if (weir_rights(client, form, TIMEOUT_MS, &response, &error) != WEIR_OK) {
+        return fail("creating the IAM user", error.text);
+    }
+    bool good = response->http == HTTP_OK || response->http == HTTP_CONFLICT ||
+                fail("creating the IAM user", response->json);
+    weir_rights_answer_free(response);
+    return good;
+}
+
+/* Brokers of an earlier run count as alive until they register again, with their new ports. */
+static bool is_complete(const struct dev *dev, const struct weir_cluster *cluster)
+{
+    int registered = 0;
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        const struct weir_broker_status *broker = &cluster->brokers[i];
+        registered += broker->alive && broker->session && broker->waits_ms == 0 &&
+                      broker->id <= DEV_BROKERS && broker->port == dev->ports[broker->id].number;
+    }
+    return registered == DEV_BROKERS && cluster->shards_without_leader == 0;
+}
+
+static bool wait_for_brokers(const struct dev *dev, struct weir_client *client)
+{
+    for (uint64_t end_ms = clock_steady_ms() + TIMEOUT_MS; clock_steady_ms() < end_ms;) {
+        struct weir_error error;
+        struct weir_cluster *cluster = NULL;
+        if (weir_cluster_status(client, TIMEOUT_MS, &cluster, &error) != WEIR_OK) {
+            return fail("waiting for the brokers", error.text);
+        }
+        bool complete = is_complete(dev, cluster);
+        weir_cluster_free(cluster);
+        if (complete) {
+            return true;
+        }
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    return fail("waiting for the brokers", "timed out");
+}
+
+static bool create_stream(struct weir_client *client, const char *text)
+{
+    struct dev_stream stream = {0};
+    struct weir_error error;
+    status_ignore(dev_stream_parse(text, &stream, &(struct error){0}), "checked at the start");
+    const struct weir_create_options options = {.shards = stream.shards, .timeout_ms = TIMEOUT_MS};
+    enum weir_status status = weir_stream_create(client, stream.name, &options, &error);
+    return status == WEIR_OK || status == WEIR_EXISTS || fail(text, error.text);
+}
+
+bool dev_wait_for_controller(const struct dev *dev)
+{
+    AUTO(close_client) struct weir_client *client = NULL;
+    return open_client(dev, &client) && call_iam(client, "Action=CreateUser&UserName=" DEV_USER);
+}
+
+bool dev_create_resources(const struct dev *dev)
+{
+    AUTO(close_client) struct weir_client *client = NULL;
+    bool good = open_client(dev, &client) && wait_for_brokers(dev, client);
+    for (size_t i = 0; good && i < dev->options->stream_count; i++) {
+        good = create_stream(client, dev->options->streams[i]);
+    }
+    /* Last: the gateway holds requests back until the user has a policy. */
+    return good && call_iam(client, "Action=AttachUserPolicy&UserName=" DEV_USER
+                                    "&PolicyArn=arn:aws:iam::aws:policy/AdministratorAccess");
+}

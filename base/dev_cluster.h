@@ -1,0 +1,22 @@
+/* Development clusters, which `weir dev` creates, verify no signatures.
+ *
+ * The cluster's id decides this, not a configuration key. The id is in every certificate and data
+ * directory and never changes, so no setting turns an existing cluster into one
+ * (docs/decisions/0027-weir-dev.md). Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "base/limits.h"
+
+/* The first half of the id: 77656972-2d64-6576-..., which is no version 4 UUID. */
+#define DEV_CLUSTER_PREFIX "weir-dev"
+/* The IAM user of all requests whose access key the cluster has not issued. */
+#define DEV_USER "dev"
+
+static inline bool is_dev_cluster(const uint8_t id[CLUSTER_ID_BYTES])
+{
+    return memcmp(id, DEV_CLUSTER_PREFIX, sizeof(DEV_CLUSTER_PREFIX) - 1) == 0;
+}
