@@ -9,3 +9,12 @@ static inline bool stream_is_internal(const char *name)
     static const char beginning[] = "_weir_";
     return strncmp(name, beginning, sizeof(beginning) - 1) == 0;
 }
+
+/* A ledger holds the messages of queues. Its name ends with its stream's id. No other stream can have
+ * such a name, because users' names have no '@'. */
+#define LEDGER_NAME_PREFIX "_weir_ledger@"
+
+static inline bool stream_is_ledger(const char *name)
+{
+    return strncmp(name, LEDGER_NAME_PREFIX, sizeof(LEDGER_NAME_PREFIX) - 1) == 0;
+}

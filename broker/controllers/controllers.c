@@ -111,6 +111,7 @@ static void on_timer(struct net_timer *timer)
     beat(c);
     signing_look(&c->signing, c->active->session);
     rights_fetch_look(&c->rights, c->active->session);
+    queue_feed_poll(&c->queues);
     data_key_fetch_look(c->options.data_keys, c->active->session, false);
     if (c->watched == NULL) {
         watch(c);
@@ -206,6 +207,7 @@ static void take_update(struct controllers *c, struct bytes body)
     c->options.route_changed(c->options.context);
     signing_look(&c->signing, c->active == NULL ? NULL : c->active->session);
     rights_fetch_look(&c->rights, c->active == NULL ? NULL : c->active->session);
+    queue_feed_poll(&c->queues);
     data_key_fetch_look(c->options.data_keys, c->active == NULL ? NULL : c->active->session, true);
     if (active != 0 && c->active != NULL && c->active->session != NULL &&
         session_peer(c->active->session)->id != active) {
@@ -356,6 +358,7 @@ static void ask(struct controllers *c, struct controller *at)
     message.address = &address;
     message.software = software;
     message.knows_rights = true;
+    message.knows_queues = true;
     if (session_call(at->session, RPC_REGISTER_BROKER,
                      (struct session_payload){.body = &message.base}, CALL_TIMEOUT_MS,
                      &c->registration, registration_done) == STATUS_OK) {
@@ -539,6 +542,7 @@ enum status controllers_open(const struct controllers_options *options, const ch
     }
     /* From here on the loop knows it: whoever fails closes it and frees it after the loop. */
     *out = c;
+    queue_feed_open(&c->queues, c);
     if (!open_links(c) ||
         net_timer_start(c->options.loop, &c->timer, now(c) + SEEK_EVERY_MS, on_timer) !=
             STATUS_OK ||
@@ -556,6 +560,7 @@ struct session *controllers_session(const struct controllers *c)
 void controllers_close(struct controllers *c)
 {
     c->closing = true;
+    queue_feed_close(&c->queues);
     net_timer_stop(c->options.loop, &c->timer);
     net_timer_stop(c->options.loop, &c->clock_timer);
     for (uint32_t i = 0; i < c->count; i++) {

@@ -29,6 +29,8 @@ enum {
     CONTROLLER_HEARD_MS = 2 * CLUSTER_CLOCK_EVERY_MS, /* one that answers is heard for so long */
 };
 
+struct catalog;
+
 struct controllers_options {
     struct net_loop *loop;
     struct net_tls *tls;
@@ -41,8 +43,9 @@ struct controllers_options {
     struct shards *shards;
     struct peers *peers;
     struct route *route;
-    struct keys *keys;     /* NULL: no signatures are checked here */
-    struct rights *rights; /* of users and policies: kept as the controllers have them */
+    struct keys *keys;       /* NULL: no signatures are checked here */
+    struct rights *rights;   /* of users and policies: kept as the controllers have them */
+    struct catalog *catalog; /* of queues: the same; may be NULL */
     struct data_key_fetch *data_keys;
     struct cluster_clock *clock; /* is told what the controllers' clocks say */
     void *context;

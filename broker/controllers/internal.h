@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/controllers/controllers.h"
+#include "broker/controllers/queues.h"
 #include "broker/controllers/rights.h"
 #include "broker/controllers/signing.h"
 
@@ -44,6 +45,7 @@ struct controllers {
 
     struct signing signing;
     struct rights_fetch rights;
+    struct queue_feed queues;
 
     struct net_timer timer, clock_timer;
     uint64_t heard_ms; /* when a question was asked that a controller has answered, the last one */

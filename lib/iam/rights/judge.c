@@ -169,7 +169,8 @@ static bool is_usual_key(const char *key)
 {
     static const char usual[] = "alias/aws/kinesis";
     size_t size = strlen(key);
-    return size >= sizeof(usual) - 1 && strcmp(key + size - (sizeof(usual) - 1), usual) == 0;
+    return strcmp(key, "alias/aws/sqs") == 0 ||
+           (size >= sizeof(usual) - 1 && strcmp(key + size - (sizeof(usual) - 1), usual) == 0);
 }
 
 bool rights_key_arn(const Weir__StreamAttributes *stream, const char *account, const char *region,
