@@ -139,7 +139,7 @@ static void retry_or_fail(struct routed_call *call, enum status status, const ch
                           const char *hint)
 {
     uint32_t leader = number_behind(hint, "broker-");
-    if (status == STATUS_NOT_FOUND && !is_gone(call)) {
+    if (status == STATUS_NOT_FOUND && (call->must_exist || !is_gone(call))) {
         /* That broker has just come and knows nothing yet. Consumers that hear of no shard take it
          * for finished. */
         status = STATUS_UNAVAILABLE;

@@ -58,6 +58,8 @@ struct routed_call {
     /* While the leader does not reply, any replica may: it has what it knows as committed
      * (docs/internals/replication.md, "Tips"). */
     bool any_replica;
+    /* The caller knows of the shard from elsewhere, so metadata that lack it are only behind. */
+    bool must_exist;
     /* A long wait, which is not checked for a new leader ten times a second: the caller uses
      * routed_call_check() when the metadata change. */
     bool is_idle;
