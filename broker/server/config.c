@@ -41,7 +41,8 @@ static const struct config_key keys[] = {
     KEY("ring-bytes", CONFIG_BYTES, ring_bytes, "64MiB",
         "memory for the newest part of the journal, a power of two"),
     KEY("cache-bytes", CONFIG_STRING, cache_bytes, "auto",
-        "leader's cache of large batches for lagging readers; auto: 1/16 of memory, at most 256MiB, and 0 with less than 1GiB"),
+        "leader's cache of large batches for lagging readers; auto: 1/16 of memory, at most "
+        "256MiB, and 0 with less than 1GiB"),
     KEY("block-bytes", CONFIG_BYTES, block_bytes, "1MiB", "largest journal write"),
     KEY("disk-reserve", CONFIG_STRING, disk_reserve, "auto",
         "puts are rejected below this much free space; auto: 2 percent, at least 4 GiB"),
@@ -51,7 +52,8 @@ static const struct config_key keys[] = {
     KEY("copy-bandwidth", CONFIG_BYTES, copy_bandwidth, "256MiB",
         "bytes per second read from segments for new or lagging replicas; 0: no limit"),
     KEY("slow-factor", CONFIG_U32, slow_factor, "10",
-        "transfer leadership away when this broker's journal writes or event loop are this many times slower than its peers' for 10 s; 0: never"),
+        "transfer leadership away when this broker's journal writes or event loop are this many "
+        "times slower than its peers' for 10 s; 0: never"),
     KEY("scrub-period", CONFIG_DURATION, scrub_period_ms, "7d",
         "how often all stored data is read again and verified; 0ms: never"),
     KEY("scrub-rate", CONFIG_BYTES, scrub_rate, "32MiB",
@@ -85,13 +87,18 @@ static const struct config_key keys[] = {
     KEY("kinesis-key-file", CONFIG_STRING, kinesis_key_file, "",
         "private key of the certificate (PEM)"),
     KEY("kinesis-endpoints", CONFIG_STRING, kinesis_endpoints, "",
-        "VPC endpoints: up to 8 more HTTPS addresses of the AWS APIs, with their aws:SourceVpce and aws:SourceVpc: vpce-1@vpc-7=10.1.0.5:7441, vpce-2=10.2.0.5:7441"),
+        "VPC endpoints: up to 8 more HTTPS addresses of the AWS APIs, with their aws:SourceVpce "
+        "and aws:SourceVpc: vpce-1@vpc-7=10.1.0.5:7441, vpce-2=10.2.0.5:7441"),
     KEY("kinesis-endpoint-certs", CONFIG_STRING, kinesis_endpoint_certs, "",
-        "certificate chain and key (one PEM file) of each VPC endpoint that has its own: vpce-1=/etc/weir/vpce-1.pem"),
+        "certificate chain and key (one PEM file) of each VPC endpoint that has its own: "
+        "vpce-1=/etc/weir/vpce-1.pem"),
     KEY("endpoints", CONFIG_STRING, endpoints, "",
-        "VPC endpoints for native clients: local addresses, without a port, that only that endpoint's clients can reach, with their aws:SourceVpce and aws:SourceVpc: vpce-1@vpc-7=10.1.0.5"),
+        "VPC endpoints for native clients: local addresses, without a port, that only that "
+        "endpoint's clients can reach, with their aws:SourceVpce and aws:SourceVpc: "
+        "vpce-1@vpc-7=10.1.0.5"),
     KEY("proxy-protocol-from", CONFIG_STRING, proxy_protocol_from, "",
-        "load balancers that send PROXY protocol v2 headers to the AWS APIs: 10.0.0.0/24, 10.0.1.7"),
+        "load balancers that send PROXY protocol v2 headers to the AWS APIs: 10.0.0.0/24, "
+        "10.0.1.7"),
     KEY("kinesis-deduplicate", CONFIG_BOOL, kinesis_deduplicate, "true",
         "deduplicate puts that an AWS SDK retries within ten minutes"),
     KEY("kinesis-clock-skew", CONFIG_DURATION, kinesis_clock_skew_ms, "5m",
@@ -113,11 +120,13 @@ static const struct config_key keys[] = {
     KEY("limit-subscription-bytes", CONFIG_BYTES, limit_subscription_bytes, "2MiB",
         "enhanced fan-out bytes per second per consumer and shard; 0: no limit"),
     KEY("limit-operations", CONFIG_STRING, limit_operations, "aws",
-        "cluster-wide calls per second of other operations: aws, off, or overrides of AWS's quotas: DescribeStream=20,CreateStream=0 (0: no limit)"),
+        "cluster-wide calls per second of other operations: aws, off, or overrides of AWS's "
+        "quotas: DescribeStream=20,CreateStream=0 (0: no limit)"),
     KEY("data-key-refresh", CONFIG_DURATION, data_key_refresh_ms, "5m",
         "how often to refresh the data keys of encrypted streams from the controllers"),
     KEY("data-key-life", CONFIG_DURATION, data_key_life_ms, "1h",
-        "how long cached data keys stay valid without controllers; after that, encrypted streams are unavailable"),
+        "how long cached data keys stay valid without controllers; after that, encrypted "
+        "streams are unavailable"),
     KEY("rights-life", CONFIG_DURATION, rights_life_ms, "24h",
         "how long cached permissions stay valid without controllers; after that, users are denied"),
     PROCESS_CONFIG_KEYS,

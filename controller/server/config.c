@@ -18,9 +18,11 @@ static const struct config_key keys[] = {
     KEY("data-dir", CONFIG_STRING, data_dir, NULL,
         "directory for the Raft log and metadata; created if its parent exists"),
     KEY("controllers", CONFIG_STRING, controllers, NULL,
-        "advertised addresses of all controllers, including this one: 1=host:port,2=host:port,3=..."),
+        "advertised addresses of all controllers, including this one: "
+        "1=host:port,2=host:port,3=..."),
     KEY("join", CONFIG_BOOL, join, "false",
-        "with an empty data directory, wait for weirctl controller add instead of creating a new cluster"),
+        "with an empty data directory, wait for weirctl controller add instead of creating a "
+        "new cluster"),
     KEY("restore-file", CONFIG_STRING, restore_file, "",
         "backup to restore into an empty data directory; the same on all controllers"),
     KEY("listen-host", CONFIG_STRING, listen_host, "0.0.0.0", "address to listen on"),
@@ -32,13 +34,16 @@ static const struct config_key keys[] = {
     KEY("certificate-check", CONFIG_DURATION, certificate_check_ms, "1m",
         "how often to check certificate files for changes and reload them; 0ms: only on SIGHUP"),
     KEY("cluster-key-file", CONFIG_STRING, cluster_key_file, "",
-        "keys that encrypt secrets in the metadata: 64 hex digits per line, the first encrypts, all decrypt; the same on all controllers; required for access keys"),
+        "keys that encrypt secrets in the metadata: 64 hex digits per line, the first encrypts, "
+        "all decrypt; the same on all controllers; required for access keys"),
     KEY("account-id", CONFIG_STRING, account_id, "000000000000",
         "12-digit account ID in ARNs; read only when the cluster is created"),
     KEY("region", CONFIG_STRING, region, "us-east-1",
         "region in ARNs and signatures; read only when the cluster is created"),
     KEY("endpoints", CONFIG_STRING, endpoints, "",
-        "VPC endpoints for native clients: local addresses, without a port, that only that endpoint's clients can reach, with their aws:SourceVpce and aws:SourceVpc: vpce-1@vpc-7=10.1.0.5"),
+        "VPC endpoints for native clients: local addresses, without a port, that only that "
+        "endpoint's clients can reach, with their aws:SourceVpce and aws:SourceVpc: "
+        "vpce-1@vpc-7=10.1.0.5"),
     KEY("connections-max", CONFIG_U32, connections_max, "4096",
         "maximum open connections; 1/8 is reserved for cluster members and 1/8 for administrators"),
     KEY("source-connections", CONFIG_U32, source_connections, "0",
@@ -63,7 +68,8 @@ static const struct config_key keys[] = {
         "a shard of an on-demand stream is split when more than half of its capacity was used "
         "for this long"),
     KEY("scaling-idle", CONFIG_DURATION, scaling_idle_ms, "6h",
-        "adjacent shards are merged after together using less than a quarter of one shard's capacity for this long"),
+        "adjacent shards are merged after together using less than a quarter of one shard's "
+        "capacity for this long"),
     KEY("scaling-cooldown", CONFIG_DURATION, scaling_cooldown_ms, "1m",
         "minimum time between scaling steps of an on-demand stream"),
     KEY("scaling-shards-max", CONFIG_U32, scaling_shards_max, "200",
@@ -85,7 +91,8 @@ static const struct config_key keys[] = {
     KEY("lease-hand-over", CONFIG_DURATION, lease_hand_over_ms, "30s",
         "time limit for a worker to finish its records when its lease is reassigned"),
     KEY("lease-moves", CONFIG_U32, lease_moves, "0",
-        "concurrent lease moves per application when rebalancing; 0: 2 percent of its leases, at least 4"),
+        "concurrent lease moves per application when rebalancing; 0: 2 percent of its leases, "
+        "at least 4"),
     PROCESS_CONFIG_KEYS,
 };
 

@@ -10,10 +10,11 @@
 
 /* The last rows of a table, by its KEY(name, type, field, fallback, help); its struct has
  * char *metrics_listen, *log_level and *log_format. */
-#define PROCESS_CONFIG_KEYS                                                                                                                       \
-    KEY("metrics-listen", CONFIG_STRING, metrics_listen, "",                                                                                      \
-        "HOST:PORT for /metrics, /healthz, /serving and /readyz over HTTP, without authentication; a port alone: on 127.0.0.1; empty: disabled"), \
-        KEY("log-level", CONFIG_STRING, log_level, "info", "error, warning, info or debug"),                                                      \
+#define PROCESS_CONFIG_KEYS                                                                  \
+    KEY("metrics-listen", CONFIG_STRING, metrics_listen, "",                                 \
+        "HOST:PORT for /metrics, /healthz, /serving and /readyz over HTTP, without "         \
+        "authentication; a port alone: on 127.0.0.1; empty: disabled"),                      \
+        KEY("log-level", CONFIG_STRING, log_level, "info", "error, warning, info or debug"), \
         KEY("log-format", CONFIG_STRING, log_format, "text", "text or json")
 
 /* One for each program, static. */
