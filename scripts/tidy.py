@@ -44,16 +44,16 @@ LAYERS = {
     "broker/log": "proto/wire broker/disk broker/journal broker/replica",
     "proto/route": "proto/schema",
     "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
-    "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt proto/route broker/shard",
+    "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt broker/history proto/route broker/shard",
     "broker/route": "proto/net proto/route proto/schema",
-    "broker/history": "proto/net proto/route proto/schema broker/api broker/shard",
+    "broker/history": "proto/net proto/schema",
     "broker/queue": "proto/wire proto/schema",
     "broker/catalog": "lib/iam lib/iam/rights proto/schema",
-    "broker/ledgers": "proto/* broker/api broker/catalog broker/crypt broker/log broker/queue broker/route broker/shard",
+    "broker/ledgers": "proto/* broker/api broker/catalog broker/crypt broker/history broker/log broker/queue broker/route broker/shard",
     "broker/front": "lib/aws proto/net proto/route proto/schema broker/catalog broker/queue broker/route",
     "broker/keys": "lib/aws proto/schema",
     "broker/gateway": "lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
-                      "broker/api broker/catalog broker/front broker/kept broker/keys broker/route",
+                      "broker/api broker/catalog broker/front broker/history broker/kept broker/keys broker/route",
     # The AWS services. None uses another.
     "broker/gateway/*": "lib/aws lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* "
                         "broker/api broker/catalog broker/front broker/gateway broker/history broker/kept broker/keys",
@@ -67,6 +67,7 @@ LAYERS = {
     "controller/election": "",
     "controller/fitness": "",
     "controller/lag": "",
+    "controller/layout": "",
     "controller/lease": "",
     "controller/liveness": "",
     "controller/placement": "",
@@ -90,8 +91,8 @@ LAYERS = {
     "controller/pipeline": "proto/net proto/schema controller/command controller/raft",
     "controller/context": "lib/iam/rights proto/net proto/schema controller/command controller/db controller/liveness controller/pipeline "
                           "controller/raft controller/scaling controller/watch",
-    "controller/active": "lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
-                         "controller/fitness controller/lag controller/lease controller/moves controller/rejoin controller/ring "
+    "controller/active": "lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
+                         "controller/fitness controller/lag controller/layout controller/lease controller/moves controller/rejoin controller/ring "
                          "controller/row controller/scaling controller/secret controller/zone",
     "controller/gateway": "lib/aws lib/iam lib/iam/rights proto/schema controller/active controller/context controller/gateway/iam "
                           "controller/gateway/kms controller/secret",
@@ -126,7 +127,7 @@ PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/window/", "broker/health/", 
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",
         "controller/placement/", "controller/rejoin/", "controller/reshard/", "controller/scaling/", "controller/zone/",
-        "controller/lag/")
+        "controller/lag/", "controller/layout/")
 IMPURE = r'#\s*include (<(uv|sqlite3|liburing|openssl/.*|time|pthread|unistd|sys/.*)\.?h?>|"base/clock.h")'
 BANNED = {"strcpy": "bytes", "strcat": "bytes", "sprintf": "snprintf", "atoi": "a parser that can fail",
           "rand": "rng_next", "time": "the clock you were given", "gettimeofday": "the clock you were given",

@@ -26,6 +26,29 @@ enum {
 struct front;
 struct front_job;
 
+/* Every pointer is borrowed until front_free(). */
+struct front_options {
+    struct router *router;
+    /* NULL: there is no such queue. The row is borrowed for this callback of the loop. */
+    const Weir__QueueRow *(*find_row)(void *context, uint64_t queue);
+    void *context;
+    uint64_t seed; /* of tokens and attempt ids: random, and different in each process */
+};
+
+/* NULL when out of memory. */
+struct front *front_new(const struct front_options *options);
+/* A queue's row has changed or is gone. Calls nothing back before it returns. */
+void front_on_row_changed(struct front *front, uint64_t queue);
+void front_on_route_changed(struct front *front);
+void front_write_metrics(const struct front *front, struct metrics *m);
+
+/* The broker is about to stop: long polls return without messages, and later ones do not wait. */
+void front_drain(struct front *front);
+/* Rejects new calls. Those in flight end when router, ledgers and sessions close. NULL is fine. */
+void front_close(struct front *front);
+/* After those. NULL is fine. */
+void front_free(struct front *front);
+
 /* The caller sets the first fields and zeroes the rest. It has checked the client's permissions.
  * The call, its request and its arena must live until `done`, and may be freed from there. */
 struct front_call {
@@ -34,6 +57,9 @@ struct front_call {
     /* The method's message. Its target is ignored, and the front may change it. */
     ProtobufCMessage *request;
     struct arena *arena;
+    /* Of a send whose metadata come from a client unchecked: the front validates them, and makes
+     * this their sender. NULL: the caller has built them. */
+    char *native_sender;
     /* Comes exactly once, perhaps before front_start() returns. Either `reply` is the method's
      * reply, in the arena, or it is NULL and `error` says why:
      *

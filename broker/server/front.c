@@ -3,29 +3,6 @@
 #include "broker/server/server_internal.h"
 #include "proto/net/stream.h"
 
-static struct session *broker_session(void *context, uint32_t broker)
-{
-    const struct server *s = context;
-    return peers_session(s->peers, broker);
-}
-
-static bool cut_off(void *context)
-{
-    const struct server *s = context;
-    bool others = false;
-    for (uint32_t i = 0; i < route_broker_count(s->route); i++) {
-        const struct route_broker *broker = route_broker_at(s->route, i);
-        if (broker->id == s->config->id || !broker->alive) {
-            continue;
-        }
-        if (!peers_is_silent(s->peers, broker->id)) {
-            return false;
-        }
-        others = true;
-    }
-    return others;
-}
-
 bool server_knows_metadata(struct server *s)
 {
     uint64_t floor = s->controllers == NULL ? 0 : controllers_floor_version(s->controllers);
@@ -128,6 +105,8 @@ NODISCARD static enum status open_gateway(struct server *s, struct error *error)
         .api = s->api,
         .route = s->route,
         .rights = s->rights,
+        .catalog = s->catalog,
+        .front = s->front,
         .kept = shards_kept(s->shards),
         .signatures = {.wall_ms = wall_ms,
                        .signing_key = signing_key,
@@ -135,9 +114,9 @@ NODISCARD static enum status open_gateway(struct server *s, struct error *error)
                        .ask_keys = ask_keys,
                        .skew_ms = (uint32_t)c->kinesis_clock_skew_ms,
                        .context = s},
-        .broker_session = broker_session,
+        .broker_session = server_broker_session,
         .controller_session = controller_session,
-        .cut_off = cut_off,
+        .cut_off = server_is_cut_off,
         .token_keys = token_keys,
         .context = s,
         .deduplicate = c->kinesis_deduplicate,

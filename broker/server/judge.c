@@ -3,8 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/stream_name.h"
 #include "broker/server/doubts.h"
 #include "broker/server/health.h"
+#include "lib/iam/rights/queue.h"
 #include "proto/schema/data.pb-c.h"
 
 /* What the calls of users are, in the words of policies. */
@@ -105,7 +107,8 @@ static bool is_judged(const struct session_call *call)
 static bool sees(const struct judge *j, const struct rights_request *by,
                  const struct route_stream *stream)
 {
-    return stream == NULL || rights_see_stream(j->rights, by, stream->name, stream->attributes);
+    return stream == NULL || stream_is_ledger(stream->name) ||
+           rights_see_stream(j->rights, by, stream->name, stream->attributes);
 }
 
 /* A user gets the status of shards only of streams that it is shown. False: it is answered. */
@@ -136,24 +139,50 @@ static bool allows_status(const struct judge *j, struct session_call *call,
     return is_allowed;
 }
 
+/* False: the call has been rejected. */
+static bool knows_permissions(const struct judge *j, struct session_call *call)
+{
+    if (!doubts_none(j->doubts) && call->caller.role != RPC_ROLE_ADMIN) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "this broker does not know for certain who may do what");
+        return false;
+    }
+    return true;
+}
+
+static bool deny(struct session_call *call, const struct asking *a,
+                 const struct iam_decision *decision)
+{
+    char text[RIGHTS_TEXT_BYTES];
+    rights_refusal(&a->request, decision, text);
+    session_reply_error(call, STATUS_DENIED, NULL, "%s", text);
+    return false;
+}
+
 bool judge_call(const struct judge *j, struct session_call *call)
 {
     size_t i = 0, count = sizeof(actions) / sizeof(actions[0]);
     while (i < count && actions[i].method != call->method) {
         i++;
     }
-    if (i == count || !is_judged(call)) {
+    if (i == count || call->caller.role == RPC_ROLE_BROKER) {
         return true;
     }
     const struct route_stream *stream =
         actions[i].is_of_shard ? route_stream(j->route, (uint32_t)(shard_of(call->body) >> 32))
                                : NULL;
+    if (stream != NULL && stream_is_ledger(stream->name)) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "%s stores queues, and cannot be used as a stream", stream->name);
+        return false;
+    }
+    if (!is_judged(call)) {
+        return true;
+    }
     if (actions[i].is_of_shard && stream == NULL) {
         return true; /* there is no such shard here, which is all that its number tells */
     }
-    if (!doubts_none(j->doubts) && call->caller.role != RPC_ROLE_ADMIN) {
-        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
-                            "this broker does not know for certain who may do what");
+    if (!knows_permissions(j, call)) {
         return false;
     }
     struct asking a;
@@ -164,10 +193,74 @@ bool judge_call(const struct judge *j, struct session_call *call)
     if (decision.is_allowed) {
         return call->method != RPC_SHARD_STATUS || allows_status(j, call, &a.request);
     }
-    char text[RIGHTS_TEXT_BYTES];
-    rights_refusal(&a.request, &decision, text);
-    session_reply_error(call, STATUS_DENIED, NULL, "%s", text);
-    return false;
+    return deny(call, &a, &decision);
+}
+
+static struct iam_decision decide_queue(const struct judge *j, const char *name,
+                                        const Weir__QueueRow *row, struct queue_action action,
+                                        struct asking *a)
+{
+    struct rights_request *request = &a->request;
+    request->resource = a->arn;
+    request->action =
+        row != NULL && row->kind == WEIR__QUEUE_ROW__KIND__STREAM ? action.kinesis : action.sqs;
+    if (row == NULL) {
+        (void)snprintf(a->arn, sizeof(a->arn), "arn:aws:sqs:%s:%s:%.80s", request->region,
+                       request->account, name);
+    } else {
+        rights_queue_arn(row, request->account, request->region, a->arn);
+        rights_add_queue(request, row);
+    }
+    return rights_decide(j->rights, request);
+}
+
+/* The permission for the key of a queue's messages: its stream's, or its own. */
+static struct iam_decision decide_queue_key(const struct judge *j, const struct session_call *call,
+                                            const Weir__QueueRow *row, const char *action,
+                                            struct asking *a)
+{
+    bool is_over_stream = row->kind == WEIR__QUEUE_ROW__KIND__STREAM;
+    uint64_t ledger = row->layouts[row->n_layouts - 1]->parts[0]->ledger;
+    const struct route_stream *stream =
+        route_stream(j->route, is_over_stream ? row->stream : (uint32_t)(ledger >> 32));
+    if (!has_key(j, stream)) {
+        return (struct iam_decision){.is_allowed = true};
+    }
+    if (is_over_stream) {
+        return decide(j, call, action, stream, false, a);
+    }
+    begin(j, call, a);
+    (void)rights_key_arn(stream->attributes, a->request.account, a->request.region, a->key);
+    a->request.action = action;
+    a->request.resource = a->key;
+    a->request.via_stream = a->arn;
+    a->request.via_key = row->settings->key;
+    return rights_decide(j->rights, &a->request);
+}
+
+bool judge_queue(const struct judge *j, struct session_call *call, const char *name,
+                 const Weir__QueueRow *row, struct queue_action action)
+{
+    /* The ARN of a queue over a stream has its id, so a missing one has none to decide on. */
+    if (!is_judged(call) || (row == NULL && strchr(name, '/') != NULL)) {
+        return true;
+    }
+    if (!knows_permissions(j, call)) {
+        return false;
+    }
+    if (row != NULL && row->settings->key[0] != '\0' &&
+        route_shard(j->route, row->layouts[row->n_layouts - 1]->parts[0]->ledger) == NULL) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "this broker does not know the queue's key yet");
+        return false;
+    }
+    struct asking a;
+    begin(j, call, &a);
+    struct iam_decision decision = decide_queue(j, name, row, action, &a);
+    if (decision.is_allowed && row != NULL && action.key != NULL) {
+        decision = decide_queue_key(j, call, row, action.key, &a);
+    }
+    return decision.is_allowed || deny(call, &a, &decision);
 }
 
 bool judge_label(const struct judge *j, const struct session_call *call, const char *label,
@@ -176,6 +269,14 @@ bool judge_label(const struct judge *j, const struct session_call *call, const c
     const struct route_stream *stream = route_stream_by_name(j->route, value);
     struct asking a;
     begin(j, call, &a);
+    if (strcmp(label, "queue") == 0) {
+        const struct queue_action describe = {"sqs:GetQueueAttributes", "kinesis:DescribeQueue",
+                                              NULL};
+        a.request.is_probe = true;
+        return decide_queue(j, value, catalog_find(j->catalog, bytes_of_string(value)), describe,
+                            &a)
+            .is_allowed;
+    }
     return rights_see_label(j->rights, &a.request, label, value,
                             stream == NULL ? NULL : stream->attributes);
 }

@@ -2,6 +2,7 @@
  * and controllers are not judged, whoever asked them was. */
 #pragma once
 
+#include "broker/catalog/catalog.h"
 #include "lib/iam/rights/rights.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
@@ -12,6 +13,7 @@ struct health;
 /* Filled in by hand. */
 struct judge {
     const struct route *route;
+    const struct catalog *catalog;
     struct rights *rights;
     const struct doubts *doubts;
     const struct health *health; /* the time that policies speak of */
@@ -20,6 +22,15 @@ struct judge {
 
 /* False: it is answered. */
 bool judge_call(const struct judge *judge, struct session_call *call);
+/* The IAM actions of a call on a queue. */
+struct queue_action {
+    const char *sqs;
+    const char *kinesis; /* if the queue is over a stream */
+    const char *key;     /* on the key of its messages; NULL: none */
+};
+/* `row` is NULL if there is no queue of this name. False: the call has been rejected. */
+bool judge_queue(const struct judge *judge, struct session_call *call, const char *name,
+                 const Weir__QueueRow *row, struct queue_action action);
 /* Whether a user is shown metrics with this label. */
 bool judge_label(const struct judge *judge, const struct session_call *call, const char *label,
                  const char *value);

@@ -2,6 +2,7 @@
 
 #include "base/trace.h"
 #include "broker/controllers/controllers.h"
+#include "broker/front/front.h"
 #include "broker/gateway/gateway.h"
 
 enum {
@@ -71,6 +72,7 @@ static void drain(struct leave *l, uint64_t now_ms)
     if (l->drain_until_ms == 0) {
         l->drain_until_ms = now_ms + l->drain_ms;
         gateway_drain(l->gateway);
+        front_drain(l->front);
     }
     if (l->silent_ms == 0 && gateway_is_drained(l->gateway)) {
         l->silent_ms = now_ms;

@@ -7,6 +7,7 @@
 #include "proto/net/net.h"
 
 struct controllers;
+struct front;
 struct gateway;
 struct shards;
 struct store;
@@ -17,6 +18,7 @@ struct leave {
     struct store *store;
     struct shards *shards;
     struct controllers *controllers;
+    struct front *front;
     struct gateway *gateway;        /* NULL: not served here */
     uint64_t handover_ms, drain_ms; /* as configured */
 

@@ -157,6 +157,7 @@ void server_connect_parts(struct server *s)
                                 .context = s};
     s->judge = (struct judge){.route = s->route,
                               .rights = s->rights,
+                              .catalog = s->catalog,
                               .doubts = &s->doubts,
                               .health = &s->health,
                               .doors = &s->entrances.native};
@@ -166,6 +167,7 @@ void server_connect_parts(struct server *s)
                               .shards = s->shards,
                               .controllers = s->controllers,
                               .gateway = s->gateway,
+                              .front = s->front,
                               .handover_ms = s->config->shutdown_handover_ms,
                               .drain_ms = s->config->shutdown_drain_ms};
     s->loads = (struct loads){

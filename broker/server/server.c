@@ -150,6 +150,7 @@ static void route_changed(void *context)
         open_children(s);
         set_floors(s);
     }
+    front_on_route_changed(s->front);
     if (s->gateway != NULL) {
         gateway_on_route_changed(s->gateway);
     }
@@ -203,15 +204,20 @@ static void opened(struct session *session)
     }
 }
 
+void server_serve(struct server *s, struct session_call *call)
+{
+    if (!process_called(&s->process, call) && !repairs_called(s->mend.repairs, call) &&
+        !tips_called(s->tips, call) && !api_called(s->api, call) &&
+        !queue_calls_called(&s->queue_calls, call)) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL, "brokers do not answer this method");
+    }
+}
+
 static void called(struct session *session, struct session_call *call)
 {
     struct server *s = session_data(session);
-    if (!judge_call(&s->judge, call)) {
-        return;
-    }
-    if (!process_called(&s->process, call) && !repairs_called(s->mend.repairs, call) &&
-        !tips_called(s->tips, call) && !api_called(s->api, call)) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL, "brokers do not answer this method");
+    if (judge_call(&s->judge, call)) {
+        server_serve(s, call);
     }
 }
 
@@ -341,6 +347,7 @@ NODISCARD static enum status open_controllers(struct server *s, struct error *er
         .route = s->route,
         .keys = s->keys,
         .rights = s->rights,
+        .catalog = s->catalog,
         .data_keys = &s->data_keys,
         .clock = &s->health.clock,
         .context = s,
@@ -410,6 +417,7 @@ NODISCARD static enum status open_all(struct server *s, struct error *error)
     server_choose_host(s);
     status = open_loop_parts(s, error);
     status = status == STATUS_OK ? open_parts(s, error) : status;
+    status = status == STATUS_OK ? server_open_routing(s, error) : status;
     status = status == STATUS_OK ? open_listener(s, error) : status;
     status = status == STATUS_OK ? server_open_front(s, error) : status;
     if (status == STATUS_OK) {
@@ -477,6 +485,8 @@ static void close_traffic(struct server *s)
 {
     s->closing = true;
     server_close_pages(s);
+    front_close(s->front);
+    router_close(&s->router);
     if (s->gateway != NULL) {
         gateway_close(s->gateway);
     }
@@ -530,6 +540,8 @@ void server_close(struct server *s)
     mend_free(&s->mend);
     peers_free(s->peers);
     controllers_free(s->controllers);
+    front_free(s->front);
+    catalog_free(s->catalog);
     keys_free(s->keys);
     rights_free(s->rights);
     rights_journal_free(s->journal);

@@ -18,6 +18,7 @@
 #include "broker/server/loads.h"
 #include "broker/server/mend.h"
 #include "broker/server/quarantine.h"
+#include "broker/server/queue_calls.h"
 #include "broker/server/server.h"
 #include "lib/iam/rights/journal.h"
 #include "lib/process/process.h"
@@ -43,6 +44,11 @@ struct server {
     struct gateway *gateway;    /* NULL: not served here */
     struct net_tls *public_tls; /* its certificate */
     struct entrances entrances; /* besides, with names */
+    struct router router;
+    struct catalog *catalog; /* the rows of queues */
+    struct front *front;
+    struct catalog_listener front_rows;
+    struct queue_calls queue_calls;
     struct net_listener *listener;
     struct net_watch *disk_watch;
 
@@ -80,6 +86,14 @@ void server_rights_changed(void *context);   /* whoever reads for long is judged
 
 /* server.c: what was left for later is done in the next turn. The context is the server. */
 void server_schedule(void *context);
+
+/* Passes a call whose permissions were checked to the part that serves its method. */
+void server_serve(struct server *s, struct session_call *call);
+
+/* routing.c. The last two as struct router_options has them, with the server as their context. */
+NODISCARD enum status server_open_routing(struct server *s, struct error *error);
+struct session *server_broker_session(void *context, uint32_t broker);
+bool server_is_cut_off(void *context);
 
 /* hooks.c; their context is the server. */
 extern const struct shards_hooks server_shards_hooks;

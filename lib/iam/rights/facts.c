@@ -71,7 +71,7 @@ static struct bytes shortened(struct bytes text)
 /* All keys of the key ring are of one kind. Puts and reads use theirs as Kinesis does at AWS. */
 static void add_key_facts(struct facts *facts, const struct rights_request *request)
 {
-    static const char context[] = "aws:kinesis:arn", symmetric[] = "SYMMETRIC_DEFAULT";
+    static const char symmetric[] = "SYMMETRIC_DEFAULT";
     add(facts, IAM_KMS_CALLER_ACCOUNT, bytes_of_string(request->account));
     if (strstr(request->resource, ":key/") == NULL &&
         strcmp(request->action, "kms:CreateKey") != 0) {
@@ -86,8 +86,10 @@ static void add_key_facts(struct facts *facts, const struct rights_request *requ
     if (request->via_stream == NULL) {
         return;
     }
-    (void)snprintf(facts->service, sizeof(facts->service), "kinesis.%.32s.amazonaws.com",
-                   request->region);
+    bool is_queue = strncmp(request->via_stream, "arn:aws:sqs:", strlen("arn:aws:sqs:")) == 0;
+    const char *context = is_queue ? "aws:sqs:arn" : "aws:kinesis:arn";
+    (void)snprintf(facts->service, sizeof(facts->service), "%s.%.32s.amazonaws.com",
+                   is_queue ? "sqs" : "kinesis", request->region);
     add(facts, IAM_KMS_VIA_SERVICE, bytes_of_string(facts->service));
     add(facts, IAM_KMS_ALGORITHM, bytes_of_string(symmetric));
     add(facts, IAM_KMS_CONTEXT_KEYS, bytes_of_string(context));

@@ -1,0 +1,36 @@
+/* What clients see of a ledger's offsets: message ids, sequence numbers and receipt handles. Any
+ * broker can read what another has written, also across releases. Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    MESSAGE_ID_BYTES = 37, /* these include the terminating zero */
+    RECEIPT_HANDLE_BYTES = 61,
+};
+
+/* A UUID in the form of version 4. `id` is an offset, so it has 48 bits. */
+void message_id_write(uint64_t part, uint64_t id, char out[MESSAGE_ID_BYTES]);
+bool message_id_read(const char *text, uint64_t *out_part, uint64_t *out_id);
+
+/* The RecordId in queues over streams. `shard` is the stream's id << 32 | the shard's number. */
+void record_id_write(uint64_t shard, uint64_t offset, char out[MESSAGE_ID_BYTES]);
+bool record_id_read(const char *text, uint64_t *out_shard, uint64_t *out_offset);
+
+/* It has 20 digits, and rises within a message group even when the layout changes. */
+static inline uint64_t message_sequence_number(uint32_t layout, uint64_t id)
+{
+    return UINT64_C(10000000000000000000) + ((uint64_t)layout << 48) + id;
+}
+
+struct receipt_handle {
+    uint64_t queue, part, id, receipt;
+    uint32_t layout, shard;
+    bool dead; /* of a built-in dead letter */
+};
+
+/* A checksum detects a handle that was cut or altered. It is no signature: permissions decide who
+ * may delete. */
+void receipt_handle_write(const struct receipt_handle *handle, char out[RECEIPT_HANDLE_BYTES]);
+bool receipt_handle_read(const char *text, struct receipt_handle *out);
