@@ -3,21 +3,25 @@ weir_library(client_upgrade SOURCES cluster/upgrade.c LINK weir_headers)
 
 weir_library(client_multilang SOURCES data/multilang.c LINK client_cli weir_client)
 
+weir_library(client_certificates SOURCES cluster/make_certificate.c LINK base PkgConfig::OPENSSL)
+add_subdirectory(dev)
+
 weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/program.c common/signals.c common/usage.c
+            common/command.c common/complete.c common/help.c common/weir_commands.c common/weirctl_commands.c
             stream/app_change.c stream/apps.c stream/control.c stream/lag.c stream/limits.c stream/streams.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c
-            cluster/figures.c cluster/judge.c cluster/make_certificate.c cluster/moves.c
+            cluster/figures.c cluster/judge.c cluster/moves.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c
             health/backlog.c health/health.c
             iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
             iam/keyring.c iam/keys.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
-            data/pick.c data/print.c data/put.c data/worker.c
+            data/pick.c data/print.c data/put.c data/tail.c data/dev.c data/worker.c
             sql/applications.c sql/sql.c sql/sql_control.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_tools.c
-    LINK iam iam_rights client_cli client_multilang client_upgrade weir_client
+    LINK cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_tables delivery_spec)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 

@@ -286,7 +286,7 @@ static enum status make_all(struct job *job, const char *hosts)
     job->days = DAYS;
     enum status status = take_hosts(job, hosts);
     if (status == STATUS_OK && job->program->days != NULL) {
-        status = args_number(job->program->days, "--days", 1, 3650, &job->days, &job->error);
+        status = args_days(job->program->days, "--days", 1, 3650, &job->days, &job->error);
     }
     if (status == STATUS_OK) {
         status = take_out(job);

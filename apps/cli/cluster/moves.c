@@ -300,7 +300,7 @@ int run_shard_force_recover(struct program *program, const char *const *words)
     uint32_t shard = 0;
     uint32_t survivor = program->survivor == NULL ? 0 : broker_number(program->survivor);
     unsigned flags = (program->accept_loss ? WEIR_RECOVER_ACCEPT_LOSS : 0U) |
-                     (program->insist ? WEIR_RECOVER_INSIST : 0U);
+                     (program->insist || program->force ? WEIR_RECOVER_INSIST : 0U);
     if (weir_shard_parse(words[1], &shard) != WEIR_OK) {
         return program_fail(program, WEIR_INVALID,
                             "a shard is named like shardId-000000000003, or just 3");

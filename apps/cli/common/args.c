@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/nearest.h"
+#include "apps/cli/common/text.h"
 #include "base/quantity.h"
 
 /* The option that `word` names; *out_value is what stands behind '=', or NULL. */
@@ -25,9 +25,9 @@ static const struct arg_option *find_option(const char *word, const struct arg_o
 
 NODISCARD static enum status take_value(const struct arg_option *option, const char *value,
                                         int argc, const char *const *argv, int *at,
-                                        struct error *error)
+                                        const char **out_value, struct error *error)
 {
-    if (*option->value != NULL) {
+    if (option->value != NULL && *option->value != NULL && !option->repeats) {
         return error_set(error, STATUS_INVALID, "%s is given twice", option->name);
     }
     if (value == NULL) {
@@ -36,7 +36,10 @@ NODISCARD static enum status take_value(const struct arg_option *option, const c
         }
         value = argv[++*at];
     }
-    *option->value = value;
+    *out_value = value;
+    if (option->value != NULL) {
+        *option->value = value;
+    }
     if (option->wants_more != NULL && option->wants_more(value)) {
         if (*at + 1 >= argc) {
             return error_set(error, STATUS_INVALID, "%s %s needs a value", option->name, value);
@@ -61,32 +64,31 @@ NODISCARD static enum status take_option(const char *word, const struct arg_opti
     const char *value;
     const struct arg_option *option = find_option(long_name(word), options, count, &value);
     if (option == NULL) {
-        struct nearest near = nearest_to(word, strcspn(word, "="));
-        for (size_t i = 0; i < count; i++) {
-            nearest_offer(&near, options[i].name);
-        }
-        bool is_likely = strlen(word) > 3 && nearest_is_likely(&near);
-        return error_set(error, STATUS_INVALID, "there is no option %s%s%s (--help lists them)",
-                         word, is_likely ? "; did you mean " : "", is_likely ? near.word : "");
+        out->unknown = word;
+        return error_set(error, STATUS_INVALID, "unknown option %s", word);
     }
     if (out->given_count == ARGS_GIVEN_MAX) {
-        return error_set(error, STATUS_INVALID, "%s is one option too many", option->name);
+        return error_set(error, STATUS_INVALID, "too many options, at %s", option->name);
     }
-    out->given[out->given_count++] = option->name;
-    if (option->flag == NULL) {
-        return take_value(option, value, argc, argv, at, error);
+    size_t index = out->given_count++;
+    out->given[index] = option->name;
+    out->values[index] = "";
+    if (option->takes_value || option->value != NULL) {
+        return take_value(option, value, argc, argv, at, &out->values[index], error);
     }
     if (value != NULL) {
         return error_set(error, STATUS_INVALID, "%s takes no value", option->name);
     }
-    *option->flag = true;
+    if (option->flag != NULL) {
+        *option->flag = true;
+    }
     return STATUS_OK;
 }
 
 enum status args_parse(int argc, const char *const *argv, const struct arg_option *options,
                        size_t option_count, struct args *out, struct error *error)
 {
-    struct args args = {0};
+    *out = (struct args){0};
     bool only_words = false;
     for (int at = 1; at < argc; at++) {
         const char *word = argv[at];
@@ -94,30 +96,27 @@ enum status args_parse(int argc, const char *const *argv, const struct arg_optio
             only_words = true;
         } else if (!only_words && word[0] == '-' && word[1] != '\0') {
             enum status status =
-                take_option(word, options, option_count, argc, argv, &at, &args, error);
+                take_option(word, options, option_count, argc, argv, &at, out, error);
             if (status != STATUS_OK) {
                 return status;
             }
-        } else if (args.word_count == ARGS_WORDS_MAX) {
-            return error_set(error, STATUS_INVALID, "'%s' is one word too many", word);
+        } else if (out->word_count == ARGS_WORDS_MAX) {
+            return error_set(error, STATUS_INVALID, "too many arguments, at '%s'", word);
         } else {
-            args.words[args.word_count++] = word;
+            out->words[out->word_count++] = word;
         }
     }
-    *out = args;
     return STATUS_OK;
 }
 
-bool args_usage_names(const char *usage, const char *option)
+const char *args_given(const struct args *args, const char *option, size_t index)
 {
-    size_t length = strlen(option);
-    for (const char *at = strstr(usage, option); at != NULL; at = strstr(at + length, option)) {
-        char next = at[length];
-        if ((next < 'a' || next > 'z') && next != '-') {
-            return true;
+    for (size_t i = 0; i < args->given_count; i++) {
+        if (strcmp(args->given[i], option) == 0 && index-- == 0) {
+            return args->values[i];
         }
     }
-    return false;
+    return NULL;
 }
 
 /* Digits from the beginning of `text`. False: none, or too many. */
@@ -200,4 +199,49 @@ enum status args_bytes(const char *text, const char *what, uint64_t low, uint64_
     }
     *out = bytes;
     return STATUS_OK;
+}
+
+enum status args_delay(const char *text, const char *what, uint64_t high_ms, uint64_t *out_ms,
+                       struct error *error)
+{
+    struct error why;
+    if (quantity_duration(text, 1000, out_ms, &why) != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "%s: %s", what, why.text);
+    }
+    char high[TEXT_DURATION_BYTES];
+    text_duration(high_ms, high);
+    return *out_ms <= high_ms ? STATUS_OK
+                              : error_set(error, STATUS_INVALID,
+                                          "%s must be at most %s, not '%.60s'", what, high, text);
+}
+
+enum status args_days(const char *text, const char *what, uint64_t low, uint64_t high,
+                      uint64_t *out, struct error *error)
+{
+    enum { DAY_MS = 24 * 3600 * 1000 };
+    uint64_t ms = 0;
+    if (quantity_duration(text, DAY_MS, &ms, NULL) != STATUS_OK || ms % DAY_MS != 0 ||
+        ms / DAY_MS < low || ms / DAY_MS > high) {
+        return error_set(error, STATUS_INVALID,
+                         "%s must be a number from %" PRIu64 " to %" PRIu64
+                         ", or whole days such as 10d or 2w, not '%.60s'",
+                         what, low, high, text);
+    }
+    *out = ms / DAY_MS;
+    return STATUS_OK;
+}
+
+enum status args_mebibytes(const char *text, const char *what, uint64_t low, uint64_t high,
+                           uint64_t *out, struct error *error)
+{
+    enum { MIB = 1024 * 1024 };
+    if (text[strspn(text, "0123456789")] == '\0') {
+        return args_number(text, what, low, high, out, error);
+    }
+    uint64_t bytes = 0;
+    enum status status = args_bytes(text, what, low * MIB, high * MIB, &bytes, error);
+    if (status == STATUS_OK) {
+        *out = (bytes + MIB - 1) / MIB;
+    }
+    return status;
 }

@@ -7,8 +7,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "apps/cli/common/complete.h"
+#include "apps/cli/common/help.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/usage.h"
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/nearest.h"
@@ -148,7 +151,7 @@ int program_changed(const struct program *program, const char *stream, bool sett
     return program_print_json(program, &json);
 }
 
-/* Every option that any command takes, and the field of struct program that it fills. */
+/* The options that fill a field of struct program. */
 static const struct option {
     const char *name;
     bool is_flag;
@@ -249,6 +252,7 @@ static const struct option {
     VALUE("--folder", delivery.folder),
     VALUE("--region", delivery.region),
     VALUE("--authority", delivery.authority),
+    VALUE("--ca-file", delivery.authority),
     FLAG("--path-style", delivery.path_style),
     VALUE("--columns", delivery.columns),
     VALUE("--index", delivery.table),
@@ -279,11 +283,36 @@ static const struct option {
 #undef PLACE
 };
 
-NODISCARD static enum status parse(struct program *p, int argc, char **argv, struct error *error)
+enum { OPTIONS_MAX = 256 };
+
+/* Adds the options of a command that are not in `all` yet. */
+static void add_options(const struct command_option *option, struct arg_option *all, size_t *count)
 {
-    enum { OPTIONS = sizeof(known_options) / sizeof(known_options[0]) };
-    struct arg_option all[OPTIONS];
-    for (size_t i = 0; i < OPTIONS; i++) {
+    static char names[OPTIONS_MAX][COMMAND_OPTION_BYTES]; /* struct args points to them */
+    for (; option != NULL && option->form != NULL; option++) {
+        const char *value = command_option_value(option);
+        for (const char *form = option->form; command_next_spelling(&form, names[*count]);) {
+            size_t i = 0;
+            while (i < *count && strcmp(all[i].name, names[*count]) != 0) {
+                i++;
+            }
+            if (i == *count) {
+                all[(*count)++] =
+                    (struct arg_option){.name = names[i], .takes_value = *value != '\0'};
+            }
+            CHECK(*count < OPTIONS_MAX && all[i].takes_value == (*value != '\0'));
+            all[i].repeats |= command_option_repeats(option);
+        }
+    }
+}
+
+NODISCARD static enum status parse(struct program *p, const struct command_set *set, int argc,
+                                   char **argv, struct error *error)
+{
+    struct arg_option all[OPTIONS_MAX];
+    size_t count = sizeof(known_options) / sizeof(known_options[0]);
+    *p = (struct program){.name = set->program, .timeout_ms = DEFAULT_TIMEOUT_MS};
+    for (size_t i = 0; i < count; i++) {
         void *field = (char *)p + known_options[i].field;
         all[i] = known_options[i].is_flag ? args_flag(known_options[i].name, field)
                                           : args_value(known_options[i].name, field);
@@ -292,7 +321,31 @@ NODISCARD static enum status parse(struct program *p, int argc, char **argv, str
             all[i].more = (const char **)(void *)((char *)p + known_options[i].more);
         }
     }
-    return args_parse(argc, (const char *const *)argv, all, OPTIONS, &p->args, error);
+    for (size_t i = 0; i < set->count; i++) {
+        add_options(set->commands[i].options, all, &count);
+    }
+    return args_parse(argc, (const char *const *)argv, all, count, &p->args, error);
+}
+
+enum status program_parse(struct program *program, const struct command_set *set, int argc,
+                          char **argv, struct error *error)
+{
+    int dashes = 1;
+    while (dashes < argc && strcmp(argv[dashes], "--") != 0) {
+        dashes++;
+    }
+    enum status status = parse(program, set, dashes, argv, error);
+    const struct command *command = command_find(set, &program->args);
+    if (dashes < argc && command != NULL && command_runs_program(command)) {
+        program->rest = argv + dashes + 1;
+    } else if (dashes < argc) {
+        status = parse(program, set, argc, argv, error);
+    }
+    if (status == STATUS_OK && program->timeout != NULL) {
+        status = args_duration(program->timeout, "--timeout", &program->timeout_ms, error);
+        program->until_ms = clock_steady_ms() + program->timeout_ms;
+    }
+    return status;
 }
 
 static int usage(const struct program *program, const char *what)
@@ -316,16 +369,21 @@ enum weir_status program_connect(const struct program *program, struct weir_clie
         {"--cert", "WEIR_CERT", given->cert_file, &options.cert_file},
         {"--key-file", "WEIR_KEY", given->key_file, &options.key_file},
     };
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+    enum { SETTINGS = sizeof(all) / sizeof(all[0]) };
+    size_t missing = 0, first = 0;
+    for (size_t i = 0; i < SETTINGS; i++) {
         const char *value = all[i].given != NULL ? all[i].given : getenv(all[i].variable);
         if (value == NULL || value[0] == '\0') {
-            (void)snprintf(error->text, sizeof(error->text),
-                           "%s is not given, and %s is not set in the environment (for a local "
-                           "cluster: eval \"$(weir-local env --dir DIR)\")",
-                           all[i].option, all[i].variable);
-            return error->status = WEIR_INVALID;
+            first = missing++ == 0 ? i : first;
         }
         *all[i].value = value;
+    }
+    if (missing > 0 && (missing < SETTINGS || !program_find_dev(&options))) {
+        (void)snprintf(error->text, sizeof(error->text),
+                       "%s is not given, and %s is not set in the environment (for a local "
+                       "cluster, run 'weir dev', or eval \"$(weir-local env --dir DIR)\")",
+                       all[first].option, all[first].variable);
+        return error->status = WEIR_INVALID;
     }
     return weir_client_open(&options, out, error);
 }
@@ -350,26 +408,13 @@ static void suggest_stream(const struct program *program, const char *typed)
 
 static int run(struct program *program, const struct command *command)
 {
-    size_t own = usage_name_words(command);
-    const char *stray = usage_stray_option(command, &program->args);
-    bool has_words = program->args.word_count == own + command->words;
-    if (!has_words || stray != NULL) {
-        if (has_words) {
-            (void)fprintf(stderr, "%s: %s takes no %s\n", program->name, command->name, stray);
-        }
-        usage_print("usage: ", program->name, command, stderr);
-        (void)fprintf(stderr, "Run '%s --help' for more.\n", program->name);
-        return EXIT_CODE_USAGE;
-    }
+    size_t own = command_name_words(command);
     struct weir_error error = {0};
-    bool is_alone = command->run == run_key_session || command->run == run_certificates ||
-                    command->run == run_iam_test || command->run == run_sql_check ||
-                    command->run == run_sql_explain || command->run == run_sql_replay;
-    if (!is_alone && program_connect(program, &program->client, &error) != WEIR_OK) {
+    if (!command->offline && program_connect(program, &program->client, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     int code = command->run(program, program->args.words + own);
-    if (code == EXIT_CODE_NOT_FOUND && strncmp(command->rest, "STREAM", 6) == 0) {
+    if (code == EXIT_CODE_NOT_FOUND && strncmp(command->arguments, "STREAM", 6) == 0) {
         suggest_stream(program, program->args.words[own]);
     }
     if (program->client != NULL) {
@@ -378,58 +423,49 @@ static int run(struct program *program, const struct command *command)
     return code == EXIT_CODE_OK ? check_output(program) : code;
 }
 
-/* The command that consume-exec is to run, from "--" on, is not ours to read. */
-static int take_rest(struct program *program, int argc, char **argv)
+/* "help [TOPIC] [--format man|markdown]", or --help after a command. */
+static int print_help(struct program *program, const struct command_set *set)
 {
-    bool is_exec = false;
-    for (int i = 1; i < argc; i++) {
-        if (is_exec && strcmp(argv[i], "--") == 0) {
-            program->rest = argv + i + 1;
-            return i;
+    struct args *args = &program->args;
+    enum help_format format = HELP_TEXT;
+    if (args->word_count > 0 && strcmp(args->words[0], "help") == 0) {
+        args->word_count--;
+        memmove(args->words, args->words + 1, args->word_count * sizeof(args->words[0]));
+        if (program->format != NULL) {
+            format = strcmp(program->format, "man") == 0 ? HELP_MAN : HELP_MARKDOWN;
+            if (format != HELP_MAN && strcmp(program->format, "markdown") != 0) {
+                return usage(program, "--format must be man or markdown");
+            }
         }
-        is_exec |= strcmp(argv[i], "consume-exec") == 0;
     }
-    return argc;
-}
-
-int program_main(const char *name, const char *const *help, const struct command *commands,
-                 size_t count, int argc, char **argv)
-{
-    struct program program = {.name = name, .timeout_ms = DEFAULT_TIMEOUT_MS};
-    struct error error;
-    descriptors_keep_standard();
-    argc = take_rest(&program, argc, argv);
-    enum status status = parse(&program, argc, argv, &error);
-    if (status == STATUS_OK && program.timeout != NULL) {
-        status = args_duration(program.timeout, "--timeout", &program.timeout_ms, &error);
-        program.until_ms = clock_steady_ms() + program.timeout_ms;
-    }
-    if (status != STATUS_OK) {
-        return usage(&program, error.text);
-    }
-    if (program.args.word_count == 1 && strcmp(program.args.words[0], "help") == 0) {
-        program.want_help = true;
-        program.args.word_count = 0;
-    }
-    if (program.want_version ||
-        (program.args.word_count == 1 && strcmp(program.args.words[0], "version") == 0)) {
-        (void)printf("%s %s\n", name, WEIR_VERSION);
-        return check_output(&program);
-    }
-    const struct command_set set = {name, commands, count, help};
-    if (program.want_help && program.args.word_count == 0) {
-        for (; *help != NULL; help++) {
-            (void)fputs(*help, stdout);
-        }
-        return check_output(&program);
-    }
-    if (program.want_help && usage_help(&set, &program.args, stdout)) {
-        return check_output(&program);
-    }
-    const struct command *command = usage_find(&set, &program.args);
-    if (command == NULL) {
-        usage_unknown(&set, &program.args, stderr);
+    if (!help_print(set, args, format, stdout)) {
+        (void)usage_check(set, args, stderr);
         return EXIT_CODE_USAGE;
     }
-    return run(&program, command);
+    return check_output(program);
+}
+
+int program_main(const struct command_set *set, int argc, char **argv)
+{
+    struct program program;
+    struct error error;
+    descriptors_keep_standard();
+    if (argc > 1 && strcmp(argv[1], "__complete") == 0) {
+        complete_print(set, (const char *const *)argv + 2, (size_t)argc - 2, stdout);
+        return EXIT_CODE_OK;
+    }
+    if (program_parse(&program, set, argc, argv, &error) != STATUS_OK &&
+        program.args.unknown == NULL) {
+        return usage(&program, error.text);
+    }
+    const char *first = program.args.word_count > 0 ? program.args.words[0] : "";
+    if (program.want_version || strcmp(first, "version") == 0) {
+        (void)printf("%s %s\n", set->program, WEIR_VERSION);
+        return check_output(&program);
+    }
+    if (program.want_help || strcmp(first, "help") == 0) {
+        return print_help(&program, set);
+    }
+    const struct command *command = usage_check(set, &program.args, stderr);
+    return command == NULL ? EXIT_CODE_USAGE : run(&program, command);
 }

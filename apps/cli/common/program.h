@@ -5,7 +5,7 @@
 #include <weir/weir.h>
 
 #include "apps/cli/common/args.h"
-#include "apps/cli/common/commands.def"
+#include "apps/cli/common/command.h"
 #include "apps/cli/common/table.h"
 #include "base/json.h"
 
@@ -19,29 +19,6 @@ enum exit_code {
     EXIT_CODE_DENIED = 6,
 };
 
-/* For the ends of both --help texts. */
-#define PROGRAM_COMMON_HELP                                                              \
-    "Options of all commands:\n"                                                         \
-    "  --timeout TIME     how long to look for somebody who answers, and to wait\n"      \
-    "                     for what takes long: 500ms, 30s, 5m (default 30s, and for\n"   \
-    "                     replicas that move as long as it takes)\n"                     \
-    "  --bootstrap LIST   controllers, host:port,host:port; any one that answers is\n"   \
-    "                     enough (environment: WEIR_BOOTSTRAP)\n"                        \
-    "  --ca FILE          PEM file of the cluster's certificate authority (WEIR_CA)\n"   \
-    "  --cert FILE        PEM file of our certificate (WEIR_CERT)\n"                     \
-    "  --key-file FILE    PEM file of its key (WEIR_KEY)\n"                              \
-    "  -h, --help         this text\n"                                                   \
-    "  --version          the program's version\n"                                       \
-    "\n"                                                                                 \
-    "Exit codes:\n"                                                                      \
-    "  0  done\n"                                                                        \
-    "  1  failed; the reason is on standard error\n"                                     \
-    "  2  bad usage or options\n"                                                        \
-    "  3  no such stream or shard\n"                                                     \
-    "  4  no process that could answer was reached in time, or the outcome is unknown\n" \
-    "  5  it exists already\n"                                                           \
-    "  6  the certificate's role does not allow it\n"
-
 /* The command line of either program. */
 struct program {
     const char *name;
@@ -50,8 +27,8 @@ struct program {
     uint32_t timeout_ms;
     uint64_t until_ms; /* --timeout was given: all of the command ends then (program_left_ms()) */
     struct weir_client *client;
-    /* Options; each command says which of them it takes by using them. */
-    char *const *rest; /* of consume-exec: what stands behind "--"; NULL: nothing */
+    /* Options. Those without a field here are read with args_given(). */
+    char *const *rest; /* the program to run, after "--"; or NULL */
     const char *worker, *records_max, *answer_within;
     bool push;
     bool force;                        /* of app delete */
@@ -88,30 +65,31 @@ struct program {
     } limits;
 };
 
-struct command {
-    const char *name; /* "stream create", or one word */
-    size_t words;     /* that must follow */
-    const char *rest; /* the words, and every option that it takes: others are refused */
-    int (*run)(struct program *program, const char *const *words);
-};
+/* Declares run_NAME() for each row of the command tables. */
+#define SECTION(title)
+#define GROUP(word, summary)
+#define COMMAND(id, ...) int run_##id(struct program *program, const char *const *words);
+#include "apps/cli/commands/weir.def"
+#include "apps/cli/commands/weirctl.def"
+#undef SECTION
+#undef GROUP
+#undef COMMAND
 
-/* `words`: those behind the command's name. Returns the exit code. */
-#define DECLARE_COMMAND(run, name, count, rest) \
-    int run_##run(struct program *program, const char *const *words);
-WEIR_COMMANDS(DECLARE_COMMAND)
-WEIRCTL_COMMANDS(DECLARE_COMMAND)
-#undef DECLARE_COMMAND
+extern const struct command_set commands_of_weir, commands_of_weirctl;
 
-/* A row of a program's table, from apps/cli/common/commands.def. */
-#define COMMAND(run, name, count, rest) {name, count, rest, run_##run},
+/* Parses, connects and runs. Returns the exit code. */
+int program_main(const struct command_set *set, int argc, char **argv);
 
-/* Parses, connects and runs: the exit code. `help` in parts, NULL behind the last. */
-int program_main(const char *name, const char *const *help, const struct command *commands,
-                 size_t count, int argc, char **argv);
+/* Its first step: fills `program` from the command line, which it borrows. INVALID. */
+NODISCARD enum status program_parse(struct program *program, const struct command_set *set,
+                                    int argc, char **argv, struct error *error);
 
 /* One more connection. What the command line does not say comes from the environment. */
 WEIR_NODISCARD enum weir_status program_connect(const struct program *program,
                                                 struct weir_client **out, struct weir_error *error);
+
+/* The settings of the `weir dev` on the default port, if one runs. Main thread only. */
+bool program_find_dev(struct weir_options *out);
 
 /* What a command may wait for its next step: of --timeout what is left, 0 when it is over; without
  * it, the default each time. */

@@ -28,3 +28,23 @@ void text_size(uint64_t bytes, char out[TEXT_SIZE_BYTES])
     }
     (void)snprintf(out, TEXT_SIZE_BYTES, unit == 0 ? "%.0f %s" : "%.1f %s", value, units[unit]);
 }
+
+void text_duration(uint64_t ms, char out[TEXT_DURATION_BYTES])
+{
+    static const struct {
+        unsigned ms;
+        char name[3];
+    } units[] = {{86400000, "d"}, {3600000, "h"}, {60000, "m"}, {1000, "s"}, {1, "ms"}};
+    if (ms < 1000) {
+        (void)snprintf(out, TEXT_DURATION_BYTES, "%u%s", (unsigned)ms, ms == 0 ? "s" : "ms");
+        return;
+    }
+    size_t i = 0;
+    while (i < 3 && ms < units[i].ms) {
+        i++;
+    }
+    unsigned whole = (unsigned)(ms / units[i].ms),
+             rest = (unsigned)(ms % units[i].ms / units[i + 1].ms);
+    (void)snprintf(out, TEXT_DURATION_BYTES, "%u%.2s%.0u%.2s", whole, units[i].name, rest,
+                   rest > 0 ? units[i + 1].name : "");
+}

@@ -303,9 +303,11 @@ NODISCARD static enum status take_options(const struct program *p, struct bench_
     if (status == STATUS_OK) {
         status = take_number(p->consumers, "--consumers", 0, BENCH_SIDES_MAX, &o->consumers, error);
     }
-    if (status == STATUS_OK) {
-        status = take_number(p->record_bytes, "--record-bytes", BENCH_HEAD_BYTES, 1024 * 1024,
-                             &o->record_bytes, error);
+    if (status == STATUS_OK && p->record_bytes != NULL) {
+        uint64_t bytes = 0;
+        status = args_bytes(p->record_bytes, "--record-bytes", BENCH_HEAD_BYTES, 1024 * 1024,
+                            &bytes, error);
+        o->record_bytes = (uint32_t)bytes;
     }
     if (status == STATUS_OK) {
         status = take_number(p->keys, "--keys", 1, 100000000, &o->keys, error);

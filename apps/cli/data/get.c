@@ -11,6 +11,7 @@
 
 #include "apps/cli/common/place.h"
 #include "apps/cli/data/pick.h"
+#include "apps/cli/data/tail.h"
 #include "apps/cli/data/worker.h"
 #include "base/clock.h"
 #include "base/list.h"
@@ -38,6 +39,8 @@ struct get {
     struct pick pick;
     uint64_t left; /* records still wanted; UINT64_MAX: no end */
     uint64_t printed;
+    bool has_tail;
+    uint64_t tail;
     struct json json;
     bool reader_gone; /* of our output */
 
@@ -128,6 +131,14 @@ static int write_out(struct get *get)
     return EXIT_CODE_OK;
 }
 
+static int print_one(struct get *get, const char *shard, const struct weir_read_record *record)
+{
+    add(get, shard, record);
+    get->left -= get->left != UINT64_MAX;
+    get->printed++;
+    return get->json.out.size >= OUTPUT_BYTES ? write_out(get) : EXIT_CODE_OK;
+}
+
 static int print_records(struct get *get, const struct shard_get *shard)
 {
     const struct weir_records *records = shard->records;
@@ -163,14 +174,8 @@ static int print_records(struct get *get, const struct shard_get *shard)
     }
     int code = EXIT_CODE_OK;
     for (size_t i = 0; code == EXIT_CODE_OK && i < records->count && get->left > 0; i++) {
-        if (!pick_wants(&get->pick, &records->records[i])) {
-            continue;
-        }
-        add(get, shard->id, &records->records[i]);
-        get->left -= get->left != UINT64_MAX;
-        get->printed++;
-        if (get->json.out.size >= OUTPUT_BYTES) {
-            code = write_out(get);
+        if (pick_wants(&get->pick, &records->records[i])) {
+            code = print_one(get, shard->id, &records->records[i]);
         }
     }
     return code == EXIT_CODE_OK ? write_out(get) : code;
@@ -397,6 +402,18 @@ NODISCARD static enum status take_to(struct get *get, const struct program *prog
     return take_shard(place.position.shard, out_shard, out_one_shard, error);
 }
 
+NODISCARD static enum status take_tail(struct get *get, const struct program *program,
+                                       struct error *error)
+{
+    const char *text = args_given(&program->args, "--tail", 0);
+    get->has_tail = text != NULL;
+    if (get->has_tail && (program->from != NULL || program->since != NULL || program->to != NULL)) {
+        return error_set(error, STATUS_INVALID,
+                         "--tail cannot be combined with --from, --since or --to");
+    }
+    return get->has_tail ? args_number(text, "--tail", 0, 1000000, &get->tail, error) : STATUS_OK;
+}
+
 NODISCARD static enum status take_options(struct get *get, const struct program *program,
                                           uint32_t *out_shard, bool *out_one_shard,
                                           struct error *error)
@@ -414,6 +431,7 @@ NODISCARD static enum status take_options(struct get *get, const struct program 
         }
         status = take_shard(shard, out_shard, out_one_shard, error);
     }
+    status = status == STATUS_OK ? take_tail(get, program, error) : status;
     get->left = UINT64_MAX;
     if (status == STATUS_OK && program->count != NULL) {
         status = args_number(program->count, "--count", 1, UINT64_MAX - 1, &get->left, error);
@@ -466,22 +484,64 @@ NODISCARD static int begin_all(struct get *get, const struct weir_stream *stream
     return code;
 }
 
+/* Follows the shard from where its tail ended. */
+static int begin_after_tail(struct get *get, const struct weir_shard *shard)
+{
+    if (strcmp(shard->state, "SEALED") == 0 || strcmp(shard->state, "DELETED") == 0) {
+        return mark_ended(get, shard->number) == STATUS_OK
+                   ? EXIT_CODE_OK
+                   : program_fail(get->program, WEIR_NO_MEMORY, "out of memory");
+    }
+    char start[WEIR_SEQUENCE_NUMBER_BYTES];
+    tail_sequence_number(shard, shard->commit, start);
+    struct weir_reader_options from = get->from;
+    from.from = WEIR_AT_SEQUENCE_NUMBER;
+    from.sequence_number = start;
+    return strcmp(shard->state, "WAITING") == 0 ? EXIT_CODE_OK : begin(get, shard->number, &from);
+}
+
+static int print_tail(struct get *get, const struct weir_stream *stream, uint32_t first)
+{
+    struct tail tail = {
+        .program = get->program, .stream = stream, .pick = &get->pick, .wanted = get->tail};
+    uint32_t end = get->one_shard ? first + 1 : stream->shard_count;
+    int code = EXIT_CODE_OK;
+    for (uint32_t i = end; code == EXIT_CODE_OK && i > first; i--) {
+        code = tail_read_shard(&tail, i - 1);
+    }
+    for (size_t i = 0; code == EXIT_CODE_OK && i < tail.count && get->left > 0; i++) {
+        code = print_one(get, stream->shards[tail.records[i].position.shard].id, &tail.records[i]);
+    }
+    tail_release(&tail);
+    code = code == EXIT_CODE_OK ? write_out(get) : code;
+    for (uint32_t i = first; code == EXIT_CODE_OK && get->program->follow && i < end; i++) {
+        code = begin_after_tail(get, &stream->shards[i]);
+    }
+    return code;
+}
+
 static int make_shards(struct get *get, uint32_t shard)
 {
     struct weir_error error;
-    struct weir_stream *stream;
-    if (weir_stream_describe(get->program->client, get->stream, false, get->program->timeout_ms,
-                             &stream, &error) != WEIR_OK) {
-        return program_error(get->program, &error);
+    struct weir_stream *stream = NULL;
+    int code = EXIT_CODE_OK;
+    if (get->has_tail) {
+        code = tail_describe(get->program, get->stream, get->one_shard ? &shard : NULL, &stream);
+    } else if (weir_stream_describe(get->program->client, get->stream, false,
+                                    get->program->timeout_ms, &stream, &error) != WEIR_OK) {
+        code = program_error(get->program, &error);
     }
-    int code;
-    if (!get->one_shard) {
-        code = begin_all(get, stream);
-    } else if (shard < stream->shard_count && strcmp(stream->shards[shard].state, "DELETED") != 0) {
-        code = begin(get, shard, &get->from);
-    } else {
+    if (stream == NULL) {
+        return code;
+    }
+    if (get->one_shard &&
+        (shard >= stream->shard_count || strcmp(stream->shards[shard].state, "DELETED") == 0)) {
         code = program_fail(get->program, WEIR_NOT_FOUND, "'%s' has no shard %u: it has %u",
                             get->stream, shard, stream->shard_count);
+    } else if (get->has_tail) {
+        code = print_tail(get, stream, shard);
+    } else {
+        code = get->one_shard ? begin(get, shard, &get->from) : begin_all(get, stream);
     }
     weir_stream_free(stream);
     return code;

@@ -376,10 +376,9 @@ enum status take_encoding(const struct program *program, struct weir_producer_op
         out->aggregate = true;
     }
     if (status == STATUS_OK && program->gather != NULL) {
-        status = args_duration(program->gather, "--gather", &out->gather_ms, error);
-    }
-    if (status == STATUS_OK && out->gather_ms > 60000) {
-        return error_set(error, STATUS_INVALID, "--gather is one minute at most");
+        uint64_t ms = 0;
+        status = args_delay(program->gather, "--gather", 60000, &ms, error);
+        out->gather_ms = (uint32_t)ms;
     }
     return status;
 }
@@ -464,6 +463,25 @@ static int put_all(struct put *put)
     return summary(put, code);
 }
 
+/* Says what it is waiting for if the cluster does not respond promptly. */
+static enum weir_status open_producer(struct put *put, const char *stream, struct weir_error *error)
+{
+    const struct program *program = put->program;
+    uint32_t first_ms = program->timeout_ms > 2 * WHY_MS ? WHY_MS : program->timeout_ms;
+    uint32_t left_ms = program->timeout_ms - first_ms;
+    enum weir_status status =
+        weir_producer_open(program->client, stream, &put->options, first_ms, &put->producer, error);
+    if (left_ms == 0 || (status != WEIR_UNAVAILABLE && status != WEIR_TIMEOUT)) {
+        return status;
+    }
+    if (!program->quiet) {
+        (void)program_fail(program, status, "%s; retrying for %u s (see 'weirctl health')",
+                           error->text, left_ms / 1000);
+    }
+    return weir_producer_open(program->client, stream, &put->options, left_ms, &put->producer,
+                              error);
+}
+
 int run_put(struct program *program, const char *const *words)
 {
     static struct put put;
@@ -486,8 +504,7 @@ int run_put(struct program *program, const char *const *words)
     (void)pthread_mutex_init(&put.lock, NULL);
     (void)pthread_cond_init(&put.news, NULL);
     int code;
-    if (weir_producer_open(program->client, words[0], &put.options, program->timeout_ms,
-                           &put.producer, &error) != WEIR_OK) {
+    if (open_producer(&put, words[0], &error) != WEIR_OK) {
         code = program_error(program, &error);
     } else {
         put.begin_ms = clock_steady_ms();

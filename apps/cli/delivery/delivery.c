@@ -10,7 +10,7 @@
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
 #include "base/cleanup.h"
-#include "base/config.h"
+#include "base/quantity.h"
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/usable.h"
@@ -92,16 +92,15 @@ static enum status take_numbers(const struct program *program, struct spec *out,
 {
     const struct program_delivery *given = &program->delivery;
     struct error why;
-    if (given->size != NULL &&
-        config_value_parse(CONFIG_BYTES, given->size, &out->size, &why) != STATUS_OK) {
+    if (given->size != NULL && quantity_bytes(given->size, &out->size, &why) != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "--size: %s", why.text);
     }
-    if (program->interval != NULL && config_value_parse(CONFIG_DURATION, program->interval,
-                                                        &out->interval_ms, &why) != STATUS_OK) {
+    if (program->interval != NULL &&
+        quantity_duration(program->interval, 1000, &out->interval_ms, &why) != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "--interval: %s", why.text);
     }
     if (given->retry != NULL &&
-        config_value_parse(CONFIG_DURATION, given->retry, &out->retry_ms, &why) != STATUS_OK) {
+        quantity_duration(given->retry, 1000, &out->retry_ms, &why) != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "--retry: %s", why.text);
     }
     return STATUS_OK;

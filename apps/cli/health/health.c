@@ -159,8 +159,8 @@ static int print(const struct program *program, const struct judge *judge,
         return program_print_json(program, &json);
     }
     if (judge->count == 0 && cluster != NULL) {
-        (void)printf("healthy: %u shards of %u streams take records\n", cluster->shards,
-                     cluster->streams);
+        (void)printf("healthy: all open shards of %u stream%s take records\n", cluster->streams,
+                     cluster->streams == 1 ? "" : "s");
     }
     print_findings(judge, true, "problem");
     print_findings(judge, false, "warning");

@@ -5,8 +5,10 @@
 #include <time.h>
 
 #include "apps/cli/cluster/processes.h"
+#include "apps/cli/common/text.h"
 #include "apps/cli/iam/iam.h"
 #include "base/clock.h"
+#include "base/moment.h"
 #include "lib/iam/rights/rights.h"
 
 enum { ANSWER_MS = 10000, SHOWN = 20, DAYS = 30 };
@@ -294,6 +296,17 @@ static int print_audit(struct program *program, const struct events *events, uin
     return program_print_table(program, &table);
 }
 
+/* `events` are sorted, newest first. */
+static void drop_before(struct events *events, uint64_t since_ms)
+{
+    char since[TEXT_TIME_BYTES];
+    text_time(since_ms, since);
+    struct bytes seconds = bytes_of(since, strcspn(since, "."));
+    while (events->count > 0 && compare(events->event[events->count - 1].time, seconds) < 0) {
+        events->count--;
+    }
+}
+
 int run_audit(struct program *program, const char *const *words)
 {
     struct processes processes = {0};
@@ -301,8 +314,12 @@ int run_audit(struct program *program, const char *const *words)
     struct arena arena = {0};
     struct error error;
     char about[80] = "";
-    uint64_t most = 100;
+    uint64_t most = 100, since_ms = 0;
     (void)words;
+    if (program->since != NULL &&
+        moment_read(program->since, clock_unix_ms(), &since_ms, &error) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "--since: %s", error.text);
+    }
     if (program->count != NULL &&
         args_number(program->count, "--count", 1, 1000000, &most, &error) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", error.text);
@@ -312,6 +329,7 @@ int run_audit(struct program *program, const char *const *words)
     }
     int code = read_events(program, about, false, &processes, &arena, &events);
     sort(&events, by_time);
+    drop_before(&events, since_ms);
     code = code == EXIT_CODE_OK ? print_audit(program, &events, most) : code;
     code = finish(program, &events, code);
     free(events.event);

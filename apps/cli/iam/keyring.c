@@ -176,7 +176,7 @@ int run_keyring_delete(struct program *program, const char *const *words)
     struct error bad;
     uint64_t days = 0;
     if (program->days != NULL &&
-        args_number(program->days, "--days", 7, 30, &days, &bad) != STATUS_OK) {
+        args_days(program->days, "--days", 7, 30, &days, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
     return ask(program, &(struct weir_ring_request){

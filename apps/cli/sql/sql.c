@@ -163,9 +163,9 @@ int sql_limits(const struct program *program, struct task_limits *out)
     const char *folder = getenv("TMPDIR");
     struct error error;
     if ((program->memory &&
-         args_number(program->memory, "--memory", 1, 1 << 20, &memory, &error) != STATUS_OK) ||
+         args_mebibytes(program->memory, "--memory", 1, 1 << 20, &memory, &error) != STATUS_OK) ||
         (program->disk &&
-         args_number(program->disk, "--disk", 0, 1 << 30, &disk, &error) != STATUS_OK)) {
+         args_mebibytes(program->disk, "--disk", 0, 1 << 30, &disk, &error) != STATUS_OK)) {
         return program_fail(program, WEIR_INVALID, "%s", error.text);
     }
     *out = (struct task_limits){.memory = (size_t)memory << 20,

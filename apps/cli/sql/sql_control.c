@@ -6,6 +6,7 @@
 
 #include "apps/analytics/live/live.h"
 #include "apps/analytics/tables/tables.h"
+#include "apps/cli/common/place.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/sql/applications.h"
 #include "apps/cli/sql/sql.h"
@@ -215,13 +216,10 @@ static int make_body(struct program *program, const char *path, const struct def
     }
     struct definition_body body = {.sql = buf_bytes(&code),
                                    .begin = old->begin,
+                                   .from = old->from,
                                    .since_ms = old->since_ms,
                                    .table_count = plan->table_count,
                                    .revision = DEFINITION_REVISION};
-    bool is_latest = program->from && strcmp(program->from, "latest") == 0;
-    body.from = !program->from ? DEFINITION_FROM_TEXT
-                : is_latest    ? DEFINITION_FROM_NOW
-                               : DEFINITION_FROM_TRIM_HORIZON;
     uint64_t pairs = 0;
     bool is_good = check_streams(program, path, plan, &pairs) &&
                    choose_way(program, old, plan, pairs, &body.by_shard);
@@ -238,13 +236,24 @@ static int make_body(struct program *program, const char *path, const struct def
     return exit_code;
 }
 
-static int check_from(const struct program *program)
+/* Sets where an application starts: at --from, or else where its SQL says. A start at a given time is
+ * stored as "now", with that time as the moment of the request. */
+static int set_start(struct program *program, struct definition_body *body)
 {
-    bool is_good = !program->from || strcmp(program->from, "latest") == 0 ||
-                   strcmp(program->from, "trim-horizon") == 0;
-    return is_good ? EXIT_CODE_OK
-                   : program_fail(program, WEIR_INVALID,
-                                  "--from is trim-horizon or latest, not '%.60s'", program->from);
+    struct read_place place = {0};
+    struct error error;
+    if (program->from &&
+        place_read(program->from, program->from_what, &place, &error) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "--from: %s", error.text);
+    }
+    if (place.sequence_number) {
+        return program_fail(program, WEIR_INVALID, "--from must be trim-horizon, latest or a time");
+    }
+    body->from = !program->from                    ? DEFINITION_FROM_TEXT
+                 : place.from == WEIR_TRIM_HORIZON ? DEFINITION_FROM_TRIM_HORIZON
+                                                   : DEFINITION_FROM_NOW;
+    body->since_ms = place.timestamp_ms > 0 ? (int64_t)place.timestamp_ms : 1; /* 0 means unset */
+    return place.from == WEIR_AT_TIMESTAMP ? EXIT_CODE_OK : read_time(program, &body->since_ms);
 }
 
 /* The id that the controllers give decides the slot. Where that is full, the next id is tried. */
@@ -292,9 +301,8 @@ int run_sql_create(struct program *program, const char *const *words)
 {
     AUTO(json_release) struct json body = {.compact = true};
     struct weir_error error = {0};
-    int exit_code = check_from(program);
     struct definition_body fresh = {.begin = 1};
-    exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &fresh.since_ms) : exit_code;
+    int exit_code = set_start(program, &fresh);
     exit_code = exit_code == EXIT_CODE_OK ? check_name(program, words[0]) : exit_code;
     exit_code =
         exit_code == EXIT_CODE_OK ? make_body(program, words[1], &fresh, 1, &body) : exit_code;
@@ -378,12 +386,10 @@ int run_sql_update(struct program *program, const char *const *words)
     AUTO(json_release) struct json text = {.compact = true};
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
-    int exit_code = check_from(program);
-    exit_code =
-        exit_code == EXIT_CODE_OK ? get_body(program, words[0], &old, &arena, &body) : exit_code;
+    int exit_code = get_body(program, words[0], &old, &arena, &body);
     if (exit_code == EXIT_CODE_OK && program->from) {
         body.begin++;
-        exit_code = read_time(program, &body.since_ms);
+        exit_code = set_start(program, &body);
     }
     if (exit_code == EXIT_CODE_OK) {
         exit_code = make_body(program, words[1], &body, old->definitions[0].version + 1, &text);
@@ -419,15 +425,13 @@ int run_sql_start(struct program *program, const char *const *words)
     AUTO(json_release) struct json text = {.compact = true};
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
-    int exit_code = check_from(program);
-    if (exit_code == EXIT_CODE_OK && program->from) {
+    int exit_code = EXIT_CODE_OK;
+    if (program->from) {
         exit_code = get_body(program, words[0], &old, &arena, &body);
-        exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &body.since_ms) : exit_code;
+        exit_code = exit_code == EXIT_CODE_OK ? set_start(program, &body) : exit_code;
         if (exit_code == EXIT_CODE_OK) {
             body.begin++;
             body.handover = (struct handover){0};
-            body.from = strcmp(program->from, "latest") == 0 ? DEFINITION_FROM_NOW
-                                                             : DEFINITION_FROM_TRIM_HORIZON;
             definition_write(&body, &text);
             exit_code = change(program, words[0], &text, old->definitions[0].version);
         }

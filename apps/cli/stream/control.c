@@ -61,16 +61,15 @@ int run_stream_record_size(struct program *program, const char *const *words)
 int run_stream_third_copy(struct program *program, const char *const *words)
 {
     struct error bad;
-    bool as_cluster = strcmp(words[1], "cluster") == 0,
-         none = strcmp(words[1], "0ms") == 0 || strcmp(words[1], "0") == 0;
-    uint32_t ms = as_cluster ? WEIR_CLUSTER_WAIT : 0;
-    if (!as_cluster && !none &&
-        (args_duration(words[1], "WAIT", &ms, &bad) != STATUS_OK || ms > THIRD_COPY_MS_MAX)) {
+    uint64_t ms = WEIR_CLUSTER_WAIT;
+    if (strcmp(words[1], "cluster") != 0 &&
+        args_delay(words[1], "WAIT", THIRD_COPY_MS_MAX, &ms, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "WAIT: '%.60s' is not 0ms to %dms, nor cluster",
                             words[1], THIRD_COPY_MS_MAX);
     }
-    return change_stream(program, words[0],
-                         &(struct weir_change){.type = WEIR_CHANGE_THIRD_COPY, .number = ms});
+    return change_stream(
+        program, words[0],
+        &(struct weir_change){.type = WEIR_CHANGE_THIRD_COPY, .number = (uint32_t)ms});
 }
 
 /* "IncomingBytes,OutgoingBytes" or "ALL"; 0: a name is unknown. */

@@ -79,8 +79,7 @@ TEST(mistakes_are_told_in_a_sentence)
 {
     struct line line;
     assert_int_equal(PARSE(&line, "--jsonx"), STATUS_INVALID);
-    assert_string_equal(line.error.text,
-                        "there is no option --jsonx; did you mean --json (--help lists them)");
+    assert_string_equal(line.error.text, "unknown option --jsonx");
     assert_int_equal(PARSE(&line, "--count"), STATUS_INVALID);
     assert_string_equal(line.error.text, "--count needs a value");
     assert_int_equal(PARSE(&line, "--json=yes"), STATUS_INVALID);
@@ -118,4 +117,20 @@ TEST(durations_have_units)
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         assert_int_equal(args_duration(bad[i], "--timeout", &ms, &error), STATUS_INVALID);
     }
+}
+
+TEST(bare_numbers_keep_their_unit_beside_other_spellings)
+{
+    struct error error;
+    uint64_t value;
+    assert_int_equal(args_mebibytes("64", "--memory", 1, 2048, &value, &error), STATUS_OK);
+    assert_int_equal(value, 64);
+    assert_int_equal(args_mebibytes("1.5GiB", "--memory", 1, 2048, &value, &error), STATUS_OK);
+    assert_int_equal(value, 1536);
+    assert_int_equal(args_days("2w", "--days", 7, 30, &value, &error), STATUS_OK);
+    assert_int_equal(value, 14);
+    assert_int_equal(args_days("200h", "--days", 7, 30, &value, &error), STATUS_INVALID);
+    assert_int_equal(args_delay("0", "--gather", 90000, &value, &error), STATUS_OK);
+    assert_int_equal(args_delay("91", "--gather", 90000, &value, &error), STATUS_INVALID);
+    assert_string_equal(error.text, "--gather must be at most 1m30s, not '91'");
 }

@@ -1,105 +1,133 @@
-/* What a program says of its commands. */
+/* The command tables, and the help, errors and completions that are made from them. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <wordexp.h>
 
+#include "apps/cli/common/complete.h"
+#include "apps/cli/common/help.h"
+#include "apps/cli/common/program.h"
 #include "apps/cli/common/usage.h"
 #include "tests/support/test.h"
 
-static const struct command commands[] = {
-    {"put", 1, "STREAM [--key K]", NULL},
-    {"stream delete", 1, "STREAM [--no-wait] [--shards]", NULL},
-    {"stream list", 0, "", NULL},
-};
+static const struct command_set *const weir = &commands_of_weir, *const ctl = &commands_of_weirctl;
 
-static const char *const help[] = {
-    "weir: a program.\n\nput: lines become records.\n  --key K  their key\n\n",
-    "stream list: all of them. stream delete: for good.\n\nOptions of all commands:\n", NULL};
+enum action { VALIDATE, HELP, COMPLETE };
 
-static const struct command_set set = {"weir", commands, 3, help};
+static char output[16384];
 
-static struct args words(const char *first, const char *second)
+/* Splits the first line as a shell does, up to a redirection. Fills `output`. */
+static const struct command *type(const struct command_set *set, enum action action,
+                                  const char *line)
 {
-    struct args args = {.words = {first, second},
-                        .word_count = (first != NULL) + (size_t)(second != NULL)};
-    return args;
-}
-
-/* What was printed by `usage_help` or `usage_unknown`; free it. */
-static char *said(const char *first, const char *second, bool is_help)
-{
-    char *text = NULL;
-    size_t size = 0;
-    FILE *file = open_memstream(&text, &size);
-    assert_non_null(file);
-    struct args args = words(first, second);
-    if (is_help) {
-        assert_true(usage_help(&set, &args, file));
+    char text[512];
+    (void)snprintf(text, sizeof(text), "%s %.*s", set->program, (int)strcspn(line, "<>\n"), line);
+    wordexp_t words;
+    assert_int_equal(wordexp(text, &words, WRDE_NOCMD), 0);
+    output[0] = '\0';
+    FILE *to = fmemopen(output, sizeof(output), "w");
+    assert_non_null(to);
+    struct program program;
+    struct error error;
+    const struct command *command = NULL;
+    enum status status = program_parse(&program, set, (int)words.we_wordc, words.we_wordv, &error);
+    if (action == COMPLETE) {
+        complete_print(set, (const char *const *)words.we_wordv + 1, words.we_wordc - 1, to);
+    } else if (status != STATUS_OK && program.args.unknown == NULL) {
+        (void)fputs(error.text, to);
+    } else if (action == HELP) {
+        (void)help_print(set, &program.args, HELP_TEXT, to);
     } else {
-        usage_unknown(&set, &args, file);
+        command = usage_check(set, &program.args, to);
     }
-    assert_int_equal(fclose(file), 0);
-    return text;
+    assert_int_equal(fclose(to), 0);
+    wordfree(&words);
+    return command;
 }
 
-static void expect_said(const char *first, const char *second, bool is_help, const char *expected)
+static void expect(const struct command_set *set, enum action action, const char *line,
+                   const char *part)
 {
-    char *text = said(first, second, is_help);
-    assert_string_equal(text, expected);
-    free(text);
+    assert_null(type(set, action, line));
+    if (strstr(output, part) == NULL) {
+        fail_msg("'%s' printed no '%s':\n%s", line, part, output);
+    }
 }
 
-TEST(commands_have_one_word_or_two)
+static void check_row(const struct command_set *set, const struct command *row)
 {
-    struct args args = words("put", "orders");
-    assert_ptr_equal(usage_find(&set, &args), &commands[0]);
-    args = words("stream", "list");
-    assert_ptr_equal(usage_find(&set, &args), &commands[2]);
-    args = words("stream", NULL);
-    assert_null(usage_find(&set, &args));
-    args = words("stream", "burn");
-    assert_null(usage_find(&set, &args));
+    assert_in_range(strlen(row->summary), 10, 70);
+    assert_non_null(row->examples);
+    for (const char *line = row->examples; line != NULL; line = strchr(line, '\n')) {
+        line += *line == '\n';
+        if (type(set, VALIDATE, line) != row) {
+            fail_msg("'%s' is not an example of '%s': %s", line, row->name, output);
+        }
+    }
+    expect(set, HELP, row->name, row->summary);
+    for (const struct command_option *at = row->options; at != NULL && at->form != NULL; at++) {
+        assert_non_null(strstr(output, at->form));
+    }
 }
 
-TEST(an_option_that_a_command_does_not_take_is_found)
+TEST(every_command_has_help_and_examples_that_parse)
 {
-    struct args args = {.given = {"--timeout", "--no-wait", "--shard"}, .given_count = 2};
-    assert_null(usage_stray_option(&commands[1], &args));
-    args.given_count = 3; /* --shards is another one */
-    assert_string_equal(usage_stray_option(&commands[1], &args), "--shard");
+    const struct command_set *const sets[] = {weir, ctl};
+    for (size_t s = 0; s < 2; s++) {
+        for (size_t i = 0; i < sets[s]->count; i++) {
+            if (sets[s]->commands[i].kind == COMMAND_ACTION) {
+                check_row(sets[s], &sets[s]->commands[i]);
+            }
+        }
+    }
 }
 
-TEST(help_tells_of_the_command_that_is_typed)
+TEST(the_overview_fits_two_screens)
 {
-    static const char end[] =
-        "\nRun 'weir --help' for all commands, their common options and exit codes.\n";
-    char expected[512];
-    (void)snprintf(expected, sizeof(expected),
-                   "usage: weir put STREAM [--key K]\n\n"
-                   "put: lines become records.\n  --key K  their key\n%s",
-                   end);
-    expect_said("put", "orders", true, expected);
-    (void)snprintf(expected, sizeof(expected),
-                   "usage: weir stream delete STREAM [--no-wait] [--shards]\n"
-                   "       weir stream list\n\n"
-                   "stream list: all of them. stream delete: for good.\n%s",
-                   end);
-    expect_said("stream", NULL, true, expected);
-    (void)snprintf(expected, sizeof(expected),
-                   "usage: weir stream delete STREAM [--no-wait] [--shards]\n\n"
-                   "stream delete: for good.\n%s",
-                   end);
-    expect_said("stream", "delete", true, expected);
-    struct args args = words("burn", NULL);
-    assert_false(usage_help(&set, &args, stderr));
+    expect(ctl, HELP, "", "\n  delivery ");
+    size_t lines = 0;
+    for (const char *at = output; *at != '\0'; at += strcspn(at, "\n") + 1, lines++) {
+        assert_in_range(strcspn(at, "\n"), 0, 80);
+    }
+    assert_in_range(lines, 24, 48);
 }
 
-TEST(what_is_no_command_is_told_with_its_neighbours)
+TEST(help_covers_only_what_was_typed)
 {
-    expect_said(NULL, NULL, false, "weir: no command given\nRun 'weir --help' for more.\n");
-    expect_said("burn", "it", false,
-                "weir: there is no command 'burn'\nRun 'weir --help' for more.\n");
-    expect_said("stream", "burn", false,
-                "weir: there is no command 'stream burn'\n"
-                "  weir stream delete STREAM [--no-wait] [--shards]\n"
-                "  weir stream list\nRun 'weir --help' for more.\n");
+    expect(ctl, HELP, "certificates", "--days");
+    assert_null(strstr(output, "iam"));
+    expect(ctl, HELP, "delivery target", "delivery target list");
+    assert_null(strstr(output, "schema"));
+    expect(weir, HELP, "sql", "sql discover");
+}
+
+TEST(mistakes_are_explained)
+{
+    expect(weir, VALIDATE, "", "no command given");
+    expect(weir, VALIDATE, "produce s", "unknown command 'produce'; did you mean 'weir put'?");
+    expect(weir, VALIDATE, "stream burn", "  weir stream delete STREAM [OPTIONS]\n");
+    expect(weir, VALIDATE, "get", "usage: weir get STREAM");
+    expect(weir, VALIDATE, "stream delete s --shard 3", "stream delete takes no --shard\n");
+    expect(weir, VALIDATE, "get s --tail 1 --tail 2", "--tail is given twice");
+    expect(weir, VALIDATE, "get s --ail 3", "unknown option --ail; did you mean --tail?");
+    expect(weir, VALIDATE, "put s --folow", "unknown option --folow\n");
+}
+
+TEST(old_and_new_spellings_are_accepted)
+{
+    assert_non_null(type(ctl, VALIDATE, "shard force-recover s 0 --insist"));
+    assert_non_null(type(ctl, VALIDATE, "shard force-recover s 0 --force"));
+    assert_non_null(type(ctl, VALIDATE, "delivery target create t --authority f"));
+    assert_non_null(type(ctl, VALIDATE, "delivery target create t --ca-file f"));
+    assert_non_null(type(weir, VALIDATE, "--timeout 1s get -f -n 1 -- -stream"));
+    assert_non_null(type(weir, VALIDATE, "consume-exec a s -- program --its-option"));
+}
+
+TEST(completion_knows_commands_arguments_options_and_values)
+{
+    expect(ctl, COMPLETE, "--timeout 1s shard ''", "split\n");
+    expect(ctl, COMPLETE, "stream mode ''", "@STREAM\n");
+    expect(ctl, COMPLETE, "stream mode s ''", "provisioned\non-demand\n");
+    expect(weir, COMPLETE, "get s --", "--tail\n");
+    expect(weir, COMPLETE, "put s --compression ''", "zstd\nlz4\nnone\n");
 }

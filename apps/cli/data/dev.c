@@ -1,0 +1,58 @@
+/* The command lines of weir dev. */
+#include "apps/cli/common/program.h"
+#include "apps/cli/dev/dev.h"
+
+static size_t all_values(const struct args *args, const char *option, const char **out)
+{
+    size_t count = 0;
+    for (const char *value; (value = args_given(args, option, count)) != NULL; count++) {
+        out[count] = value;
+    }
+    return count;
+}
+
+static int finish(const struct program *program, enum status status, const struct error *error)
+{
+    return status == STATUS_OK ? EXIT_CODE_OK
+                               : program_fail(program, (enum weir_status)status, "%s", error->text);
+}
+
+int run_dev(struct program *program, const char *const *words)
+{
+    (void)words;
+    const struct args *args = &program->args;
+    const char *streams[ARGS_GIVEN_MAX], *settings[ARGS_GIVEN_MAX];
+    const struct dev_options options = {
+        .port = args_given(args, "--port", 0),
+        .host = args_given(args, "--host", 0),
+        .dir = args_given(args, "--dir", 0),
+        .streams = streams,
+        .stream_count = all_values(args, "--stream", streams),
+        .settings = settings,
+        .setting_count = all_values(args, "--set", settings),
+        .verbose = args_given(args, "--verbose", 0) != NULL,
+    };
+    struct error error;
+    return finish(program, dev_run(&options, &error), &error);
+}
+
+int run_dev_env(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct error error;
+    const char *port = args_given(&program->args, "--port", 0);
+    return finish(program, dev_print_env(port, program->timeout_ms, &error), &error);
+}
+
+bool program_find_dev(struct weir_options *out)
+{
+    static struct dev_cluster cluster;
+    if (!dev_find(&cluster)) {
+        return false;
+    }
+    *out = (struct weir_options){.bootstrap = cluster.bootstrap,
+                                 .ca_file = cluster.ca_file,
+                                 .cert_file = cluster.cert_file,
+                                 .key_file = cluster.key_file};
+    return true;
+}
