@@ -91,7 +91,7 @@ def lag_counts_records(cluster):
     move_leader()
     lease = cluster.json("weirctl", "app", "describe", "nightly")["leases"][0]
     expect(lease["lag_records"] == 1, f"one record is unread: {lease}")
-    report, finding = wait_finding(cluster, "application nightly reads nothing of 1 of 1 shards: 1 record waits")
+    report, finding = wait_finding(cluster, "application nightly is not reading 1 of 1 shards: 1 record waits")
     expect(report["takes_records"] and finding["severity"] == "warning", f"one record waits: {report}")
     make_kcl_application(cluster, "nightly", json.loads(cluster.run("weir", "get", "jobs", "--json").stdout.splitlines()[0])["sequence_number"])
     wait_until(lambda: listed() == {"weir": 1, "kcl 1/2": 2}, 30, lambda: f"app list: {listed()}")
@@ -180,7 +180,7 @@ def expired_certificate(cluster):
         try:
             os.kill(cluster.pid(broker), signal.SIGHUP)
             _, finding = wait_finding(cluster, f"the certificate of {broker} has expired")
-            expect("make a new certificate" in finding["what_to_do"], f"health: {finding}")
+            expect("renew it" in finding["what_to_do"], f"health: {finding}")
             wait_event(cluster, f"{broker} takes no new connections: its certificate has expired")
             status = cluster.run("weirctl", "cluster", "status").stdout
             expect("healthy" not in status and "has expired" in status, f"cluster status: {status}")
@@ -227,10 +227,10 @@ def replaced_broker(cluster):
                "the fourth broker does not join")
     cluster.create("spread", 8)
     cluster.local("kill", "broker-4")
-    wait_finding(cluster, "broker-4 is away: shards lack a replica")
+    wait_finding(cluster, "broker-4 is down: shards are under-replicated")
     cluster.run("weirctl", "broker", "replace", "broker-4")
-    report, finding = wait_finding(cluster, "broker-4 is away and holds no replicas")
-    expect("lack" not in json.dumps(report), f"health: {report}")
+    report, finding = wait_finding(cluster, "broker-4 is down and holds no replicas")
+    expect("under-replicated" not in json.dumps(report), f"health: {report}")
     cluster.run(*finding["what_to_do"].split(": ")[1].split())
     wait_healthy(cluster)
 
@@ -252,7 +252,7 @@ def records_about_to_expire(bin_dir):
 
 def reserve_larger_than_the_disk(bin_dir):
     with Cluster(bin_dir, controllers=1, deliveries=0, analysts=0, settings=["disk-reserve=1000000GiB"]) as cluster:
-        _, finding = wait_finding(cluster, "broker-1 refuses records")
+        _, finding = wait_finding(cluster, "broker-1 rejects records")
         expect(re.search(r"\d [A-Za-z]+ are free, disk-reserve is 976.6 TiB", finding["what"]) and
                "lower disk-reserve" in finding["what_to_do"], f"health: {finding}")
         wait_event(cluster, r"broker-1 refuses records: its disk is full \(\d+ MiB are free, disk-reserve is 1024000000 MiB")

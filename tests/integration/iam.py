@@ -480,7 +480,7 @@ def rights_travel_in_a_file(world):
     with open(path, "w", encoding="utf-8") as out:
         json.dump(theirs, out)
     said = world.weirctl("iam", "import", path)
-    expect("User tina goes without the policy AmazonS3FullAccess" in said.stderr, said.stderr)
+    expect("User tina is imported without the policy AmazonS3FullAccess" in said.stderr, said.stderr)
     expect(iam.list_attached_user_policies(UserName="tina")["AttachedPolicies"][0]["PolicyArn"] == policy, "tina has another's policy")
 
 

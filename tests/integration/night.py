@@ -96,7 +96,7 @@ class Night:
         """Every first screen names who is away, and a put does not only say that it waited."""
         self.cluster.local("kill", "broker-2")
         self.cluster.local("kill", "broker-3")
-        wanted = "none of 9 shards takes records: broker-2, broker-3 are away"
+        wanted = "none of 9 shards takes records: broker-2, broker-3 are down"
         wait_for("health sees it", 30, lambda: wanted in self.cluster.run("weirctl", "health", check=False).stdout)
         expect(self.cluster.run("weirctl", "health", check=False).returncode == 1, "health ends with 0")
         for command in (("weirctl", "cluster", "status"), ("weirctl", "top", "--once", "--interval", "200ms")):
@@ -112,11 +112,11 @@ class Night:
         """Controllers hear from every broker, and still no record can be stored: nothing is green."""
         with Cluster(self.cluster.bin, settings=["advertised-host=no-such-host.invalid"], deliveries=0, analysts=0) as cluster:
             cluster.run("weirctl", "stream", "create", "s", "--shards", "2")
-            for command, wanted in ((("cluster", "status"), "none of 2 shards takes records: the brokers do not reach each other"),
+            for command, wanted in ((("cluster", "status"), "none of 2 shards takes records: the brokers cannot reach each other"),
                                     (("health",), "no-such-host.invalid")):
                 wait_for(wanted, 30, lambda command=command, wanted=wanted: wanted in cluster.run("weirctl", *command, check=False).stdout)
             said = cluster.run("weir", "put", "s", "--give-up", "1s", stdin="x\n", check=False)
-            expect(said.returncode == 1 and "do not reach each other" in said.stderr, f"weir put: {said.stderr}")
+            expect(said.returncode == 1 and "cannot reach each other" in said.stderr, f"weir put: {said.stderr}")
 
     def no_active_controller(self):
         before = self.events()

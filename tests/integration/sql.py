@@ -209,7 +209,7 @@ class Tests:
             expect(row["N"] > newest.get(row["K"], -1), f"{row} came behind {newest.get(row['K'])}")
             newest[row["K"]] = row["N"]
         refused = self.c.run("weirctl", "sql", "update", "kept", self.write("kept.sql", text % ("IN ORDER", 2)), check=False)
-        expect(refused.returncode != 0 and "reads by shard and cannot go on IN ORDER" in refused.stderr, f"{refused}")
+        expect(refused.returncode != 0 and "reads by shard and cannot continue IN ORDER" in refused.stderr, f"{refused}")
         self.c.run("weirctl", "sql", "update", "kept", os.path.join(self.folder, "kept.sql"), "--from", "latest")
         self.c.run("weirctl", "sql", "delete", "kept")
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What people meet first: help, mistakes in commands, pipes, terminals, Ctrl-C, and a machine that installs something else.
 
-usage: terminal.py --bin DIR [--only NAME]"""
+usage: terminal.py --bin DIR [--only NAME | --main]"""
 import contextlib
 import json
 import os
@@ -43,13 +43,64 @@ class Tests:
         return subprocess.run(["bash", "-c", "set -o pipefail; " + command], capture_output=True, text=True, timeout=120, env=self.c.env)
 
     def help(self):
-        whole = self.c.run("weirctl", "--help").stdout
+        whole = self.c.run("weirctl", "help", "all").stdout
         part = self.c.run("weirctl", "stream", "create", "--help").stdout
-        expect(part.startswith("usage: weirctl stream create STREAM [--shards N]") and "--allow-fewer-zones  place" in part,
+        expect(part.startswith("usage: weirctl stream create STREAM [OPTIONS]") and "--allow-fewer-zones   place" in part,
                f"weirctl stream create --help: {part}")
         expect(len(part) < len(whole) / 4, "weirctl stream create --help tells of everything")
         group = self.c.run("weirctl", "shard", check=False)
         expect(group.returncode == 2 and "weirctl shard merge STREAM SHARD NEIGHBOUR" in group.stderr, f"weirctl shard: {group}")
+
+    def reference(self):
+        made = self.c.run(os.path.join(TREE, "docs/man/make-reference"), self.c.bin).stdout
+        with open(os.path.join(TREE, "docs/reference/cli.md"), encoding="utf-8") as file:
+            expect(file.read() == made, f"out of date: run docs/man/make-reference {self.c.bin} >docs/reference/cli.md")
+
+    def completion(self):
+        for typed, wanted in (("weirctl shard sp", "split"), ("weir get lines --ta", "--tail"),
+                              ("weir get lines --from t", "trim-horizon")):
+            got = self.shell(f". '{TREE}/deploy/completion/weir.bash'; COMP_WORDS=({typed}); COMP_CWORD={typed.count(' ')}; "
+                             '_weir "$COMP_WORDS"; echo "${COMPREPLY[@]}"')
+            expect(got.stdout.strip() == wanted, f"{typed}: {got}")
+
+    def tail(self):
+        def last(*options):
+            return self.c.run("weir", "get", "tail", "--tail", *options).stdout.split()
+        self.c.create("tail", 2)
+        expect(last("3") == [], "an empty stream has a tail")
+        lines = [str(i) for i in range(3000)]
+        self.c.run("weir", "put", "tail", "--key", "old", stdin="\n".join(lines))
+        self.c.run("weirctl", "stream", "reshard", "tail", "4")
+        for key in "abcde":
+            self.c.run("weir", "put", "tail", "--key", key, stdin=key)
+        lines += "abcde"
+        for options, wanted in ((["3"], lines[-3:]), (["700"], lines[-700:]), (["9999"], lines), (["0"], []),
+                                (["2", "--key", "old"], ["2998", "2999"]), (["2", "--match", "^1.$"], ["18", "19"])):
+            expect((got := last(*options)) == wanted, f"--tail {options}: {len(got)} records, {got[:9]}")
+        with subprocess.Popen(["timeout", str(patient(60)), "weir", "get", "tail", "--tail", "1", "-f", "-n", "2"], env=self.c.env,
+                              stdout=subprocess.PIPE, text=True) as follower:
+            first = follower.stdout.readline()
+            self.c.run("weir", "put", "tail", stdin="new")
+            expect((got := first + follower.stdout.read()) == "e\nnew\n", f"--tail --follow: {got!r}")
+
+    def spellings(self):
+        self.c.create("spelt", 1)
+        self.c.run("weir", "put", "spelt", "--gather", "0", stdin='{"a": 1}')
+        self.c.run("weir", "sql", "-c", 'SELECT STREAM * FROM "spelt"', "--until-now", "--memory", "1GiB", "--disk", "2 GB")
+        self.c.run("weir", "bench", "spelt", "--duration", "0.2s", "--rate", "10", "--record-bytes", "1KiB")
+        self.c.run("weirctl", "stream", "third-copy", "spelt", "0s")
+        wait_for("the audit log", 30, lambda: "spelt" in self.c.run("weirctl", "audit", "--since", "1h").stdout)
+        expect(self.c.run("weirctl", "audit", "--since", "2100-01-01", "--json").stdout == "", "events of the future")
+
+    def put_without_controllers(self):
+        for name in self.c.names()[:3]:
+            self.c.local("kill", name)
+        try:
+            said = self.c.run("weir", "put", "lines", "--timeout", "5s", stdin="x", check=False)
+        finally:
+            for name in self.c.names()[:3]:
+                self.c.local("start", name)
+        expect(said.returncode == 4 and "retrying for 3 s" in said.stderr, f"weir put: {said}")
 
     def stray_options(self):
         wrong = self.c.run("weirctl", "stream", "delete", "lines", "--shard", "1", check=False)
@@ -97,7 +148,7 @@ class Tests:
                 said = "nothing, and does not end"
             for name in brokers:
                 self.c.local("cont", name)
-        expect(get.returncode == 4 and "no broker has answered for 1 s" in said, f"weir get without brokers ({get.returncode}): {said}")
+        expect(get.returncode == 4 and "no broker has responded for 1 s" in said, f"weir get without brokers ({get.returncode}): {said}")
 
     def has_read_all(self, application):
         said = self.c.run("weirctl", "app", "describe", application, "--json", check=False).stdout
@@ -299,11 +350,15 @@ def another_apt():
 
 
 def main():
-    options = arguments_of(__doc__, "--only")
+    options = arguments_of(__doc__, "--only", main=("the command reference is current", "shell completion", "weir get --tail"))
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it in background jobs, and children inherit that
     with Cluster(options.bin) as cluster:
         t = Tests(cluster)
         tests = [("help of one command", t.help),
+                 ("the command reference is current", t.reference),
+                 ("shell completion", t.completion),
+                 ("weir get --tail", t.tail),
+                 ("sizes and times in all spellings", t.spellings),
                  ("options that a command does not take are refused", t.stray_options),
                  ("limits that were changed, as JSON", t.limits_as_json),
                  ("pipes that end early, disks that are full", t.pipes),
@@ -319,6 +374,7 @@ def main():
                  ("an older libraft is refused", t.old_libraft),
                  ("brokers fall silent while a stream is read", t.silence),
                  ("brokers fall silent while lag is read", t.silence_of_lag),
+                 ("weir put reports missing controllers", t.put_without_controllers),
                  ("setup waits for another apt", another_apt)]
         return run_all([(name, function) for name, function in tests if options.only in name])
 

@@ -145,8 +145,7 @@ static int print_balance(const struct program *program, const struct weir_balanc
                  s->leader_moves, s->replica_threshold, s->replica_lasts_ms, s->replica_moves);
     for (size_t i = 0; i < balance->wait_count; i++) {
         (void)printf(
-            "broker-%u has not reported what it holds since a backup was restored: until it "
-            "has, nothing is split or merged\n",
+            "broker-%u has not reported its replicas since a backup was restored; splits and merges wait for it\n",
             balance->waits[i]);
     }
     return code;
@@ -190,7 +189,7 @@ static int switch_to(struct program *program, const char *what, uint64_t value)
     if (strcmp(what, "replicas") == 0) {
         return set(program, &both[1], 1);
     }
-    return program_fail(program, WEIR_INVALID, "leaders, replicas or all are switched on and off");
+    return program_fail(program, WEIR_INVALID, "the argument must be leaders, replicas or all");
 }
 
 int run_balance_on(struct program *program, const char *const *words)

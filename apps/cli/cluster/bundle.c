@@ -240,7 +240,7 @@ int run_debug_bundle(struct program *program, const char *const *words)
                             program->out);
     }
     if (mkdtemp(b.directory) == NULL) {
-        return program_fail(program, WEIR_IO, "no directory can be made in %s: %s",
+        return program_fail(program, WEIR_IO, "cannot create a directory in %s: %s",
                             base == NULL ? "/tmp" : base, strerror(errno));
     }
     path_of(&b, "", path);

@@ -103,7 +103,8 @@ int run_controller_add(struct program *program, const char *const *words)
     struct controller_word who;
     struct weir_error error;
     if (!parse_controller(words[0], true, &who)) {
-        return program_fail(program, WEIR_INVALID, "a new controller is named ID=HOST:PORT");
+        return program_fail(program, WEIR_INVALID,
+                            "a new controller must be given as ID=HOST:PORT");
     }
     if (add(program, &who, &error) != WEIR_OK) {
         return program_error(program, &error);
@@ -122,7 +123,7 @@ int run_controller_remove(struct program *program, const char *const *words)
     if (change(program, WEIR_CONTROLLER_REMOVE, &who, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    tell(program, who.id, "is none any more");
+    tell(program, who.id, "was removed");
     return done(program, 0, who.id);
 }
 
@@ -137,15 +138,15 @@ int run_controller_replace(struct program *program, const char *const *words)
                             "4=10.0.0.4:7301");
     }
     if (old.id == new.id) {
-        return program_fail(program, WEIR_INVALID,
-                            "the new controller needs a number of its own: the old one may come "
-                            "back with what it has forgotten");
+        return program_fail(
+            program, WEIR_INVALID,
+            "the new controller needs a new ID: the old one might come back with outdated state");
     }
     if (add(program, &new, &error) != WEIR_OK ||
         change(program, WEIR_CONTROLLER_REMOVE, &old, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    tell(program, old.id, "is none any more");
+    tell(program, old.id, "was removed");
     return done(program, new.id, old.id);
 }
 
@@ -201,7 +202,7 @@ int run_controller_backup(struct program *program, const char *const *words)
     (void)words;
     struct weir_backup backup = {0};
     if (program->out == NULL) {
-        return program_fail(program, WEIR_INVALID, "say where to: --out FILE");
+        return program_fail(program, WEIR_INVALID, "--out FILE is required");
     }
     int code = write_backup(program, program->out, &backup);
     if (code != EXIT_CODE_OK) {
@@ -220,7 +221,6 @@ int run_controller_backup(struct program *program, const char *const *words)
     (void)printf("%s: %" PRIu64 " bytes, the state after change %" PRIu64 "\n", program->out,
                  backup.bytes, backup.index);
     (void)printf(
-        "keep the cluster key (cluster-key-file) with it, in another place: secrets in the "
-        "backup are sealed under it\n");
+        "also back up the cluster key (cluster-key-file), separately: it encrypts the secrets in this backup\n");
     return EXIT_CODE_OK;
 }

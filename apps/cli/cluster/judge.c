@@ -19,7 +19,7 @@ enum {
 enum severity { WARNING, PROBLEM, OUTAGE };
 
 static const char new_certificate[] =
-    "make a new certificate: weirctl certificates; processes read it by themselves";
+    "renew it with weirctl certificates; processes reload it automatically";
 static const double limit_near = 0.9;
 static const uint64_t day_ms = UINT64_C(24) * 60 * 60 * 1000;
 
@@ -118,16 +118,16 @@ static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cl
     char todo[JUDGE_TEXT_BYTES], which[64];
     uint32_t all = cluster->shards;
     (void)snprintf(todo, sizeof(todo), "start %s again%s", away->names,
-                   away->count > 1 ? ": each one that is back brings back some of them" : "");
+                   away->count > 1 ? ": each one restores some of the shards" : "");
     (void)snprintf(which, sizeof(which),
                    lost == all ? "none of %u shards takes" : "%u of %u shards take no",
                    lost == all ? all : lost, all);
     if (away->count == 0) {
         find(judge, OUTAGE, "see 'weirctl health': names that do not resolve, or a firewall",
-             "%s records: the brokers do not reach each other", which);
+             "%s records: the brokers cannot reach each other", which);
         return;
     }
-    find(judge, OUTAGE, todo, "%s records: %s %s away", which, away->names,
+    find(judge, OUTAGE, todo, "%s records: %s %s down", which, away->names,
          away->count == 1 ? "is" : "are");
 }
 
@@ -147,23 +147,25 @@ static void judge_shards(struct judge *judge, const struct weir_cluster *cluster
     }
     if (cluster->shards_without_leader > 0) {
         find(judge, OUTAGE,
-             away.held ? "if the silent broker is dead for good: weirctl cluster consent-failover"
-                       : "wait some seconds; if it stays, see the log of the active controller",
+             away.held
+                 ? "if the unreachable broker has really failed: weirctl cluster consent-failover"
+                 : "wait a few seconds; if it persists, see the log of the active controller",
              "%u of %u shards have no leader, and take no records", cluster->shards_without_leader,
              cluster->shards);
     }
     if (away.count == 1 && away.is_replaced) {
-        find(judge, WARNING, "wait: weirctl moves list shows how far that is, or what it waits for",
-             "%s is away and is being replaced: shards lack a replica", away.names);
+        find(judge, WARNING, "wait: weirctl moves list shows the progress, or what blocks it",
+             "%s is down and is being replaced: shards are under-replicated", away.names);
     } else if (away.count == 1) {
         (void)snprintf(todo, sizeof(todo),
-                       "start it, or have its replicas made elsewhere: weirctl broker replace %s",
+                       "start it, or rebuild its replicas elsewhere: weirctl broker replace %s",
                        away.names);
-        find(judge, WARNING, todo, "%s is away: shards lack a replica", away.names);
+        find(judge, WARNING, todo, "%s is down: shards are under-replicated", away.names);
     } else if (away.count > 1) {
         (void)snprintf(todo, sizeof(todo), "start %s again", away.names);
         find(judge, WARNING, todo,
-             "%s are away: shards lack a replica, and one more loss stops some", away.names);
+             "%s are down: shards are under-replicated, and another failure stops some",
+             away.names);
     }
 }
 
@@ -190,12 +192,12 @@ static void judge_space(struct judge *judge, const struct weir_broker_status *br
     text_size(reserve_bytes, reserve);
     bool is_full = strcmp(broker->disk_state, "full") == 0;
     if (is_full && reserve_bytes == 0) {
-        find(judge, if_full, todo, "%s refuses records: its disk is full", broker->name);
+        find(judge, if_full, todo, "%s rejects records: its disk is full", broker->name);
     } else if (is_full) {
-        find(judge, if_full, todo, "%s refuses records: %s are free, disk-reserve is %s",
+        find(judge, if_full, todo, "%s rejects records: %s are free, disk-reserve is %s",
              broker->name, free_text, reserve);
     } else if (broker->disk_free_bytes < reserve_bytes + reserve_bytes / 4) {
-        find(judge, WARNING, todo, "%s will soon refuse records: %s are free, disk-reserve is %s",
+        find(judge, WARNING, todo, "%s will soon reject records: %s are free, disk-reserve is %s",
              broker->name, free_text, reserve);
     } else if (broker->disk_free_bytes < broker->disk_bytes / 100 * DISK_LOW_PERCENT) {
         find(judge, WARNING, "free space on that disk, shorten retention, or add a broker",
@@ -210,7 +212,7 @@ static void judge_empty_broker(struct judge *judge, const struct weir_broker_sta
     char todo[JUDGE_TEXT_BYTES];
     (void)snprintf(todo, sizeof(todo), "%stake it out of the cluster: weirctl broker remove %s",
                    leaves ? "" : "start it, or ", broker->name);
-    find(judge, WARNING, todo, "%s is away and holds no replicas", broker->name);
+    find(judge, WARNING, todo, "%s is down and holds no replicas", broker->name);
 }
 
 static void judge_broker(struct judge *judge, const struct weir_cluster *cluster, size_t at,
@@ -237,16 +239,16 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
             severity_of_full_disk(cluster));
     }
     if (strcmp(broker->unfit, "clock off") == 0) {
-        find(judge, WARNING, "set its clock, and have it kept (chrony, systemd-timesyncd)",
-             "%s: its clock is off by %" PRIi64 " ms, so it leads nothing", broker->name,
+        find(judge, WARNING, "set its clock and keep it synchronized (chrony, systemd-timesyncd)",
+             "%s: its clock is off by %" PRIi64 " ms, so it leads no shards", broker->name,
              broker->clock_offset_ms);
     } else if (broker->unfit[0] != '\0' && strcmp(broker->unfit, "disk full") != 0 &&
                strcmp(broker->unfit, "cert expired") != 0) {
-        find(judge, WARNING, "look for what else uses that machine or disk", "%s leads nothing: %s",
+        find(judge, WARNING, "check for other load on that machine or disk", "%s leads nothing: %s",
              broker->name, broker->unfit);
     }
     if (broker->holes > 0) {
-        find(judge, OUTAGE, "start the brokers that are away: theirs may be whole",
+        find(judge, OUTAGE, "start the brokers that are down: their replicas may be intact",
              "%s has %u damaged replicas that no other one can repair now", broker->name,
              broker->holes);
     }
@@ -282,7 +284,7 @@ static void judge_controllers(struct judge *judge, const struct weir_cluster *cl
             }
         }
         (void)snprintf(todo, sizeof(todo), "start %s again: a majority has to run",
-                       away[0] != '\0' ? away : "those that are away");
+                       away[0] != '\0' ? away : "those that are down");
         find(judge, PROBLEM, todo,
              "no controller is active: brokers still take records, but nothing can be changed, and "
              "no shard gets a new leader");
@@ -291,17 +293,17 @@ static void judge_controllers(struct judge *judge, const struct weir_cluster *cl
         const struct weir_controller_status *controller = &cluster->controllers[i];
         if (cluster->active_controller != 0 && strcmp(controller->state, "unreachable") == 0) {
             find(judge, WARNING, "start it, or replace it: weirctl controller replace",
-                 "%s is away: after one more loss nothing may be changed", controller->name);
+                 "%s is down: another controller failure may block all changes", controller->name);
         }
         if (controller->differs) {
             find(judge, WARNING, "replace it by a new one with an empty directory",
-                 "%s has another state than the active controller", controller->name);
+                 "%s has diverged from the active controller", controller->name);
         }
         if (controller->closed_secrets > 0) {
-            find(judge, OUTAGE, "give it the cluster-key-file of the other controllers",
-                 "%s does not open %u secrets of the cluster: access keys and encrypted streams "
-                 "fail",
-                 controller->name, controller->closed_secrets);
+            find(
+                judge, OUTAGE, "give it the cluster-key-file of the other controllers",
+                "%s cannot decrypt %u secrets of the cluster: access keys and encrypted streams fail",
+                controller->name, controller->closed_secrets);
         }
     }
 }
@@ -348,21 +350,20 @@ void judge_bootstrap(struct judge *judge, const struct weir_process_ask *asks,
         answered += answers[i].error.status == WEIR_OK ? 1 : 0;
         expired += judge_says_expired(&answers[i].error) ? 1 : 0;
     }
-    find(judge, PROBLEM,
-         expired > 0     ? new_certificate
-         : answered == 0 ? "start the controllers: a majority has to run"
-                         : "try again in a few seconds; start the controllers that do not answer",
-         "no %scontroller answers: brokers that run still take records from Kinesis clients and "
-         "from connected native clients, but new native clients cannot begin, nothing can be "
-         "changed, and no shard gets a new leader",
-         answered == 0 ? "" : "active ");
+    find(
+        judge, PROBLEM,
+        expired > 0     ? new_certificate
+        : answered == 0 ? "start the controllers: a majority has to run"
+                        : "try again in a few seconds; start the controllers that do not respond",
+        "no %scontroller responds: running brokers still take records from Kinesis clients and from connected native clients, but new native clients cannot connect, nothing can be changed, and no shard gets a new leader",
+        answered == 0 ? "" : "active ");
     for (size_t i = 0; i < count; i++) {
         const struct weir_error *error = &answers[i].error;
         if (error->status != WEIR_OK) {
             find(judge, PROBLEM,
                  judge_says_expired(error) ? new_certificate
-                                           : "start it; if it runs, look at the network to it",
-                 "the controller at %s:%u does not answer (%s)", asks[i].host,
+                                           : "start it; if it is running, check the network",
+                 "the controller at %s:%u does not respond (%s)", asks[i].host,
                  (unsigned)asks[i].port,
                  reason_of(error, asks[i].name, asks[i].host, asks[i].port));
         }
@@ -377,16 +378,15 @@ void judge_process(struct judge *judge, const char *name, const char *host, unsi
         find(judge, is_broker ? OUTAGE : PROBLEM, new_certificate,
              "the certificate of %s has expired: new clients cannot connect to it", name);
     } else if (answer->error.status != WEIR_OK) {
-        find(judge, is_broker ? OUTAGE : WARNING,
-             answer->error.status == WEIR_DENIED
-                 ? "its certificate and ours must be valid and of the same CA, and ours must have "
-                   "the permission to read metrics"
-                 : "it must run, its advertised address must resolve here, and no firewall may be "
-                   "between",
-             "%s cannot be reached from here at %s:%u: %s", name, host, port,
-             reason_of(&answer->error, name, host, port));
+        find(
+            judge, is_broker ? OUTAGE : WARNING,
+            answer->error.status == WEIR_DENIED
+                ? "its certificate and this client's must be valid and from the same CA, and this client needs permission to read metrics"
+                : "check that it is running, that its advertised address resolves here, and that no firewall blocks it",
+            "%s cannot be reached from here at %s:%u: %s", name, host, port,
+            reason_of(&answer->error, name, host, port));
     } else if (!answer->ready) {
-        find(judge, WARNING, "it may only have started; else its log says more",
+        find(judge, WARNING, "it may still be starting; otherwise see its log",
              "%s is not ready: %s", name, answer->why);
     }
 }
@@ -398,27 +398,27 @@ void judge_backlog(struct judge *judge, const struct judge_backlog *backlog)
     bool is_delivery = strncmp(app->name, "delivery.", strlen("delivery.")) == 0;
     (void)snprintf(todo, sizeof(todo),
                    is_delivery ? "see weirctl delivery list: resume it, or start a weir-delivery"
-                               : "start its workers, or forget it: weirctl app delete %s",
+                               : "start its workers, or delete it: weirctl app delete %s",
                    app->name);
     duration_text(backlog->retention_ms > backlog->age_ms ? backlog->retention_ms - backlog->age_ms
                                                           : 0,
                   left);
     if (backlog->retention_ms > 0 &&
         backlog->age_ms >= backlog->retention_ms / 100 * EXPIRY_PERCENT) {
-        find(judge, PROBLEM,
-             "start its workers or more of them, or lengthen the retention (weirctl stream "
-             "retention); if nobody needs it: weirctl app delete",
-             "application %s has not read records of %s that expire in %s", app->name,
-             backlog->stream, left);
+        find(
+            judge, PROBLEM,
+            "start or add workers, or increase the retention (weirctl stream retention); if it is unused: weirctl app delete",
+            "application %s has not read records of %s that expire in %s", app->name,
+            backlog->stream, left);
     } else if (backlog->idle_shards > 0) {
         find(judge, WARNING, todo,
-             "application %s reads nothing of %u of %u shards: %" PRIu64 " record%s", app->name,
+             "application %s is not reading %u of %u shards: %" PRIu64 " record%s", app->name,
              backlog->idle_shards, app->leases, backlog->idle_records,
              backlog->idle_records == 1 ? " waits" : "s wait");
     } else if (backlog->unknown_shards > 0) {
         find(judge, WARNING, "see weirctl app describe",
-             "application %s reads nothing of %u of %u shards; whether records wait is not known",
-             app->name, backlog->unknown_shards, app->leases);
+             "application %s is not reading %u of %u shards; its backlog is unknown", app->name,
+             backlog->unknown_shards, app->leases);
     }
 }
 
@@ -429,7 +429,7 @@ void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, 
         find(judge, OUTAGE, new_certificate, "the certificate of %s has expired", whose);
     } else if (end_ms - now_ms < CERTIFICATE_DAYS * day_ms) {
         duration_text(end_ms - now_ms, left);
-        find(judge, WARNING, new_certificate, "the certificate of %s ends in %s", whose, left);
+        find(judge, WARNING, new_certificate, "the certificate of %s expires in %s", whose, left);
     }
 }
 
@@ -444,7 +444,7 @@ void judge_limit(struct judge *judge, const char *where, const char *limit, doub
     if (strcmp(limit, "shard-limit") == 0) {
         (void)snprintf(
             todo, sizeof(todo),
-            "merge shards or delete streams: at the limit the Kinesis API makes no more");
+            "merge shards or delete streams: at the limit the Kinesis API cannot create shards");
     } else {
         (void)snprintf(todo, sizeof(todo),
                        "use less of it, or raise %s (docs/reference/configuration.md)", limit);

@@ -121,7 +121,7 @@ static enum status make_authority(struct authority *authority, const char *dir, 
         !add_extension(own, own, NID_key_usage, "critical,keyCertSign,cRLSign") ||
         !add_extension(own, own, NID_subject_key_identifier, "hash") ||
         X509_sign(own, authority->key, EVP_sha256()) == 0) {
-        return error_set(error, STATUS_NO_MEMORY, "the authority's certificate cannot be made");
+        return error_set(error, STATUS_NO_MEMORY, "cannot create the CA certificate");
     }
     return write_pair(dir, "ca", own, authority->key, error);
 }
@@ -143,8 +143,8 @@ enum status authority_open(const char *dir, const char *cluster, struct authorit
         authority->key = file == NULL ? NULL : PEM_read_PrivateKey(file, NULL, NULL, NULL);
         authority->certificate = read_certificate(dir, "ca");
         if (authority->key == NULL || authority->certificate == NULL) {
-            status =
-                error_set(error, STATUS_INVALID, "%s: cannot be read, or ca.crt beside it", path);
+            status = error_set(error, STATUS_INVALID,
+                               "cannot read %s, or ca.crt in the same directory", path);
         }
     }
     if (status != STATUS_OK) {
@@ -194,7 +194,7 @@ enum status authority_issue(const struct authority *authority, const char *dir,
         !add_extension(made, issuer, NID_ext_key_usage, "serverAuth,clientAuth") ||
         !add_extension(made, issuer, NID_subject_alt_name, wish->alternatives) ||
         X509_sign(made, authority->key, EVP_sha256()) == 0) {
-        return error_set(error, STATUS_INVALID, "a certificate cannot be made for %s", wish->name);
+        return error_set(error, STATUS_INVALID, "cannot create a certificate for %s", wish->name);
     }
     *out_made = true;
     return write_pair(dir, wish->name, made, key, error);

@@ -109,7 +109,7 @@ static int print_moves(const struct program *program, const struct weir_moves *m
                      move->joining ? "joins" : "copies");
     }
     names_close(&names);
-    (void)printf("%zu replicas move%s; %u shards lack a replica\n", moves->move_count,
+    (void)printf("%zu replicas are moving%s; %u shards are under-replicated\n", moves->move_count,
                  moves->rebalancing ? " (rebalancing)" : "", moves->under_replicated);
     if (moves->waits_for[0] != '\0') {
         (void)printf("waits: %s\n", moves->waits_for);
@@ -151,11 +151,11 @@ static void show(const struct program *program, const struct weir_moves *moves, 
     }
     const struct weir_broker_plan *plan = plan_of(moves, broker);
     if (plan != NULL) {
-        (void)fprintf(stderr, "broker-%u: %u replicas left, %zu on their way, %u to delete%s%s\n",
-                      broker, plan->replicas, moves->move_count, plan->drops,
+        (void)fprintf(stderr, "broker-%u: %u replicas left, %zu moving, %u to delete%s%s\n", broker,
+                      plan->replicas, moves->move_count, plan->drops,
                       moves->waits_for[0] != '\0' ? "; waits: " : "", moves->waits_for);
     } else {
-        (void)fprintf(stderr, "%zu replicas on their way\n", moves->move_count);
+        (void)fprintf(stderr, "%zu replicas moving\n", moves->move_count);
     }
 }
 
@@ -185,10 +185,10 @@ static int follow(struct program *program, uint32_t broker, struct weir_moves *m
         weir_moves_free(moves);
         uint32_t left_ms = program_left_ms(program);
         if (left_ms == 0) {
-            return program_fail(program, WEIR_TIMEOUT,
-                                "not done within %s, %zu replicas are on their way: it goes on by "
-                                "itself, weirctl moves list shows how far",
-                                program->timeout, moving);
+            return program_fail(
+                program, WEIR_TIMEOUT,
+                "not done within %s, %zu replicas are still moving: the moves continue, see weirctl moves list",
+                program->timeout, moving);
         }
         uint32_t pause_ms = left_ms < LOOK_EVERY_MS ? left_ms : LOOK_EVERY_MS;
         clock_sleep_ms(pause_ms);
@@ -244,7 +244,7 @@ int run_broker_label(struct program *program, const char *const *words)
 {
     static const char prefix[] = "zone=";
     if (strncmp(words[1], prefix, sizeof(prefix) - 1) != 0) {
-        return program_fail(program, WEIR_INVALID, "the label is zone=ZONE");
+        return program_fail(program, WEIR_INVALID, "the label must be zone=ZONE");
     }
     return control(program, WEIR_BROKER_LABEL, words[0], words[1] + sizeof(prefix) - 1, false);
 }
@@ -280,9 +280,8 @@ static int print_moved(const struct program *program, const struct weir_leader_m
         return program_print_json(program, &json);
     }
     if (moved->broker == 0) {
-        (void)printf(moved->under_way == 0
-                         ? "every shard is led by the broker that should lead it\n"
-                         : "%u shards are still led by others\n",
+        (void)printf(moved->under_way == 0 ? "every shard has its preferred leader\n"
+                                           : "%u shards do not have their preferred leader yet\n",
                      moved->under_way);
     } else if (moved->broker == moved->before) {
         (void)printf("broker-%u leads already\n", moved->broker);
@@ -307,7 +306,7 @@ int run_shard_force_recover(struct program *program, const char *const *words)
     }
     if (survivor == 0) {
         return program_fail(program, WEIR_INVALID,
-                            "--survivor BROKER: the replica that the shard goes on with");
+                            "--survivor BROKER is required: the replica to recover from");
     }
     if (weir_shard_force_recover(program->client, words[0], shard, survivor, flags,
                                  program->timeout_ms, &moved, &error) != WEIR_OK) {
@@ -323,9 +322,7 @@ int run_shard_force_recover(struct program *program, const char *const *words)
         return program_print_json(program, &json);
     }
     (void)printf(
-        "shard %u of %s goes on with what broker-%u has. Acknowledged records that it does "
-        "not have are lost; readers get an error that says where. Two more replicas are made from it "
-        "(weirctl moves list).\n",
+        "shard %u of %s continues from the replica on broker-%u. Acknowledged records that it does not have are lost; readers get an error at the gap. Two more replicas are being rebuilt from it (weirctl moves list).\n",
         shard, words[0], moved.broker);
     return EXIT_CODE_OK;
 }

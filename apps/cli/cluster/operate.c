@@ -110,7 +110,7 @@ static void controllers_array(struct json *json, const struct weir_cluster *clus
 static void print_strays(const struct weir_broker_status *broker)
 {
     if (broker->reclaimed > 0) {
-        (void)printf("%s: %u shards that the cluster lists lie in its quarantine: see its log\n",
+        (void)printf("%s: %u shards that the cluster lists are in its quarantine: see its log\n",
                      broker->name, broker->reclaimed);
     }
     if (broker->unlisted > 0) {
@@ -128,26 +128,26 @@ static void print_strays(const struct weir_broker_status *broker)
 static void print_unfit(const struct weir_broker_status *broker)
 {
     if (strcmp(broker->unfit, "clock off") == 0) {
-        (void)printf("%s: its clock is off by %" PRIi64 " ms: others lead instead. Set it\n",
+        (void)printf("%s: its clock is off by %" PRIi64
+                     " ms, so other brokers lead its shards. Set the clock\n",
                      broker->name, broker->clock_offset_ms);
     } else if (strcmp(broker->unfit, "slow disk") == 0) {
         (void)printf(
-            "%s: its disk is or was slow and others' are not (now %u ms a write at worst): "
-            "others lead instead\n",
+            "%s: its disk is or was slower than the others (writes now take up to %u ms), so other brokers lead its shards\n",
             broker->name, broker->sync_us / 1000);
     } else if (strcmp(broker->unfit, "slow") == 0) {
-        (void)printf("%s: it is or was late and others are not (now %u ms at worst): others lead "
-                     "instead\n",
-                     broker->name, broker->stall_us / 1000);
+        (void)printf(
+            "%s: it is or was slower than the others (stalls now last up to %u ms), so other brokers lead its shards\n",
+            broker->name, broker->stall_us / 1000);
     }
 }
 
 static void print_damage(const struct weir_broker_status *broker)
 {
     if (broker->held) {
-        (void)printf("%s: silent, but so are too many brokers at once: nothing is failed over for "
-                     "it. If it is dead: weirctl cluster consent-failover\n",
-                     broker->name);
+        (void)printf(
+            "%s: no heartbeats, but failover is suspended because too many brokers are unreachable. If it is dead: weirctl cluster consent-failover\n",
+            broker->name);
     }
     if (broker->isolated_ms != 0) {
         (void)printf(
@@ -156,9 +156,10 @@ static void print_damage(const struct weir_broker_status *broker)
             broker->name);
     }
     if (broker->waits_ms != 0) {
-        (void)printf("%s: it has started together with others of its zone, and no shard needs it "
-                     "yet: it comes back in %" PRIu64 " s\n",
-                     broker->name, (broker->waits_ms + 999) / 1000);
+        (void)printf(
+            "%s: it restarted together with others of its zone, and no shard needs it yet: it rejoins in %" PRIu64
+            " s\n",
+            broker->name, (broker->waits_ms + 999) / 1000);
     }
     print_unfit(broker);
     if (broker->holes > 0) {
@@ -259,10 +260,9 @@ static int print_controllers(const struct program *program, const struct weir_cl
                          cluster->controllers[i].name, cluster->controllers[i].compared_index);
         }
         if (cluster->controllers[i].closed_secrets > 0) {
-            (void)printf("%s: its cluster-key-file does not open %u secrets of the cluster: access "
-                         "keys and encrypted streams fail, and no new ones can be made. Give it "
-                         "the file of the other controllers\n",
-                         cluster->controllers[i].name, cluster->controllers[i].closed_secrets);
+            (void)printf(
+                "%s: its cluster-key-file cannot decrypt %u secrets of the cluster: access keys and encrypted streams fail, and no new ones can be created. Give it the file of the other controllers\n",
+                cluster->controllers[i].name, cluster->controllers[i].closed_secrets);
         }
     }
     return code;
@@ -286,10 +286,10 @@ static void print_state(const struct weir_cluster *cluster)
     judge = (struct judge){0};
     judge_cluster(&judge, cluster, clock_unix_ms());
     (void)printf("state     %s\n", judge.count == 0      ? "healthy"
-                                   : judge_stops(&judge) ? "records are refused or not read:"
+                                   : judge_stops(&judge) ? "writes or reads are failing:"
                                    : cluster->active_controller == 0
                                        ? "not known:"
-                                       : "records are taken; weirctl health has warnings");
+                                       : "records are accepted; weirctl health has warnings");
     for (size_t i = 0; i < judge.count; i++) {
         if (judge.finding[i].is_problem) {
             (void)printf("          %s: %s\n", judge.finding[i].what, judge.finding[i].todo);

@@ -72,7 +72,7 @@ static void take_broker(struct view *view, const struct weir_broker_status *stat
     out->free_bytes = status->disk_free_bytes;
     const struct weir_process_answer *answer = processes_answer(&view->processes, status->name);
     if (answer == NULL) {
-        (void)snprintf(out->why, sizeof(out->why), "it does not answer");
+        (void)snprintf(out->why, sizeof(out->why), "no response");
         return;
     }
     const char *text = answer->text;
@@ -537,7 +537,7 @@ int run_top(struct program *program, const char *const *words)
     }
     if (!program->once && !program->json && isatty(STDOUT_FILENO) == 0) {
         return program_fail(program, WEIR_INVALID,
-                            "standard output is no terminal: use --once, or --once --json");
+                            "standard output is not a terminal: use --once, or --once --json");
     }
     return program->once || program->json ? once(program, interval_ms)
                                           : watch(program, interval_ms);

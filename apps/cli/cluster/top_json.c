@@ -59,7 +59,7 @@ int top_print_json(const struct program *program, const struct view *view)
         json_string(&json, "name", cluster->controllers[i].name);
         json_string(&json, "state", cluster->controllers[i].state);
         json_bool(&json, "ready", answer != NULL && answer->ready);
-        json_string(&json, "why", answer == NULL ? "it does not answer" : answer->why);
+        json_string(&json, "why", answer == NULL ? "no response" : answer->why);
         json_object_end(&json);
     }
     json_array_end(&json);

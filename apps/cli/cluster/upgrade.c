@@ -69,11 +69,11 @@ static void judge_releases(const struct judge *j)
     if (releases > RELEASES_AT_ONCE) {
         const struct upgrade_process *oldest = extreme(j, false);
         char text[TEXT_BYTES];
-        (void)snprintf(text, sizeof(text),
-                       "more than two releases run at once: %s (%s), %s (%s), %s (%s); only "
-                       "neighbours go together: upgrade %s first",
-                       first[0]->software, first[0]->name, first[1]->software, first[1]->name,
-                       first[2]->software, first[2]->name, oldest->name);
+        (void)snprintf(
+            text, sizeof(text),
+            "more than two releases run at once: %s (%s), %s (%s), %s (%s); only consecutive releases are compatible: upgrade %s first",
+            first[0]->software, first[0]->name, first[1]->software, first[1]->name,
+            first[2]->software, first[2]->name, oldest->name);
         j->say(j->to, UPGRADE_AGAINST, text);
     }
 }
@@ -88,9 +88,7 @@ static void judge_pair(const struct judge *j, const struct upgrade_process *a,
     if (ours != NULL && theirs != NULL && ours->oldest > theirs->version) {
         (void)snprintf(
             text, sizeof(text),
-            "%s speaks protocol %u to %u and %s only %u: they do not talk to each other, "
-            "because they are more than one release apart; upgrade %s by one release at "
-            "a time",
+            "%s speaks protocol %u to %u and %s only %u: they cannot communicate, because they are more than one release apart; upgrade %s by one release at a time",
             a->name, ours->oldest, ours->version, b->name, theirs->version, b->name);
         j->say(j->to, UPGRADE_AGAINST, text);
     }
@@ -99,8 +97,7 @@ static void judge_pair(const struct judge *j, const struct upgrade_process *a,
     if (ours != NULL && theirs != NULL && a->is_active && ours->version > theirs->version) {
         (void)snprintf(
             text, sizeof(text),
-            "the active %s writes state %u, %s reads up to %u: when it has been away for "
-            "long it can catch up only after its upgrade",
+            "the active %s writes state %u, %s reads up to %u: after a long downtime it can catch up only after its upgrade",
             a->name, ours->version, b->name, theirs->version);
         j->say(j->to, UPGRADE_CAREFUL, text);
     }
@@ -118,12 +115,12 @@ static void judge_order(const struct judge *j)
                 (other->is_controller && !c->is_active)) {
                 continue;
             }
-            (void)snprintf(text, sizeof(text), "%s runs %s and %s still %s: %s", c->name,
-                           c->software, other->name, other->software,
-                           other->is_controller
-                               ? "the active controller is upgraded last; let this one follow soon"
-                               : "brokers are upgraded before controllers, who might ask them "
-                                 "for what they do not know");
+            (void)snprintf(
+                text, sizeof(text), "%s runs %s and %s still %s: %s", c->name, c->software,
+                other->name, other->software,
+                other->is_controller
+                    ? "the active controller is upgraded last; let this one follow soon"
+                    : "brokers are upgraded before controllers, which might send requests that older brokers do not support");
             j->say(j->to, UPGRADE_CAREFUL, text);
             break; /* one of them tells enough */
         }

@@ -42,12 +42,12 @@ static void judge_controllers(struct verdict *v, const struct weir_cluster *clus
     for (size_t i = 0; i < cluster->controller_count; i++) {
         const struct weir_controller_status *c = &cluster->controllers[i];
         if (!c->voter) {
-            against(v, "%s gets the log and does not vote yet", c->name);
+            against(v, "%s is a learner and does not vote yet", c->name);
             continue;
         }
         voters++;
         if (strcmp(c->state, "unreachable") == 0) {
-            against(v, "%s is not reached by the active controller", c->name);
+            against(v, "%s is unreachable from the active controller", c->name);
         } else {
             there++;
         }
@@ -56,8 +56,7 @@ static void judge_controllers(struct verdict *v, const struct weir_cluster *clus
         }
     }
     if ((there - 1) * 2 <= voters && voters > 1) {
-        against(v, "with one controller less there would be no majority: %u of %u are there", there,
-                voters);
+        against(v, "stopping a controller would leave no majority: %u of %u are up", there, voters);
     }
 }
 
@@ -111,13 +110,13 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
     }
     weir_stream_list_free(list);
     if (lag > 0) {
-        against(v, "%" PRIu64 " replicas do not have all that is committed", lag);
+        against(v, "%" PRIu64 " replicas are not in sync", lag);
     }
     if (few > 0) {
         against(v, "%" PRIu64 " shards have fewer than %d replicas", few, STREAM_REPLICAS);
     }
     if (unknown > 0) {
-        against(v, "the leaders of %" PRIu64 " shards do not answer", unknown);
+        against(v, "the leaders of %" PRIu64 " shards do not respond", unknown);
     }
     return status;
 }
@@ -130,7 +129,7 @@ static enum weir_status judge_moves(struct program *program, struct verdict *v,
         weir_moves_status(program->client, program->timeout_ms, &moves, error);
     if (status == WEIR_OK) {
         if (moves->under_replicated > 0) {
-            against(v, "%u shards lack a replica", moves->under_replicated);
+            against(v, "%u shards are under-replicated", moves->under_replicated);
         }
         weir_moves_free(moves);
     }
@@ -144,7 +143,7 @@ static void judge_processes(struct verdict *v, const struct processes *p)
     for (size_t i = 0; i < p->count; i++) {
         const struct weir_process_answer *answer = &p->answers[i];
         if (answer->error.status != WEIR_OK) {
-            against(v, "%s does not answer: %s", p->asks[i].name, answer->error.text);
+            against(v, "%s does not respond: %s", p->asks[i].name, answer->error.text);
         } else if (!answer->ready) {
             against(v, "%s is not ready: %s", p->asks[i].name, answer->why);
         }

@@ -214,16 +214,16 @@ static void print_text(const struct bench *bench, const struct result *r)
     double cpu = put->records_acked + r->totals.got == 0
                      ? 0
                      : (double)r->cpu_us / (double)(put->records_acked + r->totals.got);
-    (void)printf("put  %" PRIu64 " records in %.1f s: %.0f a second, %.2f MB/s; %" PRIu64
-                 " failed\n     latency p50 %.1f ms, p99 %.1f ms, p99.9 %.1f ms\n"
-                 "     on the wire: %" PRIu64 " records, %.1f MB (%.0f %% of the data), %" PRIu64
-                 " batches, %" PRIu64 " of them again, throttled %" PRIu64 " times\n",
-                 put->records_acked, r->seconds, (double)put->records_acked / r->seconds,
-                 bytes / r->seconds / 1e6, put->records_failed, weir_latency_ms(put, 0.5),
-                 weir_latency_ms(put, 0.99), weir_latency_ms(put, 0.999), put->records_sent,
-                 (double)put->bytes_sent / 1e6,
-                 bytes > 0 ? 100 * (double)put->bytes_sent / bytes : 0, put->batches_sent,
-                 put->batches_resent, put->throttled);
+    (void)printf(
+        "put  %" PRIu64 " records in %.1f s: %.0f per second, %.2f MB/s; %" PRIu64
+        " failed\n     latency p50 %.1f ms, p99 %.1f ms, p99.9 %.1f ms\n     on the wire: %" PRIu64
+        " records, %.1f MB (%.0f %% of the data), %" PRIu64 " batches, %" PRIu64
+        " of them resent, throttled %" PRIu64 " times\n",
+        put->records_acked, r->seconds, (double)put->records_acked / r->seconds,
+        bytes / r->seconds / 1e6, put->records_failed, weir_latency_ms(put, 0.5),
+        weir_latency_ms(put, 0.99), weir_latency_ms(put, 0.999), put->records_sent,
+        (double)put->bytes_sent / 1e6, bytes > 0 ? 100 * (double)put->bytes_sent / bytes : 0,
+        put->batches_sent, put->batches_resent, put->throttled);
     if (bench->options.consumers > 0) {
         (void)printf(
             "get  %" PRIu64 " records by %u consumers\n"
@@ -233,7 +233,7 @@ static void print_text(const struct bench *bench, const struct result *r)
             weir_latency_ms(&r->totals.get, 0.99), weir_latency_ms(&r->totals.get, 0.999),
             r->totals.lag_most_ms);
     }
-    (void)printf("cpu  %.2f s of this process: %.2f s for a million records put or got\n",
+    (void)printf("cpu  %.2f s in this process: %.2f s per million records written or read\n",
                  (double)r->cpu_us / 1e6, cpu);
 }
 
@@ -270,7 +270,8 @@ static int run(struct bench *bench)
                 result.totals.got < result.totals.put.records_acked * bench->options.consumers;
     if (lost) {
         return program_fail(bench->program, WEIR_TIMEOUT,
-                            "the consumers have not got everything in %d s", DRAIN_WAIT_MS / 1000);
+                            "the consumers did not receive all records within %d s",
+                            DRAIN_WAIT_MS / 1000);
     }
     return code == EXIT_CODE_OK && result.totals.put.records_failed > 0 ? EXIT_CODE_FAILED : code;
 }
@@ -333,7 +334,7 @@ int run_bench(struct program *program, const char *const *words)
         return program_fail(program, WEIR_INVALID, "%s", error.text);
     }
     if (getrandom(&bench.run, sizeof(bench.run), 0) != (ssize_t)sizeof(bench.run)) {
-        return program_fail(program, WEIR_IO, "the kernel gives no random bytes");
+        return program_fail(program, WEIR_IO, "cannot get random bytes from the kernel");
     }
     int code = run(&bench);
     bench_producers_close(&bench);

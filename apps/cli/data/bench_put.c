@@ -108,7 +108,7 @@ int bench_producers_start(struct bench *bench)
     for (uint32_t i = 0; i < bench->options.producers; i++) {
         struct bench_producer *p = &bench->producers[i];
         if (pthread_create(&p->thread, NULL, put_records, p) != 0) {
-            return program_fail(bench->program, WEIR_NO_MEMORY, "no thread can be started");
+            return program_fail(bench->program, WEIR_NO_MEMORY, "cannot start a thread");
         }
         p->running = true;
     }

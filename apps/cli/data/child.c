@@ -86,12 +86,12 @@ enum status child_start(char *const *command, struct child **out, struct error *
     }
     if (pipe2(in, O_CLOEXEC) != 0) {
         free(child);
-        return error_set(error, STATUS_IO, "no pipe can be made: %s", strerror(errno));
+        return error_set(error, STATUS_IO, "cannot create a pipe: %s", strerror(errno));
     }
     if (pipe2(answers, O_CLOEXEC) != 0) {
         close_pipe(in);
         free(child);
-        return error_set(error, STATUS_IO, "no pipe can be made: %s", strerror(errno));
+        return error_set(error, STATUS_IO, "cannot create a pipe: %s", strerror(errno));
     }
     int result = spawn(command, in[0], answers[1], &child->pid);
     if (result != 0) {
@@ -148,7 +148,7 @@ NODISCARD static enum status wait_for(struct child *child, bool writing, uint64_
     };
     int ready = poll(fds, 2, patience(begin, timeout_ms));
     if (ready == 0) {
-        return error_set(error, STATUS_TIMEOUT, "it has not answered within %u ms", timeout_ms);
+        return error_set(error, STATUS_TIMEOUT, "it did not respond within %u ms", timeout_ms);
     }
     return ready > 0 && fds[0].revents != 0 ? take_output(child, error) : STATUS_OK;
 }
@@ -163,7 +163,7 @@ enum status child_write(struct child *child, struct bytes text, uint32_t timeout
         if (put > 0) {
             text = bytes_of(text.data + put, text.size - (size_t)put);
         } else if (errno != EAGAIN && errno != EINTR) {
-            return error_set(error, STATUS_IO, "it does not read its standard input any more");
+            return error_set(error, STATUS_IO, "it stopped reading its standard input");
         } else {
             status = wait_for(child, true, begin, timeout_ms, error);
         }
@@ -187,7 +187,7 @@ static const char *how_it_ended(struct child *child, char out[64])
     if (gone > 0 && WIFEXITED(how)) {
         (void)snprintf(out, 64, "it exited with code %d", WEXITSTATUS(how));
     } else if (gone > 0 && WIFSIGNALED(how)) {
-        (void)snprintf(out, 64, "it was ended by signal %d", WTERMSIG(how));
+        (void)snprintf(out, 64, "it was killed by signal %d", WTERMSIG(how));
     } else {
         (void)snprintf(out, 64, "it has closed its standard output");
     }

@@ -127,7 +127,7 @@ static enum weir_processed await(struct processor *p, const char *action)
         } else if (status == STATUS_OK && strcmp(message.response_for, action) == 0) {
             return WEIR_PROCESSED;
         } else if (status == STATUS_OK) {
-            status = error_set(&error, STATUS_OUT_OF_ORDER, "it answers '%s', which was not asked",
+            status = error_set(&error, STATUS_OUT_OF_ORDER, "unexpected response for '%s'",
                                message.response_for);
         }
     }
@@ -242,8 +242,7 @@ static enum weir_processed on_records(struct weir_lease *lease,
         worker_say(lease, "records before these had passed their retention and were skipped");
     }
     if (delivery->lost) {
-        worker_say(lease, "records are missing here: they were lost, and the shard went on by a "
-                          "forced recovery");
+        worker_say(lease, "records are missing here: they were lost in a forced recovery");
     }
     p->json.out.size = 0;
     multilang_process_records(&p->json, delivery->records, delivery->count, behind_ms(delivery));
@@ -256,9 +255,9 @@ static enum weir_processed on_ended(struct weir_lease *lease, void *context)
     (void)context;
     enum weir_processed result = notice(p, "shardEnded");
     if (result == WEIR_PROCESSED && !p->end_stored) {
-        return fail(p, "shardEnded",
-                    "it must checkpoint (without a sequence number) before it answers, or the "
-                    "children of the shard never begin");
+        return fail(
+            p, "shardEnded",
+            "it must checkpoint (without a sequence number) before it responds, or the child shards never start");
     }
     return result;
 }
@@ -300,8 +299,9 @@ int run_consume_exec(struct program *program, const char *const *words)
     struct weir_consumer_options options;
     struct error bad;
     if (daemon.command == NULL || daemon.command[0] == NULL) {
-        return program_fail(program, WEIR_INVALID,
-                            "what to run? weir consume-exec APP STREAM [options] -- COMMAND...");
+        return program_fail(
+            program, WEIR_INVALID,
+            "the command is missing: weir consume-exec APP STREAM [options] -- COMMAND...");
     }
     if (!child_exists(daemon.command[0])) { /* later it may only be away for a moment */
         return program_fail(program, WEIR_INVALID,

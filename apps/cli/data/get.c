@@ -104,7 +104,7 @@ static void show_progress(struct get *get)
     uint64_t now = clock_steady_ms();
     if (get->progress && now >= get->shown_ms + PROGRESS_MS) {
         uint64_t took_ms = now > get->begin_ms ? now - get->begin_ms : 1;
-        program_progress("%" PRIu64 " records, %" PRIu64 " a second", get->printed,
+        program_progress("%" PRIu64 " records, %" PRIu64 " per second", get->printed,
                          get->printed * 1000 / took_ms);
         get->shown_ms = now;
     }
@@ -146,20 +146,19 @@ static int print_records(struct get *get, const struct shard_get *shard)
         !records->over) {
         if (records->damaged) {
             return program_fail(get->program, WEIR_CORRUPT,
-                                "%s: the next records are damaged on every replica that answers",
+                                "%s: the next records are damaged on every replica that responds",
                                 shard->id);
         }
         if (records->working) {
-            return program_fail(get->program, WEIR_UNAVAILABLE,
-                                "%s: no broker has answered for %g s. One is reading, and may be "
-                                "repairing damaged records, which takes up to 5 s: try again "
-                                "with a longer --timeout",
-                                shard->id, (double)get->program->timeout_ms / 1000);
+            return program_fail(
+                get->program, WEIR_UNAVAILABLE,
+                "%s: no broker has responded for %g s. One is reading, and may be repairing damaged records, which takes up to 5 s: try again with a longer --timeout",
+                shard->id, (double)get->program->timeout_ms / 1000);
         }
-        return program_fail(get->program, WEIR_UNAVAILABLE,
-                            "%s: no broker has answered for %g s: weirctl shard list shows where "
-                            "its replicas are",
-                            shard->id, (double)get->program->timeout_ms / 1000);
+        return program_fail(
+            get->program, WEIR_UNAVAILABLE,
+            "%s: no broker has responded for %g s: weirctl shard list shows where its replicas are",
+            shard->id, (double)get->program->timeout_ms / 1000);
     }
     if (records->skipped) {
         (void)program_fail(get->program, WEIR_EXPIRED,
@@ -168,8 +167,7 @@ static int print_records(struct get *get, const struct shard_get *shard)
     }
     if (records->lost) {
         (void)program_fail(get->program, WEIR_UNCERTAIN,
-                           "%s: records are missing here: they were lost, and the shard went on by "
-                           "a forced recovery",
+                           "%s: records are missing here: they were lost in a forced recovery",
                            shard->id);
     }
     int code = EXIT_CODE_OK;
@@ -347,7 +345,7 @@ NODISCARD static enum status take_shard(uint32_t shard, uint32_t *out_shard, boo
                                         struct error *error)
 {
     if (*out_one_shard && shard != *out_shard) {
-        return error_set(error, STATUS_INVALID, "the sequence number is of shard %u, not of %u",
+        return error_set(error, STATUS_INVALID, "the sequence number belongs to shard %u, not %u",
                          *out_shard, shard);
     }
     *out_shard = shard;
@@ -360,7 +358,7 @@ NODISCARD static enum status take_from(struct get *get, const struct program *pr
                                        struct error *error)
 {
     if (program->since != NULL && program->from != NULL) {
-        return error_set(error, STATUS_INVALID, "--from and --since exclude one another");
+        return error_set(error, STATUS_INVALID, "--from and --since are mutually exclusive");
     }
     const char *word = program->since != NULL ? program->since : program->from;
     struct read_place place;
@@ -391,12 +389,12 @@ NODISCARD static enum status take_to(struct get *get, const struct program *prog
     if (place.from == WEIR_AT_TIMESTAMP) {
         get->from.until_ms = place.timestamp_ms;
         return get->from.from == WEIR_AT_TIMESTAMP && get->from.timestamp_ms >= place.timestamp_ms
-                   ? error_set(error, STATUS_INVALID, "--to is not after where reading begins")
+                   ? error_set(error, STATUS_INVALID, "--to is not after the starting position")
                    : STATUS_OK;
     }
     if (place.from != WEIR_AT_SEQUENCE_NUMBER) {
         return error_set(error, STATUS_INVALID,
-                         "--to is a time, or the sequence number of the last record");
+                         "--to must be a time, or the sequence number of the last record");
     }
     get->from.until_sequence_number = place.sequence_number;
     return take_shard(place.position.shard, out_shard, out_one_shard, error);
@@ -437,7 +435,7 @@ NODISCARD static enum status take_options(struct get *get, const struct program 
         status = args_number(program->count, "--count", 1, UINT64_MAX - 1, &get->left, error);
     }
     if (status == STATUS_OK && program->json && program->format != NULL) {
-        return error_set(error, STATUS_INVALID, "--json and --format exclude one another");
+        return error_set(error, STATUS_INVALID, "--json and --format are mutually exclusive");
     }
     return status != STATUS_OK
                ? status

@@ -40,8 +40,8 @@ enum status pick_open(struct pick *pick, const char *key, const char *pattern, c
         if (code != 0) {
             char why[100];
             (void)regerror(code, &pick->pattern, why, sizeof(why));
-            return error_set(error, STATUS_INVALID, "--match: '%.60s' is no regular expression: %s",
-                             pattern, why);
+            return error_set(error, STATUS_INVALID,
+                             "--match: '%.60s' is not a regular expression: %s", pattern, why);
         }
         pick->has_pattern = true;
     }

@@ -107,7 +107,7 @@ static void show_progress(const struct put *put)
 {
     double seconds = (double)(clock_steady_ms() - put->begin_ms) / 1000;
     double rate = seconds > 0 ? (double)put->acked / seconds : 0;
-    program_progress("%" PRIu64 " read, %" PRIu64 " acknowledged, %.0f a second, %" PRIu64
+    program_progress("%" PRIu64 " read, %" PRIu64 " acknowledged, %.0f per second, %" PRIu64
                      " failed",
                      put->read, put->acked, rate, put->failed);
 }
@@ -362,8 +362,8 @@ enum status take_encoding(const struct program *program, struct weir_producer_op
         codec++;
     }
     if (codec == sizeof(names) / sizeof(names[0])) {
-        return error_set(error, STATUS_INVALID, "--compression is zstd, lz4 or none, not '%.40s'",
-                         name);
+        return error_set(error, STATUS_INVALID,
+                         "--compression must be zstd, lz4 or none, not '%.40s'", name);
     }
     out->compression = (enum weir_compression)codec;
     out->aggregate = program->aggregate;
@@ -390,7 +390,7 @@ NODISCARD static enum status take_options(struct put *put, const struct program 
         (program->key != NULL) + (program->key_field != NULL) + (program->key_random ? 1 : 0);
     if (ways > 1) {
         return error_set(error, STATUS_INVALID,
-                         "--key, --key-field and --key-random exclude one another");
+                         "--key, --key-field and --key-random are mutually exclusive");
     }
     if (program->key != NULL && program->key[0] == '\0') {
         return error_set(error, STATUS_INVALID, "--key must not be empty");
@@ -398,7 +398,7 @@ NODISCARD static enum status take_options(struct put *put, const struct program 
     if (program->delimiter != NULL) {
         bool is_tab = strcmp(program->delimiter, "\\t") == 0;
         if (!is_tab && strlen(program->delimiter) != 1) {
-            return error_set(error, STATUS_INVALID, "--delimiter is one character, or \\t");
+            return error_set(error, STATUS_INVALID, "--delimiter must be one character, or \\t");
         }
         put->delimiter = is_tab ? '\t' : program->delimiter[0];
     }
@@ -431,7 +431,7 @@ static int summary(struct put *put, int code)
     if (!put->program->quiet) {
         (void)fprintf(stderr,
                       "%" PRIu64 " line%s read, %" PRIu64 " record%s acknowledged, %" PRIu64
-                      " failed, in %.2f s (%.0f a second)\n",
+                      " failed, in %.2f s (%.0f per second)\n",
                       put->read, put->read == 1 ? "" : "s", put->acked, put->acked == 1 ? "" : "s",
                       put->failed, seconds, rate);
     }
@@ -443,7 +443,7 @@ static int put_all(struct put *put)
     pthread_t reporter;
     struct weir_error error;
     if (pthread_create(&reporter, NULL, report, put) != 0) {
-        return program_fail(put->program, WEIR_NO_MEMORY, "no thread can be started");
+        return program_fail(put->program, WEIR_NO_MEMORY, "cannot start a thread");
     }
     if (isatty(STDIN_FILENO) != 0 && !put->program->quiet) {
         (void)fprintf(stderr, "Each line that you type becomes a record; Ctrl-D ends.\n");
@@ -492,7 +492,7 @@ int run_put(struct program *program, const char *const *words)
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
     if (getrandom(&put.random, sizeof(put.random), 0) != (ssize_t)sizeof(put.random)) {
-        return program_fail(program, WEIR_IO, "the kernel gives no random bytes");
+        return program_fail(program, WEIR_IO, "cannot get random bytes from the kernel");
     }
     if (program->ack_log != NULL) {
         put.log = fopen(program->ack_log, "we");

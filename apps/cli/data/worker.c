@@ -52,7 +52,7 @@ void worker_say(const struct weir_lease *lease, const char *format, ...)
 void worker_trouble(const struct weir_lease *lease, const struct weir_error *error, void *context)
 {
     (void)context;
-    worker_say(lease, "%s (it is tried again)",
+    worker_say(lease, "%s (retrying)",
                error->text[0] != '\0' ? error->text : weir_status_text(error->status));
 }
 
@@ -101,8 +101,7 @@ enum status worker_options(const struct program *program, const char *applicatio
         return status;
     }
     if (place.sequence_number != NULL) {
-        return error_set(error, STATUS_INVALID,
-                         "an application begins at trim-horizon, latest or a time");
+        return error_set(error, STATUS_INVALID, "--from must be trim-horizon, latest or a time");
     }
     out->from = place.from;
     out->timestamp_ms = place.timestamp_ms;

@@ -28,7 +28,7 @@ static enum status take_keys(const char *text, struct spec *out, struct error *e
         if (name == 0 || name >= SPEC_NAME_BYTES || length >= SPEC_PATH_BYTES ||
             out->key_count == SPEC_KEYS_MAX) {
             return error_set(error, STATUS_INVALID,
-                             "--partition is KEY=PATH,KEY=PATH, such as user=.user.id");
+                             "--partition must be KEY=PATH,KEY=PATH, such as user=.user.id");
         }
         struct spec_key *key = &out->keys[out->key_count++];
         memset(key, 0, sizeof(*key));
@@ -61,9 +61,9 @@ static enum status take_from(const struct program *program, struct spec *out, st
     }
     enum status status = place_read(program->from, program->from_what, &place, error);
     if (status != STATUS_OK || place.sequence_number != NULL) {
-        return status != STATUS_OK
-                   ? status
-                   : error_set(error, STATUS_INVALID, "--from is trim-horizon, latest or a time");
+        return status != STATUS_OK ? status
+                                   : error_set(error, STATUS_INVALID,
+                                               "--from must be trim-horizon, latest or a time");
     }
     out->from = place.from == WEIR_LATEST         ? SPEC_LATEST
                 : place.from == WEIR_AT_TIMESTAMP ? SPEC_AT_TIMESTAMP
@@ -116,8 +116,9 @@ static enum status take_word(const char *word, const char *name, const char *con
             return STATUS_OK;
         }
     }
-    return word == NULL ? STATUS_OK
-                        : error_set(error, STATUS_INVALID, "%s is no value of %s", word, name);
+    return word == NULL
+               ? STATUS_OK
+               : error_set(error, STATUS_INVALID, "%s is not a valid value for %s", word, name);
 }
 
 /* What only some kinds of targets look at. */
@@ -178,7 +179,7 @@ static enum status take_options(const struct program *program, struct spec *out,
     if (status == STATUS_OK && program->compression != NULL &&
         format_parse(bytes_of_string(program->compression), &out->format) != STATUS_OK) {
         status = error_set(error, STATUS_INVALID,
-                           "--compression is none, gzip, zstd, zip, snappy or hadoop-snappy");
+                           "--compression must be none, gzip, zstd, zip, snappy or hadoop-snappy");
     }
     if (status == STATUS_OK && program->delimiter != NULL) {
         out->delimit =
@@ -254,15 +255,14 @@ static const char *misfit(const struct spec *spec, enum target_type type)
     bool named = type == TARGET_SEARCH || target_is_database(type);
     bool plain = type == TARGET_HTTP || type == TARGET_SEARCH || type == TARGET_SPLUNK;
     return type == TARGET_FUNCTION
-               ? "a function takes no deliveries: --through lets records pass it"
-           : named && spec->table[0] == '\0'
-               ? "the target needs --index or --table, where records are to go"
+               ? "a function cannot be the target: use --through to transform records with it"
+           : named && spec->table[0] == '\0' ? "the target needs --index or --table"
            : !target_has_objects(type) && spec->key_count > 0
-               ? "--partition sorts records into objects, and this target keeps none"
+               ? "--partition applies only to targets that store objects"
            : plain && spec->columns[0] != '\0'
-               ? "--columns are for files and tables, and this target has none"
+               ? "--columns applies only to files and database tables"
            : type == TARGET_REDSHIFT && spec->backup[0] == '\0'
-               ? "Redshift reads files: --backup is the S3 store where they are written"
+               ? "Redshift loads files: --backup must name the S3 target that stages them"
                : NULL;
 }
 
@@ -271,7 +271,7 @@ static int check_store(struct program *program, const char *name, const struct t
                        const char *bucket, const char *option)
 {
     return target->type == TARGET_S3 && bucket[0] == '\0'
-               ? program_fail(program, WEIR_INVALID, "target %s is a store: %s says where in it",
+               ? program_fail(program, WEIR_INVALID, "target %s is an object store: %s is required",
                               name, option)
                : EXIT_CODE_OK;
 }
@@ -286,7 +286,8 @@ static int check_backup(struct program *program, const struct spec *spec)
     int code = find_target(program, spec->backup, &target);
     if (code == EXIT_CODE_OK && !target_has_objects(target.type)) {
         return program_fail(program, WEIR_INVALID,
-                            "--backup is a folder or an S3 store, and %s is not", spec->backup);
+                            "--backup must be a directory or S3 target, and %s is not",
+                            spec->backup);
     }
     if (code == EXIT_CODE_OK && spec_check_backup(spec, target.type, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
@@ -316,7 +317,7 @@ static int check_names(struct program *program, struct spec *spec)
     if (code == EXIT_CODE_OK && spec->function[0] != '\0') {
         code = find_target(program, spec->function, &function);
         if (code == EXIT_CODE_OK && function.type != TARGET_FUNCTION) {
-            return program_fail(program, WEIR_INVALID, "%s is no function", spec->function);
+            return program_fail(program, WEIR_INVALID, "%s is not a function", spec->function);
         }
     }
     if (code != EXIT_CODE_OK) {
@@ -398,8 +399,7 @@ int run_delivery_update(struct program *program, const char *const *words)
     weir_definitions_free(list);
     if (status == STATUS_OK && spec.has_api) {
         return program_fail(program, WEIR_INVALID,
-                            "%s is a delivery stream of the Firehose interface: change it by "
-                            "UpdateDestination",
+                            "%s was created by the Firehose API: change it with UpdateDestination",
                             words[0]);
     }
     int code = status == STATUS_OK
@@ -443,7 +443,7 @@ int run_delivery_rewind(struct program *program, const char *const *words)
     spec_init(&where);
     if (program->from == NULL || take_from(program, &where, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s",
-                            program->from == NULL ? "delivery rewind needs --from WHERE"
+                            program->from == NULL ? "delivery rewind needs --from POSITION"
                                                   : why.text);
     }
     (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%.128s", words[0]);

@@ -226,14 +226,14 @@ static int print_columns(struct program *program, const struct sample *sample)
             sample->records == 0 ? "there are no records to infer columns from"
             : sample->has_gzip
                 ? "the records are compressed by gzip; columns are inferred from plain JSON only"
-                : "none of the records that were read is a JSON object with members");
+                : "none of the records that were read is a JSON object with fields");
     }
     if (counts.rejected > 0) {
         (void)fprintf(stderr, "weirctl: records that are not JSON objects were left out: %llu\n",
                       (unsigned long long)counts.rejected);
     }
     if (counts.left_out > 0) {
-        (void)fprintf(stderr, "weirctl: members that cannot be columns were left out: %llu\n",
+        (void)fprintf(stderr, "weirctl: fields that cannot be columns were left out: %llu\n",
                       (unsigned long long)counts.left_out);
     }
     if (!program->json) {
@@ -257,7 +257,7 @@ int run_delivery_schema_infer(struct program *program, const char *const *words)
     struct weir_error error;
     struct error why;
     enum status status = program->stream == NULL
-                             ? error_set(&why, STATUS_INVALID, "--stream names the stream to read")
+                             ? error_set(&why, STATUS_INVALID, "--stream is required")
                              : STATUS_OK;
     (void)words;
     if (status == STATUS_OK && program->count != NULL) {

@@ -100,7 +100,7 @@ static void view_of(const struct program *program, const struct weir_definitions
     struct error why;
     memset(out, 0, sizeof(*out));
     status_ignore(spec_parse(bytes_of(row->body, row->body_size), &out->spec, &why),
-                  "of a newer weirctl: what was read is shown");
+                  "written by a newer weirctl: only known settings are shown");
     for (size_t i = 0; i < list->report_count; i++) {
         if (list->reports[i].definition == row->id) {
             add_report(&list->reports[i], out);
@@ -139,7 +139,7 @@ static void write_view(const struct weir_definition *row, const struct view *vie
 static int print_list(const struct program *program, const struct weir_definitions *list)
 {
     static const char *const headings[] = {"NAME",     "STREAM",   "TARGET",  "STATE",
-                                           ">RECORDS", ">OBJECTS", ">BEHIND", "TROUBLE"};
+                                           ">RECORDS", ">OBJECTS", ">BEHIND", "PROBLEM"};
     struct json json = {0};
     struct table table;
     struct view view;
@@ -228,7 +228,7 @@ static void print_view(const struct weir_definition *row, const struct view *vie
     }
     print_unmatched(&view->unmatched);
     if (sum->trouble[0] != '\0') {
-        (void)printf("  trouble     %s\n", sum->trouble);
+        (void)printf("  problem     %s\n", sum->trouble);
     }
     if (sum->objects > 0 && sum->object_bytes / sum->objects < 1024 * 1024) {
         (void)printf("Small objects are slow to read: a longer --interval makes larger ones.\n");

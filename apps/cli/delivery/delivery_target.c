@@ -16,7 +16,7 @@ static enum status read_authority(const char *path, struct target *out, struct e
     size_t size = fread(out->authority, 1, sizeof(out->authority), file);
     (void)fclose(file);
     if (size == sizeof(out->authority)) {
-        return error_set(error, STATUS_TOO_LARGE, "%s is no certificate of an authority", path);
+        return error_set(error, STATUS_TOO_LARGE, "%s is too large for a CA certificate", path);
     }
     out->authority[size] = '\0';
     return STATUS_OK;
@@ -36,9 +36,9 @@ static enum status take_keys(const char *region, struct target *out, struct erro
 {
     const char *key = getenv("AWS_ACCESS_KEY_ID"), *secret = getenv("AWS_SECRET_ACCESS_KEY");
     if (key == NULL || secret == NULL || key[0] == '\0' || secret[0] == '\0') {
-        return error_set(error, STATUS_INVALID,
-                         "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment are the "
-                         "target's credentials");
+        return error_set(
+            error, STATUS_INVALID,
+            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the target's credentials");
     }
     const struct {
         const char *value, *name;
@@ -232,7 +232,7 @@ static int print_targets(const struct program *program, const struct weir_defini
         const struct weir_definition *row = &list->definitions[i];
         static struct target target;
         status_ignore(target_parse(bytes_of(row->body, row->body_size), &target, &why),
-                      "of a newer weirctl: what was read is shown");
+                      "written by a newer weirctl: only known settings are shown");
         json_object_begin(&json, NULL);
         json_string(&json, "name", row->name);
         json_key(&json, bytes_of_string("target"));

@@ -51,7 +51,7 @@ static int wait_for_results(struct program *program, const char *name)
         }
     }
     return program_fail(program, WEIR_UNAVAILABLE,
-                        "no worker has answered: is weir-delivery running?");
+                        "no worker has responded: is weir-delivery running?");
 }
 
 /* Workers notice a definition of this kind, write and remove a small object, and report. */
@@ -239,9 +239,9 @@ static int wait_until_redriven(struct program *program, const char *name)
             return print_redriven(program, &report);
         }
     }
-    return program_fail(program, WEIR_UNAVAILABLE,
-                        "the worker says nothing any more; objects that were done are marked, so "
-                        "that another redrive goes on with the others");
+    return program_fail(
+        program, WEIR_UNAVAILABLE,
+        "the worker stopped responding; finished objects are marked, so another redrive continues with the rest");
 }
 
 /* Has one worker do it. */
@@ -285,7 +285,7 @@ int run_delivery_redrive(struct program *program, const char *const *words)
         if (place_read(program->since, program->from_what, &place, &why) != STATUS_OK ||
             place.from != WEIR_AT_TIMESTAMP) {
             return program_fail(program, WEIR_INVALID,
-                                "--since is a time, such as 1h or 2026-02-01");
+                                "--since must be a time, such as 1h or 2026-02-01");
         }
         order.since_ms = place.timestamp_ms;
     }
@@ -293,7 +293,8 @@ int run_delivery_redrive(struct program *program, const char *const *words)
     for (int i = 0; i < WORKERS_TRIED && code == UNHEARD; i++) {
         code = redrive_once(program, words[0], &order);
     }
-    return code != UNHEARD ? code
-                           : program_fail(program, WEIR_UNAVAILABLE,
-                                          "no worker that delivers %s has begun it", words[0]);
+    return code != UNHEARD
+               ? code
+               : program_fail(program, WEIR_UNAVAILABLE,
+                              "no worker that delivers %s has started the redrive", words[0]);
 }

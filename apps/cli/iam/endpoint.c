@@ -167,7 +167,7 @@ int run_endpoint_policy(struct program *program, const char *const *words)
         size_t size = strlen(text); /* as it was in its file */
         (void)printf("%s%s", text, size > 0 && text[size - 1] == '\n' ? "" : "\n");
     } else if (code == EXIT_CODE_OK) {
-        code = program_fail(program, WEIR_NOT_FOUND, "%s has no policy: everything may pass",
+        code = program_fail(program, WEIR_NOT_FOUND, "%s has no policy: it allows all requests",
                             words[0]);
     }
     arena_release(&arena);

@@ -43,7 +43,7 @@ int iam_ask(struct program *program, struct form_text *form, struct arena *arena
     } else {
         struct bytes text = arena_copy(arena, bytes_of_string(answer->json));
         if (arena->failed || node_parse(arena, text, 32, &root, &inner) != STATUS_OK) {
-            code = program_fail(program, WEIR_INTERNAL, "the answer cannot be read");
+            code = program_fail(program, WEIR_INTERNAL, "cannot parse the response");
         } else if (answer->http != 200) {
             const struct node *said = node_get(root, "Message");
             enum weir_status status = answer->http == 404   ? WEIR_NOT_FOUND

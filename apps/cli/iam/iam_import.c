@@ -67,7 +67,7 @@ static const char *own_arn(struct import *import, const char *arn)
 static void leave_out(struct import *import, const char *kind, const char *name, const char *arn)
 {
     import->left_out++;
-    (void)fprintf(stderr, "%s: %s %s goes without the policy %s, which %s here\n",
+    (void)fprintf(stderr, "%s: %s %s is imported without the policy %s, which %s here\n",
                   import->program->name, kind, name, rights_policy_name(arn),
                   rights_builtin(arn) == NULL ? "is not known" : "allows nothing");
 }
@@ -263,8 +263,10 @@ static int import_row(struct import *import, const struct kind *kind, const stru
     code = code == EXIT_CODE_OK ? attach_policies(import, kind, name, row, there) : code;
     code = code == EXIT_CODE_OK ? join_groups(import, name, row, there) : code;
     if (code != EXIT_CODE_OK) {
-        (void)fprintf(stderr, "%s: that was %s %s. What came before is done: import it again\n",
-                      import->program->name, kind->name, name);
+        (void)fprintf(
+            stderr,
+            "%s: the import failed at %s %s. Earlier entries were imported; it is safe to import again\n",
+            import->program->name, kind->name, name);
     }
     return code;
 }
@@ -335,7 +337,8 @@ static int import_policy(struct import *import, const struct node *policy)
     }
     int code = ask(import, &form);
     if (code != EXIT_CODE_OK) {
-        (void)fprintf(stderr, "%s: that was the policy %s\n", import->program->name, name);
+        (void)fprintf(stderr, "%s: the import failed at the policy %s\n", import->program->name,
+                      name);
     }
     return code;
 }

@@ -232,8 +232,8 @@ int run_iam_allow(struct program *program, const char *const *words)
                             "'-', and * for any text");
     }
     if (verb->application == NULL && (program->app != NULL || tables != NULL)) {
-        return program_fail(program, WEIR_INVALID, "--app and --table go with read, not with %s",
-                            verb->name);
+        return program_fail(program, WEIR_INVALID,
+                            "--app and --table apply only to read, not to %s", verb->name);
     }
     write_policy_name(verb, words[2], name);
     const struct node *before = get_policy(program, &who, name, &arena);
@@ -372,7 +372,7 @@ int run_iam_check(struct program *program, const char *const *words)
             count++;
         }
         if (count == 0) {
-            (void)printf("every policy says what it seems to say\n");
+            (void)printf("no likely mistakes found in the policies\n");
         }
     }
     arena_release(&arena);

@@ -27,7 +27,8 @@ int run_key_create(struct program *program, const char *const *words)
     struct weir_error error;
     struct weir_key key;
     if (program->key_name == NULL) {
-        return program_fail(program, WEIR_INVALID, "key create needs --name NAME: whose key it is");
+        return program_fail(program, WEIR_INVALID,
+                            "key create needs --name NAME, the user who owns the key");
     }
     int made = iam_make_user(program, program->key_name);
     if (made != EXIT_CODE_OK) {
@@ -165,9 +166,9 @@ int run_key_session(struct program *program, const char *const *words)
     struct error bad;
     uint32_t ms = 3600 * 1000;
     if (id == NULL || secret == NULL || region == NULL) {
-        return program_fail(program, WEIR_INVALID,
-                            "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION say for which "
-                            "access key");
+        return program_fail(
+            program, WEIR_INVALID,
+            "set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION for the access key to use");
     }
     if (program->duration != NULL &&
         args_duration(program->duration, "--duration", &ms, &bad) != STATUS_OK) {

@@ -42,11 +42,12 @@ static bool check_streams(struct program *program, const char *path, const struc
 {
     uint64_t read = 0, written = 0;
     struct weir_error error;
-    const char *wrong =
-        plan->select != SIZE_MAX  ? "a SELECT by itself has nobody who sees its rows: write a pump"
-        : plan->output_count == 0 ? "there is no CREATE OUTPUT: its rows would go nowhere"
-        : plan->input_count == 0  ? "it reads no stream"
-                                  : NULL;
+    const char *wrong = plan->select != SIZE_MAX
+                            ? "a SELECT by itself has no destination for its rows: write a pump"
+                        : plan->output_count == 0
+                            ? "there is no CREATE OUTPUT: its rows would go nowhere"
+                        : plan->input_count == 0 ? "it reads no stream"
+                                                 : NULL;
     if (wrong) {
         (void)program_fail(program, WEIR_INVALID, "%s: %s", path, wrong);
         return false;
@@ -102,11 +103,10 @@ static bool choose_way(struct program *program, const struct definition_body *ol
     plan_free(before);
     bool differs = plan->order == (*out_by_shard ? ORDER_IN_ORDER : ORDER_BY_SHARD);
     if (differs) {
-        (void)program_fail(program, WEIR_INVALID,
-                           "the application reads %s and cannot go on %s, for rows could come "
-                           "twice: begin anew with --from latest or --from trim-horizon",
-                           *out_by_shard ? "by shard" : "in one order",
-                           *out_by_shard ? "IN ORDER" : "BY SHARD");
+        (void)program_fail(
+            program, WEIR_INVALID,
+            "the application reads %s and cannot continue %s, because rows could be duplicated: start over with --from latest or --from trim-horizon",
+            *out_by_shard ? "by shard" : "in one order", *out_by_shard ? "IN ORDER" : "BY SHARD");
     }
     return !differs;
 }
@@ -375,7 +375,7 @@ static void wait_for_worker(struct program *program, const char *name)
         }
         clock_sleep_ms(POLL_MS);
     }
-    (void)fprintf(stderr, "%s: no worker has taken the new text yet: is a weir-analyst running?\n",
+    (void)fprintf(stderr, "%s: no worker has loaded the new SQL yet: is a weir-analyst running?\n",
                   program->name);
 }
 
@@ -461,7 +461,7 @@ int run_sql_delete(struct program *program, const char *const *words)
 int run_sql_list(struct program *program, const char *const *words)
 {
     static const char *const headings[] = {"NAME",      "STATE",   ">VERSION", ">RECORDS",
-                                           ">ROWS PUT", ">ERRORS", ">BEHIND",  "TROUBLE"};
+                                           ">ROWS PUT", ">ERRORS", ">BEHIND",  "PROBLEM"};
     struct applications list;
     struct weir_error error = {0};
     struct json json = {0};

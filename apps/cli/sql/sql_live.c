@@ -140,7 +140,7 @@ static int take_options(struct program *program, struct live_options *out)
         return program_fail(program, WEIR_INVALID, "--from: %s", why.text);
     }
     if (place.sequence_number != NULL) {
-        return program_fail(program, WEIR_INVALID, "--from is trim-horizon, latest or a time");
+        return program_fail(program, WEIR_INVALID, "--from must be trim-horizon, latest or a time");
     }
     out->from.from = place.from;
     out->from.timestamp_ms = place.timestamp_ms;

@@ -8,9 +8,7 @@
 #include "apps/cli/sql/sql.h"
 
 static const char help[] =
-    "CREATE … and DROP … end with a ';' and stay until the prompt ends. SELECT STREAM … shows rows\n"
-    "until Ctrl-C.\n"
-    "  \\d  what there is    \\q  the end\n";
+    "CREATE … and DROP … end with a ';' and last for this session. SELECT STREAM … shows rows\nuntil Ctrl-C.\n  \\d  list definitions    \\q  quit\n";
 
 /* Whether a statement ends here: a ';' that is in no text, name or comment. */
 static bool is_ended(struct bytes text)

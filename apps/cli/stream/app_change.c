@@ -21,8 +21,7 @@ static int take_position(const struct program *program, struct weir_app_position
         return program_fail(program, WEIR_INVALID, "--from: %s", bad.text);
     }
     if (place.sequence_number != NULL) {
-        return program_fail(program, WEIR_INVALID,
-                            "--from: shards begin again at trim-horizon, latest or a time");
+        return program_fail(program, WEIR_INVALID, "--from must be trim-horizon, latest or a time");
     }
     out->type = place.from == WEIR_LATEST         ? WEIR_APP_LATEST
                 : place.from == WEIR_AT_TIMESTAMP ? WEIR_APP_AT_TIMESTAMP
@@ -39,7 +38,7 @@ static int take_shard(struct program *program, const char *name, struct weir_app
     struct description d = {0};
     if (weir_shard_parse(program->shard, &shard) != WEIR_OK) {
         return program_fail(program, WEIR_INVALID,
-                            "--shard is shardId-000000000003, or just 3, and not '%.60s'",
+                            "--shard must be like shardId-000000000003, or just 3, not '%.60s'",
                             program->shard);
     }
     int code = app_describe(program, name, &d);
@@ -50,9 +49,9 @@ static int take_shard(struct program *program, const char *name, struct weir_app
             continue;
         }
         if (lease != NULL) {
-            code = program_fail(program, WEIR_INVALID,
-                                "%s reads several streams with a shard %u: say which with --stream",
-                                name, shard);
+            code = program_fail(
+                program, WEIR_INVALID,
+                "%s reads several streams with a shard %u: choose one with --stream", name, shard);
         }
         lease = one;
     }
@@ -211,7 +210,7 @@ int run_app_adopt(struct program *program, const char *const *words)
     if (program->json) {
         return print_changed(program, words[1], "shards", count);
     }
-    (void)printf("%s begins in %u %s where %s stands\n", words[1], count,
+    (void)printf("%s starts in %u %s at the checkpoints of %s\n", words[1], count,
                  count == 1 ? "shard" : "shards", words[0]);
     return EXIT_CODE_OK;
 }

@@ -200,7 +200,7 @@ static int print_workers(const struct program *program, const struct description
         if (worker->seen) {
             table_add(&table, TABLE_PLAIN, "%.1f s ago", (double)worker->age_ms / 1000);
         } else {
-            table_add(&table, TABLE_FAINT, "not heard of yet");
+            table_add(&table, TABLE_FAINT, "no heartbeat yet");
         }
         table_add(&table, TABLE_PLAIN, "%s", worker->draining ? "leaving" : "in");
     }

@@ -35,7 +35,7 @@ int run_stream_mode(struct program *program, const char *const *words)
 {
     bool on_demand = strcmp(words[1], "on-demand") == 0;
     if (!on_demand && strcmp(words[1], "provisioned") != 0) {
-        return program_fail(program, WEIR_INVALID, "a stream's mode is provisioned or on-demand");
+        return program_fail(program, WEIR_INVALID, "the mode must be provisioned or on-demand");
     }
     return change_stream(program, words[0],
                          &(struct weir_change){.type = WEIR_CHANGE_MODE, .on_demand = on_demand});
@@ -116,7 +116,7 @@ int run_stream_tag(struct program *program, const char *const *words)
     char key[512];
     const char *value = strchr(words[1], '=');
     if (value == NULL || (size_t)(value - words[1]) >= sizeof(key)) {
-        return program_fail(program, WEIR_INVALID, "a tag is KEY=VALUE");
+        return program_fail(program, WEIR_INVALID, "a tag must be KEY=VALUE");
     }
     (void)snprintf(key, sizeof(key), "%.*s", (int)(value - words[1]), words[1]);
     return change_stream(

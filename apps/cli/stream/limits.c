@@ -171,8 +171,7 @@ static int metrics_as_table(const struct program *program, const struct weir_str
     if (shown == 0) {
         table_release(&table);
         (void)printf(
-            "No metrics are enabled for the shards of %s (EnableEnhancedMonitoring), or no "
-            "leader answers.\n",
+            "No metrics are enabled for the shards of %s (EnableEnhancedMonitoring), or no leader responds.\n",
             stream->name);
         return EXIT_CODE_OK;
     }

@@ -78,7 +78,7 @@ static bool is_sure(const struct program *program, const char *stream)
     if (program->json || isatty(STDIN_FILENO) == 0 || isatty(STDERR_FILENO) == 0) {
         return true;
     }
-    (void)fprintf(stderr, "Delete stream %s with all its records, for ever? [y/N] ", stream);
+    (void)fprintf(stderr, "Permanently delete stream %s and all its records? [y/N] ", stream);
     return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
 }
 
@@ -384,7 +384,7 @@ static void add_replica(struct table *table, const struct weir_replica *replica)
     if (!replica->known) {
         table_add(table, TABLE_BAD, "%s (%s) unknown", replica->broker, replica->zone);
     } else if (!replica->connected) {
-        table_add(table, TABLE_BAD, "%s (%s) away", replica->broker, replica->zone);
+        table_add(table, TABLE_BAD, "%s (%s) down", replica->broker, replica->zone);
     } else if (!replica->in_sync) {
         table_add(table, TABLE_BAD, "%s (%s) -%" PRIu64, replica->broker, replica->zone,
                   replica->lag);

@@ -92,17 +92,17 @@ TEST(the_worst_outage_is_one_sentence_with_names)
     brokers[0].session = false;
     brokers[1].alive = false;
     brokers[3].held = true;
-    expect(true, "none of 25 shards takes records: broker-1, broker-2, broker-4 are away");
+    expect(true, "none of 25 shards takes records: broker-1, broker-2, broker-4 are down");
     assert_int_equal(judge.count, 1);
     cluster.shards_without_majority = 24;
-    expect(true, "24 of 25 shards take no records: broker-1, broker-2, broker-4 are away");
+    expect(true, "24 of 25 shards take no records: broker-1, broker-2, broker-4 are down");
 }
 
 TEST(brokers_that_do_not_reach_each_other_take_no_records)
 {
     begin();
     cluster.shards_without_majority = 25;
-    expect(true, "none of 25 shards takes records: the brokers do not reach each other");
+    expect(true, "none of 25 shards takes records: the brokers cannot reach each other");
     assert_int_equal(judge.count, 1);
 }
 
@@ -138,7 +138,7 @@ TEST(one_broker_away_is_a_warning)
 {
     begin();
     brokers[2].session = false;
-    expect(false, "broker-3 is away: shards lack a replica");
+    expect(false, "broker-3 is down: shards are under-replicated");
     assert_false(judge_stops(&judge));
 }
 
@@ -148,16 +148,16 @@ TEST(disks_clocks_zones_and_secrets_are_looked_at)
     brokers[0].disk_free_bytes = 3000;
     expect(false, "broker-1 has 3 percent of its disk free");
     (void)snprintf(brokers[1].disk_state, sizeof(brokers[1].disk_state), "full");
-    expect(false, "broker-2 refuses records: its disk is full");
+    expect(false, "broker-2 rejects records: its disk is full");
     (void)snprintf(brokers[2].unfit, sizeof(brokers[2].unfit), "clock off");
     brokers[2].clock_offset_ms = -5000;
     expect(false, "off by -5000 ms");
     (void)snprintf(brokers[2].zone, sizeof(brokers[2].zone), "a");
     expect(false, "the brokers are in 2 zones");
     controllers[1].closed_secrets = 3;
-    expect(true, "controller-2 does not open 3 secrets");
+    expect(true, "controller-2 cannot decrypt 3 secrets");
     (void)snprintf(controllers[2].state, sizeof(controllers[2].state), "unreachable");
-    expect(false, "controller-3 is away");
+    expect(false, "controller-3 is down");
     cluster.active_controller = 0;
     expect(false, "no controller is active");
     assert_true(judge.finding[0].is_problem);
@@ -170,12 +170,12 @@ TEST(applications_without_workers_and_old_certificates_are_noticed)
     struct weir_app app = {.name = "billing", .leases = 4, .unowned = 4};
     judge_backlog(&judge,
                   &(struct judge_backlog){.app = &app, .idle_shards = 4, .idle_records = 9});
-    assert_non_null(strstr(judge.finding[0].what, "billing reads nothing of 4 of 4 shards"));
+    assert_non_null(strstr(judge.finding[0].what, "billing is not reading 4 of 4 shards"));
     const uint64_t day_ms = 86400000, now_ms = 20000 * day_ms;
     judge_certificate(&judge, "admin", now_ms + 300 * day_ms, now_ms);
     assert_int_equal(judge.count, 1);
     judge_certificate(&judge, "admin", now_ms + 9 * day_ms, now_ms);
-    assert_non_null(strstr(judge.finding[1].what, "ends in 9 days"));
+    assert_non_null(strstr(judge.finding[1].what, "expires in 9 days"));
     judge_certificate(&judge, "admin", now_ms, now_ms);
     assert_true(judge.finding[2].stops);
 }
@@ -186,9 +186,9 @@ TEST(the_time_until_a_certificate_ends_has_a_fitting_unit)
     judge_certificate(&judge, "a", NOW_MS + 13000, NOW_MS);
     judge_certificate(&judge, "b", NOW_MS + HOUR_MS, NOW_MS);
     judge_certificate(&judge, "c", NOW_MS + 30 * HOUR_MS, NOW_MS);
-    expect_text(judge.finding[0].what, "ends in 13 s");
-    expect_text(judge.finding[1].what, "ends in 60 minutes");
-    expect_text(judge.finding[2].what, "ends in 30 hours");
+    expect_text(judge.finding[0].what, "expires in 13 s");
+    expect_text(judge.finding[1].what, "expires in 60 minutes");
+    expect_text(judge.finding[2].what, "expires in 30 hours");
 }
 
 TEST(an_expired_certificate_is_one_finding_with_its_own_remedy)
@@ -202,8 +202,8 @@ TEST(an_expired_certificate_is_one_finding_with_its_own_remedy)
         .error = {WEIR_DENIED,
                   "h:1 has a certificate that we do not accept: certificate has expired"}};
     judge_process(&judge, "controller-2", "h", 1, &answer);
-    expect_text(judge.finding[0].todo, "make a new certificate");
-    expect_text(judge.finding[1].todo, "make a new certificate");
+    expect_text(judge.finding[0].todo, "renew it");
+    expect_text(judge.finding[1].todo, "renew it");
     assert_true(judge.finding[1].is_problem && !judge.finding[1].stops);
 }
 
@@ -212,14 +212,14 @@ TEST(no_shard_misses_a_broker_that_was_replaced)
     begin_with_details();
     brokers[3].alive = brokers[3].session = false;
     details[3].mode = WEIR_BROKER_REPLACED;
-    expect(false, "broker-4 is away and is being replaced");
+    expect(false, "broker-4 is down and is being replaced");
     details[3].assigned_replicas = 0;
-    expect(false, "broker-4 is away and holds no replicas");
+    expect(false, "broker-4 is down and holds no replicas");
     assert_int_equal(judge.count, 1);
     assert_string_equal(judge.finding[0].todo,
                         "take it out of the cluster: weirctl broker remove broker-4");
     brokers[0].alive = false;
-    expect(false, "broker-1 is away: shards lack a replica");
+    expect(false, "broker-1 is down: shards are under-replicated");
 }
 
 TEST(a_full_disk_is_told_with_its_reserve)
@@ -227,10 +227,10 @@ TEST(a_full_disk_is_told_with_its_reserve)
     begin_with_details();
     details[0].disk_reserve_bytes = UINT64_C(4) << 30;
     brokers[0].disk_free_bytes = UINT64_C(4500) << 20;
-    expect(false, "broker-1 will soon refuse records");
+    expect(false, "broker-1 will soon reject records");
     brokers[0].disk_free_bytes = UINT64_C(556) << 20;
     (void)snprintf(brokers[0].disk_state, sizeof(brokers[0].disk_state), "full");
-    expect(false, "broker-1 refuses records: 556.0 MiB are free, disk-reserve is 4.0 GiB");
+    expect(false, "broker-1 rejects records: 556.0 MiB are free, disk-reserve is 4.0 GiB");
     expect_text(judge.finding[0].todo, "lower disk-reserve");
 }
 
@@ -238,13 +238,13 @@ TEST(a_full_disk_stops_records_only_with_a_second_fault)
 {
     begin();
     (void)snprintf(brokers[0].disk_state, sizeof(brokers[0].disk_state), "full");
-    expect(false, "broker-1 refuses records");
+    expect(false, "broker-1 rejects records");
     assert_true(judge.finding[0].is_problem);
     brokers[1].session = false;
-    expect(true, "broker-1 refuses records");
+    expect(true, "broker-1 rejects records");
     brokers[1].session = true;
     (void)snprintf(brokers[1].disk_state, sizeof(brokers[1].disk_state), "full");
-    expect(true, "broker-2 refuses records");
+    expect(true, "broker-2 rejects records");
 }
 
 TEST(one_broker_that_is_left_takes_no_records)
@@ -254,7 +254,7 @@ TEST(one_broker_that_is_left_takes_no_records)
     cluster.shards_without_leader = 8;
     brokers[0].alive = false;
     brokers[1].held = true;
-    expect(true, "none of 25 shards takes records: broker-1, broker-2 are away");
+    expect(true, "none of 25 shards takes records: broker-1, broker-2 are down");
     assert_int_equal(judge.count, 1);
     brokers[1].isolated_ms = 1; /* broker-3 reaches it */
     expect(true, "8 of 25 shards have no leader");
@@ -271,9 +271,9 @@ TEST(without_controllers_every_address_is_named)
     judge_bootstrap(&judge, asks, answers, 2);
     assert_int_equal(judge.count, 3);
     expect_text(judge.finding[0].what,
-                "no controller answers: brokers that run still take records");
+                "no controller responds: running brokers still take records");
     expect_text(judge.finding[0].todo, "start the controllers");
-    expect_text(judge.finding[1].what, "a:1 does not answer (connection refused)");
+    expect_text(judge.finding[1].what, "a:1 does not respond (connection refused)");
     expect_text(judge.finding[2].what, "b:2");
     assert_false(judge_stops(&judge));
     begin();
@@ -300,7 +300,7 @@ TEST(an_idle_application_matters_more_as_its_records_age)
     assert_int_equal(judge.count, 0);
     backlog.unknown_shards = 1;
     judge_backlog(&judge, &backlog);
-    expect_text(judge.finding[0].what, "whether records wait is not known");
+    expect_text(judge.finding[0].what, "its backlog is unknown");
     backlog.idle_shards = 1;
     backlog.idle_records = 1;
     backlog.retention_ms = 24 * HOUR_MS;
