@@ -132,6 +132,8 @@ bool api_called(struct api *api, struct session_call *call)
         api_producer_mark(api, call);
     } else if (call->method == RPC_SHARD_STATUS) {
         api_shard_status(api, call);
+    } else if (call->method == RPC_HISTORY) {
+        api_get_history(api, call);
     } else {
         return false;
     }

@@ -37,6 +37,8 @@ struct api_tip {
     void (*done)(struct api_tip *tip, bool leads);
 };
 
+struct history;
+
 struct api_options {
     struct net_loop *loop;
     struct shards *shards;
@@ -49,8 +51,9 @@ struct api_options {
     bool (*may_read)(void *context, const struct session_call *call, uint64_t shard);
     void *context;
     struct api_limits limits;
-    uint32_t third_copy_ms; /* puts wait so long at most for their last copy */
-    struct vault *vault;    /* NULL: encrypted batches are given out as they are */
+    uint32_t third_copy_ms;  /* puts wait so long at most for their last copy */
+    struct vault *vault;     /* NULL: encrypted batches are given out as they are */
+    struct history *history; /* of metrics; NULL: none is kept */
 };
 
 struct api;
@@ -71,6 +74,9 @@ void api_rights_changed(struct api *api);
 struct api_limits api_limits_of(const struct api *api, uint64_t shard);
 
 /* ---- what is counted ---- */
+
+/* That of the options. */
+struct history *api_history(const struct api *api);
 
 struct api_stats {
     struct histogram committed; /* puts, from their coming to their commit */

@@ -5,6 +5,7 @@
 #include "broker/api/limits.h"
 #include "broker/api/load.h"
 #include "broker/api/slots.h"
+#include "broker/history/history.h"
 #include "proto/codec/codec.h"
 #include "proto/schema/data.pb-c.h"
 
@@ -62,6 +63,15 @@ uint32_t api_third_copy_ms(const struct api *api, uint64_t shard);
 
 /* metrics.c: what was just put, before anything else is. */
 void api_measure(struct api *api, struct pending_put *p);
+
+/* history.c: one sample each. The gateway records the reads of its own clients for their stream,
+ * because one call of theirs may be several reads here. */
+void api_record_put(struct api *api, uint64_t shard, uint64_t bytes, uint64_t records,
+                    uint64_t throttled);
+void api_record_read(struct api *api, const struct shard *shard, uint64_t bytes, uint64_t records,
+                     bool is_native);
+void api_record_read_limit(struct api *api, uint64_t shard, bool is_throttled);
+void api_get_history(struct api *api, struct session_call *call);
 
 /* tip.c: `answer` comes later, unless the shard has gone, which is answered here. */
 void api_confirm(struct api *api, struct session_call *call, const struct shard *shard,

@@ -18,6 +18,7 @@ static void put_done(struct shard_put *put)
     if (put->status == STATUS_OK && !put->duplicate && shard != NULL) {
         shard->counters.in_bytes += p->bytes;
         shard->counters.in_records += p->records;
+        api_record_put(p->api, p->shard, p->bytes, p->records, p->refused_count);
     }
     if (put->status == STATUS_OK) {
         histogram_note(&p->api->committed, net_clock_us() - p->came_us);
@@ -125,6 +126,7 @@ NODISCARD static enum status apply_limits(struct api *api, struct shard *shard,
     p->hold_ms = out_cost->hold_ms;
     shard->counters.write_exceeded += p->refused_count;
     if (taken == 0) {
+        api_record_put(api, p->shard, 0, 0, p->refused_count);
         return STATUS_THROTTLED;
     }
     if (p->refused_count == 0) {

@@ -12,6 +12,7 @@ struct wish {
     uint64_t offset;
     uint32_t max_bytes, max_records;
     bool limited, tip, uncounted;
+    bool is_native; /* not for GetRecords or SubscribeToShard */
 };
 
 /* A READ that could not be answered at once. */
@@ -82,6 +83,7 @@ static void spend(struct api *api, struct shard *shard, const struct wish *wish,
     bool at_tip = result->next_offset >= shard->commit;
     shard->counters.iterator_age_ms =
         at_tip || now_ms < result->last_ms ? 0 : now_ms - result->last_ms;
+    api_record_read(api, shard, taken.bytes, taken.records, wish->is_native);
 }
 
 /* Whether what is committed here is what is newest, as of a second ago at most. */
@@ -153,15 +155,18 @@ static void reply_empty(struct api *api, struct session_call *call, struct shard
     reply(api, call, shard, &(struct read_result){.next_offset = offset});
 }
 
-/* `tip`: the reader wants to know whether there is nothing, or whether nothing is known here. */
+/* wish.tip: the reader wants to know whether there is nothing, or whether nothing is known here. */
 static void reply_nothing(struct api *api, struct session_call *call, struct shard *shard,
-                          uint64_t offset, bool tip)
+                          struct wish wish)
 {
     shard->counters.iterator_age_ms = 0;
-    if (tip && shard->open && !shard->sealed && !knows_tip(api, shard)) {
-        api_confirm(api, call, shard, offset, reply_empty);
+    if (!wish.uncounted) {
+        api_record_read(api, shard, 0, 0, wish.is_native);
+    }
+    if (wish.tip && shard->open && !shard->sealed && !knows_tip(api, shard)) {
+        api_confirm(api, call, shard, wish.offset, reply_empty);
     } else {
-        reply_empty(api, call, shard, offset, false);
+        reply_empty(api, call, shard, wish.offset, false);
     }
 }
 
@@ -372,7 +377,7 @@ static void serve(struct pending_read *p)
         recycle(p);
     } else if (p->wish.offset >= shard->commit) {
         call->cancelled = NULL;
-        reply_nothing(api, call, shard, p->wish.offset, p->wish.tip);
+        reply_nothing(api, call, shard, p->wish);
         recycle(p);
     } else if (reply_from_memory(api, call, shard, &p->wish)) {
         recycle(p);
@@ -416,6 +421,8 @@ static struct wish wish_of(const Weir__Read *request)
                          .max_records = request->max_records,
                          .tip = request->tip,
                          .uncounted = request->uncounted,
+                         .is_native =
+                             request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
                          .limited = request->limit != WEIR__READ__LIMIT__NONE};
 }
 
@@ -457,7 +464,7 @@ static void read_request(struct api *api, struct session_call *call, struct shar
         api_refuse(api, call, shard->id, STATUS_NOT_LEADER,
                    "this broker's disk is out: what is new is elsewhere");
     } else if (request->offset >= shard->commit && (request->wait_ms == 0 || shard->sealed)) {
-        reply_nothing(api, call, shard, request->offset, request->tip);
+        reply_nothing(api, call, shard, wish_of(request));
     } else if (request->offset >= shard->commit) {
         wait_for_record(api, call, shard, request);
     } else if (!reply_from_memory(api, call, shard, &wish)) {
@@ -486,7 +493,8 @@ static bool may_read(struct api *api, struct session_call *call, struct shard *s
     if (request->consumer != 0 && speaks_for_consumers(call)) {
         if (request->end) {
             slots_end(api->slots, shard->id, request->consumer, request->subscription);
-            reply_nothing(api, call, shard, request->offset, false);
+            reply_nothing(api, call, shard,
+                          (struct wish){.offset = request->offset, .uncounted = true});
             return false;
         }
         enum status status = request->begin ? slots_begin(api->slots, shard->id, request->consumer,
@@ -500,9 +508,13 @@ static bool may_read(struct api *api, struct session_call *call, struct shard *s
         }
     }
     const struct api_limits rates = api_limits_of(api, shard->id);
-    if (request->limit != WEIR__READ__LIMIT__NONE &&
-        !limits_may_read(api->limits, &rates, shard->id, now_ms,
-                         request->limit == WEIR__READ__LIMIT__CALL)) {
+    bool is_call = request->limit == WEIR__READ__LIMIT__CALL;
+    bool is_throttled = request->limit != WEIR__READ__LIMIT__NONE &&
+                        !limits_may_read(api->limits, &rates, shard->id, now_ms, is_call);
+    if (is_call) {
+        api_record_read_limit(api, shard->id, is_throttled);
+    }
+    if (is_throttled) {
         shard->counters.read_exceeded++;
         api_refuse(api, call, shard->id, STATUS_THROTTLED, "the shard's limit is reached");
         return false;

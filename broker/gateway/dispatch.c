@@ -62,13 +62,13 @@ static struct service_entry *find_service(struct gateway *g, const struct http_r
     return &g->entries[0];
 }
 
-static uint32_t find_operation(const struct gateway_request *r)
+uint32_t gateway_find_operation(const struct gateway_request *r, struct bytes body)
 {
     /* A target counts with a form, too: curl calls JSON a form, unless it is told otherwise. */
     struct bytes name = gateway_target(r);
     if (r->protocol == AWS_QUERY && name.size == 0) {
         name = form_action(r->http->query);
-        name = name.size > 0 ? name : form_action(r->http->body);
+        name = name.size > 0 ? name : form_action(body);
     }
     for (uint32_t i = 0; i < r->entry->operation_count; i++) {
         if (bytes_equal(name, bytes_of_string(r->entry->service->operation_name(i)))) {
@@ -84,8 +84,8 @@ static bool read_head(struct gateway_request *r)
     bool is_known = aws_protocol_of(gateway_header(r, "smithy-protocol"),
                                     gateway_header(r, "content-type"), &r->protocol);
     /* Fluent Bit and curl send the form of an STS call as the query string. */
-    bool is_in_query =
-        is_forwarded(r) && r->http->query.size > 0 && (is_method(r, "GET") || is_method(r, "POST"));
+    bool is_in_query = (is_forwarded(r) || r->entry->service->is_query_compatible) &&
+                       r->http->query.size > 0 && (is_method(r, "GET") || is_method(r, "POST"));
     if (!is_known && is_in_query) {
         r->protocol = AWS_QUERY;
     }
@@ -97,7 +97,7 @@ static bool read_head(struct gateway_request *r)
             "application/x-amz-json-1.1, application/x-www-form-urlencoded, or application/cbor with a smithy-protocol header.");
         return false;
     }
-    r->operation = find_operation(r);
+    r->operation = gateway_find_operation(r, r->http->body);
     return true;
 }
 

@@ -23,6 +23,7 @@ enum {
 struct controller_call;
 struct gateway_request;
 struct service_entry;
+struct xml_dialect;
 
 typedef void gateway_step(struct gateway_request *r);
 
@@ -67,6 +68,8 @@ struct gateway_request {
 struct bytes gateway_header(const struct gateway_request *r, const char *name);
 /* The name of the operation, from X-Amz-Target or the path of rpc-v2-cbor; or {NULL, 0}. */
 struct bytes gateway_target(const struct gateway_request *r);
+/* The number of the operation that the head names, or else `body` as a form; GATEWAY_NO_OPERATION. */
+uint32_t gateway_find_operation(const struct gateway_request *r, struct bytes body);
 /* Which call of its client the request is, and which attempt. */
 struct invocation gateway_invocation(const struct gateway_request *r);
 /* The same for a put of records: without an id if retries are not to be deduplicated. */
@@ -87,6 +90,10 @@ void gateway_wait(struct gateway_request *r, uint64_t version, uint64_t most_ms,
 
 /* With r->content_type. Takes the bytes of `body`, and leaves it empty. */
 void gateway_respond(struct gateway_request *r, uint16_t http_status, struct buf *body);
+/* Status 200 with `output`, a structure in the request's arena or NULL, in the request's protocol.
+ * If the arena has failed, the request is rejected instead. */
+void gateway_respond_value(struct gateway_request *r, const struct xml_dialect *dialect,
+                           const struct value *output);
 
 /* An error, in the protocol of the request. */
 void gateway_reject_error(struct gateway_request *r, const struct api_error *error);
@@ -98,6 +105,7 @@ void gateway_reject_status(struct gateway_request *r, enum status status, const 
  * SDKs retry 500 and 503. */
 void gateway_reject_code(struct gateway_request *r, uint16_t http_status, const char *code,
                          const char *format, ...) __attribute__((format(printf, 4, 5)));
+void gateway_reject_fault(struct gateway_request *r, const struct aws_fault *fault);
 
 /* A response in pieces: status 200, any number of http_stream_write(), and the end. */
 void gateway_stream_begin(struct gateway_request *r, const char *content_type);

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/gateway/private.h"
+#include "lib/aws/body.h"
 
 enum {
     HEADERS_MAX = 10,
@@ -102,6 +103,20 @@ void gateway_respond(struct gateway_request *r, uint16_t http_status, struct buf
     send_response(r, http_status, &head, body);
 }
 
+void gateway_respond_value(struct gateway_request *r, const struct xml_dialect *dialect,
+                           const struct value *output)
+{
+    const struct body_envelope envelope = {dialect, r->entry->service->operation_name(r->operation),
+                                           r->id};
+    struct buf body = {0};
+    if (!r->arena.failed && body_encode(r->protocol, &envelope, output, &body) == STATUS_OK) {
+        gateway_respond(r, 200, &body);
+    } else {
+        buf_release(&body);
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
+    }
+}
+
 void respond_to_preflight(struct gateway_request *r)
 {
     struct head head;
@@ -162,8 +177,9 @@ static void reject(struct gateway_request *r, const struct aws_fault *fault,
     if (status != STATUS_OK) {
         buf_release(&body); /* the HTTP status alone */
     }
-    if (gateway_header(r, "x-amzn-query-mode").size > 0) {
-        (void)snprintf(query_error, sizeof(query_error), "%s;%s", fault->code,
+    if (fault->query_code != NULL || gateway_header(r, "x-amzn-query-mode").size > 0) {
+        (void)snprintf(query_error, sizeof(query_error), "%s;%s",
+                       fault->query_code != NULL ? fault->query_code : fault->code,
                        fault->http >= 500 ? "Receiver" : "Sender");
         add(&head, "x-amzn-query-error", query_error);
     }
@@ -172,8 +188,18 @@ static void reject(struct gateway_request *r, const struct aws_fault *fault,
 
 void gateway_reject_error(struct gateway_request *r, const struct api_error *error)
 {
-    const struct aws_fault fault = aws_fault_of(r->protocol, error);
+    struct aws_fault fault = aws_fault_of(r->protocol, error);
+    if (r->entry->service->is_query_compatible) {
+        const struct aws_fault of_query = aws_fault_of(AWS_QUERY, error);
+        fault.query_code = of_query.code;
+        fault.http = error->exception == EXCEPTION_ACCESS_DENIED ? 403 : of_query.http;
+    }
     reject(r, &fault, error);
+}
+
+void gateway_reject_fault(struct gateway_request *r, const struct aws_fault *fault)
+{
+    reject(r, fault, NULL);
 }
 
 void gateway_reject(struct gateway_request *r, enum exception exception, const char *format, ...)

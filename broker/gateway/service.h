@@ -24,6 +24,9 @@ struct gateway_service {
     bool has_checksum;           /* responses carry x-amz-crc32 */
     bool has_extended_id;        /* responses carry x-amz-id-2 */
     bool is_neighbour;           /* `neighbours = false` turns it off */
+    /* Its errors have the codes and statuses of the query protocol in every protocol, and a form
+     * may come as the query string. */
+    bool is_query_compatible;
     /* Runs before the signature is verified, in place of the gateway's own look at method, content
      * type and target: sets r->protocol, r->content_type and r->operation. False: it has responded. */
     bool (*on_head)(struct gateway_request *r);

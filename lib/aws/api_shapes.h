@@ -76,6 +76,8 @@ struct shape {
     bool is_literal; /* of a string: numbers and truth values are taken as they are written */
     bool is_lenient; /* of a number in JSON: a value of another type counts as null */
     bool is_raw;     /* of a document: decoded as a VALUE_BLOB with its JSON text, not as a tree */
+    /* Of a list or a map: what forms call its items in place of the member's name; may be NULL. */
+    const char *flat_name;
     const char *package; /* of a structure: messages put it before the name; may be NULL */
     const struct shape_member *members; /* of a structure */
     uint32_t member_count;

@@ -31,6 +31,7 @@ enum {
 };
 
 struct cbor {
+    bool has_seconds; /* times are not milliseconds */
     struct reader in;
     struct arena *arena;
     struct api_error *error;
@@ -450,6 +451,9 @@ static enum status read_number(struct cbor *cbor, const struct shape *shape,
     if (!to_integer(head, &number)) {
         return malformed(cbor);
     }
+    if (is_time && cbor->has_seconds && __builtin_mul_overflow(number, 1000, &number)) {
+        return malformed(cbor);
+    }
     value->kind = is_time ? VALUE_TIME : VALUE_INT;
     value->number = decode_clamp(shape, number);
     return STATUS_OK;
@@ -501,10 +505,8 @@ static enum status read_value(struct cbor *cbor, const struct shape *shape, stru
     return status;
 }
 
-enum status cbor_decode(const struct shape *shape, struct bytes body, struct arena *arena,
-                        const struct value **out, struct api_error *error)
+static enum status decode(struct cbor cbor, const struct shape *shape, const struct value **out)
 {
-    struct cbor cbor = {.in = reader_of(body), .arena = arena, .error = error};
     struct value *value = NULL;
     enum status status = read_value(&cbor, shape, &value);
     if (status == STATUS_OK && (cbor.in.rest.size || !value)) {
@@ -514,4 +516,19 @@ enum status cbor_decode(const struct shape *shape, struct bytes body, struct are
         *out = value;
     }
     return status;
+}
+
+enum status cbor_decode(const struct shape *shape, struct bytes body, struct arena *arena,
+                        const struct value **out, struct api_error *error)
+{
+    const struct cbor cbor = {.in = reader_of(body), .arena = arena, .error = error};
+    return decode(cbor, shape, out);
+}
+
+enum status cbor_v2_decode(const struct shape *shape, struct bytes body, struct arena *arena,
+                           const struct value **out, struct api_error *error)
+{
+    const struct cbor cbor = {
+        .has_seconds = true, .in = reader_of(body), .arena = arena, .error = error};
+    return decode(cbor, shape, out);
 }

@@ -13,3 +13,9 @@ NODISCARD enum status cbor_decode(const struct shape *shape, struct bytes body, 
 
 /* As api_encode(). */
 NODISCARD enum status cbor_encode(const struct value *value, struct buf *out);
+
+/* The same for Smithy's rpc-v2-cbor, where times are seconds. Their fractions are dropped. */
+NODISCARD enum status cbor_v2_decode(const struct shape *shape, struct bytes body,
+                                     struct arena *arena, const struct value **out,
+                                     struct api_error *error);
+NODISCARD enum status cbor_v2_encode(const struct value *value, struct buf *out);

@@ -18,6 +18,7 @@ enum {
 
 struct writer {
     struct buf *out;
+    int64_t time_unit_ms;
     bool failed;
 };
 
@@ -140,7 +141,7 @@ static void put_value(struct writer *writer, const struct value *value)
         return;
     case VALUE_TIME:
         put_byte(writer, HEAD_TIME);
-        put_int(writer, value->number);
+        put_int(writer, value->number / writer->time_unit_ms);
         return;
     case VALUE_REAL:
         put_real(writer, value->real);
@@ -160,14 +161,24 @@ static void put_value(struct writer *writer, const struct value *value)
     }
 }
 
-enum status cbor_encode(const struct value *value, struct buf *out)
+static enum status encode(const struct value *value, int64_t time_unit_ms, struct buf *out)
 {
     size_t before = out->size;
-    struct writer writer = {.out = out};
+    struct writer writer = {.out = out, .time_unit_ms = time_unit_ms};
     put_value(&writer, value);
     if (writer.failed) {
         out->size = before;
         return STATUS_NO_MEMORY;
     }
     return STATUS_OK;
+}
+
+enum status cbor_encode(const struct value *value, struct buf *out)
+{
+    return encode(value, 1, out);
+}
+
+enum status cbor_v2_encode(const struct value *value, struct buf *out)
+{
+    return encode(value, 1000, out);
 }

@@ -1,10 +1,14 @@
 /* Forms of the query protocol as values. */
+#include <ctype.h>
 #include <stdlib.h>
+#include <strings.h>
 
+#include "base/moment.h"
+#include "base/text.h"
 #include "lib/aws/api.h"
 #include "lib/aws/protocol.h"
 
-enum { NUMBER_TEXT_MAX = 64 };
+enum { NUMBER_TEXT_MAX = 64, INTEGER_TEXT_MAX = 18 };
 
 static struct bytes first_part(struct bytes *name)
 {
@@ -29,86 +33,186 @@ static bool to_real(struct bytes text, double *out)
     return *end == '\0';
 }
 
-static struct value *scalar(const struct shape *shape, struct bytes text, struct arena *arena)
+/* Decimal digits, with a minus sign unless they are zero. */
+static bool to_integer(struct bytes text, int64_t *out)
 {
-    struct value *value = value_new(arena, VALUE_STRING);
-    double real;
-    if (value == NULL) {
-        return NULL;
+    bool is_negative = text.size > 0 && text.data[0] == '-';
+    int64_t number = 0;
+    if (text.size == 0 || text.size > INTEGER_TEXT_MAX) {
+        return false;
     }
-    value->bytes = text;
-    if (shape->type == SHAPE_DOUBLE || shape->type == SHAPE_INTEGER) {
-        if (!to_real(text, &real)) {
-            return NULL;
-        }
-        value->kind = shape->type == SHAPE_DOUBLE ? VALUE_REAL : VALUE_INT;
-        if (shape->type == SHAPE_DOUBLE) {
-            value->real = real;
-        } else {
-            value->number = (int64_t)real;
-        }
-    }
-    return value;
-}
-
-static struct value *container_of(const struct shape *shape, struct arena *arena)
-{
-    return value_new(arena, shape->type == SHAPE_LIST ? VALUE_LIST : VALUE_STRUCT);
-}
-
-/* "member" and a number: the last element, or one more. NULL: neither, or no memory. */
-static struct value *element(const struct shape *shape, struct value *list, struct bytes *name,
-                             struct bytes text, struct arena *arena)
-{
-    double number;
-    (void)first_part(name); /* "member", or what the list calls its elements */
-    if (!to_real(first_part(name), &number) || number < 1 || number < list->count ||
-        number > list->count + 1.0) {
-        return NULL;
-    }
-    if (number <= list->count) {
-        return list->items.last;
-    }
-    bool is_plain = shape->type != SHAPE_LIST && shape->type != SHAPE_STRUCTURE;
-    struct value *made = is_plain ? scalar(shape, text, arena) : container_of(shape, arena);
-    if (made != NULL) {
-        value_append(list, bytes_of(NULL, 0), made);
-    }
-    return made;
-}
-
-/* One field into the tree. False: it does not fit, or there is no memory. As deep as the shape. */
-static bool put_field(const struct shape *shape, struct value *into, struct bytes name,
-                      struct bytes text, struct arena *arena)
-{
-    while (name.size > 0) {
-        if (shape->type == SHAPE_LIST) {
-            shape = shape->element;
-            into = element(shape, into, &name, text, arena);
-        } else if (shape->type == SHAPE_STRUCTURE) {
-            const struct shape_member *member = shape_member(shape, first_part(&name));
-            if (member == NULL) {
-                return true;
-            }
-            struct value *there = (struct value *)(uintptr_t)value_get(into, member->name);
-            shape = member->shape;
-            if (there == NULL) {
-                bool is_plain = shape->type != SHAPE_LIST && shape->type != SHAPE_STRUCTURE;
-                there = is_plain ? scalar(shape, text, arena) : container_of(shape, arena);
-                if (there != NULL) {
-                    value_append(into, bytes_of_string(member->name), there);
-                }
-            }
-            into = there;
-        } else {
-            return false; /* a plain value has no members */
-        }
-        if (into == NULL) {
+    for (size_t i = is_negative; i < text.size; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9') {
             return false;
         }
+        number = number * 10 + (text.data[i] - '0');
     }
+    *out = is_negative ? -number : number;
+    return !is_negative || number > 0;
+}
+
+/* ISO 8601; without a zone it is UTC. */
+static bool to_time(struct bytes text, int64_t *out)
+{
+    const size_t date_size = strlen("2026-12-23");
+    char copy[NUMBER_TEXT_MAX + 2] = {0};
+    uint64_t time_ms = 0;
+    struct error error;
+    if (text.size <= date_size || text.size > NUMBER_TEXT_MAX || text.data[date_size] != 'T') {
+        return false;
+    }
+    memcpy(copy, text.data, text.size);
+    if (strpbrk(copy + date_size, "Z+-") == NULL) {
+        copy[text.size] = 'Z';
+    }
+    bool good = moment_read(copy, 0, &time_ms, &error) == STATUS_OK;
+    *out = (int64_t)time_ms;
+    return good;
+}
+
+static bool to_blob(struct bytes text, struct arena *arena, struct bytes *out)
+{
+    uint8_t *data = arena_take_bytes(arena, base64_decoded_max(text.size) + 1);
+    out->data = data;
+    return data != NULL && base64_decode(text, data, &out->size) == BASE64_OK;
+}
+
+static bool is_word(struct bytes text, const char *word)
+{
+    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
+}
+
+/* ---- one field into the tree ----
+ *
+ * These functions return false if the field does not fit, or there is no memory. They recurse as
+ * deep as the shape. A value is VALUE_NULL until its first field comes. */
+
+struct cursor {
+    struct arena *arena;
+    struct bytes path; /* what is left of the field's name */
+    struct bytes text;
+    bool is_strict;
+};
+
+static bool put_value(struct cursor *c, const struct shape *shape, struct value *into);
+
+static bool put_scalar(const struct cursor *c, enum shape_type type, struct value *into)
+{
+    if (type == SHAPE_DOUBLE) {
+        into->kind = VALUE_REAL;
+        return to_real(c->text, &into->real);
+    }
+    if (type == SHAPE_INTEGER || type == SHAPE_LONG) {
+        into->kind = VALUE_INT;
+        return to_integer(c->text, &into->number);
+    }
+    if (type == SHAPE_TIMESTAMP) {
+        into->kind = VALUE_TIME;
+        return to_time(c->text, &into->number);
+    }
+    if (type == SHAPE_BOOLEAN) {
+        into->kind = VALUE_BOOL;
+        into->truth = is_word(c->text, "true");
+        return into->truth || is_word(c->text, "false");
+    }
+    if (type == SHAPE_BLOB) {
+        into->kind = VALUE_BLOB;
+        return to_blob(c->text, c->arena, &into->bytes);
+    }
+    into->kind = VALUE_STRING;
+    into->bytes = c->text;
     return true;
 }
+
+static struct value *append(struct cursor *c, struct value *container, struct bytes name)
+{
+    struct value *item = value_new(c->arena, VALUE_NULL);
+    value_append(container, name, item);
+    return item;
+}
+
+/* Takes the number of an item off the path; 0 if it has none. */
+static int64_t take_index(struct cursor *c, const struct shape *shape)
+{
+    struct bytes rest = c->path, part = first_part(&rest);
+    int64_t index = 0;
+    if (shape->flat_name == NULL || is_word(part, "member") || is_word(part, "entry")) {
+        part = first_part(&rest);
+    } else if (part.size == 0 || isalpha(part.data[0])) {
+        return 1; /* "Attribute.Name": the only item needs no number */
+    }
+    c->path = rest;
+    return to_integer(part, &index) ? index : 0;
+}
+
+/* The fields are sorted, so this is about the last item or the next one. */
+static bool put_item(struct cursor *c, const struct shape *shape, struct value *container)
+{
+    if (c->path.size == 0 && (c->text.size == 0 || shape->flat_name == NULL)) {
+        return true; /* "Dimensions=": an empty list */
+    }
+    int64_t index = take_index(c, shape);
+    struct value *item = index == container->count ? container->items.last : NULL;
+    if (index == (int64_t)container->count + 1) {
+        item = append(c, container, bytes_of(NULL, 0));
+    }
+    if (item == NULL) {
+        return false;
+    }
+    if (shape->type == SHAPE_LIST) {
+        return put_value(c, shape->element, item);
+    }
+    struct bytes part = first_part(&c->path);
+    if (!is_word(part, "Name") && !is_word(part, "Key")) {
+        return is_word(part, "Value") && put_value(c, shape->element, item);
+    }
+    if (item->name.data != NULL) {
+        return !c->is_strict;
+    }
+    item->name = c->text;
+    return c->path.size == 0;
+}
+
+static const struct shape_member *find_member(const struct shape *shape, struct bytes name)
+{
+    for (uint32_t i = 0; i < shape->member_count; i++) {
+        const char *flat_name = shape->members[i].shape->flat_name;
+        if (flat_name != NULL && bytes_equal(name, bytes_of_string(flat_name))) {
+            return &shape->members[i];
+        }
+    }
+    return shape_member(shape, name);
+}
+
+static bool put_member(struct cursor *c, const struct shape *shape, struct value *structure)
+{
+    const struct shape_member *member =
+        c->path.size == 0 ? NULL : find_member(shape, first_part(&c->path));
+    if (member == NULL) {
+        return true;
+    }
+    struct value *value = (struct value *)(uintptr_t)value_get(structure, member->name);
+    value = value != NULL ? value : append(c, structure, bytes_of_string(member->name));
+    return value != NULL && put_value(c, member->shape, value);
+}
+
+static bool put_value(struct cursor *c, const struct shape *shape, struct value *into)
+{
+    if (shape->type == SHAPE_STRUCTURE) {
+        into->kind = VALUE_STRUCT;
+        return put_member(c, shape, into);
+    }
+    if (shape->type == SHAPE_LIST || shape->type == SHAPE_MAP) {
+        into->kind = shape->type == SHAPE_LIST ? VALUE_LIST : VALUE_MAP;
+        return put_item(c, shape, into);
+    }
+    if (c->path.size > 0) {
+        return false;
+    }
+    return into->kind == VALUE_NULL ? put_scalar(c, shape->type, into) : !c->is_strict;
+}
+
+/* ---- all fields ---- */
 
 /* Part by part, shorter ones first: that puts "member.2" before "member.10". Of two fields with
  * one name the first stays first. */
@@ -134,9 +238,9 @@ static int compare_fields(const void *left, const void *right)
 }
 
 enum status form_decode(const struct shape *shape, const struct form *form, struct arena *arena,
-                        const struct value **out)
+                        const struct value **out, struct bytes *out_field)
 {
-    struct value *all = container_of(shape, arena);
+    struct value *all = value_new(arena, VALUE_STRUCT);
     const struct form_field **sorted = arena_take(arena, (form->count + 1) * sizeof(*sorted));
     bool good = all != NULL && sorted != NULL;
     for (uint32_t i = 0; i < form->count && good; i++) {
@@ -146,7 +250,9 @@ enum status form_decode(const struct shape *shape, const struct form *form, stru
         qsort(sorted, form->count, sizeof(*sorted), compare_fields);
     }
     for (uint32_t i = 0; i < form->count && good; i++) {
-        good = put_field(shape, all, sorted[i]->name, sorted[i]->value, arena);
+        struct cursor c = {arena, sorted[i]->name, sorted[i]->value, form->is_strict};
+        *out_field = c.path;
+        good = put_member(&c, shape, all);
     }
     *out = all;
     return arena->failed ? STATUS_NO_MEMORY : good ? STATUS_OK : STATUS_INVALID;

@@ -89,7 +89,7 @@ static enum status encode_query(const struct aws_fault *fault, const char *reque
     xml_begin(&xml, "ErrorResponse");
     xml_begin(&xml, "Error");
     xml_string(&xml, "Type", fault->http >= 500 ? "Receiver" : "Sender");
-    xml_string(&xml, "Code", fault->code);
+    xml_string(&xml, "Code", fault->query_code != NULL ? fault->query_code : fault->code);
     xml_text(&xml, "Message", fault->text);
     xml_end(&xml);
     xml_string(&xml, "RequestId", request_id);

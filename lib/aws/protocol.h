@@ -22,6 +22,9 @@ struct aws_fault {
     const char *code; /* "ResourceNotFoundException"; with a '#' it has its prefix already */
     struct bytes text;
     uint16_t http;
+    /* Of a service that began with the query protocol: its code there, which SDKs also want in a
+     * header of the other protocols. NULL: `code`. */
+    const char *query_code;
 };
 
 /* What is wrong with a request before its operation runs. The query protocol has other names for
@@ -43,6 +46,7 @@ struct form_field {
 struct form {
     const struct form_field *fields; /* in their order */
     uint32_t count;
+    bool is_strict; /* for form_decode(): a field that comes twice is an error, not ignored */
 };
 
 enum { FORM_FIELDS_MAX = 400000 }; /* of the largest PutMetricData */
@@ -52,10 +56,17 @@ NODISCARD enum status form_parse(struct bytes body, struct arena *arena, struct 
 /* {NULL, 0} when it is not there. */
 struct bytes form_get(const struct form *form, const char *name);
 
-/* The fields as a structure of `shape`: "MetricData.member.2.Unit=Count". What the shape does not
- * know is passed over; members of lists count from 1 without gaps, and may come in any order.
- * INVALID, NO_MEMORY. */
+/* The fields as a structure of `shape`:
+ *
+ *     MetricData.member.2.Unit=Count                  a list
+ *     Tags.entry.1.key=a&Tags.entry.1.value=b         a map
+ *     TagKey.1=a    Tag.1.Key=a&Tag.1.Value=b         both, flattened (the shape's flat_name)
+ *
+ * Fields that the shape does not know are ignored. Items count from 1 without gaps, and may come in
+ * any order. A map may have empty and repeated keys, and null values. Strings may be any bytes.
+ * INVALID, with the name of the field in *out_field; NO_MEMORY. */
 struct shape;
 struct value;
 NODISCARD enum status form_decode(const struct shape *shape, const struct form *form,
-                                  struct arena *arena, const struct value **out);
+                                  struct arena *arena, const struct value **out,
+                                  struct bytes *out_field);

@@ -205,6 +205,14 @@ void value_add_int(struct arena *arena, struct value *to, const char *name, int6
     add_number(arena, to, name, VALUE_INT, number);
 }
 
+void value_add_real(struct arena *arena, struct value *to, const char *name, double real)
+{
+    struct value *value = add(arena, to, name, VALUE_REAL);
+    if (value) {
+        value->real = real;
+    }
+}
+
 void value_add_time(struct arena *arena, struct value *to, const char *name, int64_t ms)
 {
     add_number(arena, to, name, VALUE_TIME, ms);

@@ -113,6 +113,7 @@ struct value *value_add_list(struct arena *arena, struct value *to, const char *
 struct value *value_add_map(struct arena *arena, struct value *to, const char *name);
 void value_add_bool(struct arena *arena, struct value *to, const char *name, bool truth);
 void value_add_int(struct arena *arena, struct value *to, const char *name, int64_t number);
+void value_add_real(struct arena *arena, struct value *to, const char *name, double real);
 void value_add_time(struct arena *arena, struct value *to, const char *name, int64_t ms);
 void value_add_blob(struct arena *arena, struct value *to, const char *name, struct bytes bytes);
 void value_add_bytes(struct arena *arena, struct value *to, const char *name, struct bytes text);

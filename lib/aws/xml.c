@@ -141,12 +141,29 @@ void xml_end(struct xml *xml)
     put_end_tag(xml, xml->open[xml->depth].name, xml->open[xml->depth].suffix);
 }
 
-void xml_text(struct xml *xml, const char *name, struct bytes text)
+static void put_start_tag(struct xml *xml, const char *name)
 {
     begin_line(xml);
     put(xml, "<");
     put(xml, name);
     put(xml, ">");
+}
+
+void xml_base64(struct xml *xml, const char *name, struct bytes bytes)
+{
+    size_t size = base64_encoded_size(bytes.size);
+    put_start_tag(xml, name);
+    xml->failed = xml->failed || buf_reserve(xml->out, size) != STATUS_OK;
+    if (!xml->failed) {
+        base64_encode(bytes, xml->out->data + xml->out->size);
+        xml->out->size += size;
+    }
+    put_end_tag(xml, name, "");
+}
+
+void xml_text(struct xml *xml, const char *name, struct bytes text)
+{
+    put_start_tag(xml, name);
     put_text(xml, text);
     put_end_tag(xml, name, "");
 }

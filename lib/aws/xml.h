@@ -43,6 +43,8 @@ void xml_end(struct xml *xml);
 void xml_text(struct xml *xml, const char *name, struct bytes text);
 /* xml_text() of a zero-terminated string. */
 void xml_string(struct xml *xml, const char *name, const char *text);
+/* In base64. */
+void xml_base64(struct xml *xml, const char *name, struct bytes bytes);
 /* In decimal. */
 void xml_number(struct xml *xml, const char *name, uint64_t value);
 /* Unix milliseconds, rounded down to the second: "2026-12-23T04:00:00Z". */

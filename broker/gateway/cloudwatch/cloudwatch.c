@@ -6,10 +6,9 @@
 
 #include "base/cleanup.h"
 #include "broker/gateway/authorize.h"
+#include "broker/gateway/cloudwatch/private.h"
 #include "broker/gateway/cloudwatch/series.h"
-#include "lib/aws/cbor.h"
-#include "lib/aws/json.h"
-#include "lib/aws/xml.h"
+#include "lib/aws/body.h"
 
 enum {
     DATA_MAX = 1000, /* of a call */
@@ -17,45 +16,21 @@ enum {
     DIMENSIONS_MAX = 30,
     INFLATED_MAX = 16 * 1024 * 1024,
     INFLATE_STEP = 64 * 1024,
+    TOKEN_DIGITS_MAX = 18,
 };
-
-enum { PUT_METRIC_DATA }; /* the only operation */
 
 struct monitoring {
     struct gateway *gateway;
     struct all_series *series;
 };
 
-/* ---- the request's shape ---- */
+#define API_SHAPE(name) cloudwatch_shape_##name
+#define API_PACKAGE     "com.amazonaws.cloudwatch.v2010_08_01"
+#include "lib/aws/api_define.def"
 
-#define PLAIN(id, kind) \
-    static const struct shape id = {.name = #id, .type = (kind), .min = -1, .max = -1}
-PLAIN(word, SHAPE_STRING);
-PLAIN(real, SHAPE_DOUBLE);
-static const struct shape reals = {.name = "Values", .type = SHAPE_LIST, .element = &real};
+#include "broker/gateway/cloudwatch/api.def"
 
-#define STRUCTURE(id, ...)                                           \
-    static const struct shape_member id##_members[] = {__VA_ARGS__}; \
-    static const struct shape id = {.name = #id,                     \
-                                    .type = SHAPE_STRUCTURE,         \
-                                    .members = id##_members,         \
-                                    .member_count = sizeof(id##_members) / sizeof(*id##_members)}
-STRUCTURE(dimension, {"Name", &word, true}, {"Value", &word, true});
-static const struct shape dimensions = {.name = "Dimensions",
-                                        .type = SHAPE_LIST,
-                                        .element = &dimension};
-STRUCTURE(statistics, {"SampleCount", &real, true}, {"Sum", &real, true}, {"Minimum", &real, true},
-          {"Maximum", &real, true});
-STRUCTURE(datum, {"MetricName", &word, true}, {"Dimensions", &dimensions, false},
-          {"Value", &real, false}, {"StatisticValues", &statistics, false},
-          {"Values", &reals, false}, {"Counts", &reals, false}, {"Unit", &word, false});
-static const struct shape data = {.name = "MetricData", .type = SHAPE_LIST, .element = &datum};
-STRUCTURE(entity, {"MetricData", &data, false});
-static const struct shape entities = {.name = "Entities", .type = SHAPE_LIST, .element = &entity};
-STRUCTURE(put_metric_data, {"Namespace", &word, true}, {"MetricData", &data, false},
-          {"EntityMetricData", &entities, false});
-
-/* ---- data ---- */
+/* ---- PutMetricData ---- */
 
 static void note(struct series_sum *sum, double value, double count)
 {
@@ -208,100 +183,123 @@ static enum status inflate_body(struct bytes body, struct arena *arena, struct b
     return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
-static enum status decode(struct gateway_request *r, struct bytes body, const struct value **out)
+/* ---- operations ---- */
+
+void cloudwatch_respond(struct gateway_request *r, const struct value *output)
 {
-    struct api_error error;
-    struct form form;
-    if (r->protocol == AWS_CBOR) {
-        return cbor_decode(&put_metric_data, body, &r->arena, out, &error);
-    }
-    if (r->protocol != AWS_QUERY) {
-        return json_decode(&put_metric_data, body, &r->arena, out, &error);
-    }
-    enum status status = form_parse(body, &r->arena, &form);
-    return status == STATUS_OK ? form_decode(&put_metric_data, &form, &r->arena, out) : status;
+    static const struct xml_dialect dialect = {
+        .xmlns = "http://monitoring.amazonaws.com/doc/2010-08-01/"};
+    gateway_respond_value(r, &dialect, output);
 }
 
-/* The last part of the path, the target, or the form's Action. */
-static bool is_put(struct gateway_request *r, struct bytes body)
+struct aws_fault cloudwatch_invalid(struct bytes text)
 {
-    static const char action[] = "Action=PutMetricData";
-    return r->protocol == AWS_QUERY
-               ? memmem(body.data, body.size, action, sizeof(action) - 1) != NULL
-               : bytes_equal(gateway_target(r), bytes_of_string("PutMetricData"));
+    return (struct aws_fault){"InvalidParameterValueException", text, 400, "InvalidParameterValue"};
 }
 
-/* The operation has no output. */
-static void answer(struct gateway_request *r)
+bool cloudwatch_read_token(const struct gateway_request *r, uint64_t *out, struct aws_fault *fault)
 {
-    struct buf body = {0};
-    enum status status = STATUS_OK;
-    if (r->protocol == AWS_QUERY) {
-        struct xml xml = xml_writer(&body);
-        xml_response_begin(&xml, "PutMetricData",
-                           "http://monitoring.amazonaws.com/doc/2010-08-01/");
-        xml_response_end(&xml, r->id);
-        status = xml_finish(&xml);
+    struct bytes token = value_bytes(r->input, "NextToken");
+    *out = 0;
+    for (size_t i = 0; i < token.size; i++) {
+        if (i == TOKEN_DIGITS_MAX || token.data[i] < '0' || token.data[i] > '9') {
+            *fault = (struct aws_fault){.code = "InvalidNextToken",
+                                        .text = bytes_of_string("The NextToken is not valid."),
+                                        .http = 400};
+            return false;
+        }
+        *out = *out * 10 + (token.data[i] - '0');
+    }
+    return true;
+}
+
+static void reject_invalid(struct gateway_request *r, struct bytes text)
+{
+    const struct aws_fault fault = cloudwatch_invalid(text);
+    gateway_reject_fault(r, &fault);
+}
+
+static void put_metric_data(struct gateway_request *r)
+{
+    const char *wrong = take(r->service_state, &r->arena, r->input);
+    if (wrong != NULL) {
+        reject_invalid(r, bytes_of_string(wrong));
     } else {
-        const char *empty = r->protocol == AWS_CBOR ? "\xa0" : "{}";
-        status = buf_append(&body, empty, strlen(empty));
-    }
-    if (status != STATUS_OK) {
-        buf_release(&body);
-        gateway_reject_status(r, status, NULL);
-    } else {
-        gateway_respond(r, 200, &body);
+        cloudwatch_respond(r, NULL);
     }
 }
 
-/* `in` is NULL if the body cannot be read. False: the request has been rejected. */
-static bool is_allowed(struct gateway_request *r, const struct value *in)
+#define OPERATION(name, run)                                              \
+    {                                                                     \
+#        name, "cloudwatch:" #        name, &cloudwatch_shape_##name, run \
+    }
+static const struct operation {
+    const char *name, *action;
+    const struct shape *input;
+    gateway_step *run;
+} operations[] = {
+    OPERATION(PutMetricData, put_metric_data),
+    OPERATION(GetMetricStatistics, cloudwatch_get_statistics),
+    OPERATION(GetMetricData, cloudwatch_get_data),
+    OPERATION(ListMetrics, cloudwatch_list_metrics),
+};
+
+/* False: the request has been rejected. As in AWS, only a put has the key cloudwatch:namespace. */
+static bool is_allowed(struct gateway_request *r, const struct operation *operation)
 {
-    const struct bytes name = value_bytes(in, "Namespace");
-    const struct iam_fact fact = {.key = IAM_NAMESPACE, .values = &name, .count = name.size > 0};
-    struct rights_request request = gateway_rights_request(r, "cloudwatch:PutMetricData", "*");
+    const struct bytes name = value_bytes(r->input, "Namespace");
+    const struct iam_fact fact = {.key = IAM_NAMESPACE,
+                                  .values = &name,
+                                  .count = name.size > 0 && operation->run == put_metric_data};
+    struct rights_request request = gateway_rights_request(r, operation->action, "*");
     request.facts = &fact;
     request.fact_count = 1;
     return gateway_authorize(r, &request);
 }
 
+static void run(struct gateway_request *r, const struct operation *operation, struct bytes body)
+{
+    struct api_error error;
+    enum status status =
+        body_decode(r->protocol, operation->input, body, false, &r->arena, &r->input, &error);
+    if (!is_allowed(r, operation)) {
+        return;
+    }
+    const char *missing = body_missing_member(operation->input, r->input);
+    if (status != STATUS_OK) {
+        reject_invalid(r, error.text);
+    } else if (missing != NULL && operation->run != put_metric_data) {
+        struct bytes text = arena_format(&r->arena, "The parameter %s is required.", missing);
+        gateway_reject_fault(r, &(struct aws_fault){"MissingRequiredParameterException", text, 400,
+                                                    "MissingParameter"});
+    } else {
+        operation->run(r);
+    }
+}
+
 static void on_request(struct gateway_request *r)
 {
-    struct monitoring *m = r->service_state;
     struct bytes body = r->http->body;
     struct bytes encoding = gateway_header(r, "content-encoding");
-    const struct value *in = NULL;
-    enum status status = STATUS_OK;
+    enum status status = encoding.size > 0 ? STATUS_INVALID : STATUS_OK;
     if (bytes_equal(encoding, bytes_of_string("gzip"))) {
         status = inflate_body(body, &r->arena, &body);
-    } else if (encoding.size > 0) {
-        status = STATUS_INVALID;
+        r->operation = gateway_find_operation(r, body);
     }
-    if (status == STATUS_OK && !is_put(r, body)) {
-        gateway_reject_code(
-            r, 400, r->protocol == AWS_QUERY ? "InvalidAction" : "UnknownOperationException",
-            "Of CloudWatch this cluster takes PutMetricData only: its own metrics are on "
-            "the pages that Prometheus reads.");
-        return;
-    }
-    r->operation = status == STATUS_OK ? PUT_METRIC_DATA : r->operation; /* if it was compressed */
-    status = status == STATUS_OK ? decode(r, body, &in) : status;
-    if (!is_allowed(r, status == STATUS_OK ? in : NULL)) {
-        return;
-    }
-    const char *wrong = status == STATUS_OK ? take(m, &r->arena, in)
-                        : status == STATUS_TOO_LARGE
-                            ? "The body has more than 16 MiB when it is decompressed."
-                            : "The body cannot be read.";
-    if (status == STATUS_NO_MEMORY || r->arena.failed) {
-        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
-    } else if (wrong != NULL) {
-        gateway_reject_code(r, 400,
-                            r->protocol == AWS_QUERY ? "InvalidParameterValue"
-                                                     : "InvalidParameterValueException",
-                            "%s", wrong);
+    if (status == STATUS_NO_MEMORY) {
+        gateway_reject_status(r, status, NULL);
+    } else if (status != STATUS_OK) {
+        reject_invalid(
+            r, bytes_of_string(status == STATUS_TOO_LARGE
+                                   ? "The body has more than 16 MiB when it is decompressed."
+                                   : "The body cannot be read."));
+    } else if (r->operation == GATEWAY_NO_OPERATION) {
+        gateway_reject(
+            r, EXCEPTION_UNKNOWN_OPERATION,
+            "This operation of CloudWatch is not supported. Those that are: GetMetricData, "
+            "GetMetricStatistics, ListMetrics and PutMetricData.");
     } else {
-        answer(r);
+        run(r, &operations[r->operation], body);
     }
 }
 
@@ -309,7 +307,7 @@ static void on_request(struct gateway_request *r)
 
 static const char *operation_name(uint32_t operation)
 {
-    return operation == PUT_METRIC_DATA ? "PutMetricData" : NULL;
+    return operation < sizeof(operations) / sizeof(*operations) ? operations[operation].name : NULL;
 }
 
 static enum status monitoring_open(struct gateway *gateway, void **out_state, struct error *error)

@@ -52,6 +52,13 @@ static void finish(struct gateway_request *r, struct get *get, uint64_t behind_m
     stats->get_success++;
     stats->get_ms += request_age_ms(r);
     stats->get_age_ms = behind_ms;
+    struct history *history = api_history(r->options->api);
+    const struct history_subject subject = {.resource = get->stream};
+    history_record(history, subject, HISTORY_GET_BYTES, get->records.bytes);
+    history_record(history, subject, HISTORY_GET_RECORDS, get->records.count);
+    history_record(history, subject, HISTORY_GET_ITERATOR_AGE, behind_ms);
+    history_record(history, subject, HISTORY_GET_LATENCY, request_age_ms(r));
+    history_record(history, subject, HISTORY_GET_SUCCESS, 1);
     answer(r, get->output);
 }
 

@@ -91,7 +91,27 @@ static void send_again(struct gateway_request *r)
     send_all(r->state);
 }
 
-/* All calls have ended: answers, or sends what found its shard closed. */
+static void record_put(const struct put *put, uint32_t stream, uint64_t bytes, uint64_t ok,
+                       uint64_t throttled)
+{
+    struct history *history = api_history(put->r->options->api);
+    const struct history_subject subject = {.resource = stream};
+    if (put->single) {
+        history_record(history, subject, HISTORY_PUT_BYTES, bytes);
+        history_record(history, subject, HISTORY_PUT_LATENCY, request_age_ms(put->r));
+        history_record(history, subject, HISTORY_PUT_SUCCESS, ok);
+        return;
+    }
+    history_record(history, subject, HISTORY_PUTS_BYTES, bytes);
+    history_record(history, subject, HISTORY_PUTS_LATENCY, request_age_ms(put->r));
+    history_record(history, subject, HISTORY_PUTS_SUCCESS, ok > 0);
+    history_record(history, subject, HISTORY_PUTS_RECORDS, ok);
+    history_record(history, subject, HISTORY_PUTS_TOTAL, put->count);
+    history_record(history, subject, HISTORY_PUTS_SUCCESSFUL, ok);
+    history_record(history, subject, HISTORY_PUTS_FAILED, put->count - ok - throttled);
+    history_record(history, subject, HISTORY_PUTS_THROTTLED, throttled);
+}
+
 static void note_put(const struct put *put)
 {
     struct kinesis *k = kinesis_of(put->r);
@@ -107,6 +127,7 @@ static void note_put(const struct put *put)
         throttled += e->state == PUT_THROTTLED ? 1 : 0;
         bytes += e->state == PUT_DONE ? e->record.key.size + e->record.data.size : 0;
     }
+    record_put(put, stream->id, bytes, ok, throttled);
     if (put->single && ok > 0) {
         stats->put_bytes += bytes;
         stats->put_success++;

@@ -24,7 +24,7 @@ struct subscription {
     uint32_t stream;
     uint64_t shard, created_s, offset;
     uint32_t generation;
-    uint64_t consumer, id, ends_ms;
+    uint64_t consumer, consumer_created_s, id, ends_ms;
     bool begun; /* the answer's head is out */
     bool over;  /* nothing more is read */
     bool gone;  /* nobody listens any more */
@@ -43,6 +43,12 @@ struct subscription {
 
 static void read_next(struct subscription *s);
 static void seek(struct subscription *s, uint64_t oldest_ms);
+
+static void record_sample(const struct subscription *s, enum history_metric metric, uint64_t value)
+{
+    const struct history_subject subject = {s->stream, s->consumer_created_s};
+    history_record(api_history(s->r->options->api), subject, metric, value);
+}
 
 /* ---- the end ---- */
 
@@ -214,6 +220,8 @@ NODISCARD static enum status begin_answer(struct subscription *s)
     struct gateway_request *r = s->r;
     s->begun = true;
     stats_stream(&kinesis_of(r)->stats, s->stream)->subscribe_success++;
+    record_sample(s, HISTORY_SUBSCRIBE_SUCCESS, 1);
+    record_sample(s, HISTORY_SUBSCRIBE_EXCEEDED, 0);
     r->http->cancelled = cancelled;
     r->http->writable = writable;
     gateway_stream_begin(r, EVENT_STREAM_CONTENT_TYPE);
@@ -336,6 +344,10 @@ static void make_event(struct subscription *s, const Weir__ReadReply *reply,
     stats->event_bytes += records.bytes;
     stats->event_records += records.count;
     stats->event_behind_ms = behind_ms;
+    record_sample(s, HISTORY_EVENT_SUCCESS, 1);
+    record_sample(s, HISTORY_EVENT_BYTES, records.bytes);
+    record_sample(s, HISTORY_EVENT_RECORDS, records.count);
+    record_sample(s, HISTORY_EVENT_BEHIND, behind_ms);
     status = s->begun ? STATUS_OK : begin_answer(s);
     status = status == STATUS_OK ? encode(s, event) : status;
     if (status != STATUS_OK) {
@@ -365,6 +377,8 @@ static void refuse_read(struct subscription *s, enum status status)
 {
     if (status == STATUS_IN_USE) {
         stats_stream(&kinesis_of(s->r)->stats, s->stream)->subscribe_exceeded++;
+        record_sample(s, HISTORY_SUBSCRIBE_SUCCESS, 0);
+        record_sample(s, HISTORY_SUBSCRIBE_EXCEEDED, 1);
         fail(s, EXCEPTION_RESOURCE_IN_USE, in_use_text(s));
     } else if (status == STATUS_NOT_FOUND) {
         fail(s, EXCEPTION_RESOURCE_NOT_FOUND, "The shard does not exist any more.");
@@ -512,6 +526,7 @@ static struct subscription *subscription_new(struct gateway_request *r,
     s->created_s = shard->created_s;
     s->generation = shard->generation;
     s->consumer = consumer_hash(arn);
+    s->consumer_created_s = consumer->created_s;
     weir__read__init(&s->read);
     s->read.tip = true;
     s->read.shard = s->shard;

@@ -85,6 +85,8 @@ static const struct shape all = {.name = "All",
                                  .members = all_members,
                                  .member_count = 1};
 
+static struct bytes bad_field;
+
 TEST(a_form_says_the_same_as_json_and_cbor)
 {
     struct arena arena = {0};
@@ -99,7 +101,7 @@ TEST(a_form_says_the_same_as_json_and_cbor)
                                                 "Many.member.2.Name=c"),
                                 &arena, &form),
                      STATUS_OK);
-    assert_int_equal(form_decode(&all, &form, &arena, &of_form), STATUS_OK);
+    assert_int_equal(form_decode(&all, &form, &arena, &of_form, &bad_field), STATUS_OK);
     assert_int_equal(json_decode(&all, bytes_of_string(text), &arena, &of_json, &error), STATUS_OK);
     assert_true(value_equal(of_form, of_json));
     assert_int_equal(cbor_encode(of_json, &cbor), STATUS_OK);
@@ -111,7 +113,7 @@ TEST(a_form_says_the_same_as_json_and_cbor)
                                         "Many.member.1.Name.more=a"};
     for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
         assert_int_equal(form_parse(bytes_of_string(wrong[i]), &arena, &form), STATUS_OK);
-        assert_int_equal(form_decode(&all, &form, &arena, &of_form), STATUS_INVALID);
+        assert_int_equal(form_decode(&all, &form, &arena, &of_form, &bad_field), STATUS_INVALID);
     }
     buf_release(&cbor);
     buf_release(&json);
@@ -130,7 +132,7 @@ TEST(members_of_a_list_are_placed_by_their_numbers)
     struct form form;
     const struct value *decoded;
     assert_int_equal(form_parse(body, &arena, &form), STATUS_OK);
-    assert_int_equal(form_decode(&all, &form, &arena, &decoded), STATUS_OK);
+    assert_int_equal(form_decode(&all, &form, &arena, &decoded, &bad_field), STATUS_OK);
     const struct value *first = value_first(value_get(decoded, "Many"));
     int count = 0;
     VALUE_FOR_EACH(element, value_get(first, "Sizes"))
@@ -140,6 +142,6 @@ TEST(members_of_a_list_are_placed_by_their_numbers)
     assert_int_equal(count, 11);
     assert_true(value_is(first->next, "Name", "b"));
     assert_int_equal(form_parse(bytes_of_string("Many.member.0.Name=a"), &arena, &form), STATUS_OK);
-    assert_int_equal(form_decode(&all, &form, &arena, &decoded), STATUS_INVALID);
+    assert_int_equal(form_decode(&all, &form, &arena, &decoded, &bad_field), STATUS_INVALID);
     arena_release(&arena);
 }

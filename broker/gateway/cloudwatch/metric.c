@@ -1,0 +1,128 @@
+#include "broker/gateway/cloudwatch/metric.h"
+
+#include <stdio.h>
+
+#include "base/stream_name.h"
+
+static const char kinesis_namespace[] = "AWS/Kinesis";
+
+struct walk {
+    const struct value *filter;
+    metric_visitor *visit;
+    void *context;
+    bool is_wanted[HISTORY_METRICS]; /* by its name */
+    bool has_stopped;
+    struct metric metric;
+};
+
+bool metric_namespace_is_kept(struct bytes name_space)
+{
+    return bytes_equal(name_space, bytes_of_string(kinesis_namespace));
+}
+
+const char *metric_dimension(const struct metric *metric, struct bytes name)
+{
+    for (uint32_t i = 0; i < metric->dimension_count; i++) {
+        if (bytes_equal(name, bytes_of_string(metric->dimensions[i].name))) {
+            return metric->dimensions[i].value;
+        }
+    }
+    return NULL;
+}
+
+static bool admits(const struct value *filter, const char *member, const char *text)
+{
+    return !value_has(filter, member) || value_is(filter, member, text);
+}
+
+/* Makes this the last dimension of the metrics that come next. False: the filter excludes it. */
+static bool set_dimension(struct walk *w, uint32_t place, const char *name, const char *value)
+{
+    VALUE_FOR_EACH(wanted, value_get(w->filter, "Dimensions"))
+    {
+        if (value_is(wanted, "Name", name) && !admits(wanted, "Value", value)) {
+            return false;
+        }
+    }
+    struct metric_dimension *dimension = &w->metric.dimensions[place];
+    dimension->name = name;
+    (void)snprintf(dimension->value, sizeof(dimension->value), "%s", value);
+    w->metric.dimension_count = place + 1;
+    return true;
+}
+
+/* `enabled` has a bit for each metric of the scope. */
+static void visit_scope(struct walk *w, enum history_scope scope, uint64_t detail, uint32_t enabled)
+{
+    VALUE_FOR_EACH(wanted, value_get(w->filter, "Dimensions"))
+    {
+        if (metric_dimension(&w->metric, value_bytes(wanted, "Name")) == NULL) {
+            return;
+        }
+    }
+    w->metric.subject.detail = detail;
+    for (enum history_metric id = 0; id < HISTORY_METRICS && !w->has_stopped; id++) {
+        if (history_definitions[id].scope != scope) {
+            continue;
+        }
+        if (w->is_wanted[id] && (enabled & 1) != 0) {
+            w->metric.id = id;
+            w->metric.name = history_definitions[id].name;
+            w->metric.unit = history_definitions[id].unit;
+            w->has_stopped = !w->visit(&w->metric, w->context);
+        }
+        enabled >>= 1;
+    }
+}
+
+static void visit_stream(struct walk *w, const struct route_stream *stream)
+{
+    const Weir__StreamAttributes *attributes = stream->attributes;
+    if (stream_is_ledger(stream->name) || !set_dimension(w, 0, "StreamName", stream->name)) {
+        return;
+    }
+    w->metric.name_space = kinesis_namespace;
+    w->metric.subject.resource = stream->id;
+    w->metric.created_ms = stream->created_ms;
+    visit_scope(w, HISTORY_OF_STREAM, 0, UINT32_MAX);
+    for (size_t i = 0; i < attributes->n_consumers; i++) {
+        if (set_dimension(w, 1, "ConsumerName", attributes->consumers[i]->name)) {
+            visit_scope(w, HISTORY_OF_CONSUMER, attributes->consumers[i]->created_s, UINT32_MAX);
+        }
+    }
+    uint32_t shards = attributes->monitoring == 0 ? 0 : stream->shard_count;
+    for (uint32_t i = 0; i < shards && !w->has_stopped; i++) {
+        char id[sizeof("shardId-000000000000")];
+        (void)snprintf(id, sizeof(id), "shardId-%012u", i);
+        if (stream->shards[i].shard != 0 && set_dimension(w, 1, "ShardId", id)) {
+            visit_scope(w, HISTORY_OF_SHARD, i, attributes->monitoring);
+        }
+    }
+}
+
+void metric_each(const struct gateway_options *broker, const struct value *filter,
+                 metric_visitor *visit, void *context)
+{
+    struct walk w = {.filter = filter, .visit = visit, .context = context};
+    for (uint32_t id = 0; id < HISTORY_METRICS; id++) {
+        w.is_wanted[id] = admits(filter, "MetricName", history_definitions[id].name);
+    }
+    uint32_t streams =
+        admits(filter, "Namespace", kinesis_namespace) ? route_stream_count(broker->route) : 0;
+    for (uint32_t i = 0; i < streams && !w.has_stopped; i++) {
+        visit_stream(&w, route_stream_at(broker->route, i));
+    }
+}
+
+static bool take_first(const struct metric *metric, void *out)
+{
+    *(struct metric *)out = *metric;
+    return false;
+}
+
+bool metric_find(const struct gateway_options *broker, const struct value *of, struct metric *out)
+{
+    *out = (struct metric){0};
+    metric_each(broker, of, take_first, out); /* the one with the fewest dimensions comes first */
+    return out->name != NULL && out->dimension_count == value_count(value_get(of, "Dimensions"));
+}
