@@ -1,5 +1,6 @@
 #include "broker/log/epochs.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +8,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/crc32c.h"
+#include "base/formats.h"
 #include "base/minmax.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
@@ -14,7 +16,8 @@
 
 enum {
     EPOCHS_MAGIC = 0x4f504557,
-    HEAD_BYTES = 24,
+    VERSION_AT = 24,
+    HEAD_BYTES = 28,
     ENTRY_BYTES = 12,
     PAIR_BYTES = 12,
     STATE_PART = 16, /* a state of more than this part of the ring or a file is made smaller, … */
@@ -52,6 +55,7 @@ static bool parse(const struct store *store, struct epochs_file *file)
     size_t size = file->bytes.size, at = HEAD_BYTES;
     if (size < HEAD_BYTES || get_u32(data) != EPOCHS_MAGIC ||
         get_u32(data + 4) != crc32c(0, data + 8, size - 8) ||
+        get_u32(data + VERSION_AT) != FORMAT_EPOCHS ||
         memcmp(data + 8, store->info.disk_id, DISK_ID_BYTES) != 0) {
         return false;
     }
@@ -73,6 +77,17 @@ static bool parse(const struct store *store, struct epochs_file *file)
     return at == size;
 }
 
+static enum status read_file(const struct store *store, int fd, struct epochs_file *out)
+{
+    const struct disk *disk = store->disk;
+    int64_t size = disk->size(disk->context, fd);
+    enum status status = size > 0 ? buf_reserve(&out->bytes, (size_t)size) : disk_status(size);
+    if (status == STATUS_OK && size > 0) {
+        status = disk_read_all(disk, fd, out->bytes.data, (size_t)size, 0, &out->bytes.size);
+    }
+    return status == STATUS_OK && !parse(store, out) ? STATUS_CORRUPT : status;
+}
+
 void log_epochs_read(const struct store *store, struct epochs_file *out)
 {
     const struct disk *disk = store->disk;
@@ -80,18 +95,17 @@ void log_epochs_read(const struct store *store, struct epochs_file *out)
     log_path_join(path, store->dir, "epochs");
     *out = (struct epochs_file){0};
     int fd = disk->open(disk->context, path, O_RDONLY);
-    if (fd < 0) {
+    if (fd == -ENOENT) {
         return;
     }
-    int64_t size = disk->size(disk->context, fd);
-    bool good =
-        size > 0 && buf_reserve(&out->bytes, (size_t)size) == STATUS_OK &&
-        disk_read_all(disk, fd, out->bytes.data, (size_t)size, 0, &out->bytes.size) == STATUS_OK &&
-        parse(store, out);
-    (void)disk->close(disk->context, fd);
-    if (!good) {
-        trace(TRACE_WARNING, "log", "%s cannot be read: old epochs are read from the segments",
-              path);
+    enum status status = disk_status(fd);
+    if (fd >= 0) {
+        status = read_file(store, fd, out);
+        (void)disk->close(disk->context, fd);
+    }
+    if (status != STATUS_OK) {
+        trace(TRACE_WARNING, "log", "%s cannot be read (%s): old epochs are read from the segments",
+              path, status_text(status));
         log_epochs_release(out);
     }
 }
@@ -188,7 +202,7 @@ static enum status scan_epochs(const struct shard_log *log, uint32_t index, uint
     struct segment_scan scan;
     enum status status = open_headers(log, index, &scan);
     if (status != STATUS_OK) {
-        return status == STATUS_NO_MEMORY ? status : STATUS_OK;
+        return status;
     }
     while (status == STATUS_OK && scan.point.end < end) {
         struct batch_header h;
@@ -207,8 +221,9 @@ static enum status scan_epochs(const struct shard_log *log, uint32_t index, uint
             status = add(found, h.epoch, h.base_offset - (began_before ? 1 : 0));
         }
     }
+    status = status == STATUS_CORRUPT ? scan.resync_error : status;
     segment_scan_close(&scan);
-    return status == STATUS_NO_MEMORY ? status : STATUS_OK;
+    return status == STATUS_MORE ? STATUS_OK : status;
 }
 
 enum status log_epochs_rebuild(struct shard_log *log, uint32_t start_epoch, uint64_t end)
@@ -230,6 +245,11 @@ enum status log_epochs_rebuild(struct shard_log *log, uint32_t start_epoch, uint
          index++) {
         if (first_epoch(log, index + 1) != newest_epoch(&found)) {
             status = scan_epochs(log, index, end, &found);
+        }
+        if (status != STATUS_OK) {
+            trace(TRACE_ERROR, "log", "shard %s: cannot read the epochs of segment %llu: %s",
+                  SHARD_NAME(log->journal.id), (unsigned long long)log->segment[index]->base,
+                  status_text(status));
         }
     }
     if (status == STATUS_OK && found.count > 0) {
@@ -279,6 +299,7 @@ static enum status encode(struct store *store, struct buf *out)
     out->size = size;
     put_u32(out->data, EPOCHS_MAGIC);
     memcpy(out->data + 8, store->info.disk_id, DISK_ID_BYTES);
+    put_u32(out->data + VERSION_AT, FORMAT_EPOCHS);
     uint8_t *at = out->data + HEAD_BYTES;
     LIST_FOR_EACH (node, &store->shards) {
         struct shard_log *log = CONTAINER_OF(node, struct shard_log, link);

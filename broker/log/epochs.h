@@ -8,7 +8,8 @@
  * read from the headers of the batches.
  *
  *    0 u32 magic "WEPO"   4 u32 crc over the rest   8 16 B disk id
- *   24 logs: u64 shard, u32 count; that many pairs, oldest first: u32 epoch, u64 start
+ *   24 u32 version (FORMAT_EPOCHS)
+ *   28 logs: u64 shard, u32 count; that many pairs, oldest first: u32 epoch, u64 start
  *
  * The home thread of the store. */
 #pragma once
@@ -26,7 +27,7 @@ struct epochs_file {
     uint32_t count, capacity;
 };
 
-/* A file that cannot be read, is damaged or of another disk is as good as none. Blocks. */
+/* A file that is unreadable, damaged, or of another disk or version is ignored with a warning. Blocks. */
 void log_epochs_read(const struct store *store, struct epochs_file *out);
 void log_epochs_release(struct epochs_file *file);
 
@@ -38,7 +39,8 @@ bool log_epochs_are_whole(const struct shard_log *log);
 NODISCARD enum status log_epochs_take(struct shard_log *log, const struct epochs_file *file);
 
 /* Completes it from the segments below `end`, unless it is whole. `start_epoch`: of the batch before
- * log_start, 0 when not known. Blocks; reads the segments in which an epoch begins. NO_MEMORY. */
+ * log_start, 0 when not known. Blocks; reads the segments in which an epoch begins. NO_MEMORY, or the
+ * error of a segment that cannot be read: the history is then unchanged, since it would have a gap. */
 NODISCARD enum status log_epochs_rebuild(struct shard_log *log, uint32_t start_epoch, uint64_t end);
 
 /* Writes the file if that is due, before the journal starts. Blocks. IO. */

@@ -342,12 +342,12 @@ bool segment_scan_resync(struct segment_scan *s, uint64_t at, uint64_t above, ui
     put_u32(magic, BATCH_MAGIC);
     struct buf chunk = {0};
     bool found = false;
-    while (!found && at + BATCH_HEADER_BYTES <= s->limit &&
-           buf_reserve(&chunk, SCAN_CHUNK_BYTES) == STATUS_OK) {
+    s->resync_error = buf_reserve(&chunk, SCAN_CHUNK_BYTES);
+    while (!found && at + BATCH_HEADER_BYTES <= s->limit && s->resync_error == STATUS_OK) {
         uint64_t rest = s->limit - at;
         size_t want = rest < SCAN_CHUNK_BYTES ? (size_t)rest : SCAN_CHUNK_BYTES, got = 0;
-        if (disk_read_all(s->disk, s->fd, chunk.data, want, at, &got) != STATUS_OK ||
-            got < BATCH_HEADER_BYTES) {
+        s->resync_error = disk_read_all(s->disk, s->fd, chunk.data, want, at, &got);
+        if (s->resync_error != STATUS_OK || got < BATCH_HEADER_BYTES) {
             break;
         }
         size_t from = 0, last = got - BATCH_HEADER_BYTES;

@@ -60,7 +60,8 @@ struct segment_scan {
     bool
         has_point; /* `point` is known: offsets and the chain are checked from the first batch on */
     bool payloads; /* check them too */
-    struct log_point point; /* after the last batch */
+    struct log_point point;   /* after the last batch */
+    enum status resync_error; /* not OK: the last segment_scan_resync() could not read on */
     struct buf chunk;
     uint64_t chunk_at;
 };

@@ -1,4 +1,6 @@
 /* Logs that have had many leaders: the journal's state stays small, and no epoch is forgotten. */
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -171,4 +173,45 @@ TEST(without_the_file_the_segments_have_the_epochs)
     lose_the_file("rm epochs", true);
     lose_the_file("mv older epochs", true);
     lose_the_file("printf xx | dd of=epochs bs=1 seek=100 conv=notrunc status=none", false);
+}
+
+/* The real disk, but files whose path contains `name` cannot be opened, or cannot be read. */
+static struct {
+    char name[32];
+    bool opens;
+} unreadable;
+
+static int open_unreadable(void *context, const char *path, int flags)
+{
+    if (strstr(path, unreadable.name) == NULL) {
+        return disk_os()->open(context, path, flags);
+    }
+    return unreadable.opens ? disk_os()->open(context, path, O_WRONLY) : -EIO;
+}
+
+TEST(a_read_error_leaves_no_gap_in_the_history)
+{
+    struct disk disk = *disk_os();
+    disk.open = open_unreadable;
+    for (int opens = 0; opens < 2; opens++) {
+        struct world w;
+        struct log_segment second;
+        struct error error;
+        world_open(&w);
+        lead(&w, 1, EPOCHS);
+        look_until_state_is_below(&w, 200);
+        world_reopen(&w);
+        assert_true(shard_log_segment(w.log, 1, &second));
+        fixture_close(&w.f);
+        in_directory(&w, "rm epochs");
+        (void)snprintf(unreadable.name, sizeof(unreadable.name), "0%llu.log",
+                       (unsigned long long)second.base);
+        unreadable.opens = opens;
+        struct store_options options = w.f.options;
+        options.disk = &disk;
+        assert_int_equal(store_open(&options, &w.f.store, &error), STATUS_IO);
+        world_reopen(&w);
+        expect_epochs(w.log, 1, EPOCHS);
+        world_close(&w);
+    }
 }
