@@ -202,6 +202,27 @@ static bool set_time_to_live(Weir__TableInfo *info, const Weir__TimeToLive *ttl,
     return true;
 }
 
+/* Whether every index that gets a new capacity exists after the action. Checked before any change,
+ * so that a rejected request changes nothing. */
+static bool check_index_units(const Weir__TableInfo *info, const Weir__TableControl *in,
+                              struct db_result *result)
+{
+    for (size_t i = 0; i < in->n_index_units; i++) {
+        const char *name = in->index_units[i]->name;
+        size_t at;
+        bool is_added = in->action == WEIR__TABLE_CONTROL__ACTION__ADD_INDEX &&
+                        index_named(in->table, name, &at) != NULL;
+        bool is_dropped = in->action == WEIR__TABLE_CONTROL__ACTION__DROP_INDEX &&
+                          in->n_names == 1 && strcmp(in->names[0], name) == 0;
+        if (is_dropped || (!is_added && index_named(info, name, &at) == NULL)) {
+            command_refuse(result, STATUS_NOT_FOUND, "Requested resource not found: Index: %s",
+                           name);
+            return false;
+        }
+    }
+    return true;
+}
+
 static void set(struct db *db, struct db_table *table, const Weir__TableControl *in,
                 struct db_result *result)
 {
@@ -220,17 +241,11 @@ static void set(struct db *db, struct db_table *table, const Weir__TableControl 
     }
     for (size_t i = 0; i < in->n_index_units; i++) {
         size_t at;
-        if (index_named(&info, in->index_units[i]->name, &at) == NULL) {
-            command_refuse(result, STATUS_NOT_FOUND, "Requested resource not found: Index: %s",
-                           in->index_units[i]->name);
-            return;
-        }
-    }
-    for (size_t i = 0; i < in->n_index_units; i++) {
-        size_t at;
         Weir__TableIndex *index = index_named(&info, in->index_units[i]->name, &at);
-        index->read_units = in->index_units[i]->read_units;
-        index->write_units = in->index_units[i]->write_units;
+        if (index != NULL) {
+            index->read_units = in->index_units[i]->read_units;
+            index->write_units = in->index_units[i]->write_units;
+        }
     }
     store(db, result, &info);
 }
@@ -331,7 +346,7 @@ void command_table_control(struct db *db, const Weir__Command *command, struct d
     } else if (table == NULL) {
         command_refuse(result, STATUS_NOT_FOUND,
                        "Requested resource not found: Table: %s not found", in->table->name);
-    } else {
+    } else if (check_index_units(table->info, in, result)) {
         change(db, table, in, result);
     }
     table = in->with_settings && result->status == STATUS_OK ? db_table_find(db, in->table->name)

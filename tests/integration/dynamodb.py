@@ -107,6 +107,12 @@ def test_every_change_of_a_table_is_made(cluster):
     two = [{"Delete": {"IndexName": "by-owner"}}, {"Delete": {"IndexName": "other"}}]
     expect(refused(tables.update_table, TableName="changed", GlobalSecondaryIndexUpdates=two)[0] == "LimitExceededException",
            "one of two changes was dropped")
+    create = {"Create": dict(BY_OWNER["GlobalSecondaryIndexUpdates"][0]["Create"], IndexName="second")}
+    for first, name in (create, "unknown"), (two[0], "unknown"), (two[0], "by-owner"):
+        updates = [first, {"Update": {"IndexName": name, "ProvisionedThroughput": units}}]
+        error = refused(tables.update_table, **dict(BY_OWNER, TableName="changed", GlobalSecondaryIndexUpdates=updates))
+        expect(error[0] == "ResourceNotFoundException", f"{updates}: {error}")
+        expect(tables.describe_table(TableName="changed")["Table"] == table, f"the rejected {updates} changed the table")
 
 
 def test_consumed_capacity(cluster):
