@@ -27,11 +27,11 @@ struct analyst_config {
 static const struct config_key keys[] = {
     DAEMON_CONFIG_KEYS,
     KEY("memory", CONFIG_BYTES, memory, "256MiB",
-        "what the windows of one application may keep in memory, at most"),
+        "memory limit for the windows of one application"),
     KEY("scratch-directory", CONFIG_STRING, scratch_directory, "/var/tmp",
-        "where the rest lies, in files without names"),
+        "directory where windows spill to unnamed temporary files"),
     KEY("scratch", CONFIG_BYTES, scratch, "16GiB",
-        "what the windows of one application may keep there, at most"),
+        "disk limit for the spilled windows of one application"),
     PROCESS_CONFIG_KEYS,
 };
 

@@ -15,10 +15,9 @@ enum { MEMORY_MIN = 16 * 1024 * 1024 };
 static const struct config_key keys[] = {
     DAEMON_CONFIG_KEYS,
     KEY("memory", CONFIG_BYTES, memory, "512MiB",
-        "what all deliveries together may gather before objects are written earlier than defined"),
+        "buffer memory for all deliveries; when it is full, objects are written early"),
     KEY("allow", CONFIG_STRING, allow, "",
-        "addresses and networks, 10.0.0.0/8,::1, that deliveries may connect to beside all that "
-        "are not of this machine or its link"),
+        "loopback, local or link-local addresses and networks that deliveries may connect to (others need no entry): 127.0.0.0/8,::1"),
     PROCESS_CONFIG_KEYS,
 };
 
