@@ -59,7 +59,7 @@ void call_arn(const struct call *call, char out[FIREHOSE_ARN_BYTES])
 {
     const struct gateway *gateway = call->r->gateway;
     (void)snprintf(out, FIREHOSE_ARN_BYTES, "arn:aws:firehose:%s:%s:deliverystream/%s",
-                   gateway_region(gateway), gateway_account(gateway), call->name);
+                   call->r->caller.region, gateway_account(gateway), call->name);
 }
 
 /* ---- definitions ---- */
