@@ -238,6 +238,13 @@ static struct bytes cut(struct bytes text, struct type to)
     return bytes_of(text.data, at);
 }
 
+/* Whether the first `size` bytes of a longer number have all its whole digits, and it has no exponent. */
+static bool cuts_only_fraction(struct bytes number, size_t size)
+{
+    return memchr(number.data, '.', size + 1) && !memchr(number.data, 'e', number.size) &&
+           !memchr(number.data, 'E', number.size);
+}
+
 static enum convert to_text(struct type from, union cell cell, struct type to, struct arena *arena,
                             union cell *out)
 {
@@ -250,7 +257,9 @@ static enum convert to_text(struct type from, union cell cell, struct type to, s
         }
     }
     out->text = cut(text, to);
-    return CONVERT_OK;
+    bool is_cut_number = out->text.size < text.size && type_is_number(from);
+    return is_cut_number && !cuts_only_fraction(text, out->text.size) ? CONVERT_OVERFLOW
+                                                                      : CONVERT_OK;
 }
 
 enum convert cell_convert(struct type from, union cell cell, struct type to, struct arena *arena,

@@ -32,6 +32,15 @@ TEST(a_cast_to_fewer_digits_rounds)
     assert_has(value("CAST('1e999' AS DOUBLE)"), "OVERFLOW");
 }
 
+TEST(a_number_keeps_its_magnitude_as_text)
+{
+    assert_value("CAST(123 AS VARCHAR(3)), CAST(3.14159 AS VARCHAR(4))", "123,3.14");
+    assert_has(value("CAST(123456 AS VARCHAR(3))"), "OVERFLOW");
+    assert_has(value("CAST(-123.5 AS CHAR(3))"), "OVERFLOW");
+    assert_has(value("CAST(1.5e300 AS VARCHAR(4))"), "OVERFLOW");
+    assert_has(value("CAST(\"big\" AS VARCHAR(3))"), "OVERFLOW");
+}
+
 TEST(a_cast_holds_inside_a_wider_expression)
 {
     assert_value("CAST('abcdef' AS VARCHAR(2)) = 'ab', COALESCE(CAST('abc' AS VARCHAR(1)), 'x')",
