@@ -18,7 +18,7 @@ weir_library(analytics_record
     LINK analytics_text)
 
 weir_library(analytics_plan
-    SOURCES plan/plan.c plan/names.c plan/bind.c plan/call.c plan/windows.c plan/source.c plan/query.c plan/result.c plan/moment.c plan/functions.c plan/records.c
+    SOURCES plan/plan.c plan/names.c plan/bind.c plan/call.c plan/windows.c plan/source.c plan/query.c plan/result.c plan/checksum.c plan/moment.c plan/functions.c plan/records.c
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c
     LINK analytics_text analytics_record analytics_operator)
 

@@ -9,6 +9,7 @@ import sys
 from cluster import Cluster, arguments_of, expect, run_all, wait_until
 
 TEXT = """CREATE INPUT e ("t" BIGINT) FROM STREAM '{name}' FORMAT JSON;
+CREATE REFERENCE TABLE r (k BIGINT, skew BIGINT) FROM FILE 'skew.csv' FORMAT CSV;
 CREATE STREAM o (t BIGINT); CREATE PUMP p AS INSERT INTO o SELECT STREAM "t" FROM e {order};
 CREATE OUTPUT FROM o TO STREAM '{name}-out' FORMAT JSON;"""
 WITHIN = """ORDER BY "t" WITHIN INTERVAL '%d' SECOND"""
@@ -24,7 +25,9 @@ class Application:
         self.put(first)
         self.define("create", order, "--from", "trim-horizon")
 
-    def define(self, command, order, *more):
+    def define(self, command, order, *more, skew=0):
+        with open(os.path.join(self.c.dir, "skew.csv"), "w", encoding="utf-8") as file:
+            file.write(f"0,{skew}\n")
         path = os.path.join(self.c.dir, f"{self.name}.sql")
         with open(path, "w", encoding="utf-8") as file:
             file.write(TEXT.format(name=self.name, order=order))
@@ -45,10 +48,23 @@ def within_changes(cluster):
     app.wait_for(range(10))
     app.define("update", WITHIN % 2)
     app.wait_for(range(28))
+    app = Application(cluster, "longer", WITHIN % 2, range(30))
+    app.wait_for(range(28))
     said = app.define("update", WITHIN % 5)
-    expect("WITHIN is longer" in said and "--from trim-horizon" in said, said)
-    app.put(range(30, 40))
-    app.wait_for(range(35))
+    expect("both versions" in said, said)
+    app.put([24, *range(30, 40)])  # 24 is before the last row, but no longer late
+    app.wait_for(sorted([*range(35), 24, 25, 26, 27]))
+
+
+def a_table_moves_event_time(cluster):
+    order = """LEFT JOIN r ON "t" * 0 = k ORDER BY "t" + skew WITHIN INTERVAL '1' SECOND"""
+    app = Application(cluster, "table", order, range(100, 110))
+    app.wait_for(range(100, 109))
+    expect("warning" not in app.define("update", order), "an unchanged table counts as a change")
+    said = app.define("update", order, skew=-60000)
+    expect("both versions" in said, said)
+    app.put(range(110, 120))
+    wait_until(lambda: set(app.times()) == set(range(100, 119)), 60, lambda: f"{app.times()}", every=0.3)
 
 
 def arrival_time_becomes_event_time(cluster):
@@ -63,6 +79,7 @@ def main():
     options = arguments_of(__doc__, "--only")
     with Cluster(options.bin, controllers=1) as cluster:
         return run_all([("WITHIN gets shorter and longer", lambda: within_changes(cluster)),
+                        ("a reference table moves event time", lambda: a_table_moves_event_time(cluster)),
                         ("arrival time becomes event time", lambda: arrival_time_becomes_event_time(cluster))], options.only)
 
 

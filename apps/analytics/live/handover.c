@@ -16,20 +16,37 @@ enum {
 struct shape {
     uint32_t clocks;  /* of the expressions that set the time */
     uint32_t front;   /* of what chooses and computes the rows that reach them */
+    uint32_t gates;   /* the same for windows that are opened or closed by rows */
+    uint32_t withins; /* of each clock with its WITHIN */
     uint32_t holders; /* of operators that hold rows back, but for WITHIN */
     uint32_t keepers; /* of other operators with state */
     int64_t within_ms, window_ms;
+    size_t clock_count;
     size_t windows;  /* of `holders` */
     int64_t held_ms; /* how long rows are held by arrival time */
     bool holds_open; /* or for as long as the records want */
     /* A row that it has given may have a later time than one that it still holds. */
     bool overtakes;
     bool has_window_starts; /* as the times of results */
-    bool has_errors;        /* it reads the error stream */
+    bool has_gates;
+    bool has_errors; /* it reads the error stream */
 };
 
 /* Where an operator is, as flags by op.number. */
-enum { FEEDS_OUTPUT = 1, FEEDS_CLOCK = 2 };
+enum { FEEDS_OUTPUT = 1, FEEDS_CLOCK = 2, FEEDS_GATE = 4 };
+
+/* The old text or the new one. */
+struct side {
+    struct plan *plan;
+    int64_t now_ms;
+    uint32_t tables[OP_SUM_TABLES]; /* checksums of their declarations and contents */
+};
+
+struct comparison {
+    const struct handover_update *update;
+    struct side before, after;
+    bool has_new_mapping;
+};
 
 struct search {
     uint8_t *flags;
@@ -41,11 +58,24 @@ static bool is_clock(const struct op *op)
     return op->sets_time && !op->gives_window_starts;
 }
 
+static bool holds_rows(const struct op *op)
+{
+    return op->kind->finish || op->kind->next_time;
+}
+
+/* A window whose end depends on the rows that reach it, and not on arrival time alone. */
+static bool is_gate(const struct op *op)
+{
+    return holds_rows(op) && !op->sets_time &&
+           (op->own_time || op->is_open_ended || strcmp(op->kind->name, "stagger window") == 0);
+}
+
 static void take_flags(struct op *reader, void *context)
 {
     struct search *search = context;
     uint8_t flags = search->flags[reader->number];
-    search->found |= flags | (flags != 0 && is_clock(reader) ? FEEDS_CLOCK : 0);
+    search->found |= flags | (flags != 0 && is_clock(reader) ? FEEDS_CLOCK : 0) |
+                     (flags != 0 && is_gate(reader) ? FEEDS_GATE : 0);
 }
 
 static void find_feeders(struct plan *plan, const struct op *output, uint8_t *flags)
@@ -65,23 +95,76 @@ static void find_feeders(struct plan *plan, const struct op *output, uint8_t *fl
     }
 }
 
-static void add_operator(struct shape *shape, struct op *op, uint8_t flags, int64_t now_ms)
+static uint32_t format_sum(const struct record_format *format)
+{
+    uint32_t sum = 2 * (uint32_t)format->kind + format->has_header;
+    sum = crc32c(sum, format->row_path.data, format->row_path.size);
+    sum = crc32c(sum, format->delimiter.data, format->delimiter.size);
+    return crc32c(sum, format->row_delimiter.data, format->row_delimiter.size);
+}
+
+static uint32_t columns_sum(uint32_t sum, const struct record_column *columns, size_t count)
+{
+    for (const struct record_column *c = columns; c < columns + count; c++) {
+        const uint32_t type[] = {c->type.kind, c->type.precision, c->type.scale, c->type.length,
+                                 c->not_null};
+        sum = crc32c(crc32c(sum, type, sizeof(type)), c->name.data, c->name.size);
+        sum = crc32c(sum, c->path.data, c->path.size);
+    }
+    return sum;
+}
+
+static struct side side_of(struct plan *plan, const struct definition_body *body, int64_t now_ms)
+{
+    struct side side = {.plan = plan, .now_ms = now_ms};
+    for (size_t i = 0; body && i < body->table_count && i < plan->table_count; i++) {
+        const struct plan_table *table = &plan->tables[i];
+        uint32_t contents = body->stored[i].stream[0] != '\0'
+                                ? body->stored[i].checksum
+                                : crc32c(0, body->tables[i].data, body->tables[i].size);
+        side.tables[i] =
+            columns_sum(contents + format_sum(&table->format), table->columns, table->count);
+    }
+    return side;
+}
+
+static uint32_t with_tables(const struct side *side, struct op_sum sum)
+{
+    for (size_t i = 0; i < OP_SUM_TABLES; i++) {
+        sum.text += sum.tables >> i & 1 ? side->tables[i] : 0;
+    }
+    return sum.text;
+}
+
+/* Something that chooses or computes rows at a place with these flags. */
+static void add_feeder(struct shape *shape, unsigned flags, uint32_t sum)
+{
+    shape->front += flags & FEEDS_CLOCK ? sum : 0;
+    shape->gates += flags & FEEDS_GATE ? sum : 0;
+}
+
+static void add_operator(struct shape *shape, const struct side *side, struct op *op, uint8_t flags)
 {
     const char *name = op->kind->name;
-    int64_t reach = operator_reach(op, now_ms);
+    int64_t reach = operator_reach(op, side->now_ms);
     uint32_t sum = crc32c(crc32c(op->time_sum, name, strlen(name)), &reach, sizeof(reach));
-    bool holds = op->kind->finish || op->kind->next_time;
+    bool holds = holds_rows(op);
     shape->overtakes |= op->is_union;
-    shape->front += flags & FEEDS_CLOCK ? op->where_sum + op->columns_sum : 0;
+    add_feeder(shape, flags, with_tables(side, op->columns));
+    add_feeder(shape, flags | (is_clock(op) ? FEEDS_CLOCK : 0U) | (is_gate(op) ? FEEDS_GATE : 0U),
+               with_tables(side, op->filter));
     shape->holds_open |= holds && (op->own_time || op->is_open_ended);
     if (op->sets_time) {
         shape->clocks += op->time_sum;
-        shape->front += is_clock(op) ? op->where_sum : 0;
+        shape->clock_count += is_clock(op);
+        shape->withins += sum;
         shape->within_ms += reach;
         shape->has_window_starts |= op->gives_window_starts;
     } else if (holds) {
         bool is_tumbling = strcmp(name, "window") == 0 || strcmp(name, "ORDER BY") == 0;
         shape->holders += sum;
+        shape->has_gates |= is_gate(op);
+        add_feeder(shape, flags, sum);
         shape->windows++;
         shape->window_ms += reach;
         shape->held_ms += op->own_time ? 0 : reach;
@@ -91,14 +174,15 @@ static void add_operator(struct shape *shape, struct op *op, uint8_t flags, int6
     }
 }
 
-static struct shape shape_of(struct plan *plan, const struct plan_output *output, int64_t now_ms)
+static struct shape shape_of(const struct side *side, const struct plan_output *output)
 {
+    struct plan *plan = side->plan;
     uint8_t flags[PLAN_OPERATORS_MAX] = {0};
     struct shape shape = {0};
     find_feeders(plan, plan->streams[output->stream].op, flags);
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (flags[i] != 0) {
-            add_operator(&shape, plan->operators[i], flags[i], now_ms);
+            add_operator(&shape, side, plan->operators[i], flags[i]);
         }
     }
     for (size_t i = 0; i < plan->stream_count; i++) {
@@ -106,12 +190,15 @@ static struct shape shape_of(struct plan *plan, const struct plan_output *output
         bool feeds = flags[stream->op->number] != 0;
         shape.overtakes |= feeds && stream->writers > 1;
         shape.has_errors |= feeds && stream->kind == STREAM_ERRORS;
+        if (stream->kind == STREAM_INNER) {
+            add_feeder(&shape, flags[stream->op->number],
+                       columns_sum(0, stream->columns, stream->count));
+        }
     }
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct plan_input *input = &plan->inputs[i];
-        if (flags[plan->streams[input->stream].op->number] & FEEDS_CLOCK) {
-            shape.front += crc32c(0, input->source.data, input->source.size);
-        }
+        add_feeder(&shape, flags[plan->streams[input->stream].op->number],
+                   crc32c(format_sum(&input->format), input->source.data, input->source.size));
     }
     return shape;
 }
@@ -120,34 +207,43 @@ static struct shape shape_of(struct plan *plan, const struct plan_output *output
 
 struct change {
     bool rereads, rewinds;
-    bool renews;   /* the output's marks would hide rows */
-    bool may_hide; /* they may, but new ones would repeat rows at every such update */
-    bool repeats;  /* records of rows that were given may come in further ones */
+    bool renews;        /* the output's marks would hide rows */
+    bool has_new_front; /* event time is computed from other rows or values */
+    bool repeats;       /* records of rows that were given may come in further ones */
     bool adds_late_rows;
 };
 
 static struct change change_of(const struct shape *a, const struct shape *b, bool has_new_mapping)
 {
     bool clocks = a->clocks != b->clocks, holders = a->holders != b->holders;
-    bool front = a->front != b->front || (has_new_mapping && b->clocks != 0);
+    bool front = a->front != b->front || (has_new_mapping && b->clock_count > 0);
+    bool gates = a->has_gates && (a->gates != b->gates || has_new_mapping);
+    /* With several clocks, one WITHIN may be longer although their sum is not. */
+    bool withins = b->clock_count > 1 && a->withins != b->withins;
+    /* Event time may now be behind the output's mark. */
+    bool goes_back = clocks || front || withins || b->within_ms > a->within_ms;
     bool overtakes = a->overtakes || b->overtakes;
     bool is_longer = b->window_ms > a->window_ms;
     /* Then the open window of the old text lies within that of the new one. */
     bool is_multiple = a->windows == 1 && b->windows == 1 && !overtakes && is_longer &&
                        a->window_ms > 0 && b->window_ms % a->window_ms == 0;
-    struct change change = {.adds_late_rows = clocks || b->within_ms < a->within_ms};
+    struct change change = {.has_new_front = front && !clocks,
+                            .adds_late_rows =
+                                clocks || front || withins || b->within_ms < a->within_ms};
     change.rereads =
-        clocks || holders || front || a->within_ms != b->within_ms || a->keepers != b->keepers;
-    change.rewinds = (a->windows > 0 || a->within_ms > 0) &&
-                     (change.adds_late_rows || (holders && a->windows > 0 && !is_multiple));
-    change.renews = clocks || (b->has_window_starts && is_longer) ||
+        goes_back || change.adds_late_rows || holders || gates || a->keepers != b->keepers;
+    change.rewinds = (a->within_ms > 0 && change.adds_late_rows) ||
+                     (a->windows > 0 &&
+                      (goes_back || change.adds_late_rows || gates || (holders && !is_multiple)));
+    change.renews = goes_back || (b->has_window_starts && is_longer) ||
                     (change.rewinds && (overtakes || (a->windows > 0 && a->windows != b->windows)));
-    change.may_hide = !change.renews && b->clocks != 0 && (front || b->within_ms > a->within_ms);
-    change.repeats = change.rewinds && (change.renews || (holders && a->has_window_starts));
+    change.repeats =
+        b->within_ms > a->within_ms ||
+        (change.rewinds && (change.renews || gates || (holders && a->has_window_starts)));
     return change;
 }
 
-/* Whether a column of an input is taken from another place in the records. */
+/* Whether a column of an input is taken from another place in the records, or read as another type. */
 static bool has_new_mapping(const struct plan *before, const struct plan *after)
 {
     for (size_t i = 0; i < after->input_count; i++) {
@@ -157,7 +253,10 @@ static bool has_new_mapping(const struct plan *before, const struct plan *after)
             for (size_t n = 0; bytes_equal(a->name, b->name) && n < a->count * b->count; n++) {
                 const struct record_column *x = &a->columns[n / b->count];
                 const struct record_column *y = &b->columns[n % b->count];
-                if (bytes_equal(x->name, y->name) && !bytes_equal(x->path, y->path)) {
+                bool has_moved =
+                    after->inputs[i].format.kind == RECORD_CSV && n / b->count != n % b->count;
+                if (bytes_equal(x->name, y->name) &&
+                    (has_moved || columns_sum(0, x, 1) != columns_sum(0, y, 1))) {
                     return true;
                 }
             }
@@ -184,43 +283,32 @@ static size_t find_before(const struct handover_update *update, const struct pla
 }
 
 static void warn(struct sql_errors *warnings, const struct plan_output *output,
-                 const struct change *change, bool has_longer_within)
+                 const struct change *change)
 {
-    static const char anew[] = "to compute all rows again from the records that are kept, repeat "
-                               "this command with --from trim-horizon";
+    static const char hint[] =
+        "filters and joins that come after the SELECT that sets event time cannot move it";
     if (change->repeats) {
-        sql_error_add(warnings, output->target_place, NULL,
-                      "warning: this output gets other times or windows: so that none is lost, "
-                      "records from shortly before the update may be in rows of both texts");
-    }
-    if (change->may_hide && has_longer_within) {
-        sql_error_add(warnings, output->target_place, anew,
-                      "warning: WITHIN is longer now: a record that is too late for what this "
-                      "output has been given, but not for the new WITHIN, is in no row and no "
-                      "error, until event time has gone on by the difference");
-    } else if (change->may_hide) {
-        sql_error_add(warnings, output->target_place, anew,
-                      "warning: the rows that set event time are chosen or computed in another "
-                      "way: if that moves the time, this output loses the rows between the old "
-                      "time and the new one");
+        sql_error_add(warnings, output->target_place, change->has_new_front ? hint : NULL,
+                      "warning: the update may change this output's times or windows; to lose no "
+                      "record, the most recent ones may be in rows of both versions");
     }
 }
 
 /* Returns the output's generation. *out_adds_late_rows is only ever set. */
-static uint32_t plan_output(const struct handover_update *update, const struct plan_output *output,
+static uint32_t plan_output(const struct comparison *c, const struct plan_output *output,
                             struct handover *handover, struct sql_errors *warnings,
                             bool *out_adds_late_rows)
 {
+    const struct handover_update *update = c->update;
     bool is_same;
     size_t old = find_before(update, output, &is_same);
-    const struct shape b = shape_of(update->after, output, update->now_ms);
+    const struct shape b = shape_of(&c->after, output);
     const struct shape a =
-        old == SIZE_MAX ? (struct shape){0}
-                        : shape_of(update->before, &update->before->outputs[old], update->now_ms);
-    struct change change = change_of(&a, &b, has_new_mapping(update->before, update->after));
+        old == SIZE_MAX ? (struct shape){0} : shape_of(&c->before, &update->before->outputs[old]);
+    struct change change = change_of(&a, &b, c->has_new_mapping);
     change.repeats |= change.rewinds && !is_same;
-    change.may_hide &= is_same;
-    warn(warnings, output, &change, b.within_ms > a.within_ms);
+    change.repeats &= old != SIZE_MAX;
+    warn(warnings, output, &change);
     handover->reread_ms = change.rereads ? update->now_ms : handover->reread_ms;
     if (change.rewinds) { /* no worker may have taken the last update yet: that one's need stays */
         handover->rewind_ms = update->now_ms;
@@ -237,6 +325,11 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
                    struct sql_errors *warnings)
 {
     struct plan *plan = update->after;
+    const struct comparison c = {.update = update,
+                                 .before =
+                                     side_of(update->before, update->body_before, update->now_ms),
+                                 .after = side_of(plan, update->body_after, update->now_ms),
+                                 .has_new_mapping = has_new_mapping(update->before, plan)};
     uint32_t *generations = arena_take(&plan->arena, (plan->output_count + 1) * sizeof(uint32_t));
     char *text = arena_take(&plan->arena, (plan->output_count + 1) * GENERATION_BYTES);
     bool adds_late_rows = false;
@@ -245,12 +338,11 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         return false;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
-        generations[i] =
-            plan_output(update, &plan->outputs[i], handover, warnings, &adds_late_rows);
+        generations[i] = plan_output(&c, &plan->outputs[i], handover, warnings, &adds_late_rows);
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];
-        if (adds_late_rows && shape_of(plan, output, update->now_ms).has_errors) {
+        if (adds_late_rows && shape_of(&c.after, output).has_errors) {
             generations[i] = update->version;
             sql_error_add(warnings, output->target_place, NULL,
                           "warning: rows that the old text held may be late for the new one: so "

@@ -13,10 +13,12 @@ struct handover_update {
     struct plan *before, *after; /* neither has run */
     int64_t now_ms;              /* the cluster's time */
     uint32_t version;            /* that the definition will have */
+    /* The definitions of the two plans, for the contents of reference tables. NULL: not compared. */
+    const struct definition_body *body_before, *body_after;
 };
 
 /* Changes `handover` from that of `before` to that of `after`, in whose arena its text then lies.
- * What may come twice or be lost is added to `warnings`. False: out of memory. */
+ * What may come twice is added to `warnings`. False: out of memory. */
 bool handover_plan(const struct handover_update *update, struct handover *handover,
                    struct sql_errors *warnings);
 

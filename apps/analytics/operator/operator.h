@@ -69,6 +69,13 @@ struct operator_kind {
     void (*release)(struct op *op);
 };
 
+/* Identifies a part of a SELECT. */
+enum { OP_SUM_TABLES = 32 };
+struct op_sum {
+    uint32_t text;   /* checksum of what is written */
+    uint32_t tables; /* the reference tables that it reads, as bits by their index in the plan */
+};
+
 struct op {
     const struct operator_kind *kind;
     struct flow *flow;
@@ -86,10 +93,11 @@ struct op {
     const struct op *clock; /* who set the times of its rows; NULL: they are times of arrival */
     /* The planner's, to compare two texts; checksums of what is written: */
     uint32_t time_sum; /* the time that it sets, or what ends its windows if `reach` does not say */
-    uint32_t where_sum, columns_sum; /* of the projection of a SELECT */
-    bool gives_window_starts;        /* the time that it sets is that of its GROUP BY */
-    bool is_union;                   /* its SELECT has another one beside it */
-    size_t number;                   /* for whoever walks the operators */
+    struct op_sum filter;     /* what decides which rows pass: joins, WHERE, HAVING */
+    struct op_sum columns;    /* what the projection of a SELECT computes */
+    bool gives_window_starts; /* the time that it sets is that of its GROUP BY */
+    bool is_union;            /* its SELECT has another one beside it */
+    size_t number;            /* for whoever walks the operators */
     const struct type *types; /* of the rows that come in, for the error stream; NULL: unknown */
     size_t width;
     const bool *shown; /* which of them the error stream shows; NULL: all */

@@ -41,3 +41,9 @@ bool query_bind_order(struct query *query);
 
 /* The projection and what comes behind it; `out` gets the names of the columns. */
 bool query_result(struct query *query, struct relation *out);
+
+/* The expression that an alias or a column number in ORDER BY or GROUP BY stands for, or else `node`. */
+const struct node *query_ordered_node(const struct query *query, const struct node *node);
+
+/* Sets time_sum, filter and columns of the SELECT's operators, once they all exist. */
+void query_set_checksums(const struct query *query, struct op *projection);

@@ -1,6 +1,5 @@
 /* What a SELECT gives: computed columns, sorted and without repetitions. */
 #include "apps/analytics/plan/query.h"
-#include "base/crc32c.h"
 
 /* The partition key of results: what the rows are grouped or partitioned by, else that of the record. */
 static struct expression *key_of(struct query *query)
@@ -28,8 +27,7 @@ static struct expression *key_of(struct query *query)
 
 /* ---- ORDER BY ---- */
 
-/* An alias or the number of a column stands for its expression. */
-static const struct node *ordered_node(const struct query *query, const struct node *node)
+const struct node *query_ordered_node(const struct query *query, const struct node *node)
 {
     bool is_number = node->kind == NODE_LITERAL && node->type.kind == TYPE_INTEGER;
     if (is_number && node->value.integer >= 1 &&
@@ -137,7 +135,7 @@ bool query_bind_order(struct query *query)
                        GROUP_KEYS_MAX);
             return false;
         }
-        query->order_nodes[count] = ordered_node(query, order->value);
+        query->order_nodes[count] = query_ordered_node(query, order->value);
         query->order_values[count] = bind_node(&query->binder, query->order_nodes[count]);
         if (!query->order_values[count]) {
             return false;
@@ -283,62 +281,19 @@ static bool gives_window_ends(const struct query *query)
     return query->rows.at_window_ends;
 }
 
-static uint32_t node_sum(uint32_t sum, const struct node *node)
-{
-    if (!node) {
-        return sum;
-    }
-    const uint32_t marks[] = {node->kind,      node->unit,       node->negated,
-                              node->type.kind, node->type.scale, (uint32_t)node->arguments.count};
-    sum = crc32c(crc32c(sum, marks, sizeof(marks)), node->name.data, node->name.size);
-    if (node->kind == NODE_LITERAL && type_has_bytes(node->type)) {
-        sum = crc32c(sum, node->value.text.data, node->value.text.size);
-    } else if (node->kind == NODE_LITERAL) {
-        sum = crc32c(sum, &node->value.integer, sizeof(node->value.integer));
-    }
-    for (size_t i = 0; i < node->arguments.count; i++) {
-        sum = node_sum(sum, node->arguments.list[i]);
-    }
-    return sum;
-}
-
-/* Of the terms that end a window by their values, and of a stagger window. */
-static uint32_t window_sum(const struct query *query)
-{
-    const struct window *stagger = query->select->stagger;
-    const struct nodes *nodes = stagger ? &stagger->partition : &query->select->group;
-    uint32_t sum = stagger ? crc32c(0, &stagger->extent, sizeof(stagger->extent)) : 0;
-    for (size_t i = 0; i < nodes->count; i++) {
-        bool ends = query->grouped->is_open_ended && i < query->grouping.terms.count &&
-                    query->grouping.terms.kinds[i] == TERM_RISING;
-        sum += stagger || ends ? node_sum(0, ordered_node(query, nodes->list[i])) : 0;
-    }
-    return sum;
-}
-
 /* What an update compares: see live/handover.h. */
 static void describe_times(const struct query *query, struct op *projection)
 {
     const struct select *select = query->select;
     const struct node *time = query->time;
-    projection->where_sum = node_sum(0, select->where);
     projection->is_union = select->union_all != NULL;
-    for (size_t i = 0; i < query->result_count && select->within_ms == 0; i++) {
-        projection->columns_sum += node_sum(0, query->results[i].node);
-    }
     if (projection->sets_time) {
         projection->gives_window_starts = query->binder.grouping && !select->stagger &&
                                           time->arguments.count > 0 &&
                                           (is_call(time, "STEP") || is_call(time, "FLOOR")) &&
                                           is_rowtime(&query->binder, time->arguments.list[0]);
-        projection->time_sum = projection->gives_window_starts ? 1 : node_sum(0, time);
     }
-    if (select->order && query->last->is_open_ended) {
-        query->last->time_sum = node_sum(0, query->order_nodes[0]);
-    }
-    if (query->binder.grouping && query->grouped) {
-        query->grouped->time_sum = window_sum(query);
-    }
+    query_set_checksums(query, projection);
 }
 
 static bool mentions_rowtime(const struct binder *binder, const struct node *node)

@@ -1,4 +1,4 @@
-/* Over an update each record is in a row or in an error, unless a warning says otherwise. */
+/* Over an update each record is in a row or in an error. */
 #include "apps/analytics/live/handover.h"
 
 #include <stdio.h>
@@ -18,6 +18,9 @@ struct text {
 #define ARRIVAL    "SELECT id FROM e"
 #define SET(t)     "SELECT TO_TIMESTAMP(" t ") AS ROWTIME, id FROM e"
 #define WITHIN(n)  "SELECT id FROM e ORDER BY TO_TIMESTAMP(t) WITHIN " SECONDS(n)
+#define JOINED(t)  "SELECT id FROM e LEFT JOIN r ON MOD(id, 2) = k ORDER BY " t " WITHIN " SECONDS(2)
+#define INNER(t)   "SELECT id FROM (SELECT id, " t " AS u FROM e) ORDER BY u WITHIN " SECONDS(2)
+#define SOME       " WHERE MOD(id, 50) < 10"
 #define PLAIN      "SELECT id FROM s"
 #define STEP(n)    "STEP(s.ROWTIME BY " SECONDS(n) ")"
 #define WINDOW(n)  "SELECT id FROM s GROUP BY id, " STEP(n)
@@ -29,6 +32,7 @@ struct world {
     struct position position;
     struct handover handover;
     struct plan *plan;
+    struct bytes table;
     struct weir_mark marks[OUTPUTS][2]; /* of the first generation, and of a later one */
     unsigned rows[RECORDS], errors[RECORDS];
     struct sql_errors warnings;
@@ -41,6 +45,7 @@ static struct plan *plan_of(struct text text)
     (void)snprintf(code, sizeof(code),
                    "CREATE INPUT e (id INTEGER MAPPING '$.id', t BIGINT MAPPING '$.t')"
                    "  FROM STREAM 'e' FORMAT JSON;"
+                   "CREATE REFERENCE TABLE r (k INTEGER, skew BIGINT) FROM FILE 'r' FORMAT CSV;"
                    "CREATE STREAM s (id INTEGER); CREATE PUMP p AS INSERT INTO s %s;"
                    "CREATE STREAM o (id INTEGER); CREATE PUMP q AS INSERT INTO o %s;"
                    "CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;"
@@ -95,6 +100,7 @@ static bool attempt(struct world *w, size_t until, unsigned attempts)
                                            .context = w};
     assert_true(course_init(&course, &options));
     assert_int_equal(course_add(&course, 0), 0);
+    task_put_table(course.task, 0, w->table);
     int64_t begin = from.time_ms - course_reach(&course);
     for (size_t i = 0; i <= until && i < RECORDS && !course.is_short; i++) {
         struct task_record record = {.time_ms = w->records[i].arrival_ms,
@@ -152,7 +158,7 @@ static bool has_warning(const struct world *w, const char *words)
     return found;
 }
 
-/* The new text is restarted once, too. The result is valid until the next call. */
+/* The table changes with every update, and the new text is restarted once. The result is valid until the next call. */
 static const struct world *update(struct text before, struct text after, uint64_t seed)
 {
     static struct world w;
@@ -161,8 +167,16 @@ static const struct world *update(struct text before, struct text after, uint64_
     rng_init(&rng, seed);
     make_records(&w, &rng);
     size_t stop = rng_between(&rng, 100, 200);
+    const char *const tables[] = {"0,0\n1,0\n", "0,-60000\n1,-59000\n"};
+    const struct definition_body old = {.tables = {bytes_of_string(tables[seed % 2])},
+                                        .table_count = 1};
+    const struct definition_body new = {.tables = {bytes_of_string(tables[1 - seed % 2])},
+                                        .table_count = 1};
+    w.table = old.tables[0];
     run(&w, before, stop);
-    const struct handover_update change = {plan_of(before), plan_of(after), w.position.time_ms, 2};
+    w.table = new.tables[0];
+    const struct handover_update change = {
+        plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new};
     assert_true(handover_plan(&change, &w.handover, &w.warnings));
     run(&w, after, stop + rng_below(&rng, 30));
     run(&w, after, RECORDS);
@@ -171,7 +185,7 @@ static const struct world *update(struct text before, struct text after, uint64_
     return &w;
 }
 
-TEST(no_update_loses_a_record_without_a_warning)
+TEST(no_update_loses_a_record)
 {
     static const struct text texts[] = {
         {ARRIVAL, PLAIN},       {ARRIVAL, WINDOW(5)},    {ARRIVAL, WINDOW(30)},
@@ -186,7 +200,7 @@ TEST(no_update_loses_a_record_without_a_warning)
         const struct text a = texts[n / TEXTS % TEXTS], b = texts[n % TEXTS];
         const struct world *w = update(a, b, n + 1);
         for (size_t id = 0; id < RECORDS; id++) {
-            if (w->rows[id] + w->errors[id] == 0 && !has_warning(w, "WITHIN is longer")) {
+            if (w->rows[id] + w->errors[id] == 0) {
                 fail_msg("%zu is lost from %s; %s to %s; %s", id, a.first, a.second, b.first,
                          b.second);
             }
@@ -198,8 +212,7 @@ static void expect_exact(struct text before, struct text after)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         const struct world *w = update(before, after, seed);
-        assert_false(has_warning(w, "both texts"));
-        assert_false(has_warning(w, "no row"));
+        assert_false(has_warning(w, "both versions"));
         for (size_t id = 0; id < RECORDS; id++) {
             assert_in_range(w->rows[id], w->errors[id] == 0, 1);
         }
@@ -223,18 +236,57 @@ TEST(an_output_goes_on_with_an_event_time_that_is_behind)
     expect_exact((struct text){ARRIVAL, PLAIN}, (struct text){SET("t"), PLAIN});
 }
 
-TEST(what_cannot_be_exact_has_a_warning_and_a_way_out)
+/* In both directions, for the records that pass SOME if a text has it. */
+static void expect_no_loss(struct text a, struct text b)
+{
+    bool is_filtered = strstr(a.first, SOME) || strstr(a.second, SOME);
+    for (uint64_t seed = 0; seed < 4 * SEEDS; seed++) {
+        const struct world *w = seed < 2 * SEEDS ? update(a, b, seed) : update(b, a, seed);
+        for (size_t id = 0; id < RECORDS; id++) {
+            bool is_lost = w->rows[id] + w->errors[id] == 0 && (!is_filtered || id % 50 < 10);
+            if (is_lost || (w->rows[id] > 1 && !has_warning(w, "both versions"))) {
+                fail_msg("%zu is in %u rows, seed %d: %s; %s", id, w->rows[id], (int)seed, a.first,
+                         a.second);
+            }
+        }
+    }
+}
+
+TEST(a_change_in_front_of_event_time_loses_no_record)
+{
+    static const char *const seconds[] = {PLAIN, WINDOW(5), STAGGER(30)};
+    static const char *const firsts[][2] = {
+        {WITHIN(2), WITHIN(20)},
+        {INNER("t"), INNER("t - 60000")},
+        {SET("t") SOME, SET("t")},
+        {JOINED("t + skew"), JOINED("t + skew")},
+    };
+    for (size_t n = 0; n < 3 * sizeof(firsts) / sizeof(firsts[0]); n++) {
+        expect_no_loss((struct text){firsts[n / 3][0], seconds[n % 3]},
+                       (struct text){firsts[n / 3][1], seconds[n % 3]});
+    }
+}
+
+TEST(a_filter_that_kept_a_window_open_loses_no_record)
+{
+    expect_no_loss((struct text){WITHIN(2), PLAIN SOME " GROUP BY id, " STEP(5)},
+                   (struct text){WITHIN(2), WINDOW(5)});
+}
+
+TEST(a_new_table_that_only_adds_columns_repeats_no_row)
+{
+    expect_exact((struct text){JOINED("t"), WINDOW(5)}, (struct text){JOINED("t"), WINDOW(5)});
+}
+
+TEST(an_update_that_may_repeat_rows_has_a_warning)
 {
     const struct world *w =
         update((struct text){WITHIN(2), PLAIN}, (struct text){WITHIN(20), PLAIN}, 1);
-    assert_true(has_warning(w, "WITHIN is longer"));
-    assert_non_null(strstr(w->warnings.list[0].hint, "--from trim-horizon"));
-    w = update((struct text){SET("t"), PLAIN}, (struct text){SET("t") " WHERE id <> 5", PLAIN}, 1);
-    assert_true(has_warning(w, "if that moves the time"));
+    assert_true(has_warning(w, "both versions"));
     w = update((struct text){ARRIVAL, WINDOW(30)}, (struct text){SET("t"), WINDOW(30)}, 1);
-    assert_true(has_warning(w, "both texts"));
+    assert_true(has_warning(w, "both versions"));
     w = update((struct text){ARRIVAL, STARTS(30)}, (struct text){ARRIVAL, STARTS(5)}, 1);
-    assert_true(has_warning(w, "both texts"));
+    assert_true(has_warning(w, "both versions"));
 }
 
 TEST(an_update_that_leaves_times_alone_changes_nothing)
