@@ -9,6 +9,7 @@
 #include "base/check.h"
 
 enum { WORKERS = 4, NAMES = 128, PARTS = 2 };
+enum { OUTAGE_AHEAD, OUTAGE_NOW, OUTAGE_OVER };
 
 /* What a worker is, as few bits: two states are the same when their bytes are. */
 struct worker {
@@ -17,7 +18,7 @@ struct worker {
 
 struct world {
     uint8_t checkpoint, pending, pending_version, pending_run;
-    uint8_t version, run, owner, next_worker, updates, rewinds, unused[6];
+    uint8_t version, run, owner, next_worker, updates, rewinds, pending_moves, outage, unused[4];
     struct worker worker[WORKERS];
     uint8_t store[NAMES]; /* bits of the records in the object of that name; 0: there is none */
     uint8_t net[NAMES];   /* bits of such contents that are on their way to it */
@@ -51,6 +52,19 @@ static uint64_t shift_out(uint64_t from, unsigned *at, unsigned bits)
     return value;
 }
 
+/* There are two versions, so the only move is to version 1. */
+static struct window_note with_moves(struct window_note note, uint64_t moves)
+{
+    bool has_room = moves == 0 || window_note_move(&note, 1, WINDOW_DATA);
+    CHECK(has_room);
+    return note;
+}
+
+static uint32_t last_version(const struct window_note *note)
+{
+    return note->move_count > 0 ? note->moves[note->move_count - 1].version : note->version;
+}
+
 static unsigned pack_span(uint64_t *to, unsigned at, const struct window_span *span)
 {
     at = shift_in(to, at, span->from.offset, 2);
@@ -59,6 +73,7 @@ static unsigned pack_span(uint64_t *to, unsigned at, const struct window_span *s
     at = shift_in(to, at, span->records, 2);
     at = shift_in(to, at, span->note.version, 1);
     at = shift_in(to, at, span->note.run, 1);
+    at = shift_in(to, at, span->note.move_count, 1);
     at = shift_in(to, at, span->again, 1);
     return shift_in(to, at, span->cut, 1);
 }
@@ -72,6 +87,7 @@ static struct window_span unpack_span(uint64_t from, unsigned *at)
     span.records = shift_out(from, at, 2);
     span.note.version = (uint32_t)shift_out(from, at, 1);
     span.note.run = (uint32_t)shift_out(from, at, 1);
+    span.note = with_moves(span.note, shift_out(from, at, 1));
     span.again = shift_out(from, at, 1) != 0;
     span.cut = shift_out(from, at, 1) != 0;
     return span;
@@ -198,13 +214,19 @@ static unsigned object_name(const struct search *s, const struct window_span *sp
                     : s->bounds->without == SEARCH_NAMES_WITH_END ? (unsigned)span->to.offset
                                                                   : 0;
     unsigned run = s->bounds->without == SEARCH_REWOUND_SAME_NAMES ? 0 : span->note.run;
-    return more << 5 | run << 4 | span->note.version << 3 | part << 2 | (unsigned)span->from.offset;
+    return more << 5 | run << 4 | last_version(&span->note) << 3 | part << 2 |
+           (unsigned)span->from.offset;
+}
+
+static bool is_rejected(const struct world *world, unsigned name)
+{
+    return world->outage == OUTAGE_NOW && (name >> 3 & 1) == 0;
 }
 
 /* What a store has after a PUT. */
 static void put_object(const struct search *s, struct world *world, unsigned name, uint8_t records)
 {
-    if (!s->bounds->first_wins || world->store[name] == 0) {
+    if (!is_rejected(world, name) && (!s->bounds->first_wins || world->store[name] == 0)) {
         world->store[name] = records;
     }
 }
@@ -242,7 +264,7 @@ static void deliver(struct search *s, const struct world *now, unsigned who)
         struct unpacked acked = worker;
         acked.acked |= 1U << part;
         put_object(s, &next, name, records);
-        put_back(s, next, who, &acked, "put");
+        put_back(s, next, who, is_rejected(now, name) ? &worker : &acked, "put");
         next = *now;
         next.net[name] |= (uint8_t)(1U << records);
         reach(s, &next, "put that hangs");
@@ -254,6 +276,24 @@ static void deliver(struct search *s, const struct world *now, unsigned who)
         worker.acked = 0;
         (void)window_step(&worker.window, 0, &(struct window_input){.type = WINDOW_DONE});
         put_back(s, *now, who, &worker, "delivered");
+    }
+}
+
+/* As server/correct.c: the target rejects the window and has no part of it, and there is a newer version. */
+static void move(struct search *s, const struct world *now, unsigned who)
+{
+    struct world next = *now;
+    struct unpacked worker = unpack(&now->worker[who]);
+    struct window_span *sent = &worker.window.sent;
+    bool may_move = now->outage == OUTAGE_NOW && now->owner == who + 1 && worker.acked == 0 &&
+                    last_version(&sent->note) < worker.window.newest.version;
+    for (unsigned part = 0; part < PARTS && s->bounds->without != SEARCH_MOVE_NOT_CHECKED; part++) {
+        may_move &= now->store[object_name(s, sent, part, who)] == 0;
+    }
+    if (may_move) {
+        sent->note = with_moves(sent->note, 1);
+        next.pending_moves = s->bounds->without != SEARCH_MOVE_NOT_STORED;
+        put_back(s, next, who, &worker, "move");
     }
 }
 
@@ -269,12 +309,13 @@ static void store_checkpoint(struct search *s, const struct world *now, unsigned
     }
     if (w->under_way != WINDOW_PREPARE) {
         next.checkpoint = (uint8_t)w->done.to.offset;
-        next.pending = next.pending_version = next.pending_run = 0;
+        next.pending = next.pending_moves = next.pending_version = next.pending_run = 0;
     }
     if (w->under_way != WINDOW_COMMIT) {
         next.pending = (uint8_t)w->sent.to.offset;
         next.pending_version = (uint8_t)w->sent.note.version;
         next.pending_run = (uint8_t)w->sent.note.run;
+        next.pending_moves = (uint8_t)w->sent.note.move_count;
     }
     const char *step = w->under_way == WINDOW_PREPARE  ? "prepare"
                        : w->under_way == WINDOW_COMMIT ? "commit"
@@ -312,6 +353,7 @@ static void work(struct search *s, const struct world *now, unsigned who)
         break;
     case WINDOW_DELIVER:
         deliver(s, now, who);
+        move(s, now, who);
         break;
     case WINDOW_WAIT:
         next = worker;
@@ -337,11 +379,38 @@ static void take(struct search *s, const struct world *now)
         .at = {.offset = now->checkpoint},
         .pending = now->pending != 0,
         .end = {.offset = now->pending},
-        .note = {.version = now->pending_version, .run = now->pending_run}};
+        .note = with_moves(
+            (struct window_note){.version = now->pending_version, .run = now->pending_run},
+            now->pending_moves)};
     (void)window_step(&worker.window, 0, &update);
     (void)window_step(&worker.window, 0, &begin);
     next.owner = ++next.next_worker;
     put_back(s, next, next.owner - 1U, &worker, "take");
+}
+
+/* A request in flight, or a worker that has lost its lease without knowing. */
+static bool has_stale_writer(const struct world *now)
+{
+    bool found = false;
+    for (unsigned name = 0; name < NAMES; name++) {
+        found |= now->net[name] != 0;
+    }
+    for (unsigned who = 0; who < WORKERS; who++) {
+        found |= now->worker[who].more != 0 && now->owner != who + 1;
+    }
+    return found;
+}
+
+static void change_outage(struct search *s, const struct world *now)
+{
+    struct world next = *now;
+    next.outage++;
+    if (s->bounds->outage && now->outage == OUTAGE_AHEAD) {
+        reach(s, &next, "target rejects");
+    } else if (now->outage == OUTAGE_NOW &&
+               (s->bounds->without == SEARCH_REPAIRED_EARLY || !has_stale_writer(now))) {
+        reach(s, &next, "target repaired");
+    }
 }
 
 static void operate(struct search *s, const struct world *now)
@@ -356,7 +425,7 @@ static void operate(struct search *s, const struct world *now)
     if (now->rewinds < s->bounds->rewinds) {
         next.rewinds++;
         next.run++;
-        next.owner = next.checkpoint = next.pending = 0;
+        next.owner = next.checkpoint = next.pending = next.pending_moves = 0;
         next.pending_version = next.pending_run = 0;
         reach(s, &next, "rewind");
     }
@@ -396,6 +465,7 @@ struct search_result search_run(const struct search_bounds *bounds)
     for (; s.from < s.count && s.broken == 0; s.from++) {
         struct world now = s.worlds[s.from];
         operate(&s, &now);
+        change_outage(&s, &now);
         if (now.next_worker < bounds->workers) {
             take(&s, &now);
         }

@@ -73,3 +73,27 @@ TEST(a_rewind_that_keeps_the_names_is_noticed)
 {
     assert_noticed(0, SEARCH_REWOUND_SAME_NAMES);
 }
+
+static struct search_bounds with_outage(enum search_without without)
+{
+    return (struct search_bounds){
+        .records = 2, .workers = 2, .updates = 1, .outage = true, .without = without};
+}
+
+TEST(each_record_is_in_one_object_when_its_window_moves_to_a_corrected_definition)
+{
+    assert_holds(with_outage(SEARCH_ALL_RULES), 10000);
+}
+
+/* The last one is a limit that docs/using/delivery-trouble.md states. */
+TEST(each_condition_of_a_move_is_needed)
+{
+    const enum search_without all[] = {SEARCH_MOVE_NOT_STORED, SEARCH_MOVE_NOT_CHECKED,
+                                       SEARCH_REPAIRED_EARLY};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        const struct search_bounds bounds = with_outage(all[i]);
+        struct search_result result = search_run(&bounds);
+        assert_true(result.broken);
+        assert_non_null(strstr(result.path, "move"));
+    }
+}
