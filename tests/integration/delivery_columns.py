@@ -149,6 +149,45 @@ def strings_in_postgres(cluster, lake):
         cluster.run("weirctl", "delivery", "delete", "notes")
 
 
+def error_messages(lake, name):
+    return [json.loads(line)["errorMessage"] for path in pathlib.Path(lake, name).rglob(f"{name}-*") for line in path.read_text().splitlines()]
+
+
+def narrow_columns_in_postgres(cluster, lake):
+    cases = [  # the table's type, the delivery's, a value that fits, one that would be rounded
+        ("numeric(10,2)", "double", "19.990", "19.995"), ("cents", "string", '"1e-2"', '"1e-3"'), ("numeric(5)", "decimal(6,1)", "0.0", "2.5"),
+        ("numeric(4,1)[]", "array<double>", "[1.5, null]", "[1.5, 1.25]"), ("real", "double", "-1234.567", "52.52000812"),
+        ("float8", "bigint", "9007199254740992", "9007199254740993"), ("date", "timestamp", '"2026-02-01"', '"2026-02-01 10:00"'),
+        ("timestamptz(0)", "timestamp", '"2026-02-01 23:59:59"', '"2026-02-01 23:59:59.6"'),
+        ("timestamp(3)", "string", '"2026-02-01 10:00:00.123"', '"2026-02-01 10:00:00.1234"')]
+    table, columns = (", ".join(f"c{n} {case[side]}" for n, case in enumerate(cases)) for side in (0, 1))
+    with contextlib.closing(Postgres()) as database:
+        database.run(f"CREATE DOMAIN cents AS numeric(8,2); CREATE TABLE narrow (fits bool, {table})")
+        cluster.run("weirctl", "delivery", "target", "create", "narrow", "--postgres", f"postgresql://weir@127.0.0.1:{database.port}/postgres")
+        deliver(cluster, "narrow", [f'{{"fits": {fits}, "c{n}": {case[3 - fits]}}}' for n, case in enumerate(cases) for fits in (0, 1)],
+                "--target", "narrow", "--table", "narrow", "--columns", f"fits boolean, {columns}", "--backup", "lake", "--error-prefix", "narrow/")
+        wait_until(lambda: database.ask("SELECT fits, count(*) FROM narrow GROUP BY 1") == f"t|{len(cases)}", 30,
+                   lambda: database.ask("SELECT * FROM narrow"))
+        wait_until(lambda: sum("would round" in text for text in error_messages(lake, "narrow")) == len(cases), 30,
+                   lambda: error_messages(lake, "narrow"))
+        cluster.run("weirctl", "delivery", "test", "narrow")
+        for wrong in ("c7 bigint", "c3 array<date>"):
+            cluster.run("weirctl", "delivery", "update", "narrow", "--columns", wrong)
+            said = cluster.run("weirctl", "delivery", "test", "narrow", check=False)
+            expect(said.returncode != 0 and f'"{wrong[:2]}" of narrow has type' in said.stdout + said.stderr, said)
+        cluster.run("weirctl", "delivery", "delete", "narrow")
+
+
+def several_results(cluster, lake):
+    deliver(cluster, "several", ['{"tags": ["a", "b"]}', '{"tags": ["c"]}'], "--target", "lake",
+            "--partition", "tag=.tags[]?,head=first(.tags[])", "--prefix", "tags/!{partitionKeyFromQuery:tag}/", "--error-prefix", "several/")
+    wait_until(lambda: error_messages(lake, "several") and os.path.exists(lake + "/tags/c"), 30, "the records are not delivered")
+    expect(["several results" in text for text in error_messages(lake, "several")] == [True], error_messages(lake, "several"))
+    expect(os.listdir(lake + "/tags") == ["c"], "one of several results was chosen")
+    said = cluster.run("weirctl", "delivery", "update", "several", "--partition", "tag=.tag | lower", check=False)
+    expect(said.returncode != 0 and "no function lower" in said.stderr, said)
+
+
 def main():
     arguments = arguments_of(__doc__, "--only")
     with_modules(["boto3", "pyarrow"], ["boto3", "pyarrow"])
@@ -162,6 +201,8 @@ def main():
                         ("a changed schema names the delivery streams that keep the old one", lambda: changed_schema(cluster)),
                         ("the options of deserializers are followed", lambda: deserializers(cluster, lake)),
                         ("PostgreSQL does not guess at strings", lambda: strings_in_postgres(cluster, lake)),
+                        ("PostgreSQL rounds nothing, and test compares types", lambda: narrow_columns_in_postgres(cluster, lake)),
+                        ("a jq expression with several results is an error", lambda: several_results(cluster, lake)),
                         ("PostgreSQL gets digits, arrays and defaults", lambda: in_postgres(cluster))], arguments.only)
 
 

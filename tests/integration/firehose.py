@@ -179,9 +179,10 @@ def expressions(rig):
                 for line in map(json.loads, rig.text("unsorted").splitlines())}
     wait_until(lambda: len(failed()) == len(numbers) - 3, 90, lambda: f"failed are only {failed()}")
     expect("256 MiB" in failed()[7] and failed()[9] == "no" and "5 seconds" in failed()[8], failed())
-    refused("InvalidArgumentException", "has env", create, name="x", value="{kind: env.HOME, size: 1}")
-    create("wrong", "{kind: .a | nothing, size: .n}")
-    wait_until(lambda: "nothing/0 is not defined" in rig.cluster.run("weirctl", "delivery", "list").stdout, 20,
+    refused("InvalidArgumentException", "uses env", create, name="x", value="{kind: env.HOME, size: 1}")
+    refused("InvalidArgumentException", "no function nothing", create, name="x", value="{kind: .a | nothing, size: .n}")
+    create("wrong", "{kind: .a | ltrimstr, size: .n}")
+    wait_until(lambda: "ltrimstr/0 is not defined" in rig.cluster.run("weirctl", "delivery", "list").stdout, 20,
                "nobody says that jq does not understand an expression")
     for name in "sorted", "wrong":
         rig.firehose.delete_delivery_stream(DeliveryStreamName=name)

@@ -25,11 +25,15 @@ struct evaluator {
 
 /* ---- the program ---- */
 
-/* Its input is [arrival, record], and it gives [[first(A)],[first(B)]] of the record, or of the
+#define DEFINE_ONE                                              \
+    "def _one(f): [limit(2; f)] | if length < 2 then .[] else " \
+    "error(\"the jq expression has several results: choose one, for example with first(...)\") end; "
+
+/* Its input is [arrival, record], and it gives [[A],[B]] of the record, or of the
  * query's result. Each stands on lines of its own, since it may end with a comment. */
 static enum status write_program(const struct spec *spec, struct buf *out, size_t *out_count)
 {
-    const char *const head[] = {".[0] as $arrival | def now: $arrival; .[1] | first(\n",
+    const char *const head[] = {DEFINE_ONE ".[0] as $arrival | def now: $arrival; .[1] | _one(\n",
                                 spec->query[0] == '\0' ? "." : spec->query, "\n) | ["};
     enum status status = STATUS_OK;
     for (size_t i = 0; i < 3 && status == STATUS_OK; i++) {
@@ -38,8 +42,7 @@ static enum status write_program(const struct spec *spec, struct buf *out, size_
     *out_count = 0;
     for (size_t i = 0; i < spec->key_count && status == STATUS_OK; i++) {
         const struct spec_key *key = &spec->keys[i];
-        const char *const parts[] = {*out_count == 0 ? "[first(\n" : ",[first(\n", key->path,
-                                     "\n)]"};
+        const char *const parts[] = {*out_count == 0 ? "[_one(\n" : ",[_one(\n", key->path, "\n)]"};
         for (size_t j = 0; key->is_expression && j < 3 && status == STATUS_OK; j++) {
             status = buf_append(out, parts[j], strlen(parts[j]));
         }

@@ -237,14 +237,8 @@ static enum status unpack(const struct arrival *a, struct bytes data)
     return status;
 }
 
-enum status record_add(const struct spec *spec, struct bytes data, const struct item *item,
-                       struct bundle *bundle)
-{
-    return record_add_keyed(spec, data, (struct bytes){0}, item, bundle);
-}
-
-enum status record_add_keyed(const struct spec *spec, struct bytes data, struct bytes partition_key,
-                             const struct item *item, struct bundle *bundle)
+enum status record_add(const struct spec *spec, struct bytes data, struct bytes partition_key,
+                       const struct item *item, struct bundle *bundle)
 {
     const struct arrival a = {
         .spec = spec, .item = item, .partition_key = partition_key, .bundle = bundle};

@@ -12,14 +12,11 @@ struct record_keys {
 };
 
 /* A record as it comes. When the definition has a function or expressions, it waits for them among
- * GROUP_PASSING.
- * `item` says where it comes from. NO_MEMORY: part of it may be in. */
+ * GROUP_PASSING. `partition_key` is the one that it was put with, for the function's event; `item`
+ * says where it comes from. NO_MEMORY: part of it may be in. */
 NODISCARD enum status record_add(const struct spec *spec, struct bytes data,
-                                 const struct item *item, struct bundle *bundle);
-/* The same, with the partition key that it was put with: a function is told it. */
-NODISCARD enum status record_add_keyed(const struct spec *spec, struct bytes data,
-                                       struct bytes partition_key, const struct item *item,
-                                       struct bundle *bundle);
+                                 struct bytes partition_key, const struct item *item,
+                                 struct bundle *bundle);
 
 /* What the function has made of a record, and the keys that it gave to it. Ditto. */
 NODISCARD enum status record_add_passed(const struct spec *spec, struct bytes data,

@@ -55,7 +55,7 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
         e->spec->unpack = wanted;
         record = buf_bytes(&packed);
     }
-    return record_add_keyed(e->spec, record, partition_key, item, e->transfer->bundle);
+    return record_add(e->spec, record, partition_key, item, e->transfer->bundle);
 }
 
 static enum status enter_error(const struct entering *e, struct bytes line, const struct item *item)

@@ -271,17 +271,29 @@ static enum status add_string(struct rows_column in_table, const struct cell *ce
     return add_escaped(cell->text, out);
 }
 
-/* The server would read 01/02/2026 by its DateStyle. VALIDATION. */
-static enum status check_times(const struct columns *columns, const struct rows_column *table,
-                               const struct cell *cells, struct error *error)
+/* Why the server would store another value than the record has; NULL: it would not. */
+static const char *why_changed(const struct column *column, struct rows_column in_table,
+                               const struct cell *cell)
+{
+    if (in_table.is_time && column->type == COLUMN_STRING && cell->is_set) {
+        int64_t us = 0;
+        const char *why = times_read_timestamp(cell->text, true, &us);
+        if (times_is_ambiguous_order(why)) {
+            return why; /* it would read 01/02/2026 by its DateStyle */
+        }
+    }
+    return pg_type_rounds(in_table.type, column, cell)
+               ? "the table's column has less precision, and would round it"
+               : NULL;
+}
+
+/* VALIDATION. */
+static enum status check_values(const struct columns *columns, const struct rows_column *table,
+                                const struct cell *cells, struct error *error)
 {
     for (size_t i = 0; table != NULL && i < columns->count; i++) {
-        int64_t us = 0;
-        if (!table[i].is_time || columns->column[i].type != COLUMN_STRING || !cells[i].is_set) {
-            continue;
-        }
-        const char *why = times_read_timestamp(cells[i].text, true, &us);
-        if (times_is_ambiguous_order(why)) {
+        const char *why = why_changed(&columns->column[i], table[i], &cells[i]);
+        if (why != NULL) {
             struct bytes shown = utf8_cut(cells[i].text, SHOWN_BYTES);
             return error_set(error, STATUS_VALIDATION,
                              "Data does not match the table. Column %.40s cannot take '%.*s': %s.",
@@ -382,7 +394,7 @@ static enum status add_objects(struct row_reader *reader, struct bytes record,
     enum status status = STATUS_OK;
     while (status == STATUS_OK) {
         status = row_read(reader, &record, &row, &error);
-        status = status == STATUS_OK ? check_times(reader->columns, rows->table, row.cells, &error)
+        status = status == STATUS_OK ? check_values(reader->columns, rows->table, row.cells, &error)
                                      : status;
         if (status == STATUS_OK) {
             status = add_cells(reader->columns, row.cells, scratch, rows);

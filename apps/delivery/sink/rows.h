@@ -2,6 +2,7 @@
 #pragma once
 
 #include "apps/delivery/sink/parcel.h"
+#include "apps/delivery/sink/pg_type.h"
 #include "lib/delivery/spec/unmatched.h"
 
 /* What the database says of a column, as far as it changes the text of values. */
@@ -12,6 +13,7 @@ struct rows_column {
     bool is_time;     /* a date or timestamp: the server must not guess the order of a string */
     bool drops_zone;  /* a timestamp without time zone: a string's offset is applied first */
     bool has_default; /* a missing member leaves a gap */
+    struct pg_type type;
 };
 
 /* The null of a missing member, which a default is to replace. */

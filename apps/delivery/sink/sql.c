@@ -381,6 +381,7 @@ enum status sql_try(struct sql *sql, const struct target *target, const struct s
         status = write_statement(&load) == STATUS_OK
                      ? check_table(&load, true, error)
                      : error_set(error, STATUS_NO_MEMORY, "out of memory");
+        status = status == STATUS_OK ? table_check_types(sql, target, &parcel, error) : status;
     }
     sql_disconnect(sql);
     return status;

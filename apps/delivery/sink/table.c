@@ -9,18 +9,14 @@
 /* PostgreSQL cuts longer names, also those in a COPY. */
 enum { IDENTIFIER_BYTES_MAX = 63 };
 
-enum { FIELD_NAME, FIELD_IS_ARRAY, FIELD_TYPE, FIELD_DEFAULT, FIELD_COUNT };
-
-/* Of pg_type; they never change. */
 enum {
-    OID_INT8 = 20,
-    OID_INT2 = 21,
-    OID_INT4 = 23,
-    OID_JSON = 114,
-    OID_DATE = 1082,
-    OID_TIMESTAMP = 1114,
-    OID_TIMESTAMPTZ = 1184,
-    OID_JSONB = 3802,
+    FIELD_NAME,
+    FIELD_IS_ARRAY,
+    FIELD_TYPE,
+    FIELD_MODIFIER,
+    FIELD_TYPE_NAME,
+    FIELD_DEFAULT,
+    FIELD_COUNT
 };
 
 /* A default is the column's, its sequence if we may use that, or its domain's. */
@@ -28,6 +24,7 @@ enum {
     "SAVEPOINT weir_catalog; "                                                                    \
     "SELECT a.attname, t.typcategory = 'A', "                                                     \
     "coalesce(nullif(t.typelem, 0), nullif(t.typbasetype, 0), t.oid), "                           \
+    "greatest(a.atttypmod, t.typtypmod), format_type(a.atttypid, a.atttypmod), "                  \
     "'CAST((' || coalesce(pg_get_expr(d.adbin, d.adrelid), "                                      \
     "(SELECT 'nextval(' || quote_literal(s) || ')' "                                              \
     "FROM pg_get_serial_sequence(a.attrelid::regclass::text, a.attname) s "                       \
@@ -45,6 +42,7 @@ struct table {
     struct arena arena;
     struct rows_column *columns;
     const char **defaults; /* SQL expressions; NULL: there is none */
+    const char **type_names;
 };
 
 static void table_release(struct table *table)
@@ -97,7 +95,11 @@ static void take_column(struct table *table, const struct columns *columns, cons
                 .is_time = !is_array &&
                            (type == OID_DATE || type == OID_TIMESTAMP || type == OID_TIMESTAMPTZ),
                 .drops_zone = !is_array && type == OID_TIMESTAMP,
-                .has_default = expression.size > 0};
+                .has_default = expression.size > 0,
+                .type = {(uint32_t)type,
+                         (int32_t)strtol(PQgetvalue(result, row, FIELD_MODIFIER), NULL, 10)}};
+            struct bytes type_name = bytes_of_string(PQgetvalue(result, row, FIELD_TYPE_NAME));
+            table->type_names[i] = (const char *)arena_copy(&table->arena, type_name).data;
             table->defaults[i] = (const char *)arena_copy(&table->arena, expression).data;
         }
     }
@@ -111,6 +113,7 @@ static enum status read_catalog(struct table *table, const struct parcel *parcel
     size_t count = parcel->columns->count;
     table->columns = arena_take(&table->arena, count * sizeof(*table->columns));
     table->defaults = arena_take(&table->arena, count * sizeof(*table->defaults));
+    table->type_names = arena_take(&table->arena, count * sizeof(*table->type_names));
     const char *statement = catalog_query(parcel->spec->table, &table->arena);
     if (statement == NULL || table->arena.failed) {
         return no_memory(error);
@@ -197,4 +200,24 @@ enum status table_make_rows(struct sql *sql, const struct target *target,
         return no_memory(error);
     }
     return count == 0 || out->gap_count == 0 ? STATUS_OK : fill_defaults(&table, count, out, error);
+}
+
+enum status table_check_types(struct sql *sql, const struct target *target,
+                              const struct parcel *parcel, struct error *error)
+{
+    AUTO(table_release) struct table table = {.sql = sql, .target = target};
+    size_t count = parcel->columns->count;
+    enum status status = count == 0 ? STATUS_OK : read_catalog(&table, parcel, error);
+    for (size_t i = 0; i < count && status == STATUS_OK; i++) {
+        const struct column *column = &parcel->columns->column[i];
+        char type[COLUMN_TYPE_BYTES];
+        if (!pg_type_accepts(table.columns[i].type, table.columns[i].is_array, column)) {
+            status =
+                error_set(error, STATUS_INVALID,
+                          "column \"%s\" of %s has type %s, which cannot store the delivery's %s",
+                          column->database_name, parcel->spec->table, table.type_names[i],
+                          column_type_text(column, type));
+        }
+    }
+    return status;
 }

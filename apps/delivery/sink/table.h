@@ -11,3 +11,8 @@
 NODISCARD enum status table_make_rows(struct sql *sql, const struct target *target,
                                       const struct parcel *parcel, struct rows *out,
                                       struct receipt *receipt, struct error *error);
+
+/* Within a transaction. INVALID if a column of the table cannot store the type that the definition
+ * declares for it; also the errors of sql_query(). */
+NODISCARD enum status table_check_types(struct sql *sql, const struct target *target,
+                                        const struct parcel *parcel, struct error *error);

@@ -14,3 +14,6 @@ size_t expression_length(const char *text);
  * is what `now` gives. INVALID with a
  * sentence. Whether jq understands it is for the worker to say. */
 NODISCARD enum status expression_check(const char *text, struct error *error);
+
+/* INVALID, naming it, if the expression calls a function that neither it nor jq defines. */
+NODISCARD enum status expression_check_functions(const char *text, struct error *error);

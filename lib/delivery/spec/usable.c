@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "lib/delivery/name/name.h"
+#include "lib/delivery/spec/expression.h"
 
 enum { FILE_NAME_MAX = 255, INDEX_NAME_MAX = 255 };
 
@@ -106,6 +107,10 @@ static enum status check_name(const struct spec *spec, enum spec_prefix which, b
 enum status spec_check_usable(const struct spec *spec, struct error *error)
 {
     enum status status = check_keys(spec, error);
+    status = status == STATUS_OK ? expression_check_functions(spec->query, error) : status;
+    for (size_t i = 0; i < spec->key_count && status == STATUS_OK; i++) {
+        status = expression_check_functions(spec->keys[i].path, error);
+    }
     for (int which = 0; which <= SPEC_PREFIX_BACKUP && status == STATUS_OK; which++) {
         status = check_name(spec, (enum spec_prefix)which, false, error);
     }

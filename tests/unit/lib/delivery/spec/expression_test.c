@@ -45,3 +45,21 @@ TEST(what_follows_from_more_than_the_record_is_refused)
         }
     }
 }
+
+TEST(undefined_functions_are_found)
+{
+    static const char *const good[] = {
+        "", ".a | ascii_downcase | @base64", "{user, b: (.t / 1e3 | floor)} # no call",
+        "def part(f; $n): f[:n]; part(.a; 2)",
+        ". as {a: $x} | if $x then \"a \\($x | tojson) b\" else null end"};
+    static const char *const bad[] = {".a | lower", "{a: lower}", "\"\\(lower)\"",
+                                      "def lowered: .; .default | lower"};
+    struct error error;
+    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+        assert_int_equal(expression_check_functions(good[i], &error), STATUS_OK);
+    }
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        assert_int_equal(expression_check_functions(bad[i], &error), STATUS_INVALID);
+        assert_non_null(strstr(error.text, "no function lower "));
+    }
+}
