@@ -46,7 +46,7 @@ LAYERS = {
     "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
     "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt broker/history proto/route broker/shard",
     "broker/route": "proto/net proto/route proto/schema",
-    "broker/history": "proto/net proto/schema",
+    "broker/history": "proto/schema",
     "broker/queue": "proto/wire proto/schema",
     "broker/catalog": "lib/iam lib/iam/rights proto/schema",
     "broker/ledgers": "proto/* broker/api broker/catalog broker/crypt broker/history broker/log broker/queue broker/route broker/shard",
@@ -123,7 +123,7 @@ OPEN = ("lib/aws", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dyna
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/schema")
-PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/window/", "broker/health/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
+PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/window/", "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",
         "controller/placement/", "controller/rejoin/", "controller/reshard/", "controller/scaling/", "controller/zone/",
