@@ -150,7 +150,8 @@ def strings_in_postgres(cluster, lake):
 
 
 def error_messages(lake, name):
-    return [json.loads(line)["errorMessage"] for path in pathlib.Path(lake, name).rglob(f"{name}-*") for line in path.read_text().splitlines()]
+    errors = [json.loads(line) for path in pathlib.Path(lake, name).rglob(f"{name}-*") for line in path.read_text().splitlines()]
+    return [error.get("errorMessage") or error["lastErrorMessage"] for error in errors]
 
 
 def narrow_columns_in_postgres(cluster, lake):
