@@ -60,7 +60,7 @@ enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_A
      * or a new field of one. None is proposed before all controllers know it. */ \
     X(COMMAND, "command", 4, 2, FORMAT_OF_CONTROLLERS)                                             \
     /* Tables of state.db, which snapshots and backups have, too (controller/db/schema.c). */      \
-    X(STATE, "state", 6, 5, FORMAT_OF_CONTROLLERS)                                                 \
+    X(STATE, "state", 7, 5, FORMAT_OF_CONTROLLERS)                                                 \
     X(BACKUP, "backup", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
     /* Secrets under the cluster key (controller/secret/secret.h). */                              \
     X(SEALED, "sealed", 1, 1, FORMAT_OF_CONTROLLERS)

@@ -37,6 +37,9 @@ bool rejoins_miss(const struct controller *c, uint32_t broker);
 /* For how long a broker that has started must not register yet; 0: it may. */
 uint64_t rejoins_left_ms(const struct controller *c, uint32_t broker);
 
+/* Whether a new feature need not wait for its upgrade: it is removed, or long dead and not needed. */
+bool brokers_is_gone(const struct controller *c, const struct db_broker *broker);
+
 /* Spells a zone as the brokers' rows do, whatever its quotes and letters' case. */
 void brokers_spell_zone(struct controller *c, char *zone);
 
@@ -75,6 +78,21 @@ NODISCARD enum status ring_data_key(struct controller *c, uint32_t stream,
 /* `out` has SECRET_PLAIN_MAX bytes. KEY_NOT_FOUND, KEY_DENIED. */
 NODISCARD enum status ring_unwrap(struct controller *c, const Weir__RingKey *key, uint32_t stream,
                                   const Weir__DataKey *from, uint8_t *out, size_t *out_size);
+
+/* ---- queues ---- */
+
+enum { QUEUES_ADOPTED_MAX = 1000 }; /* parts, by one command */
+
+/* Fills in the seed and what the configuration says. Errors as secret_random(). */
+NODISCARD enum status queues_prepare(const struct controller *c, Weir__CmdQueue *command);
+/* A command_answer: replies to a change when all live brokers have it, or after a second. */
+void queues_acknowledge(struct controller *c, struct session_call *call, struct bytes body);
+/* As reply_message(), unless the database has failed: then a missing row would mislead. */
+void queues_reply(struct controller *c, struct session_call *call, const ProtobufCMessage *reply);
+/* Takes tags and policies out of a row that is in an arena. */
+void queues_abridge(Weir__QueueRow *row);
+/* NULL: its leader has not reported lately. Borrowed for this turn of the loop. */
+const Weir__QueueLoads__Ledger *ledgers_last_report(const struct controller *c, uint64_t ledger);
 
 /* ---- users, groups, roles and policies ---- */
 

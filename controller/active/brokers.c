@@ -119,7 +119,13 @@ void handle_register_broker(struct controller *c, struct session_call *call,
                             "this cluster has users and policies, which a newer version made: "
                             "broker-%u is older, and would let in everybody",
                             in->broker);
+    } else if (!in->knows_queues && watch_settings(c->watch)->has_queues) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
+                            "this cluster has queues, which a newer version made: broker-%u is "
+                            "older, and could not serve them",
+                            in->broker);
     } else if (!has_to_wait(c, call, in)) {
+        ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;
         ((struct client *)session_data(call->session))->knows_rights = in->knows_rights;
         Weir__CmdRegisterBroker registration;
         weir__cmd_register_broker__init(&registration);

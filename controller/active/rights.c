@@ -35,7 +35,7 @@ static bool make(struct controller *c)
 /* ---- the first ones ---- */
 
 /* One that is away might come back as it was, and be refused while shards need it. */
-static bool is_gone(const struct controller *c, const struct db_broker *broker)
+bool brokers_is_gone(const struct controller *c, const struct db_broker *broker)
 {
     return broker->mode == DB_BROKER_REMOVED ||
            (brokers_client(c, broker->id) == NULL && !broker->alive && broker->down_ms != 0 &&
@@ -51,7 +51,7 @@ bool rights_are_held_back(struct controller *c, char out[GATE_TEXT_BYTES])
     const struct db_broker *brokers = watch_brokers(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
         const struct client *client = brokers_client(c, brokers[i].id);
-        if (is_gone(c, &brokers[i]) || (client != NULL && client->knows_rights)) {
+        if (brokers_is_gone(c, &brokers[i]) || (client != NULL && client->knows_rights)) {
             continue;
         }
         (void)snprintf(out, GATE_TEXT_BYTES,

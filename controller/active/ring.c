@@ -193,10 +193,12 @@ static void submit_ring(struct controller *c, Weir__CmdRing *ring)
     command_of_ours(c, &COMMAND(RING, ring, ring), 1);
 }
 
-static void make_default(struct controller *c)
+static void make_default(struct controller *c, bool of_queues)
 {
-    char id[DB_RING_ID_BYTES], alias[] = RING_DEFAULT_ALIAS,
-                               description[] = "made by the cluster, for streams without another";
+    char id[DB_RING_ID_BYTES], alias[NAME_BYTES], description[NAME_BYTES];
+    (void)snprintf(alias, sizeof(alias), "%s", of_queues ? RING_QUEUES_ALIAS : RING_DEFAULT_ALIAS);
+    (void)snprintf(description, sizeof(description), "made by the cluster, for %s without another",
+                   of_queues ? "queues" : "streams");
     uint8_t sealed[SECRET_SEALED_MAX];
     Weir__CmdRing ring = WEIR__CMD_RING__INIT;
     ring.action = WEIR__RING_CONTROL__ACTION__CREATE;
@@ -207,7 +209,8 @@ static void make_default(struct controller *c)
     }
     ring.alias = alias;
     ring.description = description;
-    ring.first = true;
+    ring.first = !of_queues;
+    ring.managed = of_queues;
     submit_ring(c, &ring);
 }
 
@@ -250,6 +253,35 @@ static void attributes_release(Weir__StreamAttributes **attributes)
     weir__stream_attributes__free_unpacked(*attributes, NULL);
 }
 
+static void propose_data_key(struct controller *c, const Weir__RingKey *key, uint32_t stream,
+                             uint32_t version)
+{
+    uint8_t sealed[SECRET_SEALED_MAX];
+    Weir__CmdDataKey made = WEIR__CMD_DATA_KEY__INIT;
+    if (make_data_key(c, key, stream, sealed, &made.wrapped.len, &made.ring_version) != STATUS_OK) {
+        return; /* told; the next look tries again */
+    }
+    made.stream = stream;
+    made.version = version;
+    made.wrapped.data = sealed;
+    made.ring_key = key->id;
+    command_of_ours(c, &COMMAND(DATA_KEY, data_key, &made), 1);
+}
+
+void ring_first_data_key(struct controller *c, uint32_t stream)
+{
+    const char *name = watch_attributes(c->watch, stream)->key_id;
+    AUTO(ring_key_free) Weir__RingKey *key = ring_find(c->db, name);
+    if (c->options.secrets == NULL) {
+        return;
+    }
+    if (key == NULL && strcmp(name, RING_QUEUES_ALIAS) == 0) {
+        make_default(c, true);
+    } else if (key != NULL && ring_key_usable(key) == STATUS_OK) {
+        propose_data_key(c, key, stream, 1);
+    }
+}
+
 /* Another data key for a stream whose newest one is of an older version of its ring key, or old. */
 static void roll_stream(struct controller *c, uint32_t stream)
 {
@@ -264,16 +296,7 @@ static void roll_stream(struct controller *c, uint32_t stream)
         (ring_key_wrapped_newest(key, a) && !is_old)) {
         return;
     }
-    uint8_t sealed[SECRET_SEALED_MAX];
-    Weir__CmdDataKey made = WEIR__CMD_DATA_KEY__INIT;
-    if (make_data_key(c, key, stream, sealed, &made.wrapped.len, &made.ring_version) != STATUS_OK) {
-        return; /* told; the next look tries again */
-    }
-    made.stream = stream;
-    made.version = a->data_key_version + 1;
-    made.wrapped.data = sealed;
-    made.ring_key = key->id;
-    command_of_ours(c, &COMMAND(DATA_KEY, data_key, &made), 1);
+    propose_data_key(c, key, stream, a->data_key_version + 1);
 }
 
 void ring_look(struct controller *c)
@@ -318,7 +341,7 @@ static uint64_t begin(struct controller *c)
     }
     db_ring_each(c->db, look_at_key, &look);
     if (look.keys == 0 && sealing_closed(c) == 0) {
-        make_default(c);
+        make_default(c, false);
     }
     return tick(c);
 }

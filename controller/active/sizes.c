@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/metrics.h"
+#include "base/stream_name.h"
 #include "controller/active/duty.h"
 #include "controller/active/kcl.h"
 #include "controller/lag/lag.h"
@@ -93,7 +94,7 @@ static void write_streams(const struct controller *c, struct metrics *m)
                            : f == 1 ? (double)size.records
                            : f == 2 ? (double)size.written_ms / 1000
                                     : (double)streams[i].retention_hours * 3600;
-            if (f == 3 || !size.is_unknown) {
+            if ((f == 3 || !size.is_unknown) && !stream_is_ledger(streams[i].name)) {
                 metrics_put(m, value, "stream", streams[i].name, NULL);
             }
         }

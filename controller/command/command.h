@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "controller/db/db.h"
+#include "proto/schema/queue_rows.pb-c.h"
 
 enum {
     COMMAND_ENTRY_COMMANDS_MAX = 512,
@@ -42,7 +43,12 @@ enum {
     COMMAND_LEASE_STREAMS_MAX = 100,  /* that a worker reads */
     COMMAND_APPLICATION_STREAMS_MAX = 200,
     COMMAND_CHECKPOINT_ITEMS_MAX = 1000,
+
+    COMMAND_QUEUE_PARTS_MAX = 32, /* of a layout */
+    COMMAND_QUEUE_CLOCK_MS = 500, /* by how much a broker's clock may differ from cluster time */
 };
+
+#define COMMAND_NO_QUEUE "The specified queue does not exist." /* AWS's words */
 
 /* When bootstrapping does not say. */
 #define COMMAND_ACCOUNT "000000000000"
@@ -76,3 +82,11 @@ bool command_is_known(const ProtobufCMessage *message);
 uint32_t command_version(const ProtobufCMessage *message);
 /* The same of one field, whether it is set or not. */
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field);
+
+/* ---- rules for the rows of queues, which the active controller needs too ---- */
+
+/* The parts of its newest layout, if they have their own ledgers; else 0. */
+uint32_t command_queue_parts(const Weir__QueueRow *row);
+bool command_queue_may_split(const Weir__QueueRow *row);
+/* Changes a row that is in an arena as a leader's report says. False: it has nothing new. */
+bool command_queue_report(Weir__QueueRow *row, const Weir__QueueLoads__Part *report);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/stream_name.h"
 #include "controller/command/place.h"
 #include "controller/command/stream_control.h"
 
@@ -75,7 +76,7 @@ static bool stream_id_is_good(const char *id)
 
 static void count_creating(const struct db_stream *stream, void *context)
 {
-    *(uint32_t *)context += stream->state == DB_STREAM_CREATING;
+    *(uint32_t *)context += stream->state == DB_STREAM_CREATING && !stream_is_ledger(stream->name);
 }
 
 /* The limits of the account, and its texts. */

@@ -48,12 +48,25 @@ static void delete_shard(const struct db_shard *shard, void *context)
     }
 }
 
-void command_begin_deletion(struct db *db, struct db_stream *stream, struct db_result *result)
+void command_drop_stream(struct db *db, struct db_stream *stream)
 {
     stream->state = DB_STREAM_DELETING;
     db_stream_put(db, stream);
     db_reshard_delete(db, stream->id);
     db_shard_each(db, stream->id, delete_shard, db);
+}
+
+void command_begin_deletion(struct db *db, struct db_stream *stream, struct db_result *result)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const Weir__QueueRow *queue = db_queue_over(db, stream->id, &arena);
+    if (queue != NULL) {
+        command_refuse(result, STATUS_IN_USE,
+                       "A stream with queues cannot be deleted: delete queue %s first.",
+                       queue->name);
+        return;
+    }
+    command_drop_stream(db, stream);
     command_answer_stream(db, result, stream);
     command_finish_deletions(db); /* nobody who holds it may be alive */
 }

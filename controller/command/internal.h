@@ -50,6 +50,7 @@
     X(table_control, TABLE_CONTROL)           \
     X(table_writes, TABLE_WRITES)             \
     X(rights, RIGHTS)                         \
+    X(queue, QUEUE)                           \
     X(noted, NOTED)                           \
     X(version_reached, VERSION_REACHED)
 
@@ -75,7 +76,9 @@ void command_answer_change(struct db *db, struct db_result *result, const struct
                            const Weir__StreamAttributes *attributes,
                            const Weir__StreamAttributes *before, const Weir__Consumer *consumer);
 
-/* Deletes a stream that is not DELETING, and answers. */
+/* The stream becomes DELETING, and brokers owe the deletion of its replicas. */
+void command_drop_stream(struct db *db, struct db_stream *stream);
+/* Deletes a stream that is not DELETING, unless it has queues, and answers. */
 void command_begin_deletion(struct db *db, struct db_stream *stream, struct db_result *result);
 
 /* Whether a name has 1 to STREAM_NAME_MAX of the characters that Kinesis allows; else refuses. */

@@ -45,6 +45,7 @@ void command_renew(struct db *db)
     db_drops_forget(db);
     command_finish_deletions(db);
     command_renew_rights(db);
+    db_queues_renew(db);
 }
 
 /* ---- replicas that have moved ---- */

@@ -168,7 +168,7 @@ static void create(struct db *db, const Weir__CmdRing *in, struct db_result *res
     uint32_t keys = 0;
     db_ring_each(db, count_key, &keys);
     if (!sealed_is_good(&in->sealed, result) ||
-        (in->alias[0] != '\0' && !alias_is_good(in->alias, in->first, result))) {
+        (in->alias[0] != '\0' && !alias_is_good(in->alias, in->first || in->managed, result))) {
         return;
     }
     AUTO(ring_key_free) Weir__RingKey *there = db_ring_get(db, in->key);

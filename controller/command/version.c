@@ -40,6 +40,8 @@ static const struct since {
     {&weir__table_control__descriptor, 7 /* index_units */, 4},
     {&weir__table_control__descriptor, 8 /* with_settings */, 4},
     {&weir__app_control__descriptor, 300 /* in_table */, 4},
+    {&weir__command__descriptor, WEIR__COMMAND__KIND_QUEUE, 4},
+    {&weir__cmd_ring__descriptor, 10 /* managed */, 4},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)

@@ -13,6 +13,7 @@
 #include "proto/schema/lease.pb-c.h"
 #include "proto/schema/life.pb-c.h"
 #include "proto/schema/moves.pb-c.h"
+#include "proto/schema/queue_rows.pb-c.h"
 #include "proto/schema/raft.pb-c.h"
 #include "proto/schema/rights.pb-c.h"
 #include "proto/schema/service.pb-c.h"

@@ -34,6 +34,8 @@ struct client {
     Weir__BrokerBeat *beat; /* its last one; empty before the first */
     uint64_t beat_ms;       /* when that came: controller_now() */
     bool knows_rights;      /* a broker that judges by users and policies */
+    bool knows_queues;
+    uint64_t queues_version; /* of the rows of queues that it has confirmed */
 };
 
 struct controller {
@@ -138,8 +140,9 @@ struct rights *rights_now(struct controller *c);
 /* Whether the caller may do anything with a stream. `attributes` may be NULL. */
 bool rights_see(struct controller *c, const struct session_call *call, const char *stream,
                 const Weir__StreamAttributes *attributes);
-/* Passes an update on, with what the caller may see. */
-enum status rights_emit(struct controller *c, struct session_call *call,
+/* Passes an update on, with what the caller may see. Ledgers go to brokers, and to administrators
+ * who have asked for them. */
+enum status rights_emit(struct controller *c, struct session_call *call, bool wants_ledgers,
                         const Weir__MetadataUpdate *update,
                         enum status (*emit)(void *context, const Weir__MetadataUpdate *update));
 

@@ -28,6 +28,8 @@ enum {
     CONTROLLER_TABLES_BYTES = 256 << 20,
     CONTROLLER_TABLE_WRITES = 10000,
     CONTROLLER_TABLES_WRITES = 20000,
+    CONTROLLER_QUEUES_MAX = 250000,
+    CONTROLLER_QUEUES_BYTES = 256 << 20,
 };
 
 struct controller_options {
@@ -59,6 +61,8 @@ struct controller_options {
         uint32_t items;                /* of a table */
         uint32_t writes, table_writes; /* a second: of all tables; of one */
     } tables;                          /* 0: the defaults */
+    uint32_t queues_max;               /* ditto */
+    uint64_t queues_bytes;             /* of their rows; ditto */
     const char *metrics_listen;        /* as pages_open(); NULL or empty: none */
     const struct config_spec *spec;
     const void *config;            /* and the values: what is told of them to operators; or NULL */

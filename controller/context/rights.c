@@ -3,6 +3,7 @@
 #include "controller/context/rights.h"
 
 #include "base/arena.h"
+#include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/context/engine.h"
 #include "lib/iam/rights/rights.h"
@@ -62,6 +63,9 @@ bool rights_see(struct controller *c, const struct session_call *call, const cha
 {
     char source[NET_SOURCE_BYTES];
     struct rights_request by = {0};
+    if (stream_is_ledger(stream)) {
+        return false;
+    }
     if (call->caller.role != RPC_ROLE_USER) {
         return true;
     }
@@ -109,14 +113,8 @@ static bool is_among(Weir__StreamInfo *const *streams, size_t count, uint32_t id
 /* Whether the caller sees the stream of a shard. */
 static bool sees_id(struct controller *c, const struct session_call *call, uint32_t id)
 {
-    struct db_stream row;
-    if (!db_stream_get(c->db, id, &row)) {
-        return false;
-    }
-    Weir__StreamAttributes *attributes = db_attributes_get(c->db, id);
-    bool sees = rights_see(c, call, row.name, attributes);
-    weir__stream_attributes__free_unpacked(attributes, NULL);
-    return sees;
+    const struct db_stream *row = watch_stream(c->watch, id);
+    return row != NULL && rights_see(c, call, row->name, watch_attributes(c->watch, id));
 }
 
 static enum status filter(struct controller *c, const struct session_call *call,
@@ -135,7 +133,7 @@ static enum status filter(struct controller *c, const struct session_call *call,
                 return STATUS_NO_MEMORY;
             }
             *copy = *update->streams[i];
-            if (!without_policies(arena, copy)) {
+            if (call->caller.role == RPC_ROLE_USER && !without_policies(arena, copy)) {
                 return STATUS_NO_MEMORY;
             }
             streams[seen++] = copy;
@@ -147,7 +145,8 @@ static enum status filter(struct controller *c, const struct session_call *call,
         uint32_t id = update->shards[i]->stream;
         if (id != last) { /* shards of a stream stand together */
             last = id;
-            last_seen = is_among(streams, seen, id) || sees_id(c, call, id);
+            last_seen = (call->caller.role == RPC_ROLE_USER && is_among(streams, seen, id)) ||
+                        sees_id(c, call, id);
         }
         if (last_seen) {
             shards[shard_count++] = update->shards[i];
@@ -160,11 +159,13 @@ static enum status filter(struct controller *c, const struct session_call *call,
     return STATUS_OK;
 }
 
-enum status rights_emit(struct controller *c, struct session_call *call,
+enum status rights_emit(struct controller *c, struct session_call *call, bool wants_ledgers,
                         const Weir__MetadataUpdate *update,
                         enum status (*emit)(void *context, const Weir__MetadataUpdate *update))
 {
-    if (call->caller.role != RPC_ROLE_USER) {
+    enum rpc_role role = call->caller.role;
+    if (role == RPC_ROLE_BROKER || (role == RPC_ROLE_ADMIN && wants_ledgers) ||
+        (role != RPC_ROLE_USER && !watch_settings(c->watch)->has_queues)) {
         return emit(call, update);
     }
     struct arena arena = {0};

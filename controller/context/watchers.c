@@ -26,7 +26,7 @@ static enum status send_more(void *context, const Weir__MetadataUpdate *update)
 static enum status emit_more(void *context, const Weir__MetadataUpdate *update)
 {
     struct watcher *watcher = context;
-    return rights_emit(watcher->controller, watcher->call, update, send_more);
+    return rights_emit(watcher->controller, watcher->call, false, update, send_more);
 }
 
 static void watcher_free(struct watcher *watcher)

@@ -25,6 +25,7 @@
 #include "base/status.h"
 #include "controller/db/events.h"
 #include "controller/db/file.h"
+#include "controller/db/queues.h"
 #include "controller/db/rights.h"
 #include "lib/dynamodb/key.h"
 #include "proto/schema/balance.pb-c.h"
@@ -41,7 +42,6 @@ enum {
     DB_PRODUCER_BLOCK = 1 << 20,             /* producer ids given out at a time */
     DB_KEY_ID_BYTES = 33,                    /* of access keys, with their zero */
     DB_KEY_NAME_BYTES = 65,
-    DB_RING_ID_BYTES = 37,     /* of a key of the key ring, a uuid, with its zero */
     DB_SEALED_MAX = 160,       /* an encrypted secret */
     DB_LEASE_NAME_BYTES = 129, /* of applications and workers, with their zero */
     DB_INCARNATION_BYTES = 16,
@@ -312,7 +312,7 @@ void db_disk_put(struct db *db, const struct db_disk *disk);
 uint32_t db_disk_gen_max(struct db *db, uint32_t broker); /* 0: it has none */
 
 bool db_stream_get(struct db *db, uint32_t id, struct db_stream *out);
-bool db_stream_find(struct db *db, const char *name, struct db_stream *out);
+bool db_stream_find(struct db *db, const char *name, struct db_stream *out); /* never a ledger */
 void db_stream_put(struct db *db, const struct db_stream *stream);
 /* With all its shards. */
 void db_stream_delete(struct db *db, uint32_t id);
@@ -340,7 +340,7 @@ void db_replica_made(struct db *db, uint64_t shard, uint32_t broker, uint32_t di
 void db_shard_each(struct db *db, uint32_t stream,
                    void (*visit)(const struct db_shard *shard, void *context), void *context);
 
-/* Shards that take records, or will: neither sealed nor deleted. */
+/* Shards that take records, or will: neither sealed nor deleted, nor those of ledgers. */
 uint64_t db_shards_open(struct db *db);
 
 /* Messages as rows. A get gives an empty message when there is no row; it is the caller's to free,

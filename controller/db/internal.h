@@ -33,6 +33,7 @@ extern const char *const db_schema_balance;
 extern const char *const db_schema_definitions;
 extern const char *const db_schema_tables;
 extern const char *const db_schema_events;
+extern const char *const db_schema_queues;
 extern const char *const db_statements[DB_STATEMENT_COUNT];
 
 struct db {
@@ -41,6 +42,7 @@ struct db {
     sqlite3_stmt *statement[DB_STATEMENT_COUNT];
     struct db_meta meta;
     struct db_changes changes;
+    struct db_queue_totals queues;
     struct db_table *tables; /* that were asked for */
     uint64_t tables_bytes;   /* of all items, once has_tables_bytes */
     bool has_tables_bytes;
@@ -76,6 +78,9 @@ NODISCARD enum status db_upgrade(struct db *db, struct error *error);
 
 /* tables.c: what is kept in memory of them. */
 void db_tables_forget(struct db *db);
+
+/* queues.c: into db->queues. */
+void db_queue_totals_read(struct db *db);
 
 /* events.c. NULL: out of memory. */
 struct db_told *db_told_new(void);

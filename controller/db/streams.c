@@ -1,3 +1,4 @@
+#include "base/stream_name.h"
 #include "controller/db/internal.h"
 
 static bool read_stream(struct db *db, sqlite3_stmt *row, struct db_stream *out)
@@ -19,6 +20,9 @@ bool db_stream_get(struct db *db, uint32_t id, struct db_stream *out)
 
 bool db_stream_find(struct db *db, const char *name, struct db_stream *out)
 {
+    if (stream_is_ledger(name)) {
+        return false;
+    }
     sqlite3_stmt *get = DB_USE(db, DB_STREAM_FIND, name);
     return db_done(get, read_stream(db, get, out));
 }

@@ -209,6 +209,7 @@ static void set_defaults(struct controller_options *options)
         {offsetof(struct controller_options, tables.items), CONTROLLER_TABLE_ITEMS},
         {offsetof(struct controller_options, tables.writes), CONTROLLER_TABLES_WRITES},
         {offsetof(struct controller_options, tables.table_writes), CONTROLLER_TABLE_WRITES},
+        {offsetof(struct controller_options, queues_max), CONTROLLER_QUEUES_MAX},
         {offsetof(struct controller_options, beat_every_ms), CONTROLLER_BEAT_EVERY_MS},
         {offsetof(struct controller_options, broker_timeout_ms), CONTROLLER_BROKER_TIMEOUT_MS},
         {offsetof(struct controller_options, session_grace_ms), CONTROLLER_SESSION_GRACE_MS},
@@ -222,6 +223,9 @@ static void set_defaults(struct controller_options *options)
     }
     if (options->tables.bytes == 0) {
         options->tables.bytes = CONTROLLER_TABLES_BYTES;
+    }
+    if (options->queues_bytes == 0) {
+        options->queues_bytes = CONTROLLER_QUEUES_BYTES;
     }
     if (options->replace_after_ms == 0) {
         options->replace_after_ms = CONTROLLER_REPLACE_AFTER_MS;

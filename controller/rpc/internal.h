@@ -46,6 +46,13 @@ void dispatch_message(struct session *session, enum rpc_method method, struct by
 
 /* judge.c: whether the caller may ask this. False: answered. */
 bool judge_call(struct controller *c, struct session_call *call, const ProtobufCMessage *in);
+/* The same of one action, and of a QUEUE_CONTROL (judge_queues.c). */
+bool judge_request(struct controller *c, struct session_call *call, struct rights_request request,
+                   const char *action, const char *resource);
+bool judge_queue_control(struct controller *c, struct session_call *call,
+                         const Weir__QueueControl *in);
+/* Whether a list shows the caller this kind of queues. Never replies. */
+bool judge_queue_list(struct controller *c, struct session_call *call, bool over_streams);
 /* Whether a user is shown metrics with this label; for struct process_options. */
 bool judge_label(void *controller, const struct session_call *call, const char *label,
                  const char *value);

@@ -144,19 +144,24 @@ static void write_resource(const struct asking *a, enum about about, const char 
     }
 }
 
-/* False: the call has been rejected. */
-static bool allows(const struct asking *a, struct rights_request request, const char *action,
-                   const char *resource)
+bool judge_request(struct controller *c, struct session_call *call, struct rights_request request,
+                   const char *action, const char *resource)
 {
     request.action = action;
     request.resource = resource;
-    struct iam_decision decision = rights_decide(rights_now(a->c), &request);
+    struct iam_decision decision = rights_decide(rights_now(c), &request);
     if (!decision.is_allowed) {
         char text[RIGHTS_TEXT_BYTES];
         rights_refusal(&request, &decision, text);
-        session_reply_error(a->call, STATUS_DENIED, NULL, "%s", text);
+        session_reply_error(call, STATUS_DENIED, NULL, "%s", text);
     }
     return decision.is_allowed;
+}
+
+static bool allows(const struct asking *a, struct rights_request request, const char *action,
+                   const char *resource)
+{
+    return judge_request(a->c, a->call, request, action, resource);
 }
 
 /* What brokers will ask of a worker: it must not get leases of a stream that it cannot read. */
@@ -247,6 +252,9 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
 {
     char arn[RIGHTS_ARN_BYTES];
     const void *body = in;
+    if (call->caller.role == RPC_ROLE_USER && call->method == RPC_QUEUE_CONTROL) {
+        return judge_queue_control(c, call, body);
+    }
     struct judged judged =
         call->caller.role == RPC_ROLE_USER ? judged_as(c, call->method, in) : (struct judged){0};
     if (judged.action == NULL) {

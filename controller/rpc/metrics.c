@@ -67,14 +67,14 @@ static void write_shards(const struct controller *c, struct metrics *m)
                                          "sealed", "no_quorum", "deleted"};
     enum { PHASES = sizeof(phases) / sizeof(phases[0]) };
     uint32_t count[PHASES] = {0}, leaderless = 0;
-    size_t shards = 0, streams = 0;
+    size_t shards = 0, streams = watch_stream_count(c->watch);
     const struct db_shard *shard = watch_shards(c->watch, &shards);
-    (void)watch_streams(c->watch, &streams);
     for (size_t i = 0; i < shards; i++) {
         count[(size_t)shard[i].phase < PHASES ? (size_t)shard[i].phase : 0]++;
         leaderless += shard[i].phase != DB_SHARD_DELETED && shard[i].leader.broker == 0 ? 1 : 0;
     }
     metrics_one(m, "weir_streams", METRIC_GAUGE, "Streams.", (double)streams);
+    metrics_one(m, "weir_queues", METRIC_GAUGE, "Queues.", (double)db_queue_totals(c->db)->count);
     metrics_family(m, "weir_shards", METRIC_GAUGE, "Shards, by what the metadata say of them.");
     for (uint32_t i = 0; i < PHASES; i++) {
         metrics_put(m, count[i], "phase", phases[i], NULL);

@@ -158,8 +158,7 @@ static void count_replicas(const struct db_shard *shard, Weir__ClusterStatus *ou
 
 static void count_shards(const struct controller *c, Weir__ClusterStatus *out)
 {
-    size_t streams = 0, shards = 0;
-    (void)watch_streams(c->watch, &streams);
+    size_t streams = watch_stream_count(c->watch), shards = 0;
     const struct db_shard *shard = watch_shards(c->watch, &shards);
     out->streams = (uint32_t)streams;
     for (size_t i = 0; i < shards; i++) {

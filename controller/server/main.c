@@ -164,6 +164,8 @@ static enum status open_controller(struct server *server, struct error *error)
                    .items = config->table_items_max,
                    .writes = config->tables_writes,
                    .table_writes = config->table_writes},
+        .queues_max = config->queues_max,
+        .queues_bytes = config->queues_bytes,
         .metrics_listen = config->metrics_listen,
         .spec = server_config_spec(),
         .config = config,

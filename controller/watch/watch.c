@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/shard_names.h"
+#include "base/stream_name.h"
 #include "controller/watch/internal.h"
 
 static uint64_t broker_id(const void *row)
@@ -305,4 +306,14 @@ const struct db_shard *watch_shards(const struct watch *watch, size_t *out_count
 {
     *out_count = watch->shards.count;
     return watch->shards.row;
+}
+
+size_t watch_stream_count(const struct watch *watch)
+{
+    size_t all = 0, count = 0;
+    const struct db_stream *streams = watch_streams(watch, &all);
+    for (size_t i = 0; i < all; i++) {
+        count += !stream_is_ledger(streams[i].name);
+    }
+    return count;
 }

@@ -63,6 +63,8 @@ const struct db_shard *watch_shard(const struct watch *watch, uint64_t id);
 const struct db_broker *watch_brokers(const struct watch *watch, size_t *out_count);
 const struct db_stream *watch_streams(const struct watch *watch, size_t *out_count);
 const struct db_shard *watch_shards(const struct watch *watch, size_t *out_count);
+/* Without the ledgers of queues. */
+size_t watch_stream_count(const struct watch *watch);
 
 /* ---- updates ---- */
 

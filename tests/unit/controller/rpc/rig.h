@@ -21,11 +21,12 @@ struct rig_broker {
     struct net_timer beat;
     uint32_t disk_gen, reset; /* reports this broker as reset, unless 0 */
     unsigned fences, grants, fresh, drops;
-    bool mute;        /* neither beats nor answers */
-    bool keep_drops;  /* does not confirm deletions */
-    bool mute_fences; /* beats, but answers no fence */
-    bool is_older;    /* does not know rights */
-    enum status why;  /* of the last session's end */
+    bool mute;         /* neither beats nor answers */
+    bool keep_drops;   /* does not confirm deletions */
+    bool mute_fences;  /* beats, but answers no fence */
+    bool is_older;     /* does not know rights */
+    bool lacks_queues; /* knows rights, but not queues */
+    enum status why;   /* of the last session's end */
 };
 
 /* What a call gave. */

@@ -1,0 +1,294 @@
+/* The ledgers of queues: what their leaders report (QUEUE_LOADS), and the commands that follow from
+ * that and from time. A command that is lost is proposed again after the next report or tick. */
+#include <stdlib.h>
+
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/minmax.h"
+#include "base/stream_name.h"
+#include "controller/active/duty.h"
+#include "controller/layout/layout.h"
+#include "controller/ring/ring.h"
+#include "controller/secret/secret.h"
+
+enum {
+    EVERY_MS = 2000,
+    AT_ONCE_MAX = 1000, /* rows in one command */
+};
+
+struct ledgers {
+    struct layouts layouts;
+    struct last_report {
+        uint64_t at_ms;
+        Weir__QueueLoads__Ledger *report;
+    } * last; /* by ledger */
+    size_t count, capacity;
+
+    /* A pass over the queues that wait for a key begins when the ring changes, and is repeated until
+     * it finds nothing to do. */
+    uint64_t ring_version, key_position;
+    bool is_in_key_pass, needs_key_pass;
+};
+
+static struct ledgers *own(const struct controller *c)
+{
+    return duty_state(c, DUTY_LEDGERS);
+}
+
+enum status queues_prepare(const struct controller *c, Weir__CmdQueue *command)
+{
+    command->encrypt = c->options.secrets != NULL;
+    command->queues_max = c->options.queues_max;
+    command->bytes_max = c->options.queues_bytes;
+    return secret_random((uint8_t *)&command->seed, sizeof(command->seed));
+}
+
+static void propose(struct controller *c, Weir__CmdQueue *command, size_t weight)
+{
+    if (queues_prepare(c, command) == STATUS_OK) {
+        command_of_ours(c, &COMMAND(QUEUE, queue, command), (uint32_t)weight);
+    }
+}
+
+/* ---- the last reports ---- */
+
+static size_t place_of(const struct ledgers *all, uint64_t ledger)
+{
+    ARRAY_SEARCH(size_t, at, all->count, all->last[at].report->ledger < ledger);
+    return at;
+}
+
+const Weir__QueueLoads__Ledger *ledgers_last_report(const struct controller *c, uint64_t ledger)
+{
+    const struct ledgers *all = own(c);
+    size_t at = place_of(all, ledger);
+    return at < all->count && all->last[at].report->ledger == ledger ? all->last[at].report : NULL;
+}
+
+/* Swaps *report with the one before it, or with NULL. */
+static void keep_report(struct controller *c, Weir__QueueLoads__Ledger **report)
+{
+    struct ledgers *all = own(c);
+    size_t at = place_of(all, (*report)->ledger);
+    Weir__QueueLoads__Ledger *before = NULL;
+    if (ledgers_last_report(c, (*report)->ledger) != NULL) {
+        before = all->last[at].report;
+    } else if (ARRAY_ROOM(all->last, all->count, all->capacity)) {
+        memmove(all->last + at + 1, all->last + at, (all->count++ - at) * sizeof(*all->last));
+    } else {
+        return;
+    }
+    for (size_t i = 0; i < (*report)->n_orphans; i++) {
+        (*report)->orphans[i]->ledger = (*report)->ledger;
+    }
+    all->last[at] = (struct last_report){controller_now(c), *report};
+    *report = before;
+}
+
+static void prune_reports(struct ledgers *all, uint64_t now_ms)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->last[i].at_ms + LAYOUT_SILENCE_MS < now_ms) {
+            protobuf_c_message_free_unpacked(&all->last[i].report->base, NULL);
+        } else {
+            all->last[kept++] = all->last[i];
+        }
+    }
+    all->count = kept;
+}
+
+/* ---- what follows from a report ---- */
+
+static uint32_t live_brokers(const struct controller *c)
+{
+    size_t count = 0;
+    uint32_t alive = 0;
+    const struct db_broker *brokers = watch_brokers(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        alive += brokers[i].alive && brokers[i].mode == DB_BROKER_NORMAL;
+    }
+    return alive;
+}
+
+/* A `load` without a part stands for the only one that the queue has in this ledger. */
+static void review_layout(struct controller *c, const Weir__QueueRow *row, uint64_t ledger,
+                          const Weir__QueueLoads__Part *load)
+{
+    const Weir__QueueLayout *newest = row->layouts[row->n_layouts - 1];
+    struct layout_report report = {.queue = row->id,
+                                   .layout = newest->number,
+                                   .parts = command_queue_parts(row),
+                                   .may_split = command_queue_may_split(row),
+                                   .brokers = live_brokers(c),
+                                   .bytes = load->bytes,
+                                   .open = load->open,
+                                   .permille = load->permille};
+    while (report.index < newest->n_parts && newest->parts[report.index]->ledger != ledger) {
+        report.index++;
+    }
+    if (report.index == newest->n_parts ||
+        (load->part != 0 && load->part != newest->parts[report.index]->id)) {
+        return;
+    }
+    /* Over a stream a new layout would take no load from the old one: shards stay with their parts. */
+    bool follows_load = row->fixed_parts == 0 && row->kind != WEIR__QUEUE_ROW__KIND__STREAM;
+    Weir__CmdQueue__Layout layout = WEIR__CMD_QUEUE__LAYOUT__INIT;
+    layout.queue = row->id;
+    layout.after = newest->number;
+    layout.parts =
+        follows_load ? layouts_report(&own(c)->layouts, controller_now(c), &report) : report.parts;
+    if (layout.parts != report.parts || load->needs_layout) {
+        Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
+        command.layout = &layout;
+        propose(c, &command, layout.parts + 1);
+    }
+}
+
+static void review_report(struct controller *c, const struct db_ledger *ledger,
+                          const Weir__QueueLoads__Ledger *in)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__QueueLoads__Part *news[AT_ONCE_MAX];
+    Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
+    command.reports = news;
+    for (size_t i = 0; i < in->n_parts && command.n_reports < AT_ONCE_MAX; i++) {
+        Weir__QueueRow *row = db_queue_get(c->db, in->parts[i]->queue, &arena);
+        if (row != NULL && !row->deleted) {
+            review_layout(c, row, in->ledger, in->parts[i]);
+        }
+        if (row != NULL && command_queue_report(row, in->parts[i])) {
+            news[command.n_reports++] = in->parts[i];
+        }
+        arena_reuse(&arena);
+    }
+    if (command.n_reports > 0) {
+        propose(c, &command, command.n_reports);
+    }
+    const Weir__QueueRow *owner = db_queue_find(c->db, ledger->queue, "", &arena);
+    if (owner != NULL && in->n_parts == 0 && in->error[0] == '\0') {
+        review_layout(c, owner, in->ledger, &(Weir__QueueLoads__Part)WEIR__QUEUE_LOADS__PART__INIT);
+    }
+}
+
+void handle_queue_loads(struct controller *c, struct session_call *call, Weir__QueueLoads *in)
+{
+    db_reads_begin(c->db);
+    for (size_t i = 0; i < in->n_ledgers; i++) {
+        const struct db_shard *shard = watch_shard(c->watch, in->ledgers[i]->ledger);
+        struct db_ledger ledger;
+        if (shard != NULL && shard->leader.broker == call->caller.id &&
+            db_ledger_get(c->db, (uint32_t)(shard->id >> 32), &ledger)) {
+            review_report(c, &ledger, in->ledgers[i]);
+            keep_report(c, &in->ledgers[i]);
+        }
+    }
+    db_reads_end(c->db);
+    reply_empty(call);
+}
+
+/* ---- what follows from time, and from the key ring ---- */
+
+/* Returns whether the pass goes on. */
+static bool retry_keys(struct controller *c)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct ledgers *all = own(c);
+    uint64_t queues[AT_ONCE_MAX], ring_version = watch_settings(c->watch)->ring_version;
+    Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
+    command.retry_keys = queues;
+    if (!all->is_in_key_pass) {
+        all->is_in_key_pass = all->needs_key_pass || all->ring_version != ring_version;
+        all->needs_key_pass = false;
+        all->ring_version = ring_version;
+        all->key_position = 0;
+    }
+    for (size_t i = 0; all->is_in_key_pass && i < AT_ONCE_MAX / 10; i++) {
+        char key[DB_RING_ID_BYTES];
+        const Weir__QueueRow *row =
+            db_queue_since(c->db, DB_QUEUES_WITHOUT_KEY, all->key_position, &arena);
+        all->is_in_key_pass = row != NULL;
+        all->key_position = row == NULL ? 0 : row->version;
+        if (row != NULL && ring_queue_key(c->db, row->settings->key, key) != row->key_status) {
+            queues[command.n_retry_keys++] = row->id;
+        }
+    }
+    if (command.n_retry_keys > 0) {
+        all->needs_key_pass = true;
+        propose(c, &command, command.n_retry_keys);
+    }
+    return all->is_in_key_pass;
+}
+
+static void drop_unused(struct controller *c)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    uint64_t clock_ms = controller_clock_ms(c);
+    Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
+    command.drop_due = db_queue_due(c->db, clock_ms, &arena) != NULL;
+    command.unused_ledger =
+        db_ledger_unused(c->db, clock_ms - min_u64(clock_ms, c->options.scaling.idle_ms));
+    if ((command.drop_due || command.unused_ledger != 0) &&
+        expiry_clock_is_confirmed(c, clock_ms)) {
+        propose(c, &command, AT_ONCE_MAX);
+    }
+}
+
+static bool lacks_data_key(const struct controller *c, uint32_t stream)
+{
+    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream);
+    return attributes != NULL && attributes->encrypted && attributes->data_key_version == 0;
+}
+
+static uint64_t tick(struct controller *c)
+{
+    size_t count = 0;
+    const struct db_stream *streams = watch_streams(c->watch, &count);
+    if (!watch_settings(c->watch)->has_queues) {
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (stream_is_ledger(streams[i].name) && lacks_data_key(c, streams[i].id)) {
+            ring_first_data_key(c, streams[i].id);
+        }
+    }
+    drop_unused(c);
+    prune_reports(own(c), controller_now(c));
+    layouts_prune(&own(c)->layouts, controller_now(c));
+    return controller_now(c) + (retry_keys(c) ? EVERY_MS / 20 : EVERY_MS);
+}
+
+static void on_applied(struct controller *c, const struct db_changes *changes)
+{
+    bool is_due = changes->settings; /* the first queue, or the ring */
+    for (size_t i = 0; i < changes->streams.count && !is_due; i++) {
+        is_due = lacks_data_key(c, (uint32_t)changes->streams.id[i]);
+    }
+    if (is_due) {
+        duty_at(c, DUTY_LEDGERS, controller_now(c));
+    }
+}
+
+static uint64_t begin(struct controller *c)
+{
+    own(c)->layouts.window_ms = c->options.scaling.window_ms;
+    own(c)->layouts.idle_ms = c->options.scaling.idle_ms;
+    return controller_now(c) + 1;
+}
+
+static void clear(struct controller *c)
+{
+    prune_reports(own(c), UINT64_MAX);
+    free(own(c)->last);
+    layouts_release(&own(c)->layouts);
+    *own(c) = (struct ledgers){0};
+}
+
+const struct duty ledgers_duty = {
+    .state_bytes = sizeof(struct ledgers),
+    .release = clear,
+    .begin = begin,
+    .tick = tick,
+    .applied = on_applied,
+    .end = clear,
+};

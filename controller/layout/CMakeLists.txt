@@ -1,0 +1,1 @@
+weir_library(controller_layout SOURCES layout.c LINK base)
