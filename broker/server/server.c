@@ -111,6 +111,7 @@ static void on_housekeeping(struct net_timer *timer)
     struct server *s = CONTAINER_OF(timer, struct server, housekeeping);
     server_check_space(s);
     counts_run(&s->counts);
+    history_tick(s->history, health_cluster_ms(&s->health));
     health_look(&s->health);
     report_when_out(s);
     resign_while_out(s);
@@ -297,7 +298,9 @@ NODISCARD static enum status open_parts(struct server *s, struct error *error)
                                         .hear_rights = hear_rights};
     s->peers = peers_new(&peers);
     s->tips = tips_new(s->shards, s->peers, s, server_schedule);
+    s->history = history_new(HISTORY_BYTES, net_wall_ms());
     const struct api_options api = {
+        .history = s->history,
         .loop = s->loop,
         .shards = s->shards,
         .route = s->route,
@@ -323,7 +326,7 @@ NODISCARD static enum status open_parts(struct server *s, struct error *error)
                                         .data_dir = config->data_dir,
                                         .period_ms = config->scrub_period_ms,
                                         .rate = config->scrub_rate};
-    return s->peers == NULL || s->tips == NULL || s->api == NULL ||
+    return s->peers == NULL || s->tips == NULL || s->api == NULL || s->history == NULL ||
                    mend_open(&s->mend, &scrub) != STATUS_OK
                ? error_set(error, STATUS_NO_MEMORY, "out of memory")
                : STATUS_OK;
@@ -549,6 +552,7 @@ void server_close(struct server *s)
     held_release(&s->quarantine.held);
     route_free(s->route);
     counts_release(&s->counts);
+    history_free(s->history);
     if (s->tls != NULL) {
         net_tls_close(s->tls);
     }

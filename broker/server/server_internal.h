@@ -7,6 +7,7 @@
 #include "broker/api/api.h"
 #include "broker/controllers/controllers.h"
 #include "broker/gateway/gateway.h"
+#include "broker/history/history.h"
 #include "broker/peers/peers.h"
 #include "broker/peers/tips.h"
 #include "broker/server/counts.h"
@@ -66,6 +67,7 @@ struct server {
     bool floors_known; /* every damaged replica knows the epoch of its shard */
     struct quarantine quarantine;
     struct counts counts;
+    struct history *history;
     struct process process;
     struct rights_journal *journal; /* what of all decisions its audit log has */
     char name[NODE_NAME_BYTES];
