@@ -57,8 +57,8 @@ struct front_call {
     /* The method's message. Its target is ignored, and the front may change it. */
     ProtobufCMessage *request;
     struct arena *arena;
-    /* Of a send whose metadata come from a client unchecked: the front validates them, and makes
-     * this their sender. NULL: the caller has built them. */
+    /* The name of a native client, whose metadata and token come unchecked: the front validates the
+     * former, sets their sender, and hashes the latter. NULL: the caller has built them. */
     char *native_sender;
     /* Comes exactly once, perhaps before front_start() returns. Either `reply` is the method's
      * reply, in the arena, or it is NULL and `error` says why:

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/sha256.h"
 #include "broker/front/ids.h"
 #include "broker/front/internal.h"
 #include "proto/schema/common.pb-c.h"
@@ -213,9 +214,23 @@ void job_sleep(struct front_job *job, job_step *next)
 
 /* ---- what the methods share ---- */
 
+/* Leaders compare a token's first bytes only, and a native client may count in its last. */
+static void hash_token(const char *sender, uint8_t token[TOKEN_BYTES])
+{
+    uint8_t digest[SHA256_BYTES];
+    struct sha256 hash = sha256_begin();
+    sha256_add(&hash, bytes_of(token, TOKEN_BYTES));
+    sha256_add(&hash, bytes_of_string(sender));
+    sha256_end(&hash, digest);
+    memcpy(token, digest, TOKEN_BYTES);
+}
+
 bool job_ensure_token(struct front_job *job, ProtobufCBinaryData *token)
 {
     if (token->len == TOKEN_BYTES) {
+        if (job->call->native_sender != NULL) {
+            hash_token(job->call->native_sender, token->data);
+        }
         return true;
     }
     if (token->len != 0) {

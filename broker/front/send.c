@@ -39,8 +39,9 @@ static bool choose_part(struct send *s, const Weir__QueueRow *row, size_t index,
 {
     struct entry *entry = &s->entries[index];
     bool is_fifo = row->kind == WEIR__QUEUE_ROW__KIND__FIFO;
+    /* Only the beginning of a token is the same in all retries (proto/wire/call_token.h). */
     uint64_t hash = is_fifo ? queue_group_hash(bytes_of_string(s->request->entries[index]->group))
-                            : get_u64(s->request->token.data) ^ get_u64(s->request->token.data + 8);
+                            : get_u64(s->request->token.data);
     for (size_t i = is_fifo ? 0 : row->n_layouts - 1; i < row->n_layouts; i++) {
         const Weir__QueueLayout *layout = row->layouts[i];
         if (layout->number > entry->layout) {
@@ -68,17 +69,13 @@ static struct part_call *add_call(struct send *s, const Weir__QueueRow *row,
     size_t most = s->request->n_entries;
     Weir__QueueSend__Entry **entries = job_take(&s->job, most * sizeof(Weir__QueueSend__Entry *));
     uint32_t *places = job_take(&s->job, most * sizeof(*places));
-    uint8_t *token = job_take(&s->job, TOKEN_BYTES);
-    struct part_call *call = entries == NULL || places == NULL || token == NULL
+    struct part_call *call = entries == NULL || places == NULL
                                  ? NULL
                                  : job_add_call(&s->job, row, part, RPC_LEDGER_SEND);
     if (call != NULL) {
-        /* A ledger remembers tokens for all its parts together. */
-        memcpy(token, s->request->token.data, TOKEN_BYTES);
-        put_u64(token, get_u64(token) ^ part.id);
         weir__queue_send__init(&call->request.send);
         call->request.send.target = &call->target;
-        call->request.send.token = (ProtobufCBinaryData){.len = TOKEN_BYTES, .data = token};
+        call->request.send.token = s->request->token;
         call->request.send.entries = entries;
         call->entries = places;
     }
