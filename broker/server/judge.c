@@ -6,6 +6,7 @@
 #include "base/stream_name.h"
 #include "broker/server/doubts.h"
 #include "broker/server/health.h"
+#include "broker/shard/shard.h"
 #include "lib/iam/rights/queue.h"
 #include "proto/schema/data.pb-c.h"
 
@@ -13,32 +14,32 @@
 static const struct {
     enum rpc_method method;
     const char *action;
-    const char *key_action; /* on the key of an encrypted stream; or NULL */
-    bool is_of_shard;       /* the message begins with one */
+    const char *key_action;                    /* on the key of an encrypted stream; or NULL */
+    const ProtobufCMessageDescriptor *request; /* if its field 1 is a shard; or NULL */
 } actions[] = {
-    {RPC_PUT, "kinesis:PutRecords", "kms:GenerateDataKey", true},
-    {RPC_PRODUCER_MARK, "kinesis:PutRecords", NULL, true},
-    {RPC_READ, "kinesis:GetRecords", "kms:Decrypt", true},
-    {RPC_SUBSCRIBE, "kinesis:GetRecords", "kms:Decrypt", true},
-    {RPC_RESOLVE, "kinesis:GetShardIterator", NULL, true},
-    {RPC_SHARD_STATUS, "weir:DescribeCluster", NULL, false},
-    {RPC_PROCESS_METRICS, "weir:DescribeCluster", NULL, false},
+    {RPC_PUT, "kinesis:PutRecords", "kms:GenerateDataKey", &weir__put__descriptor},
+    {RPC_PRODUCER_MARK, "kinesis:PutRecords", NULL, &weir__producer_mark__descriptor},
+    {RPC_READ, "kinesis:GetRecords", "kms:Decrypt", &weir__read__descriptor},
+    {RPC_SUBSCRIBE, "kinesis:GetRecords", "kms:Decrypt", &weir__subscribe__descriptor},
+    {RPC_RESOLVE, "kinesis:GetShardIterator", NULL, &weir__resolve__descriptor},
+    {RPC_SHARD_STATUS, "weir:DescribeCluster", NULL, NULL},
+    {RPC_PROCESS_METRICS, "weir:DescribeCluster", NULL, NULL},
 };
 
-/* The first field of all these messages: `uint64 shard = 1`. 0: it is not there. */
-static uint64_t shard_of(struct bytes body)
+/* With the handler's own decoder, so that both see the same shard: fields may come in any order,
+ * and more than once. False: the call has been rejected. */
+static bool read_shard(struct session_call *call, const ProtobufCMessageDescriptor *descriptor,
+                       uint64_t *out)
 {
-    uint64_t value = 0;
-    if (body.size < 2 || body.data[0] != 0x08) {
-        return 0;
+    ProtobufCMessage *request =
+        protobuf_c_message_unpack(descriptor, NULL, call->body.size, call->body.data);
+    if (request == NULL) {
+        session_reply_error(call, STATUS_INVALID, NULL, "the request is malformed");
+        return false;
     }
-    for (size_t i = 1; i < body.size && i <= 10; i++) {
-        value |= (uint64_t)(body.data[i] & 0x7f) << (7 * (i - 1));
-        if ((body.data[i] & 0x80) == 0) {
-            return value;
-        }
-    }
-    return 0;
+    memcpy(out, (const char *)request + descriptor->fields[0].offset, sizeof(*out));
+    protobuf_c_message_free_unpacked(request, NULL);
+    return true;
 }
 
 /* A request, and the texts that it points to. */
@@ -159,6 +160,18 @@ static bool deny(struct session_call *call, const struct asking *a,
     return false;
 }
 
+/* Without the stream's name no policy can decide. A replica may be here all the same: before the
+ * metadata have arrived, or after the stream was deleted. */
+static bool allows_unlisted(const struct judge *j, struct session_call *call, uint64_t shard)
+{
+    if (call->caller.role == RPC_ROLE_ADMIN || shards_find(j->shards, shard) == NULL) {
+        return true;
+    }
+    session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                        "this broker has no metadata of the stream");
+    return false;
+}
+
 bool judge_call(const struct judge *j, struct session_call *call)
 {
     size_t i = 0, count = sizeof(actions) / sizeof(actions[0]);
@@ -168,9 +181,12 @@ bool judge_call(const struct judge *j, struct session_call *call)
     if (i == count || call->caller.role == RPC_ROLE_BROKER) {
         return true;
     }
+    uint64_t shard = 0;
+    if (actions[i].request != NULL && !read_shard(call, actions[i].request, &shard)) {
+        return false;
+    }
     const struct route_stream *stream =
-        actions[i].is_of_shard ? route_stream(j->route, (uint32_t)(shard_of(call->body) >> 32))
-                               : NULL;
+        actions[i].request != NULL ? route_stream(j->route, (uint32_t)(shard >> 32)) : NULL;
     if (stream != NULL && stream_is_ledger(stream->name)) {
         session_reply_error(call, STATUS_DENIED, NULL,
                             "%s stores queues, and cannot be used as a stream", stream->name);
@@ -179,8 +195,8 @@ bool judge_call(const struct judge *j, struct session_call *call)
     if (!is_judged(call)) {
         return true;
     }
-    if (actions[i].is_of_shard && stream == NULL) {
-        return true; /* there is no such shard here, which is all that its number tells */
+    if (actions[i].request != NULL && stream == NULL) {
+        return allows_unlisted(j, call, shard);
     }
     if (!knows_permissions(j, call)) {
         return false;

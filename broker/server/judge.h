@@ -9,10 +9,12 @@
 
 struct doubts;
 struct health;
+struct shards;
 
 /* Filled in by hand. */
 struct judge {
     const struct route *route;
+    const struct shards *shards;
     const struct catalog *catalog;
     struct rights *rights;
     const struct doubts *doubts;

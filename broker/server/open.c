@@ -157,6 +157,7 @@ void server_connect_parts(struct server *s)
                                 .context = s};
     s->judge = (struct judge){.route = s->route,
                               .rights = s->rights,
+                              .shards = s->shards,
                               .catalog = s->catalog,
                               .doubts = &s->doubts,
                               .health = &s->health,

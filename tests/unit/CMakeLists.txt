@@ -41,6 +41,7 @@ weir_test_needs(broker/shard/drop WRAP store_delete_shard)
 weir_test_needs(broker/api SOURCES unit/broker/shard/world.c)
 weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world} unit/broker/gateway/fake_server.c)
 weir_test_needs(broker/gateway LINK broker_gateway_services SOURCES unit/broker/api/fake_net.c)
+weir_test_needs(broker/server/judge ALONE LINK broker_catalog iam_rights proto_net proto_route SOURCES broker/server/judge.c)
 weir_test_needs(broker/replica/durable WRAP realloc calloc)
 # The other brokers are the tests' own.
 weir_test_needs(broker/repair LINK broker_shard proto_route proto_net PkgConfig::UV PkgConfig::OPENSSL
