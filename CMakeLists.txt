@@ -9,6 +9,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/scripts/cmake)
 
 set(WEIR_TESTS AUTO CACHE STRING "Build the tests: ON, OFF, or AUTO (when CMocka is here)")
+option(WEIR_CLIENT_ONLY "Build only libweir, which needs fewer libraries" OFF)
 
 include(sanitizers)
 include(warnings)
@@ -26,10 +27,13 @@ list(TRANSFORM weir_services REPLACE "^SERVICE\\([A-Z0-9_]+, *([a-z0-9_]+),.*" "
 
 add_subdirectory(base)
 add_subdirectory(proto)
+add_subdirectory(client)
+if(WEIR_CLIENT_ONLY)
+    return()
+endif()
 add_subdirectory(lib)
 add_subdirectory(broker)
 add_subdirectory(controller)
-add_subdirectory(client)
 add_subdirectory(apps)
 if(WEIR_BUILD_TESTS)
     add_subdirectory(tests)
@@ -39,4 +43,4 @@ include(packaging)
 
 # All that is installed, without the tests.
 add_custom_target(programs DEPENDS weir weirctl weir-broker weir-controller weir-delivery
-    weir-analyst weir_inspect weir_package weir-wordcount weir-logship manuals)
+    weir-analyst weir_inspect weir_package weir_shared weir-wordcount weir-logship manuals)

@@ -11,11 +11,15 @@ macro(weir_require prefix module)
 endmacro()
 
 weir_require(UV libuv>=1.44)
-weir_require(SQLITE sqlite3>=3.40)
 weir_require(PROTOBUF_C libprotobuf-c>=1.4)
 weir_require(OPENSSL openssl>=3.0)
 weir_require(ZSTD libzstd>=1.5)
 weir_require(LZ4 liblz4>=1.9)
+if(WEIR_CLIENT_ONLY)
+    return()
+endif()
+
+weir_require(SQLITE sqlite3>=3.40)
 weir_require(URING liburing>=2.3)
 
 # 0.15, in Debian 12's main suite, commits entries of an earlier term by counting replicas (the Raft

@@ -61,10 +61,16 @@ foreach(role IN ITEMS controller broker delivery analyst)
     install(FILES ${CMAKE_BINARY_DIR}/systemd/80-weir-${role}.preset DESTINATION lib/systemd/system-preset COMPONENT weir-${role})
 endforeach()
 
-foreach(package IN ITEMS weir weir-controller weir-broker weir-delivery weir-analyst libweir-dev)
+foreach(package IN ITEMS weir weir-controller weir-broker weir-delivery weir-analyst libweir0 libweir-dev)
     install(FILES ${CMAKE_SOURCE_DIR}/deploy/debian/copyright
         DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${package} COMPONENT ${package})
 endforeach()
+
+# Not under doc/: minimal systems delete that directory, and Prometheus loads the rules from here.
+install(FILES deploy/monitoring/rules/weir.yaml RENAME alerts.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir)
+install(FILES deploy/monitoring/grafana/dashboards/weir.json RENAME dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir)
+install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/weir COMPONENT weir)
+install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/weir COMPONENT weir PATTERN man EXCLUDE)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME weir)
@@ -76,7 +82,7 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_STRIP_FILES ON)
-set(CPACK_COMPONENTS_ALL weir weir-controller weir-broker weir-delivery weir-analyst libweir-dev)
+set(CPACK_COMPONENTS_ALL weir weir-controller weir-broker weir-delivery weir-analyst libweir0 libweir-dev)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
@@ -85,14 +91,14 @@ set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_PRIORITY optional)
 
 function(weir_package name summary)
-    cmake_parse_arguments(ARG "" "DEPENDS;SUGGESTS;SECTION" "TEXT" ${ARGN})
+    cmake_parse_arguments(ARG "" "DEPENDS;RECOMMENDS;SUGGESTS;SECTION" "TEXT" ${ARGN})
     string(TOUPPER ${name} upper)
     string(JOIN " " text ${ARG_TEXT})
     set(CPACK_COMPONENT_${upper}_GROUP ${name} PARENT_SCOPE)
     set(CPACK_DEBIAN_${upper}_PACKAGE_NAME ${name} PARENT_SCOPE)
     set(CPACK_DEBIAN_${upper}_DESCRIPTION "${summary}\n ${text}" PARENT_SCOPE)
     set(CPACK_COMPONENT_${upper}_DESCRIPTION "${summary}\n ${text}" PARENT_SCOPE)
-    foreach(field IN ITEMS DEPENDS SUGGESTS SECTION)
+    foreach(field IN ITEMS DEPENDS RECOMMENDS SUGGESTS SECTION)
         if(ARG_${field})
             set(CPACK_DEBIAN_${upper}_PACKAGE_${field} "${ARG_${field}}" PARENT_SCOPE)
         endif()
@@ -106,8 +112,9 @@ function(weir_package name summary)
 endfunction()
 
 weir_package(weir "distributed stream store: the programs weir and weirctl"
-    SUGGESTS "bash-completion"
-    TEXT "Puts records into the streams of a Weir cluster, reads them, inspects and operates clusters.")
+    RECOMMENDS "weir-controller, weir-broker, weir-delivery, weir-analyst" SUGGESTS "bash-completion"
+    TEXT "Puts records into the streams of a Weir cluster, reads them, inspects and operates clusters."
+         "Includes the manual, alert rules and a dashboard. 'weir dev' needs the recommended packages.")
 weir_package(weir-controller "distributed stream store: the controller"
     DEPENDS "passwd, libraft0 (>= 0.22), libraft0 (<< 0.23)" SUGGESTS "weir"
     TEXT "Keeps a Weir cluster's metadata, watches its brokers and elects leaders of shards. A cluster has three or five.")
@@ -120,7 +127,12 @@ weir_package(weir-delivery "distributed stream store: delivery of streams"
 weir_package(weir-analyst "distributed stream store: SQL on streams"
     DEPENDS "passwd, tzdata" SUGGESTS "weir"
     TEXT "Runs SQL applications on the streams of a Weir cluster, and stores each row of their results once.")
+weir_package(libweir0 "distributed stream store: the shared C client library" SECTION libs
+    TEXT "The runtime library for programs that link libweir dynamically.")
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON) # and with it the calls of ldconfig
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 weir_package(libweir-dev "distributed stream store: the C client library" SECTION libdevel
-    DEPENDS "libuv1-dev, libprotobuf-c-dev, libssl-dev, libzstd-dev, liblz4-dev" SUGGESTS "pkg-config, cmake"
+    DEPENDS "libweir0 (= ${PROJECT_VERSION}), libuv1-dev, libprotobuf-c-dev, libssl-dev, libzstd-dev, liblz4-dev"
+    SUGGESTS "pkg-config, cmake"
     TEXT "Headers and library for programs that put and read records of a Weir cluster.")
 include(CPack)

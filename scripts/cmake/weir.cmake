@@ -28,7 +28,9 @@ function(weir_check_busy_libraries)
     get_property(libraries GLOBAL PROPERTY weir_libraries)
     weir_require_matches(weir_busy_libraries ${libraries})
 endfunction()
-cmake_language(DEFER CALL weir_check_busy_libraries) # when all folders have been read
+if(NOT WEIR_CLIENT_ONLY)
+    cmake_language(DEFER CALL weir_check_busy_libraries) # when all folders have been read
+endif()
 
 # weir_library(NAME SOURCES a.c b.c [LINK x y]): one folder, one static library, includes from the root.
 function(weir_library name)

@@ -21,6 +21,8 @@ project(others C)
 find_package(weir 0.1 REQUIRED)
 add_executable(first first_producer.c)
 target_link_libraries(first weir::weir)
+add_executable(dynamic first_producer.c)
+target_link_libraries(dynamic weir::shared)
 """
 
 
@@ -30,10 +32,12 @@ class Installed:
     def __init__(self, cluster, build):
         self.cluster, self.build, self.prefix = cluster, build, os.path.join(cluster.dir, "moved")
         first = os.path.join(cluster.dir, "installed")
-        cluster.run("cmake", "--install", build, "--component", "libweir-dev", "--prefix", first)
+        for component in ("libweir-dev", "libweir0"):
+            cluster.run("cmake", "--install", build, "--component", component, "--prefix", first)
         os.rename(first, self.prefix)  # what is installed may be moved
         found = glob.glob(os.path.join(self.prefix, "lib", "**", "weir.pc"), recursive=True)
         expect(len(found) == 1, f"weir.pc: {found}")
+        self.libdir = os.path.dirname(os.path.dirname(found[0]))
         self.env = dict(cluster.env, PKG_CONFIG_PATH=os.path.dirname(found[0]))
         self.flags = cluster.run("pkg-config", "--cflags", "--libs", "weir", env=self.env).stdout.split()
 
@@ -98,6 +102,29 @@ def first_programs(lib):
     expect(not rest, f"the first consumer did not checkpoint: {rest}")
 
 
+def exports_only_its_api(lib):
+    source = lib.write("all.c", "".join(f'#include "{path}"\n' for path in glob.glob(f"{lib.prefix}/include/weir/*.h")))
+    text = lib.cluster.run("cc", "-E", f"-I{lib.prefix}/include", source).stdout
+    declared = set(re.findall(r"\b(weir_\w+)\(", re.sub(r"\b(typedef|static inline) [^;{]*", "", text)))
+    for option, name in (("--extern-only", "libweir.a"), ("--dynamic", "libweir.so")):
+        table = lib.cluster.run("nm", option, "--defined-only", os.path.join(lib.libdir, name)).stdout
+        exported = set(re.findall(r"^\w+ \w (\S+)$", table, re.M))
+        expect(exported == declared, f"{name}: not in a header: {sorted(exported - declared)}; missing: {sorted(declared - exported)}")
+    lib.compile(lib.write("clash.c", documented()[0] + "void handle_error(void) {}\nvoid conn_close(void) {}\n"))
+    return f"{len(declared)} functions"
+
+
+def shared_library(lib):
+    run, program = lib.cluster.run, lib.path("dynamic")
+    flags = run("pkg-config", "--cflags", "--libs", "weir-shared", env=lib.env).stdout.split()
+    run("cc", "-o", program, lib.write("dynamic.c", documented()[0].replace('"orders"', '"dynamic"')), *flags)
+    expect("[libweir.so.0]" in run("readelf", "--dynamic", program).stdout, "the program does not need the soname")
+    lib.cluster.create("dynamic", 1)
+    run(program, env=dict(lib.env, LD_LIBRARY_PATH=lib.libdir))
+    got = run("weir", "get", "dynamic").stdout.split()
+    expect(got == ["opened", "paid", "shipped"], f"it wrote {got}")
+
+
 def cmake_finds_it(lib):
     project = lib.path("project")
     os.makedirs(project)
@@ -120,6 +147,10 @@ def what_is_installed_is_built(lib):
     expect(any("libweir.a" in name for name in made) and len(made) > 10, str(made))
     lacking = [name for name in made if re.sub(r"share/man/man\d", "man", name) not in commands and "weir.pc" not in name]
     expect(not lacking, f"`programs` does not build {lacking}")
+    with subprocess.Popen([lib.path("everything/bin/weir"), "dev", "--port", "0"], env={}, stdout=subprocess.PIPE, text=True) as dev:
+        line = dev.stdout.readline()
+        dev.terminate()
+    expect("Weir is ready" in line, "weir dev does not start from the prefix")
 
 
 def producer_promises(lib):
@@ -148,7 +179,8 @@ def main():
     options = parser.parse_args()
     with Cluster(options.bin or os.path.join(options.build, "bin")) as cluster:
         lib = Installed(cluster, os.path.abspath(options.build))
-        tests = (headers_stand_alone, first_programs, cmake_finds_it, what_is_installed_is_built, producer_promises)
+        tests = (headers_stand_alone, first_programs, exports_only_its_api, shared_library, cmake_finds_it, what_is_installed_is_built,
+                 producer_promises)
         failed = run_all([(t.__name__.replace("_", " "), lambda t=t: t(lib)) for t in tests if options.only in t.__name__])
         cluster.no_reports()
     return failed
