@@ -1,10 +1,10 @@
-# One host of a cluster on several: a controller and a broker in containers, on the host's own network. /etc/weir is what
-# `weirctl certificates` has made for this host (docs/operating/install.md has the lines to type).
+# One host of a cluster: a controller, a broker and both workers, on the host's network. /etc/weir has the files that
+# `weirctl certificates` created for this host (docs/operating/install.md).
 #
-#   docker-compose -f host.yaml up -d            the first three hosts
-#   docker-compose -f host.yaml up -d broker     every further one, which has no controller
+#   docker-compose -f host.yaml up -d                            the first three hosts
+#   docker-compose -f host.yaml up -d broker delivery analyst    further hosts, which have no controller
 #
-# Settings: WEIR_IMAGE (weir), and all keys of docs/reference/configuration.md in /etc/weir/controller.conf and broker.conf.
+# Settings: WEIR_IMAGE (weir), and the keys of docs/reference/configuration.md in /etc/weir/*.conf.
 x-server: &server
   image: ${WEIR_IMAGE:-weir}
   restart: unless-stopped
@@ -54,6 +54,19 @@ services:
     healthcheck: {<<: *healthcheck, test: [CMD, /usr/lib/weir/healthcheck, --live]}
     volumes: ["broker:/var/lib/weir", "/etc/weir:/etc/weir:ro"]
 
+  delivery:
+    <<: *server
+    entrypoint: [weir-delivery, --config, /etc/weir/delivery.conf]
+    healthcheck: {<<: *healthcheck, test: [CMD, curl, -fsS, "http://127.0.0.1:9321/healthz"]}
+    volumes: ["delivery:/var/lib/weir", "/etc/weir:/etc/weir:ro"]
+
+  analyst:
+    <<: *server
+    entrypoint: [weir-analyst, --config, /etc/weir/analyst.conf]
+    healthcheck: {<<: *healthcheck, test: [CMD, curl, -fsS, "http://127.0.0.1:9331/healthz"]}
+    volumes: ["/var/tmp", "/etc/weir:/etc/weir:ro"]
+
 volumes:
   controller:
   broker:
+  delivery:

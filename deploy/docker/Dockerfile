@@ -1,4 +1,4 @@
-# One image for controller, broker and tools.
+# One image for all servers, the tools and `weir dev`.
 #
 #   docker build -t weir -f deploy/docker/Dockerfile .
 #

@@ -129,8 +129,8 @@ def machine_root(name, folder):
     packages in `folder` need, because such machines reach only each other."""
     root = kept_root("machine", name, f"apt-get update -qq && apt-get install -y -qq --no-install-recommends {' '.join(MACHINE)}")
     with lock(f"machine-{name}"):
-        in_root(root, "apt-get update -qq && apt-get install -qq -y --download-only /packages/weir*.deb /packages/libraft0_*.deb",
-                [(folder, "/packages")])
+        in_root(root, "apt-get update -qq && apt-get install -qq -y --download-only /packages/weir*.deb /packages/libraft0_*.deb"
+                " && apt-get install -qq -y --download-only --no-install-recommends awscli curl", [(folder, "/packages")])
         with open(os.path.join(root, "etc/resolv.conf"), "w", encoding="utf-8"):
             pass
     return root

@@ -23,7 +23,15 @@ enum {
     PATH_BYTES = 1024,
     TEXT_BYTES = 4096,
     CONTROLLER_PORT = 7301,
+    AWS_PORT = 7443,
+    CONTROLLER_METRICS_PORT = 9301,
+    BROKER_METRICS_PORT = 9311,
+    DELIVERY_METRICS_PORT = 9321,
+    ANALYST_METRICS_PORT = 9331,
 };
+
+#define METRICS_LINES \
+    "# /metrics and health checks, without authentication.\nmetrics-listen = 0.0.0.0:%d\n"
 
 struct job {
     const struct program *program;
@@ -88,7 +96,7 @@ static enum status take_cluster(struct job *job, const char *dir)
 {
     uint8_t random[16 + 32];
     if (getrandom(random, sizeof(random), 0) != (ssize_t)sizeof(random)) {
-        return error_set(&job->error, STATUS_IO, "the kernel gives no random bytes");
+        return error_set(&job->error, STATUS_IO, "cannot get random bytes from the kernel");
     }
     if (!read_word(dir, "cluster", job->cluster, sizeof(job->cluster))) {
         uuid_write_random(random, job->cluster);
@@ -146,12 +154,13 @@ static enum status make_controller(struct job *job, const char *dir, size_t numb
 {
     char name[WEIR_NODE_NAME_BYTES], text[2 * TEXT_BYTES];
     (void)snprintf(name, sizeof(name), "controller-%zu", number);
-    (void)snprintf(text, sizeof(text),
-                   "# weir-controller(8) describes every key.\n"
-                   "id = %zu\ncontrollers = %s\ndata-dir = /var/lib/weir/controller\n"
-                   "ca-file = /etc/weir/ca.crt\ncert-file = /etc/weir/%s.crt\n"
-                   "key-file = /etc/weir/%s.key\ncluster-key-file = /etc/weir/cluster-key\n",
-                   number, job->controllers, name, name);
+    (void)snprintf(
+        text, sizeof(text),
+        "# weir-controller(8) describes every key.\n"
+        "id = %zu\ncontrollers = %s\ndata-dir = /var/lib/weir/controller\n"
+        "ca-file = /etc/weir/ca.crt\ncert-file = /etc/weir/%s.crt\n"
+        "key-file = /etc/weir/%s.key\ncluster-key-file = /etc/weir/cluster-key\n" METRICS_LINES,
+        number, job->controllers, name, name, CONTROLLER_METRICS_PORT);
     enum status status = issue(job, dir, "controller", name, job->host[number - 1]);
     if (status == STATUS_OK) {
         status = write_file(job, dir, "controller.conf", text);
@@ -167,19 +176,21 @@ static enum status make_broker(struct job *job, const char *dir, size_t number)
     (void)snprintf(text, sizeof(text),
                    "# weir-broker(8) describes every key.\n"
                    "id = %zu\n"
-                   "# What fails as one: machines of one rack or room have one zone.\n"
+                   "# The failure domain: give machines of one rack or room the same zone.\n"
                    "zone = host-%zu\ncontrollers = %s\n"
-                   "# Under which other brokers and clients reach it.\n"
+                   "# The address under which brokers and clients reach this broker.\n"
                    "advertised-host = %s\ndata-dir = /var/lib/weir/broker\n"
                    "ca-file = /etc/weir/ca.crt\ncert-file = /etc/weir/%s.crt\n"
-                   "key-file = /etc/weir/%s.key\nkinesis-listen-port = 7443\n",
-                   number, number, job->controllers, host, name, name);
+                   "key-file = /etc/weir/%s.key\nkinesis-listen-port = %d\n" METRICS_LINES,
+                   number, number, job->controllers, host, name, name, AWS_PORT,
+                   BROKER_METRICS_PORT);
     enum status status = issue(job, dir, "broker", name, host);
     return status == STATUS_OK ? write_file(job, dir, "broker.conf", text) : status;
 }
 
 /* Should this machine also deliver streams, or run SQL applications: `kind` is delivery or analyst. */
-static enum status make_worker(struct job *job, const char *dir, size_t number, const char *kind)
+static enum status make_worker(struct job *job, const char *dir, size_t number, const char *kind,
+                               int metrics_port)
 {
     char name[WEIR_NODE_NAME_BYTES], file[WEIR_NODE_NAME_BYTES], text[2 * TEXT_BYTES];
     (void)snprintf(name, sizeof(name), "%s-%zu", kind, number);
@@ -187,8 +198,8 @@ static enum status make_worker(struct job *job, const char *dir, size_t number, 
     (void)snprintf(text, sizeof(text),
                    "# weir-%s(8) describes every key.\n"
                    "name = %s\ncontrollers = %s\nca-file = /etc/weir/ca.crt\n"
-                   "cert-file = /etc/weir/%s.crt\nkey-file = /etc/weir/%s.key\n",
-                   kind, name, job->controllers, name, name);
+                   "cert-file = /etc/weir/%s.crt\nkey-file = /etc/weir/%s.key\n" METRICS_LINES,
+                   kind, name, job->controllers, name, name, metrics_port);
     enum status status = issue(job, dir, "worker", name, NULL);
     return status == STATUS_OK ? write_file(job, dir, file, text) : status;
 }
@@ -207,9 +218,25 @@ static enum status make_machine(struct job *job, size_t number)
         status = make_broker(job, dir, number);
     }
     if (status == STATUS_OK) {
-        status = make_worker(job, dir, number, "delivery");
+        status = make_worker(job, dir, number, "delivery", DELIVERY_METRICS_PORT);
     }
-    return status == STATUS_OK ? make_worker(job, dir, number, "analyst") : status;
+    return status == STATUS_OK ? make_worker(job, dir, number, "analyst", ANALYST_METRICS_PORT)
+                               : status;
+}
+
+/* Not part of `env`: these variables send every AWS client of the shell to this cluster. */
+static enum status write_aws_env(struct job *job, const char *dir)
+{
+    char text[TEXT_BYTES];
+    bool is_ipv6 = strchr(job->host[0], ':') != NULL;
+    (void)snprintf(text, sizeof(text),
+                   "export AWS_ENDPOINT_URL='https://%s%s%s:%d'\n"
+                   "export AWS_CA_BUNDLE='%s/ca.crt'\n"
+                   "export NODE_EXTRA_CA_CERTS=\"$AWS_CA_BUNDLE\"\n"
+                   "export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n"
+                   "unset AWS_SESSION_TOKEN\n",
+                   is_ipv6 ? "[" : "", job->host[0], is_ipv6 ? "]" : "", AWS_PORT, dir);
+    return write_file(job, dir, "aws-env", text);
 }
 
 static enum status make_client(struct job *job)
@@ -224,6 +251,9 @@ static enum status make_client(struct job *job)
     }
     if (status == STATUS_OK) {
         status = issue(job, dir, "user", "user", NULL);
+    }
+    if (status == STATUS_OK) {
+        status = write_aws_env(job, dir);
     }
     (void)snprintf(list, sizeof(list), "%s", job->controllers);
     (void)snprintf(text, sizeof(text),
@@ -241,8 +271,8 @@ static enum status take_hosts(struct job *job, const char *list)
         size_t size = strcspn(list, ", ");
         if (size > 0) {
             if (job->host_count == HOSTS_MAX || size >= HOST_BYTES) {
-                return error_set(&job->error, STATUS_INVALID, "at most %d hosts with short names",
-                                 HOSTS_MAX);
+                return error_set(&job->error, STATUS_INVALID,
+                                 "more than %d hosts, or a name is too long", HOSTS_MAX);
             }
             char *host = job->host[job->host_count];
             memcpy(host, list, size);
@@ -263,7 +293,7 @@ static enum status take_hosts(struct job *job, const char *list)
                                  job->host[i], is_ipv6 ? "]" : "", CONTROLLER_PORT);
     }
     return job->host_count > 0 ? STATUS_OK
-                               : error_set(&job->error, STATUS_INVALID, "no host is named");
+                               : error_set(&job->error, STATUS_INVALID, "no host was given");
 }
 
 static enum status take_out(struct job *job)
@@ -271,7 +301,8 @@ static enum status take_out(struct job *job)
     const char *out = job->program->out != NULL ? job->program->out : "weir-cluster";
     char here[PATH_BYTES] = "";
     if (out[0] != '/' && getcwd(here, sizeof(here)) == NULL) {
-        return error_set(&job->error, STATUS_IO, "the working directory has no name: --out DIR");
+        return error_set(&job->error, STATUS_IO,
+                         "cannot determine the working directory: use --out DIR");
     }
     if ((size_t)snprintf(job->out, sizeof(job->out), "%s%s%s", here, here[0] != '\0' ? "/" : "",
                          out) >= sizeof(job->out)) {
@@ -321,12 +352,15 @@ int run_certificates(struct program *program, const char *const *words)
     if (status != STATUS_OK) {
         code = program_fail(program, (enum weir_status)status, "%s", job->error.text);
     } else {
-        (void)printf("\nCopy each folder to /etc/weir of its machine, then start what it has:\n"
-                     "  scp -r %s/%s/. root@%s:/etc/weir/\n"
-                     "  systemctl enable --now weir-controller weir-broker\n"
-                     "For clients: . %s/client/env\n"
-                     "Keep %s/authority off the cluster: whoever has it can join it.\n",
-                     job->out, job->host[0], job->host[0], job->out, job->out);
+        (void)printf(
+            "\nCopy each directory to /etc/weir on its machine, and start the services:\n"
+            "  scp -r %s/%s/. root@%s:/etc/weir/\n"
+            "  systemctl enable --now weir-controller weir-broker weir-delivery weir-analyst\n"
+            "For weir and weirctl: . %s/client/env\n"
+            "For AWS clients:      . %s/client/aws-env\n"
+            "Ports 9301, 9311, 9321 and 9331 serve /metrics without authentication.\n"
+            "Keep %s/authority off the cluster: its CA key gives full access.\n",
+            job->out, job->host[0], job->host[0], job->out, job->out, job->out);
     }
     authority_close(job->authority);
     free(job);

@@ -37,8 +37,19 @@ spec:
   ports:
     - {name: weir, port: 7301, targetPort: weir}
 ---
-# Clients of the Kinesis API: https://kinesis.NAMESPACE.svc. A broker that is not ready serves them: ready means that an
-# update may go on, and is what no broker is while one of them is away.
+# The AWS endpoint: https://weir-api.NAMESPACE.svc. It includes brokers that are not ready, because readiness only paces rolling
+# updates: while one broker is down, none is ready and the others still serve.
+apiVersion: v1
+kind: Service
+metadata:
+  name: weir-api
+spec:
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/component: broker}
+  ports:
+    - {name: kinesis, port: 443, targetPort: kinesis}
+---
+# The same, for clients that already use this name. Prefer weir-api: the AWS SDK for Java 1 takes what follows "kinesis." for the region.
 apiVersion: v1
 kind: Service
 metadata:

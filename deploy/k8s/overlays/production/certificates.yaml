@@ -48,7 +48,8 @@ spec:
               csi.cert-manager.io/issuer-kind: Issuer
               csi.cert-manager.io/common-name: "${POD_NAME}"
               csi.cert-manager.io/uri-names: "spiffe://00000000-0000-4000-8000-000000000000/broker/${POD_NAME}"
-              csi.cert-manager.io/dns-names: "${POD_NAME}.broker.${POD_NAMESPACE}.svc,kinesis.${POD_NAMESPACE}.svc,kinesis.${POD_NAMESPACE}.svc.cluster.local"
+              csi.cert-manager.io/dns-names: "weir-api.${POD_NAMESPACE}.svc,weir-api.${POD_NAMESPACE}.svc.cluster.local,\
+                ${POD_NAME}.broker.${POD_NAMESPACE}.svc,kinesis.${POD_NAMESPACE}.svc,kinesis.${POD_NAMESPACE}.svc.cluster.local"
               csi.cert-manager.io/key-usages: "digital signature,server auth,client auth"
               csi.cert-manager.io/duration: 2160h
               csi.cert-manager.io/fs-group: "7311"

@@ -14,6 +14,7 @@ spec:
               labelSelector:
                 matchLabels: {app.kubernetes.io/component: controller}
       topologySpreadConstraints:
+        - $patch: replace
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule

@@ -2,7 +2,7 @@
 # cert-manager and its CSI driver, metrics for the Prometheus operator. Copy it, and change
 #
 #   - the image, in a registry of yours
-#   - the cluster's UUID, in certificates.yaml (uuidgen), before the first start and never again
+#   - the cluster's UUID, in certificates.yaml, issuer.yaml, delivery.yaml and analyst.yaml (uuidgen), only before the first start
 #   - the storage class, the sizes, and the number of brokers, in broker.yaml and controller.yaml
 #
 # and make the cluster key, once, with a copy in a safe place:

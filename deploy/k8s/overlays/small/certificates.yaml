@@ -24,7 +24,11 @@ spec:
           env:
             - {name: WEIR_CONTROLLER_COUNT, value: "3"}
             - {name: WEIR_BROKER_COUNT, value: "6"}
-            - {name: WEIR_CERT_HOSTS, value: "localhost,127.0.0.1,kinesis,kinesis.weir,kinesis.weir.svc,kinesis.weir.svc.cluster.local,*.broker.weir.svc"}
+            - name: NS
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: WEIR_CERT_HOSTS
+              value: "weir-api.$(NS).svc,weir-api.$(NS).svc.cluster.local,weir-api.$(NS),weir-api,\
+                kinesis.$(NS).svc,kinesis.$(NS).svc.cluster.local,kinesis.$(NS),kinesis,*.broker.$(NS).svc,localhost,127.0.0.1"
           resources:
             requests: {cpu: 50m, memory: 32Mi}
             limits: {memory: 64Mi}

@@ -1,0 +1,129 @@
+{{- /* Arguments are lists. Only weir.load prints something: the others change a dictionary in place. */}}
+
+{{- /* (root, paths): the objects of these files as a JSON array, with the names that the values replace. */}}
+{{- define "weir.load" }}
+  {{- $root := first . }}
+  {{- $objects := list }}
+  {{- $names := append $root.Values.certificates.extraNames "weir-api." | join "," }}
+  {{- range last . }}
+    {{- $text := $root.Files.Get . | required (print . " is missing from the chart") }}
+    {{- $text = replace "00000000-0000-4000-8000-000000000000" $root.Values.clusterId $text }}
+    {{- $text = replace "metadata.name: monitoring" (printf "metadata.name: %q" $root.Values.monitoring.namespace) $text }}
+    {{- $text = replace "\"weir-api." (print "\"" $names) $text }}
+    {{- range splitList "\n---\n" $text }}
+      {{- $objects = append $objects (fromYaml .) }}
+    {{- end }}
+  {{- end }}
+  {{- toJson $objects }}
+{{- end }}
+
+{{- /* (dictionary, key, items): each item replaces the one of its name in that list, or with "remove" only removes it. */}}
+{{- define "weir.upsert" }}
+  {{- $owner := index . 0 }}
+  {{- $key := index . 1 }}
+  {{- range $new := index . 2 }}
+    {{- $others := list }}
+    {{- range index $owner $key }}
+      {{- if ne .name $new.name }}{{ $others = append $others . }}{{ end }}
+    {{- end }}
+    {{- $_ := set $owner $key (hasKey $new "remove" | ternary $others (append $others $new)) }}
+  {{- end }}
+{{- end }}
+
+{{- /* (container, settings): sets WEIR_SOME_KEY for each some-key. A null removes the variable. */}}
+{{- define "weir.env" }}
+  {{- $container := first . }}
+  {{- range $key, $value := last . }}
+    {{- $variable := dict "name" (print "WEIR_" $key | upper | replace "-" "_") }}
+    {{- $_ := set $variable "value" (kindIs "string" $value | ternary $value (toJson $value)) }}
+    {{- if kindIs "invalid" $value }}{{ $_ := set $variable "remove" true }}{{ end }}
+    {{- include "weir.upsert" (list $container "env" (list $variable)) }}
+  {{- end }}
+{{- end }}
+
+{{- /* (root, object) */}}
+{{- define "weir.object" }}
+  {{- $root := first . }}
+  {{- $object := last . }}
+  {{- $namespace := $root.Release.Namespace }}
+  {{- $labels := dict "metadata" (dict "labels" (dict "app.kubernetes.io/name" "weir" "app.kubernetes.io/part-of" "weir")) }}
+  {{- $_ := merge $object (deepCopy $labels) }}
+  {{- if hasPrefix "Cluster" $object.kind }}
+    {{- range compact (list $object.metadata $object.roleRef) }}{{ $_ := set . "name" (print .name "-" $namespace) }}{{ end }}
+  {{- else }}
+    {{- $_ := set $object.metadata "namespace" $namespace }}
+  {{- end }}
+  {{- range $object.subjects }}{{ $_ := set . "namespace" $namespace }}{{ end }}
+
+  {{- if has $object.kind (list "StatefulSet" "Deployment" "Job" "Pod") }}
+    {{- $pod := merge ($object.spec.template | default $object) (deepCopy $labels) }}
+    {{- $container := first $pod.spec.containers }}
+    {{- $_ := set $container "image" (printf "%s:%v" $root.Values.image.repository $root.Values.image.tag) }}
+    {{- $_ := set $container "imagePullPolicy" $root.Values.image.pullPolicy }}
+    {{- with $root.Values.image.pullSecrets }}{{ $_ := set $pod.spec "imagePullSecrets" . }}{{ end }}
+    {{- range $object.spec.volumeClaimTemplates }}{{ $_ := merge . (deepCopy $labels) }}{{ end }}
+    {{- if eq $object.kind "Job" }}
+      {{- include "weir.job" . }}
+    {{- else if ne $object.kind "Pod" }}
+      {{- include "weir.component" . }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- /* (root, Job): a Job is immutable, so each revision has its own. */}}
+{{- define "weir.job" }}
+  {{- $root := first . }}
+  {{- $job := last . }}
+  {{- $_ := set $job.metadata "name" (print "certificates-" $root.Release.Revision) }}
+  {{- $settings := dict "controller-count" $root.Values.controller.replicas "broker-count" (max 6 $root.Values.broker.replicas) }}
+  {{- with $root.Values.clusterId }}{{ $_ := set $settings "cluster-uuid" . }}{{ end }}
+  {{- include "weir.env" (list (first $job.spec.template.spec.containers) $settings) }}
+{{- end }}
+
+{{- /* (root, StatefulSet or Deployment) */}}
+{{- define "weir.component" }}
+  {{- $root := first . }}
+  {{- $object := last . }}
+  {{- $values := index $root.Values $object.metadata.name }}
+  {{- $pod := $object.spec.template }}
+  {{- $container := first $pod.spec.containers }}
+  {{- $_ := set $object.spec "replicas" $values.replicas }}
+  {{- $_ := set $container "resources" $values.resources }}
+  {{- $_ := merge $pod.spec (pick $values "nodeSelector" "tolerations" "priorityClassName") }}
+  {{- with $values.podAnnotations }}{{ $_ := set $pod.metadata "annotations" . }}{{ end }}
+  {{- range $claim := $object.spec.volumeClaimTemplates }}
+    {{- $_ := set $claim.spec.resources.requests "storage" $values.storage.size }}
+    {{- with $values.storage.className }}{{ $_ := set $claim.spec "storageClassName" . }}{{ end }}
+  {{- end }}
+
+  {{- if and $root.Values.multiZone (eq $object.kind "StatefulSet") }}
+    {{- $term := (first $pod.spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution).podAffinityTerm }}
+    {{- $_ := set $pod.spec.affinity "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $term)) }}
+    {{- $_ := set (first $pod.spec.topologySpreadConstraints) "whenUnsatisfiable" "DoNotSchedule" }}
+  {{- else if eq $object.metadata.name "broker" }}
+    {{- include "weir.env" (list $container (dict "zone-lookup" nil "zones" "a,b,c")) }}
+  {{- end }}
+  {{- if eq $root.Values.certificates.issuer "cert-manager" }}
+    {{- include "weir.certManager" . }}
+  {{- end }}
+  {{- include "weir.env" (list $container (dict "controller-count" $root.Values.controller.replicas)) }}
+  {{- include "weir.env" (list $container $values.config) }}
+{{- end }}
+
+{{- /* (root, StatefulSet or Deployment): applies the production overlay's patch for its certificate. */}}
+{{- define "weir.certManager" }}
+  {{- $object := last . }}
+  {{- $pod := $object.spec.template.spec }}
+  {{- $files := list "overlays/production/certificates.yaml" "overlays/production/delivery.yaml" "overlays/production/analyst.yaml" }}
+  {{- range $patch := include "weir.load" (list (first .) $files) | fromJsonArray }}
+    {{- if eq $patch.metadata.name $object.metadata.name }}
+      {{- range $patch.spec.template.spec.volumes }}
+        {{- include "weir.upsert" (list $pod "volumes" (list (hasKey . "csi" | ternary (omit . "secret") .))) }}
+      {{- end }}
+      {{- range $patch.spec.template.spec.containers }}
+        {{- include "weir.upsert" (list (first $pod.containers) "env" .env) }}
+        {{- include "weir.upsert" (list (first $pod.containers) "volumeMounts" .volumeMounts) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,27 @@
+{{- /* Selects the manifests, and prints each object after the templates of _helpers.tpl have changed it in place. */}}
+{{- $files := list }}
+{{- range (.Files.Get "base/kustomization.yaml" | fromYaml).resources }}
+  {{- if or (ne . "network.yaml") $.Values.networkPolicy }}
+    {{- $files = append $files (print "base/" .) }}
+  {{- end }}
+{{- end }}
+{{- if eq .Values.certificates.issuer "job" }}
+  {{- $files = append $files "overlays/small/certificates.yaml" }}
+{{- else if .Values.tools }}
+  {{- fail "tools needs certificates.issuer=job: with cert-manager, set tools=false and use the Secret weir-admin" }}
+{{- else }}
+  {{- $_ := required "clusterId is required with cert-manager: generate it once with uuidgen" .Values.clusterId }}
+  {{- $files = append $files "overlays/production/issuer.yaml" }}
+{{- end }}
+{{- if .Values.tools }}
+  {{- $files = append $files "overlays/small/tools.yaml" }}
+{{- end }}
+{{- if .Values.monitoring.monitors }}
+  {{- $files = append $files "overlays/production/monitor.yaml" }}
+{{- end }}
+
+{{- range $object := include "weir.load" (list $ $files) | fromJsonArray }}
+  {{- include "weir.object" (list $ $object) }}
+---
+{{ toYaml $object }}
+{{- end }}

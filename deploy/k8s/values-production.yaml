@@ -1,0 +1,22 @@
+# Like overlays/production: nodes in three zones, cert-manager with its CSI driver, and the Prometheus operator.
+# Also set image.repository, image.tag, clusterId and your storage class. Create the cluster key once, and keep a copy:
+#
+#   kubectl -n weir create secret generic weir-cluster-key --from-literal=cluster-key="$(openssl rand -hex 32)"
+certificates: {issuer: cert-manager}
+multiZone: true
+tools: false
+monitoring: {monitors: true}
+
+controller:
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 1Gi}
+  storage: {size: 20Gi, className: weir-ssd}
+
+broker:
+  replicas: 6
+  resources:
+    requests: {cpu: "2", memory: 4Gi}
+    limits: {memory: 4Gi}
+  storage: {size: 1Ti, className: weir-ssd}
+  config: {disk-reserve: null, connections-max: null}

@@ -1,0 +1,67 @@
+# The defaults are a trial cluster that fits on one node, like overlays/small. For a real one, add values-production.yaml.
+# Objects have fixed names, so install one release per namespace.
+
+image:
+  repository: weir
+  tag: latest
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # [{name: registry}]
+
+# The cluster's UUID (uuidgen, in lower case). Never change it. Required with cert-manager; the job generates one if it is empty.
+clusterId: ""
+
+certificates:
+  # job: a Job creates a CA and stores certificates in Secrets. Every upgrade renews those that expire soon.
+  # cert-manager: its CSI driver issues one certificate per pod.
+  issuer: job
+  # More DNS names under which clients reach the brokers.
+  extraNames: []
+
+# true: a broker's zone is the label topology.kubernetes.io/zone of its node, pods must spread over zones, and no two brokers or
+# controllers share a node. false: brokers get the made-up zones a, b and c, so one failure can take all replicas of a shard.
+multiZone: false
+
+# Each of the four components also takes nodeSelector, tolerations, priorityClassName and podAnnotations.
+# `config` takes the keys of docs/reference/configuration.md.
+controller:
+  replicas: 3 # 1, 3 or 5, at the first install only
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 256Mi}
+  storage: {size: 1Gi, className: ""}
+  config: {} # {region: eu-west-1, account-id: "123456789012"}
+
+broker:
+  replicas: 3 # drain brokers before you lower this
+  resources:
+    requests: {cpu: 100m, memory: 384Mi}
+    limits: {memory: 384Mi}
+  storage: {size: 5Gi, className: ""}
+  config:
+    disk-reserve: 256MiB
+    connections-max: 1024
+
+delivery:
+  replicas: 2
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+    limits: {memory: 2Gi}
+  config: {}
+
+analyst:
+  replicas: 2
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+    limits: {memory: 2Gi}
+  config: {}
+
+# A pod with weir, weirctl and an administrator's certificate. Needs the issuer "job".
+tools: true
+
+# Admits clients from inside the cluster only, and metrics requests from monitoring.namespace only.
+networkPolicy: true
+
+monitoring:
+  namespace: monitoring
+  # A ServiceMonitor and a PodMonitor for the Prometheus operator.
+  monitors: false

@@ -1,0 +1,53 @@
+"""The commands of docs/operating/install.md, for the tests that type them."""
+import concurrent.futures
+import os
+import re
+
+from debian import TREE, run
+from cluster import TOOLS, VENV, expect
+from markdown import section
+
+PAGE = "docs/operating/install.md"
+
+
+def script(heading):
+    """The block under this heading, without the build of the image."""
+    block, = section(PAGE, heading)
+    return re.sub(r"^docker build.*\n", "", block.text, flags=re.M) + "\n"
+
+
+def readers_environment(env, home):
+    """With the AWS CLI, kubectl and helm, and without the AWS settings of whoever runs the test."""
+    kept = {name: value for name, value in env.items() if not name.startswith("AWS_")}
+    return dict(kept, HOME=home, AWS_EC2_METADATA_DISABLED="true", PATH=f"{home}/bin:{VENV}/bin:{TOOLS}:{env['PATH']}")
+
+
+def check(output):
+    """Every block shows metrics, and ends with the AWS CLI's list of streams."""
+    expect(re.search(r'^# TYPE .*"StreamNames": \[[^]]*"first"', output, re.M | re.S), f"metrics or streams are missing: {output[-1500:]}")
+    return output
+
+
+def type_here(heading, env, home):
+    """In one shell, in the new directory `home`. Returns the output."""
+    os.mkdir(home)
+    os.symlink(os.path.join(TREE, "deploy"), os.path.join(home, "deploy"))
+    commands = "trap 'jobs -p | xargs -r kill' EXIT\n" + script(heading)
+    return check(run("bash", "-ec", commands, cwd=home, env=readers_environment(env, home), timeout=900, stdin="").stdout)
+
+
+def type_on(hosts, heading, logs):
+    """Each part of the block on the hosts that its comment names. Returns the shell functions that the block defines."""
+    functions = "".join(re.findall(r"^\w+\(\) \{.*\n", script(heading), re.M))
+    for part in re.split(r"^# On ", script(heading), flags=re.M)[1:]:
+        place, commands = part.split("\n", 1)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            results = list(pool.map(lambda host, text=f"set -e\n{functions}{commands}": host.sh(text, check=False),
+                                    hosts if "each" in place else hosts[:1]))
+        for host, result in zip(hosts, results):
+            expect(result.returncode == 0, result.returncode and f"host {host.number}: {commands}{result.stdout[-800:]}{result.stderr[-1500:]}{logs(host)}")
+    expect("hello" in check(results[0].stdout).splitlines(), f"the record is not shown: {results[0].stdout}")
+    for host in hosts:
+        for port in (9301, 9311, 9321, 9331):
+            hosts[0].sh(f"curl -fsS --retry 10 --retry-connrefused http://10.0.0.{host.number}:{port}/metrics")
+    return functions
