@@ -321,7 +321,7 @@ def into_search(cluster, search, lake):
     time.sleep(1)
     expect(search.count("log-*") == 1001, "a rewind has doubled documents")
     kept = "".join(open(os.path.join(at, name), encoding="utf-8").read() for at, _, files in os.walk(os.path.join(lake, "log")) for name in files)
-    for raw, why in ((b"no json", "no JSON object"), (b'{"n": "x"}', "mapper_parsing_exception")):
+    for raw, why in ((b"no json", "not a JSON object"), (b'{"n": "x"}', "mapper_parsing_exception")):
         expect(base64.b64encode(raw).decode() in kept and why in kept, f"{raw} is not kept with its reason: {kept}")
     search.ask("log-*/_close", method="POST")
     cluster.run("weir", "put", "log", "--quiet", stdin='{"n": 1001}\n')
@@ -489,8 +489,8 @@ def trouble(cluster, name, part, seconds=30):
 
 def lying_endpoint(cluster, lake):
     """Answers that are none: each is a failure with its reason, and the same records come again. What is too large alone is kept."""
-    lies = [("elsewhere", 301, b""), ("answers with more than", 200, b"x" * 1100000), ("does not name", 200, b"[]"), ("answers 401", 401, b""),
-            ("answers 429", 429, b"slowly")]
+    lies = [("a redirect", 301, b""), ("is larger than", 200, b"x" * 1100000), ("without the request", 200, b"[]"), ("returned 401", 401, b""),
+            ("returned 429", 429, b"slowly")]
     now, got, came = [0], collections.Counter(), []
 
     class Lies(Service):

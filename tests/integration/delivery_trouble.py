@@ -255,7 +255,7 @@ def corrected_under_kills(rig):
         if rng.random() < 0.6:
             rig.kill_worker()
     rig.wait("turns", lambda: (rig.lines("turns"), rig.errors("turns"), rig.lines("turns-all")), (sorted(good), sorted(bad), sorted(good + bad)))
-    return f"seed {seed}, {rig.cluster.log('delivery-1').count('turns, shardId-000000000000: records that have waited')} moves"
+    return f"seed {seed}, {rig.cluster.log('delivery-1').count('turns, shardId-000000000000: pending records')} moves"
 
 
 def corrected_function(rig):
@@ -279,12 +279,12 @@ def what_cannot_work(rig):
     rig.cluster.create("never", shards=1)
     rig.ctl("target", "create", "index", "--search", "http://127.0.0.1:9")
     for part, *options in (("'usr', which is not defined", "--target", "lake", "--partition", "user=.user", "--prefix", "!{partitionKeyFromQuery:usr}/"),
-                           ("no folder can have", "--target", "lake", "--error-prefix", "a/../"),
-                           ("cannot be an index", "--target", "index", "--index", "Logs")):
+                           ("invalid file names", "--target", "lake", "--error-prefix", "a/../"),
+                           ("not a valid index", "--target", "index", "--index", "Logs")):
         said = rig.ctl("create", "never", "--stream", "never", *options, check=False)
         expect(said.returncode != 0 and part in said.stderr, said)
     said = rig.ctl("target", "create", "key", "--http", "http://127.0.0.1:9/", check=False, WEIR_ENDPOINT_KEY="key\n")
-    expect(said.returncode != 0 and "line end" in said.stderr, said)
+    expect(said.returncode != 0 and "line break" in said.stderr, said)
     rig.ctl("create", "never", "--stream", "never", "--target", "lake", "--partition", "k=.k", "--prefix", "never/k=!{partitionKeyFromQuery:k}/")
     rig.ctl("test", "never")
     expect(not (rig.lake / "never").exists(), "the test leaves folders")
@@ -336,7 +336,7 @@ def channel(rig):
             EncryptionConfiguration={"EncryptionType": "KMS", "KeyId": "alias/cold"},
             S3DestinationConfiguration={"DataFreshnessInSeconds": 0, "StorageConfiguration": {
                 "BucketARN": "arn:aws:s3:::raw", "ExpectedBucketOwner": "000000000000", "CompressionType": "NONE", "StorageClass": "GLACIER_IR"}})
-    expect("is a folder" in str(said := create("lake")), said)
+    expect("is a directory" in str(said := create("lake")), said)
     expect("ChannelDescription" in (said := create("cold")), said)
     rig.put("cold", [{"n": 1}])
     headers = wait_until(lambda: list(store.headers.values()), 40, lambda: rig.ctl("list").stdout)[0]

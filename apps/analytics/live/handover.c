@@ -344,10 +344,9 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         const struct plan_output *output = &plan->outputs[i];
         if (adds_late_rows && shape_of(&c.after, output).has_errors) {
             generations[i] = update->version;
-            sql_error_add(warnings, output->target_place, NULL,
-                          "warning: rows that the old text held may be late for the new one: so "
-                          "that each has its error, errors from shortly before the update may come "
-                          "twice");
+            sql_error_add(
+                warnings, output->target_place, NULL,
+                "warning: rows buffered by the old version may be late for the new one; to report each of them, errors from shortly before the update may be repeated");
         }
         size += (size_t)snprintf(text + size, GENERATION_BYTES, "%u,", generations[i]);
     }

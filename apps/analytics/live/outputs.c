@@ -105,7 +105,8 @@ static void fail(struct outputs *outputs, enum weir_status status, const char *t
     if (outputs->error.status == WEIR_OK) {
         outputs->error.status = status;
         (void)snprintf(outputs->error.text, sizeof(outputs->error.text),
-                       "a row could not be put: %.200s", text ? text : weir_status_text(status));
+                       "cannot write a row to the output stream: %.200s",
+                       text ? text : weir_status_text(status));
     }
     (void)pthread_mutex_unlock(&outputs->lock);
 }

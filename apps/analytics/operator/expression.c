@@ -223,7 +223,7 @@ void fault_describe(const struct expression *e, const struct batch *batch, size_
         describe_text(e->subject ? e->subject : "this", out);
         describe_text(" is ", out);
         describe_value(e->arguments[0], batch, row, out);
-        describe_text(", which does not become ", out);
+        describe_text(", which cannot be converted to ", out);
         describe_text(type, out);
     } else if (e->run == run_require) {
         describe_text("column \"", out);

@@ -24,8 +24,7 @@ void operator_count(struct op *op, size_t bytes)
     op->bytes = bytes;
     if (flow->limit != 0 && flow->used > flow->limit) {
         flow_fail(flow,
-                  "%s%sthe %s of line %u needs more memory: the queries have %zu MiB, which is "
-                  "the limit",
+                  "%s%sthe %s of line %u needs more memory than the application's limit of %zu MiB",
                   op->pump, op->pump[0] ? ": " : "", op->kind->name, op->line, flow->used >> 20);
     }
 }

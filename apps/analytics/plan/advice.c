@@ -9,19 +9,18 @@ static const struct {
     const char *names, *hint;
 } meant[] = {
     {" ROWTIME_TO_TIMESTAMP ", "ROWTIME is a TIMESTAMP already"},
-    {" SESSION ", "session windows are not supported. WINDOWED BY STAGGER (PARTITION BY … RANGE "
-                  "INTERVAL …) begins with a key's first row too, but has a fixed length: a pause "
-                  "does not end it"},
+    {" SESSION ",
+     "session windows are not supported. WINDOWED BY STAGGER (PARTITION BY … RANGE INTERVAL …) also starts at a key's first row, but has a fixed length: inactivity does not close it"},
     {" TUMBLE TUMBLE_START ", "GROUP BY …, STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"},
     {" TUMBLE_END TUMBLE_ROWTIME ", "ROWTIME alone is the end of the window"},
     {" HOP HOP_START HOP_END ",
      "use a sliding window: OVER (PARTITION BY … RANGE INTERVAL '1' MINUTE PRECEDING)"},
     {" JSON_VALUE JSON_EXTRACT JSON_QUERY EXTRACTJSONFIELD GET_JSON_OBJECT UNNEST EXPLODE ",
-     "give the input a column with a MAPPING '$.path'"},
+     "add a column with a MAPPING '$.path' to the input"},
     {" NOW GETDATE PROCTIME CURRENT_TIMESTAMP ", "CURRENT_ROW_TIMESTAMP is the time of the row"},
     {" IF IIF IFF DECODE GREATEST LEAST SIGN ", "CASE WHEN … THEN … ELSE … END"},
     {" IFNULL NVL ISNULL ", "COALESCE(a, b)"},
-    {" CONCAT CONCAT_WS ", "text is joined with ||"},
+    {" CONCAT CONCAT_WS ", "concatenate strings with ||"},
     {" LENGTH LEN STRLEN ", "CHAR_LENGTH(text)"},
     {" UCASE LCASE ", "UPPER(text), LOWER(text)"},
     {" LEFT RIGHT MID ", "SUBSTRING(text FROM start FOR length)"},
@@ -32,7 +31,8 @@ static const struct {
     {" REGEXP_LIKE REGEXP_MATCHES ", "text SIMILAR TO pattern"},
     {" LOG LOG2 ", "LN(x) is to the base e, LOG10(x) to the base 10, LN(x) / LN(b) to the base b"},
     {" POW ", "POWER(x, y)"},
-    {" TRUNC TRUNCATE ", "FLOOR(x) and CEIL(x) drop a fraction; FLOOR(t TO DAY) that of a time"},
+    {" TRUNC TRUNCATE ",
+     "FLOOR(x) and CEIL(x) round to an integer; FLOOR(t TO DAY) truncates a time"},
     {" DATE_TRUNC DATETRUNC TIMESTAMP_TRUNC ", "FLOOR(t TO MINUTE)"},
     {" TIME_BUCKET DATE_BIN ", "STEP(t BY INTERVAL '5' MINUTE)"},
     {" DATE_PART DATEPART YEAR MONTH DAY HOUR MINUTE SECOND ", "EXTRACT(HOUR FROM t)"},
@@ -46,9 +46,9 @@ static const struct {
     {" FROM_UNIXTIME TO_TIMESTAMP_LTZ EPOCH_MS ", "TO_TIMESTAMP(milliseconds)"},
     {" TRY_CAST SAFE_CAST CONVERT ", "CAST(x AS type); a row that fails goes to error_stream"},
     {" MD5 SHA1 SHA2 SHA256 HASH CRC32 ", "hash functions are not supported"},
-    {" RAND RANDOM UUID ", "random values are not supported: a replay must give the same rows"},
+    {" RAND RANDOM UUID ", "random values are not supported: a replay must produce the same rows"},
     {" ROW_NUMBER RANK DENSE_RANK ", "GROUP_RANK numbers the rows of a window"},
-    {" LEAD ", "rows that follow are not supported; LAG gives one before"},
+    {" LEAD ", "following rows are not supported; LAG returns a preceding row"},
     {" COUNT_IF COUNTIF ", "COUNT(CASE WHEN … THEN 1 END)"},
     {" COUNT_DISTINCT APPROX_COUNT_DISTINCT APPROX_DISTINCT ", "COUNT(DISTINCT x)"},
     {" VARIANCE ", "VAR_SAMP(x), or VAR_POP(x)"},
@@ -56,8 +56,7 @@ static const struct {
     {" FIRST LAST ANY_VALUE LATEST_BY_OFFSET EARLIEST_BY_OFFSET ", "FIRST_VALUE(x), LAST_VALUE(x)"},
     {" MEDIAN MODE PERCENTILE PERCENTILE_CONT PERCENTILE_DISC APPROX_PERCENTILE QUANTILE LISTAGG "
      "STRING_AGG ARRAY_AGG COLLECT_LIST COLLECT_SET CORR ",
-     "this aggregate is not supported; there are COUNT, SUM, AVG, MIN, MAX, STDDEV_SAMP, VAR_SAMP, "
-     "FIRST_VALUE, LAST_VALUE, EVERY and ANY"},
+     "this aggregate is not supported; use one of COUNT, SUM, AVG, MIN, MAX, STDDEV_SAMP, VAR_SAMP, FIRST_VALUE, LAST_VALUE, EVERY and ANY"},
 };
 
 /* Those that are not in the table of functions. */
@@ -103,14 +102,14 @@ struct expression *call_misfit(struct call *call, const struct function *functio
         at += (size_t)snprintf(given + at, sizeof(given) - at, "%s%s", i > 0 ? ", " : "", name);
         parameter += *parameter == '?';
         if (is_call(call->node, "TO_TIMESTAMP") && type_is_text(type)) {
-            remedy = "; text is read by CAST(x AS TIMESTAMP) or CHAR_TO_TIMESTAMP('format', x)";
+            remedy = "; parse text with CAST(x AS TIMESTAMP) or CHAR_TO_TIMESTAMP('format', x)";
         } else if (*parameter == 'i' && !type_is_integer(type) && !type_is_time(type)) {
-            remedy = "; CAST(x AS BIGINT) makes a whole number";
+            remedy = "; CAST(x AS BIGINT) converts to an integer";
         } else if (*parameter == 'd' && type_is_text(type)) {
-            remedy = "; CAST(x AS DOUBLE) makes a number";
+            remedy = "; CAST(x AS DOUBLE) converts to a number";
         } else if (*parameter == 'm' && !type_is_time(type)) {
-            remedy = type_is_text(type) ? "; CAST(x AS TIMESTAMP) makes a time"
-                                        : "; TO_TIMESTAMP(milliseconds) makes a time";
+            remedy = type_is_text(type) ? "; CAST(x AS TIMESTAMP) converts to a timestamp"
+                                        : "; TO_TIMESTAMP(milliseconds) converts to a timestamp";
         }
         parameter += *parameter != '\0';
     }
@@ -125,20 +124,20 @@ const char *arithmetic_hint(struct type left, char sign, struct type right)
     bool has_text = type_is_text(left) || type_is_text(right);
     if (left.kind == TYPE_INTERVAL || right.kind == TYPE_INTERVAL) {
         return has_text ? "convert it: CAST(… AS TIMESTAMP)"
-                        : "TO_TIMESTAMP(milliseconds) makes a time of a number";
+                        : "TO_TIMESTAMP(milliseconds) converts a number to a timestamp";
     }
     if (type_is_time(left) || type_is_time(right)) {
         return "write t + INTERVAL '1' DAY, or compute with UNIX_TIMESTAMP(t), in milliseconds";
     }
     return !has_text     ? NULL
-           : sign == '+' ? "text is joined with ||"
+           : sign == '+' ? "concatenate strings with ||"
                          : "convert it: CAST(… AS DOUBLE)";
 }
 
 const char *conversion_hint(struct type from, struct type to)
 {
     if ((type_is_number(from) && type_is_time(to)) || (type_is_time(from) && type_is_number(to))) {
-        return "TO_TIMESTAMP(milliseconds) makes a time of a number, UNIX_TIMESTAMP(t) a number of a time";
+        return "TO_TIMESTAMP(milliseconds) converts a number to a timestamp, UNIX_TIMESTAMP(t) converts it back";
     }
     return NULL;
 }
@@ -158,7 +157,8 @@ void call_check_comparison(struct call *call)
                    call->node->arguments.list[!i]->kind == NODE_NAME &&
                    constant_of(call->arguments[i], &value) &&
                    (uint64_t)utf8_length(value.text) > other.length) {
-            plan_warn(plan, node->place, "longer values are cut: declare the column longer",
+            plan_warn(plan, node->place,
+                      "longer values are truncated: increase the column's length",
                       "this text never equals a column of %u characters", other.length);
         }
     }
@@ -171,14 +171,13 @@ static bool has_text(struct bytes format, const char *text)
 
 static bool check_format(struct call *call, struct bytes format)
 {
-    static const char hint[] = "the letters are Java's, as in 'yyyy-MM-dd HH:mm:ss.SSS'; other "
-                               "letters stand in doubled quotes, as ''T''";
+    static const char hint[] =
+        "use Java's pattern letters, as in 'yyyy-MM-dd HH:mm:ss.SSS'; put literal letters in doubled quotes, as in ''T''";
     struct planner *planner = call->binder->planner;
     struct place place = call->node->arguments.list[0]->place;
     uint8_t letter = time_format_unknown_letter(format);
     if (letter != 0 && !(planner->given && planner->given->is_lenient)) {
-        plan_error(planner, place, hint, "the letter %c is not supported in the format of a time",
-                   letter);
+        plan_error(planner, place, hint, "the letter %c is not supported in a time format", letter);
         return false;
     }
     if (has_text(format, "yy-mm") || has_text(format, "mm-dd") || has_text(format, "dd/mm") ||
@@ -189,7 +188,7 @@ static bool check_format(struct call *call, struct bytes format)
     } else if (has_text(format, "mm:SS")) {
         plan_warn(planner->plan, place, "write ss", "SS is the millisecond, not the second");
     } else if (has_text(format, "%")) {
-        plan_warn(planner->plan, place, hint, "%% stands for itself in the format of a time");
+        plan_warn(planner->plan, place, hint, "%% is a literal character in a time format");
     }
     return true;
 }
@@ -207,8 +206,8 @@ bool call_check(struct call *call)
     if (is_call(call->node, "REGEX_REPLACE") && constant_of(call->arguments[2], &format) &&
         (has_text(format.text, "$1") || has_text(format.text, "\\1"))) {
         plan_warn(call->binder->planner->plan, call->node->arguments.list[2]->place,
-                  "SUBSTRING(text FROM pattern) and REGEX_LOG_PARSE give parts of a text",
-                  "the replacement is plain text: it does not name groups of the pattern");
+                  "SUBSTRING(text FROM pattern) and REGEX_LOG_PARSE extract parts of a string",
+                  "the replacement is plain text: it cannot refer to capture groups");
     }
     bool has_format = has_text(name, "CHAR_TO_") || has_text(name, "_TO_CHAR");
     return !has_format || !constant_of(call->arguments[0], &format) ||

@@ -35,7 +35,7 @@ struct expression *convert_to(struct binder *binder, const struct node *node, st
         type_print(e->type, from);
         type_print(type, to);
         plan_error(binder->planner, node->place, conversion_hint(e->type, type),
-                   "%s is %s, which does not become %s", what, from, to);
+                   "%s is %s, which cannot be converted to %s", what, from, to);
         return NULL;
     }
     struct arena *arena = &binder->planner->plan->arena;
@@ -58,8 +58,7 @@ struct expression *bind_boolean(struct binder *binder, const struct node *node, 
     if (e && e->type.kind != TYPE_BOOLEAN && e->type.kind != TYPE_NULL) {
         char type[TYPE_TEXT_BYTES];
         type_print(e->type, type);
-        plan_error(binder->planner, node->place, NULL, "%s must be true or false, and this is %s",
-                   what, type);
+        plan_error(binder->planner, node->place, NULL, "%s must be BOOLEAN, but is %s", what, type);
         return NULL;
     }
     return e ? expression_convert(&binder->planner->plan->arena, e, type_of(TYPE_BOOLEAN)) : NULL;
@@ -190,7 +189,7 @@ struct expression *bind_node(struct binder *binder, const struct node *node)
             break;
         case NODE_STAR:
         case NODE_QUERY:
-            plan_error(binder->planner, node->place, NULL, "this cannot stand in an expression");
+            plan_error(binder->planner, node->place, NULL, "this is not allowed in an expression");
             break;
         }
     }

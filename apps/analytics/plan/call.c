@@ -139,7 +139,7 @@ static struct expression *arithmetic_types(struct call *call, const char *sign)
     type_print(call->arguments[1]->type, b);
     plan_error(call->binder->planner, call->node->place,
                arithmetic_hint(call->arguments[0]->type, sign[0], call->arguments[1]->type),
-               "%s %s %s has no meaning", a, sign, b);
+               "the operation %s %s %s is not defined", a, sign, b);
     return NULL;
 }
 
@@ -396,7 +396,7 @@ static struct expression *own_function(struct call *call, const struct statement
     const struct definition *definition = function->columns;
     for (size_t i = 0; i < call->count || definition; i++, definition = definition->next) {
         if (!definition || i == call->count) {
-            return call_refuse(call, NULL, "this function has another number of arguments");
+            return call_refuse(call, NULL, "wrong number of arguments for this function");
         }
         struct parameter *parameter = plan_take(call->binder->planner, sizeof(*parameter));
         if (!parameter || !call_as(call, i, definition->type, "this argument")) {

@@ -49,7 +49,7 @@ void plan_explain(const struct plan *plan, struct buf *out)
             print(out, "%s%s%s\n", pump[0] ? "pump   \"" : "select", pump, pump[0] ? "\"" : "");
         }
         print(out, "         %s, line %u%s\n", op->kind->name, op->line,
-              op->own_time ? "; its time goes on by rows only" : "");
+              op->own_time ? "; only rows advance its time" : "");
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         print(out, "output \"%.*s\" to stream %.*s\n",
@@ -57,9 +57,9 @@ void plan_explain(const struct plan *plan, struct buf *out)
               NAME_ARGUMENTS(plan->outputs[i].target));
     }
     print(out, "order  %s\n",
-          plan->needs_order ? "rows one by one, since several ways meet" : "rows in batches");
+          plan->needs_order ? "rows one by one, because several paths merge" : "rows in batches");
     if (!plan->has_state && plan->order != ORDER_IN_ORDER) {
-        print(out, "       no shard need wait for another one\n");
+        print(out, "       shards are read independently\n");
     }
     if (plan->window_ms > 0) {
         print(out, "keeps  rows of %.3f s for sliding windows and joins\n",

@@ -31,7 +31,7 @@ static bool take_arguments(struct table_call *call)
     const struct nodes *nodes = &call->node->arguments;
     if (nodes->count == 0 || nodes->list[0]->kind != NODE_QUERY || nodes->count > ARGUMENTS) {
         return fail(call, "TABLE(F(CURSOR(SELECT STREAM … FROM …), …))",
-                    "its first argument is a CURSOR");
+                    "the first argument must be a CURSOR");
     }
     if (!plan_query(call->planner, nodes->list[0]->query, NULL, &call->rows)) {
         return false;
@@ -41,7 +41,7 @@ static bool take_arguments(struct table_call *call)
     for (size_t i = 1; i < nodes->count; i++) {
         struct expression *e = bind_node(&binder, nodes->list[i]);
         if (!e || !constant_of(e, &call->values[call->count])) {
-            return e && fail(call, NULL, "the arguments behind the CURSOR must be constants");
+            return e && fail(call, NULL, "the arguments after the CURSOR must be constants");
         }
         call->types[call->count++] = e->type;
     }
@@ -64,7 +64,7 @@ static bool number(struct table_call *call, size_t i, const char *what, int64_t 
     char text[160];
     *out = i < call->count ? call->values[i].integer : otherwise;
     if (i < call->count && (!type_is_integer(call->types[i]) || *out < low || *out > high)) {
-        (void)snprintf(text, sizeof(text), "%s must be a whole number from %lld to %lld", what,
+        (void)snprintf(text, sizeof(text), "%s must be an integer from %lld to %lld", what,
                        (long long)low, (long long)high);
         return fail(call, NULL, text);
     }
@@ -152,9 +152,9 @@ static bool anomalies(struct table_call *call, bool explains)
 {
     int64_t trees, sample, decay, shingle, with_direction;
     if (!number(call, 0, "the number of trees", 1, 1000, 100, &trees) ||
-        !number(call, 1, "the size of a sample", 10, 1000, 256, &sample) ||
+        !number(call, 1, "the sample size", 10, 1000, 256, &sample) ||
         !number(call, 2, "the decay", 1, INT64_MAX, 100000, &decay) ||
-        !number(call, 3, "the size of a shingle", 1, 30, 1, &shingle)) {
+        !number(call, 3, "the shingle size", 1, 30, 1, &shingle)) {
         return false;
     }
     if (explains && call->count > 4 && call->types[4].kind != TYPE_BOOLEAN &&
@@ -162,7 +162,7 @@ static bool anomalies(struct table_call *call, bool explains)
         return false;
     }
     if (call->number_count == 0 || call->number_count > 30) {
-        return fail(call, NULL, "the CURSOR must select 1 to 30 columns with numbers");
+        return fail(call, NULL, "the CURSOR must select 1 to 30 numeric columns");
     }
     const struct record_column more[] = {
         {.name = bytes_of_string("ANOMALY_SCORE"), .type = type_of(TYPE_DOUBLE)},
@@ -186,11 +186,11 @@ static bool hotspots(struct table_call *call)
     }
     (void)cell_convert(call->types[1], call->values[1], type_of(TYPE_DOUBLE), NULL, &radius);
     if (!number(call, 0, "the window", 100, 1000, 1000, &window) ||
-        !number(call, 2, "the least number of points", 2, window, 2, &minimum)) {
+        !number(call, 2, "the minimum number of points", 2, window, 2, &minimum)) {
         return false;
     }
     if (call->number_count == 0 || !(radius.number > 0)) {
-        return fail(call, NULL, "there must be columns with numbers, and a radius above 0");
+        return fail(call, NULL, "numeric columns and a radius above 0 are required");
     }
     const struct record_column more[] = {
         {.name = bytes_of_string("HOTSPOTS_RESULT"), .type = type_of(TYPE_VARCHAR)}};
@@ -207,7 +207,7 @@ static bool ranks(struct table_call *call)
     int64_t most;
     struct bytes name, order, output;
     const struct visible *column = column_named(call, 0);
-    if (!column || !number(call, 5, "the most rows", 0, INT32_MAX, 0, &most)) {
+    if (!column || !number(call, 5, "the maximum number of rows", 0, INT32_MAX, 0, &most)) {
         return false;
     }
     name = text(call, 1, &name) ? name : bytes_of_string("groupRank");
@@ -328,10 +328,10 @@ bool plan_table_function(struct planner *planner, const struct node *node, struc
         i++;
     }
     if (i == sizeof(names) / sizeof(names[0])) {
-        plan_error(planner, node->place,
-                   "there are RANDOM_CUT_FOREST, HOTSPOTS, GROUP_RANK, TOP_K_ITEMS_TUMBLING and "
-                   "COUNT_DISTINCT_ITEMS_TUMBLING",
-                   "there is no function %.*s that gives rows", NAME_ARGUMENTS(node->name));
+        plan_error(
+            planner, node->place,
+            "use one of RANDOM_CUT_FOREST, HOTSPOTS, GROUP_RANK, TOP_K_ITEMS_TUMBLING and COUNT_DISTINCT_ITEMS_TUMBLING",
+            "there is no table function %.*s", NAME_ARGUMENTS(node->name));
         return false;
     }
     if (!take_arguments(&call)) {

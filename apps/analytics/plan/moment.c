@@ -20,7 +20,8 @@ struct expression *call_floor(struct call *call, bool is_ceil)
             return call->arguments[0];
         }
         if (!type_is_number(type)) {
-            return call_refuse(call, "FLOOR(s.ROWTIME TO MINUTE)", "a time is rounded TO a unit");
+            return call_refuse(call, "FLOOR(s.ROWTIME TO MINUTE)",
+                               "rounding a time requires TO and a unit");
         }
         return call_as(call, 0, type_of(TYPE_DOUBLE), "this")
                    ? call_scalar(call, type_of(TYPE_DOUBLE),
@@ -28,7 +29,7 @@ struct expression *call_floor(struct call *call, bool is_ceil)
                    : NULL;
     }
     if (!type_is_time(type) && type.kind != TYPE_INTERVAL) {
-        return call_refuse(call, NULL, "only times and intervals are rounded TO a unit");
+        return call_refuse(call, NULL, "only times and intervals can be rounded TO a unit");
     }
     if (unit >= UNIT_MONTH) {
         int64_t months = unit == UNIT_MONTH ? 1 : 12;
@@ -44,13 +45,13 @@ struct expression *call_step(struct call *call)
     struct type type = call->arguments[0]->type;
     if (call->count != 2 || !constant_of(call->arguments[1], &step)) {
         return call_refuse(call, "STEP(s.ROWTIME BY INTERVAL '10' SECOND)",
-                           "STEP needs a constant length BY which it goes");
+                           "STEP requires a constant after BY");
     }
     struct type by = call->arguments[1]->type;
     bool is_time = type_is_time(type) || type.kind == TYPE_INTERVAL;
     if (is_time != (by.kind == TYPE_INTERVAL) || (!is_time && !type_is_number(type))) {
         return call_refuse(call, "STEP(s.ROWTIME BY INTERVAL '10' SECOND)",
-                           "times go BY an interval, numbers BY a number");
+                           "BY takes an interval for times, and a number for numbers");
     }
     if (is_time || (type_is_integer(type) && type_is_integer(by))) {
         call->count = 1;
@@ -71,7 +72,7 @@ struct expression *call_extract(struct call *call)
     struct type type = call->arguments[0]->type;
     if (call->node->unit <= UNIT_MS || (!type_is_time(type) && type.kind != TYPE_INTERVAL)) {
         return call_refuse(call, "EXTRACT(HOUR FROM s.ROWTIME)",
-                           "EXTRACT takes a part FROM a time");
+                           "EXTRACT requires a date or time after FROM");
     }
     struct type seconds = {.kind = TYPE_DOUBLE, .length = FRACTION_CUT};
     type = call->node->unit == UNIT_SECOND ? seconds : type_of(TYPE_BIGINT);
@@ -84,7 +85,7 @@ struct expression *call_span(struct call *call)
     struct type type = call->arguments[0]->type;
     if (type.kind != TYPE_INTERVAL || call->node->unit >= UNIT_MONTH) {
         return call_refuse(call, "(a - b) SECOND is the time between two timestamps",
-                           "this is no interval");
+                           "this is not an interval");
     }
     type.length = (uint32_t)unit_ms(call->node->unit);
     struct expression *e = expression_call(call->arena, type, run_coalesce, call->arguments, 1);

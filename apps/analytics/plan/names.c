@@ -187,10 +187,10 @@ static void report_ambiguous(const struct binder *binder, const struct node *nod
 {
     char hint[2 * HINT_BYTES];
     bool is_one_stream = bytes_equal(a->source, b->source) && !bytes_equal(a->name, b->name);
-    (void)snprintf(hint, sizeof(hint), "write which: \"%.*s\" or \"%.*s\"", NAME_ARGUMENTS(a->name),
+    (void)snprintf(hint, sizeof(hint), "specify \"%.*s\" or \"%.*s\"", NAME_ARGUMENTS(a->name),
                    NAME_ARGUMENTS(b->name));
-    plan_error(binder->planner, node->place, is_one_stream ? hint : "write which: stream.column",
-               is_one_stream ? "several columns may be meant by \"%.*s\""
+    plan_error(binder->planner, node->place, is_one_stream ? hint : "qualify it: stream.column",
+               is_one_stream ? "the column name \"%.*s\" is ambiguous"
                              : "several streams have a column \"%.*s\"",
                NAME_ARGUMENTS(node->name));
 }

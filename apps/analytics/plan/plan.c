@@ -32,7 +32,7 @@ static struct statement *settle(struct planner *planner, struct statement *all)
             old = &(*old)->next;
         }
         if (*old && !now->replace && now->kind != STATEMENT_DROP) {
-            plan_error(planner, now->name_place, "CREATE OR REPLACE …", "\"%.*s\" exists already",
+            plan_error(planner, now->name_place, "CREATE OR REPLACE …", "\"%.*s\" already exists",
                        NAME_ARGUMENTS(now->name));
         } else if (!*old && now->kind == STATEMENT_DROP) {
             plan_error(planner, now->name_place, NULL, "there is no \"%.*s\"",
@@ -73,7 +73,7 @@ static struct record_column *columns_of(struct planner *planner,
                                             .any_case = d->is_unquoted};
         for (size_t k = 0; k < i; k++) {
             if (bytes_equal(columns[k].name, d->name)) {
-                plan_error(planner, d->place, NULL, "column \"%.*s\" is there twice",
+                plan_error(planner, d->place, NULL, "column \"%.*s\" is defined twice",
                            NAME_ARGUMENTS(d->name));
             }
         }
@@ -106,7 +106,7 @@ static struct plan_stream *add_stream(struct planner *planner, struct bytes name
         plan_table_find(plan, name)) {
         plan_error(planner, place, NULL,
                    plan->stream_count == PLAN_STREAMS_MAX ? "there are too many streams"
-                                                          : "two things have this name");
+                                                          : "this name is already in use");
         return NULL;
     }
     struct plan_stream *stream = &plan->streams[plan->stream_count];
@@ -169,7 +169,7 @@ static void add_input(struct planner *planner, const struct statement *given)
         return;
     }
     if (plan->input_count > 0 && s->order != plan->order) {
-        plan_error(planner, s->name_place, "write it behind each input, or behind none",
+        plan_error(planner, s->name_place, "specify it for every input, or for none",
                    "only some inputs are read %s",
                    s->order == ORDER_BY_SHARD || plan->order == ORDER_BY_SHARD ? "BY SHARD"
                                                                                : "IN ORDER");
@@ -215,8 +215,8 @@ static void add_table(struct planner *planner, const struct statement *s)
     struct plan *plan = planner->plan;
     if (plan->table_count == PLAN_INPUTS_MAX || !s->columns || plan_stream_find(plan, s->name)) {
         plan_error(planner, s->name_place, NULL,
-                   !s->columns ? "a reference table needs its columns"
-                               : "there are too many tables, or two things have this name");
+                   !s->columns ? "a reference table requires a column list"
+                               : "there are too many tables, or this name is already in use");
         return;
     }
     struct plan_table *table = &plan->tables[plan->table_count];
@@ -272,7 +272,7 @@ static void add_output(struct planner *planner, const struct statement *s)
         return;
     }
     if (s->format.has_header) {
-        plan_error(planner, s->name_place, "leave HEADER out",
+        plan_error(planner, s->name_place, "remove HEADER",
                    "an output has no header: each of its records is one row");
     }
     for (size_t i = 0; i < stream->count; i++) {
@@ -355,8 +355,8 @@ static void plan_pump(struct planner *planner, const struct statement *s)
     struct plan_stream *stream = plan_stream_find(plan, s->target);
     if (!stream || stream->kind != STREAM_INNER) {
         plan_error(planner, s->target_place,
-                   stream ? "make it with CREATE STREAM" : "CREATE STREAM … comes first",
-                   stream ? "\"%.*s\" is no stream that a pump can fill"
+                   stream ? "create it with CREATE STREAM" : "CREATE STREAM … comes first",
+                   stream ? "\"%.*s\" is not a stream that a pump can insert into"
                           : "there is no stream \"%.*s\"",
                    NAME_ARGUMENTS(s->target));
         return;
@@ -396,7 +396,7 @@ static void visit(struct pumps *pumps, const struct statement *pump, size_t numb
     }
     if (pumps->states[number] == 1) {
         plan_error(pumps->planner, pump->name_place, NULL,
-                   "pump \"%.*s\" reads what it fills, by way of others",
+                   "pump \"%.*s\" is part of a cycle: it reads its own output",
                    NAME_ARGUMENTS(pump->name));
         return;
     }
@@ -423,7 +423,7 @@ static void plan_select(struct planner *planner, const struct statement *s)
     planner->line = s->place.line;
     if (plan->select != SIZE_MAX || plan->stream_count == PLAN_STREAMS_MAX) {
         plan_error(planner, s->place, "put the others into pumps",
-                   "only one SELECT can stand by itself");
+                   "only one SELECT is allowed outside of pumps");
         return;
     }
     if (planner->failed || !plan_query(planner, s->select, NULL, &rows)) {
@@ -491,9 +491,10 @@ static void find_state(struct planner *planner)
         operator_find_state(plan->operators[i]);
     }
     if (first && plan->order == ORDER_BY_SHARD) {
-        plan_error(planner, plan->streams[plan->inputs[0].stream].place, "leave BY SHARD out",
-                   "this is read BY SHARD, but the %s of line %u needs all rows in one order",
-                   first->kind->name, first->line);
+        plan_error(
+            planner, plan->streams[plan->inputs[0].stream].place, "remove BY SHARD",
+            "the inputs are read BY SHARD, but the %s of line %u needs all rows in one order",
+            first->kind->name, first->line);
     }
 }
 

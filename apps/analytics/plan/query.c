@@ -32,8 +32,8 @@ static const struct node *grouped_node(const struct query *query, const struct n
         return item->value;
     }
     plan_warn(query->planner->plan, node->place,
-              "columns count from 1; aggregates and * cannot stand here",
-              "GROUP BY %lld is a constant, and no column of the SELECT",
+              "columns are numbered from 1; aggregates and * are not allowed here",
+              "GROUP BY %lld is a constant, not a column of the SELECT",
               (long long)node->value.integer);
     return node;
 }
@@ -106,7 +106,7 @@ static bool take_terms(struct query *query, const struct nodes *nodes)
             "add the window: STEP(\"%.*s\".ROWTIME BY INTERVAL '1' MINUTE); for event time, first select t AS ROWTIME in an inner SELECT",
             NAME_ARGUMENTS(source));
         plan_error(planner, query->select->group_place, hint,
-                   "GROUP BY needs a term that rises with ROWTIME");
+                   "GROUP BY needs an expression that is monotonic in ROWTIME");
     }
     return timed > 0 || query->select->stagger;
 }
@@ -244,7 +244,7 @@ static bool check_count(struct query *query)
                                (const char *)column->name.data);
     }
     plan_error(query->planner, query->select->place, hint,
-               "the SELECT gives %zu columns, and stream \"%.*s\" takes %zu", query->result_count,
+               "the SELECT returns %zu columns, but stream \"%.*s\" takes %zu", query->result_count,
                NAME_ARGUMENTS(target->stream->name), target->count);
     return false;
 }
@@ -259,7 +259,7 @@ static bool bind_results(struct query *query)
             const struct record_column *column =
                 &target->stream->columns[target->places ? target->places[i] : i];
             char what[160];
-            (void)snprintf(what, sizeof(what), "what goes into column \"%.*s\"",
+            (void)snprintf(what, sizeof(what), "the value for column \"%.*s\"",
                            NAME_ARGUMENTS(column->name));
             result->value =
                 convert_to(&query->binder, result->node, result->value, column->type, what);
@@ -339,9 +339,8 @@ static void warn_of_clocks(const struct query *query)
     if (clock && clock->kind->takes_any_order) {
         plan_warn(
             query->planner->plan, query->select->from->place,
-            "put the rows together first, and set their time behind that: ORDER BY t WITHIN …",
-            "these rows got their times in several places, so ROWTIME may go back and a "
-            "window may come twice");
+            "merge the streams first, and then set event time: ORDER BY t WITHIN …",
+            "the event time of these rows is set in several places, so ROWTIME may decrease and a window may be emitted twice");
     }
 }
 
@@ -359,7 +358,7 @@ static bool one_query(struct planner *planner, const struct select *select,
     }
     if (query->rows.table) {
         plan_error(planner, select->from->place, "stream JOIN table ON …",
-                   "a reference table has no rows of its own");
+                   "a reference table can only be joined to a stream");
         return false;
     }
     query->binder = (struct binder){.planner = planner, .relation = &query->rows};

@@ -70,7 +70,7 @@ static bool first_term(struct query *query, const struct node *node, struct expr
     }
     if (kind == TERM_KEY) {
         plan_error(planner, node->place, "ORDER BY FLOOR(s.ROWTIME TO SECOND), …",
-                   "ORDER BY must begin with a term that rises with ROWTIME");
+                   "ORDER BY must begin with an expression that is monotonic in ROWTIME");
         return false;
     }
     out->keeps_time = kind == TERM_TIMED &&
@@ -106,14 +106,14 @@ static bool check_within(struct query *query)
         type_print(type, text);
         plan_error(planner, order->value->place,
                    "convert it: CAST(… AS TIMESTAMP), or TO_TIMESTAMP(milliseconds)",
-                   "ORDER BY … WITHIN needs a time, and this is %s", text);
+                   "ORDER BY … WITHIN needs a time, not %s", text);
     } else if (order->descending) {
-        plan_error(planner, order->value->place, "leave DESC out",
-                   "ORDER BY … WITHIN sorts by a time that rises");
+        plan_error(planner, order->value->place, "remove DESC",
+                   "ORDER BY … WITHIN sorts only by ascending time");
     } else if (time && !node_same(&query->binder, time, first) &&
                !(converts && node_same(&query->binder, time->arguments.list[0], first))) {
         plan_warn(planner->plan, time->place, "sort by the same expression",
-                  "ROWTIME becomes the first term of ORDER BY … WITHIN, and not this");
+                  "ROWTIME is set by the first term of ORDER BY … WITHIN, not by this expression");
     }
     return !planner->failed;
 }
@@ -313,10 +313,10 @@ static void check_second_time(const struct query *query)
                               : query->time_value          ? query->time
                                                            : NULL;
     if (time && query->rows.own_time && !mentions_rowtime(&query->binder, time)) {
-        plan_warn(query->planner->plan, time->place,
-                  "set event time once, in front of all windows, and use ROWTIME here",
-                  "these rows have an event time already: after a restart, a record that was late "
-                  "for that one may set this one, and rows are then missing");
+        plan_warn(
+            query->planner->plan, time->place,
+            "set event time once, before all windows, and use ROWTIME here",
+            "these rows already have an event time: after a restart, a record that was late for the first time may advance this one, and rows are then lost");
     }
 }
 

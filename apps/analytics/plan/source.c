@@ -118,7 +118,7 @@ static bool unknown_source(struct planner *planner, const struct source *source)
         (void)snprintf(hint, sizeof(hint), "did you mean \"%.*s\"?", NAME_ARGUMENTS(near));
     } else {
         (void)snprintf(hint, sizeof(hint),
-                       "CREATE INPUT \"%.*s\" FROM STREAM 'name' … says which records it has",
+                       "declare it with CREATE INPUT \"%.*s\" FROM STREAM 'name' …",
                        NAME_ARGUMENTS(source->name));
     }
     plan_error(planner, source->place, hint, "there is no stream \"%.*s\"",
@@ -314,7 +314,7 @@ static void find_windows(struct joining *join)
         "a.ROWTIME AND a.ROWTIME + INTERVAL '1' MINUTE",
         join->out->spread_ms > 0 && (bounds.is_known[0] || bounds.is_known[1])
             ? "ROWTIME has a bound in one direction only: the other side of this join has no window"
-            : "this join has no window: only rows of the same millisecond meet");
+            : "this join has no window: only rows of the same millisecond match");
 }
 
 static struct op *join_streams(struct joining *join, struct expression *on)
@@ -345,7 +345,7 @@ static struct op *look_up(struct joining *join, struct expression *on)
     struct join_side *left = plan_take(join->planner, sizeof(*left));
     if (join->source->join == JOIN_RIGHT || join->source->join == JOIN_FULL || join->left.table) {
         plan_error(join->planner, join->source->place, "stream LEFT JOIN table",
-                   "a reference table stands on the right of a JOIN or LEFT JOIN");
+                   "a reference table must be on the right side of a JOIN or LEFT JOIN");
         return NULL;
     }
     if (!left) {

@@ -99,22 +99,23 @@ static void warn_of_columns(struct plan *plan, const struct trial *trial)
         if (tally->values == 0) {
             plan_warn(plan, table->place,
                       table->format.kind == RECORD_CSV
-                          ? "if its lines have too few fields, look at the COLUMN DELIMITER"
-                          : "a name in quotes and a MAPPING find only members in the same case",
+                          ? "if its lines have too few fields, check the COLUMN DELIMITER"
+                          : "quoted names and MAPPING paths are case-sensitive",
                       "no row of %.*s has a value for column \"%.*s\"", NAME_ARGUMENTS(table->file),
                       NAME_ARGUMENTS(name));
         } else if (tally->cut > 0) {
             plan_warn(plan, table->place, "write VARCHAR without a length",
-                      "%zu values of %.*s are cut to the length of column \"%.*s\"", tally->cut,
-                      NAME_ARGUMENTS(table->file), NAME_ARGUMENTS(name));
+                      "%zu values of %.*s are truncated to the length of column \"%.*s\"",
+                      tally->cut, NAME_ARGUMENTS(table->file), NAME_ARGUMENTS(name));
         } else if (tally->padded > 0) {
-            plan_warn(plan, table->place, "blanks are part of the text: compare it with TRIM(…)",
-                      "%zu values of column \"%.*s\" in %.*s begin or end with a blank",
+            plan_warn(plan, table->place, "spaces are part of the value: compare it with TRIM(…)",
+                      "%zu values of column \"%.*s\" in %.*s begin or end with a space",
                       tally->padded, NAME_ARGUMENTS(name), NAME_ARGUMENTS(table->file));
         } else if (tally->unreachable > 0) {
             plan_warn(
-                plan, table->place, "the stream's values are cut: declare its column longer",
-                "%zu values of column \"%.*s\" in %.*s find no partner: it is joined with a column of %u characters",
+                plan, table->place,
+                "the stream's values are truncated: increase its column's length",
+                "%zu values of column \"%.*s\" in %.*s can never match: it is joined with a column of %u characters",
                 tally->unreachable, NAME_ARGUMENTS(name), NAME_ARGUMENTS(table->file),
                 table->partner_lengths[i]);
         }
@@ -135,15 +136,15 @@ static bool judge(struct plan *plan, const struct trial *trial, struct bytes tex
         return false;
     }
     if (trial->rows > 0 && values == 0) {
-        sql_error_add(errors, table->place,
-                      "name columns as the members are named, or give each a MAPPING '$.name'; for "
-                      "rows in an array within the file, write ROW PATH '$.name[0:]'",
-                      "no row of %.*s has a value for any column", NAME_ARGUMENTS(table->file));
+        sql_error_add(
+            errors, table->place,
+            "name the columns after the JSON fields, or give each a MAPPING '$.name'; for rows in an array within the file, write ROW PATH '$.name[0:]'",
+            "no row of %.*s has a value for any column", NAME_ARGUMENTS(table->file));
         return false;
     }
     if (trial->errors > 0) {
         plan_warn(plan, table->place, trial->error.text,
-                  "%zu of %zu rows of %.*s cannot be read and are left out, first line %zu",
+                  "%zu of %zu rows of %.*s cannot be read and are skipped, first line %zu",
                   trial->errors, trial->errors + trial->rows, NAME_ARGUMENTS(table->file), line);
     }
     if (trial->rows == 0) {
@@ -182,7 +183,7 @@ bool plan_check_table(struct plan *plan, size_t number, struct bytes file,
     }
     if (is_good && table->format.kind == RECORD_CSV && !table->format.has_header &&
         trial.errors == 0 && record_has_header(reader, text, &arena)) {
-        plan_warn(plan, table->place, "write HEADER behind FORMAT CSV",
+        plan_warn(plan, table->place, "write HEADER after FORMAT CSV",
                   "the first line of %.*s has the names of the columns, but is read as a row",
                   NAME_ARGUMENTS(table->file));
     }

@@ -136,7 +136,7 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
         type_print(type, text);
         plan_error(binder->planner, node->arguments.list[0]->place,
                    type_is_text(type) ? "convert it: CAST(… AS DOUBLE)" : NULL,
-                   "%.*s needs numbers, and this is %s", NAME_ARGUMENTS(node->name), text);
+                   "%.*s needs numbers, not %s", NAME_ARGUMENTS(node->name), text);
         return false;
     }
     bool wants_double =
@@ -251,11 +251,13 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
     struct sliding *sliding = binder->sliding;
     enum aggregate_kind kind;
     if (!sliding || binder->grouping || !aggregate_kind_of(node->name, &kind)) {
-        plan_error(binder->planner, node->place,
-                   binder->grouping ? "put the grouped rows into a stream, and the window behind it"
-                                    : NULL,
-                   binder->grouping ? "OVER and GROUP BY do not go together in one SELECT"
-                                    : "OVER cannot stand here");
+        plan_error(
+            binder->planner, node->place,
+            binder->grouping
+                ? "insert the grouped rows into a stream, and apply the window to that stream"
+                : NULL,
+            binder->grouping ? "OVER and GROUP BY cannot be combined in one SELECT"
+                             : "OVER is not allowed here");
         return NULL;
     }
     struct binder rows = *binder;

@@ -248,10 +248,10 @@ static bool read_header(struct record_reader *reader, struct csv *csv, struct re
         reader->places[i] = i;
     }
     if (missing != SIZE_MAX && has_values) {
-        malformed(error, "the first line has values, not the names of columns: leave HEADER out");
+        malformed(error, "the first line has values, not column names: remove HEADER");
     } else if (found == 0 && filled < reader->count) {
-        malformed(error, "the header has %zu of %zu names: remove lines that stand before it",
-                  filled, reader->count);
+        malformed(error, "the header has %zu of %zu names: remove any lines before it", filled,
+                  reader->count);
         check_delimiter(reader, csv, bytes_of(from, (size_t)(csv->rest.data - from)), count, error);
     } else if (missing != SIZE_MAX && (has_moved || count > reader->count)) {
         malformed(error, "the header has no column \"%.*s\"",
@@ -279,7 +279,7 @@ static void take_field(const struct record_reader *reader, size_t i, struct byte
                   encoding);
     } else if (!cell_from_text(column, text, sink->arena, &to->cells[row], error) &&
                names_column(text, column->name) && !reader->format.has_header) {
-        coercion_with(column, text, ": for a line of names, write HEADER behind FORMAT CSV", error);
+        coercion_with(column, text, ": for a header line, write HEADER after FORMAT CSV", error);
     }
 }
 
@@ -314,7 +314,7 @@ static bool read_row(const struct record_reader *reader, struct csv *csv,
             return true;
         }
         if (field == CSV_TEXT_BEHIND_QUOTE && !reader->is_lenient) {
-            malformed(error, "field %zu goes on behind its closing quote", count + 1);
+            malformed(error, "field %zu continues after its closing quote", count + 1);
         }
         filled = is_blank(text) ? filled : count + 1;
         take_fields(reader, count, text, sink, error);

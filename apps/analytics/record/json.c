@@ -25,7 +25,7 @@ static void malformed(struct scan *scan)
     error->name = "MALFORMED_RECORD";
     error->offset = at;
     error->skips_rest = true;
-    (void)snprintf(error->text, sizeof(error->text), "no JSON from byte %zu on%s%s", at + 1,
+    (void)snprintf(error->text, sizeof(error->text), "invalid JSON at byte %zu%s%s", at + 1,
                    encoding ? ": the record is " : "", encoding ? encoding : "");
 }
 
@@ -364,7 +364,7 @@ static bool take_rows(struct scan *scan)
     if ((root->is_list || !is_object) && root->column == SIZE_MAX && !scan->list) {
         scan->error.name = "MALFORMED_RECORD";
         (void)snprintf(scan->error.text, sizeof(scan->error.text),
-                       "the JSON value at byte %zu is no %s", scan->error.offset + 1,
+                       "the JSON value at byte %zu is not an %s", scan->error.offset + 1,
                        root->is_list ? "array" : "object");
     }
     const uint8_t *behind = scan->json.at;

@@ -70,7 +70,7 @@ void coercion_with(const struct record_column *column, struct bytes value, const
         error->text, sizeof(error->text), "column \"%.*s\" is %s, which cannot hold %.*s%s%s",
         NAME_ARGUMENTS(column->name), type, (int)utf8_cut(value, 60).size, (const char *)value.data,
         value.size > 60   ? "…"
-        : value.size == 0 ? "an empty text"
+        : value.size == 0 ? "an empty string"
                           : "",
         advice);
 }
@@ -229,7 +229,7 @@ static struct member *walk(struct arena *arena, struct member *from, struct path
         size_t length = sizeof(list) - 1;
         if (path->rest.size >= length && memcmp(path->rest.data, list, length) == 0) {
             if (*out_in_list || (at->members && !at->is_list)) {
-                return path_fail(path, "only one list of a record can be unfolded");
+                return path_fail(path, "only one array of a record can be expanded into rows");
             }
             *out_in_list = at->is_list = true;
             path->rest = bytes_of(path->rest.data + length, path->rest.size - length);
@@ -239,10 +239,10 @@ static struct member *walk(struct arena *arena, struct member *from, struct path
                                 ? path_name(path)
                                 : bytes_of(NULL, 0);
         if (name.size == 0) {
-            return path_fail(path, "this path of a column means nothing");
+            return path_fail(path, "invalid path for this column");
         }
         if (at->is_list && !*out_in_list) {
-            return path_fail(path, "a list's members are named behind [0:]");
+            return path_fail(path, "name the fields of array elements after [0:]");
         }
         at = member_of(arena, at, name, false);
     }

@@ -81,7 +81,7 @@ static bool open_file(struct scratch *scratch)
             (void)unlink(path);
         }
     }
-    return scratch->fd >= 0 || fail(scratch, "no file can be made in", errno);
+    return scratch->fd >= 0 || fail(scratch, "cannot create a file in", errno);
 }
 
 /* ---- blocks ---- */

@@ -127,7 +127,7 @@ static void look(struct server *server)
                                                 .report_count = reports->count};
     if (weir_define(server->client, &options, CALL_MS, &list, &error) == WEIR_OK) {
         if (list->count > 0 && !server->consumer && !slots_open(server, &error)) {
-            trace(TRACE_WARNING, "sql", "the slots cannot be had: %s", error.text);
+            trace(TRACE_WARNING, "sql", "cannot acquire slot leases: %s", error.text);
         }
         apply(server, list);
         if (!slots_fill(server, &error)) {

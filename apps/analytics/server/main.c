@@ -46,7 +46,7 @@ static const struct config_spec spec = {
 static enum status check(const void *config, struct error *error)
 {
     const struct analyst_config *c = config;
-    return c->memory < MEMORY_MIN ? error_set(error, STATUS_INVALID, "memory is at least 1MiB")
+    return c->memory < MEMORY_MIN ? error_set(error, STATUS_INVALID, "memory must be at least 1MiB")
                                   : process_config_check(0, c->log_level, c->log_format, error);
 }
 
@@ -73,9 +73,10 @@ static void write_applications(struct server *server, struct metrics *m)
     } all[] = {
         {"weir_sql_application_lag_seconds", "How far an application is behind its streams.",
          METRIC_GAUGE},
-        {"weir_sql_application_records_total", "Records that it read.", METRIC_COUNTER},
-        {"weir_sql_application_rows_total", "Rows that it put.", METRIC_COUNTER},
-        {"weir_sql_application_errors_total", "Its records and rows that failed.", METRIC_COUNTER},
+        {"weir_sql_application_records_total", "Records read by the application.", METRIC_COUNTER},
+        {"weir_sql_application_rows_total", "Rows written by the application.", METRIC_COUNTER},
+        {"weir_sql_application_errors_total", "Failed records and rows of the application.",
+         METRIC_COUNTER},
     };
     (void)pthread_mutex_lock(&server->lock);
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
@@ -98,11 +99,11 @@ static void write_metrics(void *context, struct metrics *m)
         enum metric_type type;
         uint64_t value;
     } all[] = {
-        {"weir_sql_applications", "SQL applications that run here.", METRIC_GAUGE,
+        {"weir_sql_applications", "SQL applications running on this worker.", METRIC_GAUGE,
          atomic_load(&server->running)},
-        {"weir_sql_records_total", "Records that they read.", METRIC_COUNTER,
+        {"weir_sql_records_total", "Records read by all applications.", METRIC_COUNTER,
          atomic_load(&server->all_records)},
-        {"weir_sql_rows_total", "Rows that they put into streams.", METRIC_COUNTER,
+        {"weir_sql_rows_total", "Rows written to streams by all applications.", METRIC_COUNTER,
          atomic_load(&server->all_put)},
         {"weir_sql_errors_total", "Records and rows that went to an error stream.", METRIC_COUNTER,
          atomic_load(&server->all_errors)},
@@ -158,7 +159,7 @@ static enum status run(struct program *p, struct error *error)
         return status;
     }
     if (pthread_create(&keeper, NULL, keep, server) != 0 || !renewal_start(&p->renewal, server)) {
-        return error_set(error, STATUS_NO_MEMORY, "a thread cannot be started");
+        return error_set(error, STATUS_NO_MEMORY, "cannot start a thread");
     }
     trace(TRACE_INFO, "server", "ready for SQL applications");
     daemon_wait(&p->daemon);

@@ -122,7 +122,7 @@ static bool fetch_tables(struct attempt *attempt, char text[DEFINITION_TROUBLE_B
             struct bytes name = attempt->plan->tables[i].name;
             (void)snprintf(text, DEFINITION_TROUBLE_BYTES, "reference table \"%.*s\" %s: %.120s",
                            (int)(name.size < 48 ? name.size : 48), (const char *)name.data,
-                           is_lost ? "is lost, and weirctl sql update stores it again"
+                           is_lost ? "is lost (weirctl sql update stores it again)"
                                    : "cannot be read",
                            error.text);
         }
@@ -169,7 +169,7 @@ static bool run_once(struct task_thread *task, unsigned *attempts)
         options.identity = identity;
         options.generations = body->handover.generations;
         options.since_ms = body->since_ms;
-        trace(TRACE_INFO, "sql", "%s: %s", task->name, options.resume_ms ? "goes on" : "begins");
+        trace(TRACE_INFO, "sql", "%s: %s", task->name, options.resume_ms ? "resuming" : "starting");
         if (live_run(&options, &counts, &error) == WEIR_PRODUCER_FENCED) {
             trace(TRACE_INFO, "sql", "%s: %s", task->name, error.text);
         } else if (error.status != WEIR_OK) {

@@ -60,7 +60,7 @@ static enum weir_status writer_put(struct writer *writer, size_t number, struct 
         return error->status;
     }
     enum weir_status status = weir_put(writer->producer, &record, on_ack);
-    return status == WEIR_OK ? WEIR_OK : fail(error, status, "a piece of the table was not taken");
+    return status == WEIR_OK ? WEIR_OK : fail(error, status, "a chunk of the table was rejected");
 }
 
 /* `status`: of what was done so far. OK: every piece is stored. */
@@ -92,7 +92,7 @@ enum weir_status table_stream_put(struct weir_client *client, struct bytes file,
     *out = (struct stored_table){.size = (uint32_t)file.size,
                                  .checksum = crc32c(0, file.data, file.size)};
     if (getrandom(&id, sizeof(id), 0) != (ssize_t)sizeof(id)) {
-        return fail(error, WEIR_IO, "the system has no random numbers");
+        return fail(error, WEIR_IO, "cannot get random bytes from the system");
     }
     (void)snprintf(out->stream, sizeof(out->stream), TABLE_STREAM_PREFIX "%016" PRIx64, id);
     enum weir_status status = weir_stream_create(client, out->stream, &options, error);
@@ -176,9 +176,9 @@ static enum weir_status scan_stream(struct scan *scan, uint64_t since_ms, struct
          status == WEIR_OK && !is_at_end && scan->seen_count < piece_count(scan->table);) {
         struct weir_records *records = NULL;
         if (scan->cancel.is_wanted(scan->cancel.context)) {
-            status = fail(error, WEIR_CANCELLED, "the reading was given up");
+            status = fail(error, WEIR_CANCELLED, "the read was cancelled");
         } else if (waited_ms > scan->timeout_ms) {
-            status = fail(error, WEIR_TIMEOUT, "no broker answers with its records");
+            status = fail(error, WEIR_TIMEOUT, "no broker responds with its records");
         } else {
             status = weir_reader_get(reader, WAIT_MS, &records, error);
         }
@@ -198,7 +198,7 @@ static enum weir_status check_whole(const struct scan *scan, enum weir_status st
 {
     return status != WEIR_OK || scan->seen_count == piece_count(scan->table)
                ? status
-               : fail(error, WEIR_CORRUPT, "its stream has lost a part of it");
+               : fail(error, WEIR_CORRUPT, "a part of it is missing from its stream");
 }
 
 enum weir_status table_stream_get(struct weir_client *client, const struct stored_table *table,
@@ -216,7 +216,7 @@ enum weir_status table_stream_get(struct weir_client *client, const struct store
                         .file = out->data};
     enum weir_status status = check_whole(&scan, scan_stream(&scan, 0, error), error);
     if (status == WEIR_OK && crc32c(0, out->data, table->size) != table->checksum) {
-        return fail(error, WEIR_CORRUPT, "its stream has other data than was put there");
+        return fail(error, WEIR_CORRUPT, "its stream does not contain the data that was stored");
     }
     out->size = status == WEIR_OK ? table->size : 0;
     return status;

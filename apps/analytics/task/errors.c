@@ -179,8 +179,8 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
     static const char *const texts[] = {
         [FAULT_DIVIDE_BY_ZERO] = "division by zero",
         [FAULT_OVERFLOW] = "the result does not fit its type",
-        [FAULT_INVALID_ARGUMENT] = "this value has no meaning here",
-        [FAULT_LATE_ROW] = "the row's time is before that of the row before",
+        [FAULT_INVALID_ARGUMENT] = "invalid argument",
+        [FAULT_LATE_ROW] = "the row's time is earlier than that of the previous row",
     };
     const char *name = fault_name(fault->fault);
     /* Times that a query has set would not rise together with those of other errors. */

@@ -203,11 +203,11 @@ static bool put_record(struct replay *replay, const struct given *given)
         return fail(replay, "there is no input ", given->input);
     }
     if (!time_parse(TYPE_TIMESTAMP, given->at, &record.time_ms)) {
-        return fail(replay, "\"at\" must be a time, as 2026-03-01 10:00:00.000, and is ",
+        return fail(replay, "\"at\" must be a time such as 2026-03-01 10:00:00.000, but is ",
                     given->at);
     }
     if (record.time_ms < task_time(replay->task)) {
-        return fail(replay, "the records are not in the order of their times: ", given->at);
+        return fail(replay, "the records are not in time order: ", given->at);
     }
     task_put(replay->task, input, &record);
     return true;
@@ -230,7 +230,7 @@ static bool put_line(struct replay *replay, struct bytes line)
     if (given.until.data) {
         int64_t until;
         if (!time_parse(TYPE_TIMESTAMP, given.until, &until)) {
-            return fail(replay, "\"until\" must be a time, and is ", given.until);
+            return fail(replay, "\"until\" must be a time, but is ", given.until);
         }
         task_settle(replay->task, until);
         replay->has_ended = true;

@@ -59,7 +59,7 @@ struct type parser_type(struct parser *parser)
         if (type.kind == TYPE_DECIMAL) {
             type.precision = (uint8_t)parser_count(parser, "digits", DECIMAL_DIGITS_MAX);
             if (parser_take(parser, ",")) {
-                type.scale = (uint8_t)parser_count(parser, "digits behind the point",
+                type.scale = (uint8_t)parser_count(parser, "digits after the decimal point",
                                                    type.precision < 18 ? type.precision : 18);
             }
         } else {
@@ -108,7 +108,7 @@ static struct node *number(struct parser *parser)
     struct type text = type_of(TYPE_VARCHAR);
     if (cell_convert(text, (union cell){.text = token.text}, type, parser->arena, &value) !=
         CONVERT_OK) {
-        parser_refuse(parser, token.place, NULL, "this is no number");
+        parser_refuse(parser, token.place, NULL, "invalid number");
     }
     if (type.kind == TYPE_BIGINT && value.integer <= INT32_MAX) {
         type.kind = TYPE_INTEGER;
@@ -127,7 +127,7 @@ static struct node *moment(struct parser *parser, enum type_kind kind)
         parser_refuse(parser, token.place,
                       "write it as TIMESTAMP '2026-03-01 10:00:00', DATE "
                       "'2026-03-01' or TIME '10:00:00'",
-                      "this is no such time");
+                      "invalid date or time");
     }
     return literal(parser, token.place, type_of(kind), value);
 }
@@ -268,7 +268,7 @@ static void arguments(struct parser *parser, struct node *call)
             } else if (is_unit) {
                 parser_refuse(
                     parser, parser->token.place,
-                    "UNIX_TIMESTAMP(t) gives milliseconds since 1970, TIMESTAMP_TO_CHAR('EEE', t) the weekday",
+                    "UNIX_TIMESTAMP(t) returns milliseconds since 1970, TIMESTAMP_TO_CHAR('EEE', t) the weekday",
                     "EXTRACT takes YEAR, MONTH, DAY, HOUR, MINUTE or SECOND");
             }
             node_argument(parser, call, parser_expression(parser));

@@ -64,7 +64,7 @@ static void skip_comment(struct lexer *lexer)
         step(lexer);
     }
     if (lexer->at >= lexer->code.size) {
-        fail(lexer, begin, NULL, "this comment has no end: */ is missing");
+        fail(lexer, begin, NULL, "unterminated comment: */ is missing");
         return;
     }
     step(lexer);
@@ -151,8 +151,8 @@ static struct bytes take_quoted(struct lexer *lexer, uint8_t quote)
     }
     if (lexer->at >= lexer->code.size) {
         fail(lexer, begin, NULL,
-             quote == '"' ? "this name has no end: \" is missing"
-                          : "this text has no end: ' is missing");
+             quote == '"' ? "unterminated name: \" is missing"
+                          : "unterminated string: ' is missing");
         return bytes_of(NULL, 0);
     }
     struct bytes raw = bytes_of(lexer->code.data + from, lexer->at - from);
@@ -196,7 +196,7 @@ static struct bytes take_sign(struct lexer *lexer)
     }
     if (size == 0) {
         fail(lexer, here(lexer), sign_hint(byte_at(lexer, 0), byte_at(lexer, 1)),
-             "this character has no meaning in SQL");
+             "this character is not valid in SQL");
         return bytes_of(NULL, 0);
     }
     struct bytes text = bytes_of(lexer->code.data + lexer->at, size);

@@ -25,12 +25,13 @@ static bool token_is(const struct token *token, const char *word)
 }
 
 #define HINT_STEP    "GROUP BY STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"
-#define HINT_SLIDE   "f(x) OVER (RANGE INTERVAL '1' MINUTE PRECEDING) gives a result for each row"
+#define HINT_SLIDE   "f(x) OVER (RANGE INTERVAL '1' MINUTE PRECEDING) returns a result for each row"
 #define HINT_STAGGER "the nearest is WINDOWED BY STAGGER, whose windows have a fixed length"
 #define HINT_PUMP    "CREATE STREAM s (…); CREATE PUMP p AS INSERT INTO s SELECT STREAM …"
 #define HINT_LIST    "weirctl stream list shows streams, weir sql discover STREAM their columns"
-#define HINT_CHANGE  "the rows of a stream never change: put others into a new stream with a pump"
-#define HINT_WHERE   "a stream has no end: choose rows with WHERE"
+#define HINT_CHANGE \
+    "the rows of a stream are immutable: use a pump to insert changed rows into a new stream"
+#define HINT_WHERE "a stream is unbounded: filter rows with WHERE"
 
 /* Phrases of other dialects. They are looked for only where parsing fails, so their words remain
  * free as names. The first that fits counts; `second` NULL: anything may follow. */
@@ -48,9 +49,10 @@ static const struct phrase {
     {"USING", "(", "USING", "write ON a.id = b.id"},
     {"NATURAL", "JOIN", "NATURAL JOIN", "write JOIN … ON a.id = b.id"},
     {"FOR", "SYSTEM_TIME", "FOR SYSTEM_TIME", "join a CREATE REFERENCE TABLE without it"},
-    {"UNNEST", "(", "UNNEST", "MAPPING '$.list[0:].x' in the input gives a row for each element"},
-    {"EMIT", "CHANGES", "EMIT CHANGES", "leave it out: a window gives its rows when it ends"},
-    {"EMIT", "FINAL", "EMIT FINAL", "leave it out: a window gives its rows when it ends"},
+    {"UNNEST", "(", "UNNEST",
+     "MAPPING '$.list[0:].x' in the input produces a row for each element"},
+    {"EMIT", "CHANGES", "EMIT CHANGES", "remove it: a window emits its rows when it closes"},
+    {"EMIT", "FINAL", "EMIT FINAL", "remove it: a window emits its rows when it closes"},
     {"WATERMARK", "FOR", "WATERMARK", "in a pump: ORDER BY t WITHIN INTERVAL '5' SECOND"},
     {"WITH", "(", "WITH (…)", "CREATE INPUT s (…) FROM STREAM 'name' FORMAT JSON"},
     {"WITH", "TIME", "WITH TIME ZONE", "write TIMESTAMP: all times are UTC"},
@@ -64,7 +66,7 @@ static const struct phrase {
     {"OFFSET", NULL, "OFFSET", HINT_WHERE},
     {"FETCH", "FIRST", "FETCH FIRST", HINT_WHERE},
     {"IF", "NOT", "IF NOT EXISTS", "write CREATE OR REPLACE"},
-    {"IF", "EXISTS", "IF EXISTS", "leave it out"},
+    {"IF", "EXISTS", "IF EXISTS", "remove it"},
     {"MATERIALIZED", "VIEW", "a materialized view", HINT_PUMP},
     {"INSERT", "INTO", "INSERT INTO outside of a pump", HINT_PUMP},
     {"DELETE", "FROM", "DELETE", HINT_CHANGE},
@@ -78,7 +80,7 @@ static const struct phrase commands[] = {
     {"EXPLAIN", NULL, "EXPLAIN", "run weir sql explain FILE.sql"},
     {"UPDATE", NULL, "UPDATE", HINT_CHANGE},
     {"ALTER", NULL, "ALTER", "write CREATE OR REPLACE"},
-    {"SET", NULL, "SET", "START AT TRIM_HORIZON behind an input reads its older records"},
+    {"SET", NULL, "SET", "START AT TRIM_HORIZON after an input reads its older records"},
 };
 
 static bool phrase_is(const struct phrase *phrase, const struct token *first,
@@ -229,7 +231,7 @@ uint32_t parser_count(struct parser *parser, const char *what, uint32_t most)
     }
     if (!is_good || value > most) {
         char expected[96];
-        (void)snprintf(expected, sizeof(expected), "%s, a whole number up to %u", what, most);
+        (void)snprintf(expected, sizeof(expected), "%s, an integer up to %u", what, most);
         parser_fail(parser, NULL, expected);
         return 0;
     }
@@ -376,7 +378,7 @@ int64_t parser_interval(struct parser *parser)
         parser_fail(parser, "write it as INTERVAL '10' SECOND", "SECOND, MINUTE, HOUR or DAY");
     }
     if (unit >= UNIT_MONTH) {
-        parser_refuse(parser, place, "write the days",
+        parser_refuse(parser, place, "specify it in days",
                       "intervals of months and years are not supported");
     }
     skip_digits(parser); /* MINUTE(2), SECOND(10, 3) */
@@ -385,7 +387,7 @@ int64_t parser_interval(struct parser *parser)
     int64_t ms = 0;
     if (!parser->failed && !interval_ms(amount.text, unit, &ms)) {
         parser_refuse(parser, amount.place, "write it as INTERVAL '10' SECOND",
-                      "this is no length of an interval");
+                      "invalid interval length");
     }
     return ms;
 }
@@ -401,7 +403,7 @@ struct statement *sql_parse(struct bytes code, struct arena *arena, struct sql_e
     };
     if (code.size > SQL_CODE_BYTES_MAX) {
         sql_error_add(errors, (struct place){1, 1, 0, 1}, NULL,
-                      "the text has %zu bytes, at most %d", code.size, SQL_CODE_BYTES_MAX);
+                      "the SQL code has %zu bytes; the limit is %d", code.size, SQL_CODE_BYTES_MAX);
         return NULL;
     }
     struct statement *first = NULL, **end = &first;

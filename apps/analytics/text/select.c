@@ -16,7 +16,7 @@ static void partition(struct parser *parser, struct window *window)
     if (parser_is(parser, "ORDER")) {
         parser_refuse(
             parser, parser->token.place,
-            "rows come by ROWTIME already; for event time, first select t AS ROWTIME in an inner SELECT",
+            "rows are already ordered by ROWTIME; for event time, first select t AS ROWTIME in an inner SELECT",
             "ORDER BY in a window is not supported");
     }
 }
@@ -25,10 +25,8 @@ static void refuse_following(struct parser *parser)
 {
     if (parser_is(parser, "FOLLOWING") || parser_is(parser, "UNBOUNDED")) {
         parser_refuse(parser, parser->token.place,
-                      "a window ends at the present row: INTERVAL '1' "
-                      "MINUTE PRECEDING",
-                      "windows without a bound, or with rows that follow, are "
-                      "not supported");
+                      "a window ends at the current row: INTERVAL '1' MINUTE PRECEDING",
+                      "unbounded windows and windows with following rows are not supported");
     }
 }
 
@@ -48,7 +46,7 @@ static void extent(struct parser *parser, struct window *window)
     if (parser_take(parser, "CURRENT")) {
         parser_want(parser, "ROW");
     } else if (window->is_rows) {
-        window->extent = parser_count(parser, "rows before the present one", 100000000);
+        window->extent = parser_count(parser, "the number of preceding rows", 100000000);
         refuse_following(parser);
         parser_want(parser, "PRECEDING");
     } else {
@@ -160,7 +158,7 @@ static struct source *one_source(struct parser *parser)
         parser_step(parser);
         parser_step(parser);
         if (is_window_function(parser)) {
-            parser_fail(parser, NULL, "a function that gives rows");
+            parser_fail(parser, NULL, "a table function");
         }
         source->call = parser_expression(parser);
         parser_want(parser, ")");
@@ -168,7 +166,7 @@ static struct source *one_source(struct parser *parser)
         source->query = parser_select(parser);
         parser_want(parser, ")");
     } else if (parser->token.kind == TOKEN_TEXT) {
-        parser_fail(parser, "a name stands in double quotes, or in none", "a stream");
+        parser_fail(parser, "write a name in double quotes, or without quotes", "a stream");
     } else {
         source->name = parser_name(parser, "a stream");
         while (parser_take(parser, ".")) { /* "SCHEMA"."STREAM": one schema is all there is */
@@ -186,7 +184,7 @@ static struct source *one_source(struct parser *parser)
     bool is_using = parser_is(parser, "USING") && parser_is_next(parser, "(");
     bool is_alias = parser_is_name(parser) && !parser_is(parser, "LIMIT") && !is_using;
     if (parser_take(parser, "AS") || is_alias) {
-        source->alias = parser_name(parser, "another name for the stream");
+        source->alias = parser_name(parser, "an alias for the stream");
         if (parser_take(parser, "(")) { /* AS l(r) */
             do {
                 struct node *column = node_new(parser, NODE_NAME, parser->token.place);
@@ -390,7 +388,7 @@ static struct select *one_select(struct parser *parser)
         select->order = orders(parser, select);
     }
     if (parser_is(parser, "LIMIT")) {
-        parser_refuse(parser, parser->token.place, "a stream has no end: choose rows with WHERE",
+        parser_refuse(parser, parser->token.place, "a stream is unbounded: filter rows with WHERE",
                       "LIMIT is not supported");
     }
     return select;
@@ -414,7 +412,7 @@ struct select *parser_select(struct parser *parser)
         }
         if (parser_is(parser, "UNION") && !parser_is_next(parser, "ALL")) {
             parser_refuse(parser, parser->token.place, "write UNION ALL",
-                          "a UNION that leaves out equal rows is not supported");
+                          "a UNION that removes duplicates is not supported");
         }
     } while (parser_take(parser, "UNION") && parser_take(parser, "ALL"));
     parser->depth--;

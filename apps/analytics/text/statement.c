@@ -21,10 +21,11 @@ struct definition *parser_columns(struct parser *parser)
             column->not_null = true;
         }
         if (parser_take(parser, "MAPPING")) {
-            column->mapping = parser_text(parser, "a path, as '$.price'");
+            column->mapping = parser_text(parser, "a path such as '$.price'");
         }
         if (parser_take(parser, "START")) {
-            column->start = parser_count(parser, "the first character's place", TEXT_LENGTH_MAX);
+            column->start =
+                parser_count(parser, "the position of the first character", TEXT_LENGTH_MAX);
             column->characters = parser_take(parser, "FOR")
                                      ? parser_count(parser, "characters", TEXT_LENGTH_MAX)
                                      : 0;
@@ -60,7 +61,7 @@ static void names(struct parser *parser, struct nodes *out)
 /* '\n', '\t' and the like as people write them. */
 static struct bytes delimiter(struct parser *parser)
 {
-    struct bytes text = parser_text(parser, "the characters, as ','");
+    struct bytes text = parser_text(parser, "a delimiter such as ','");
     if (bytes_equal(text, bytes_of_string("\\r\\n"))) {
         return bytes_of_string("\r\n");
     }
@@ -81,7 +82,7 @@ static void format(struct parser *parser, struct record_format *out)
     if (parser_take(parser, "JSON")) {
         if (parser_take(parser, "ROW")) {
             parser_want(parser, "PATH");
-            out->row_path = parser_text(parser, "a path, as '$.rows[0:]'");
+            out->row_path = parser_text(parser, "a path such as '$.rows[0:]'");
         }
         return;
     }
@@ -106,7 +107,7 @@ static void cluster_stream(struct parser *parser, struct statement *s)
 {
     parser_want(parser, "STREAM");
     s->target_place = parser->token.place;
-    s->target = parser_text(parser, "the stream's name in quotes, as 'orders'");
+    s->target = parser_text(parser, "the stream's name in quotes, such as 'orders'");
 }
 
 static void order(struct parser *parser, struct statement *s)
@@ -158,9 +159,9 @@ static void pump(struct parser *parser, struct statement *s)
     parser_want(parser, "INSERT");
     parser_want(parser, "INTO");
     s->target_place = parser->token.place;
-    s->target = parser_name(parser, "the stream that the pump fills");
+    s->target = parser_name(parser, "the stream that the pump inserts into");
     while (parser_take(parser, ".")) {
-        s->target = parser_name(parser, "the stream that the pump fills");
+        s->target = parser_name(parser, "the stream that the pump inserts into");
     }
     if (parser_is(parser, "(") && !parser_is_next(parser, "SELECT")) {
         names(parser, &s->names);
@@ -190,7 +191,7 @@ static void output(struct parser *parser, struct statement *s)
 {
     parser_want(parser, "FROM");
     s->name_place = parser->token.place;
-    s->name = parser_name(parser, "the stream whose rows go out");
+    s->name = parser_name(parser, "the output's source stream");
     parser_want(parser, "TO");
     cluster_stream(parser, s);
     format(parser, &s->format);

@@ -95,7 +95,7 @@ static const char *end(struct evaluator *e)
     }
     e->pid = 0;
     return WIFSIGNALED(state) && WTERMSIG(state) == SIGPROF
-               ? "The expression has computed for 5 seconds"
+               ? "The expression exceeded 5 seconds of CPU time"
                : "The expression needs more than 256 MiB, or jq has failed";
 }
 
@@ -165,14 +165,14 @@ static enum status start(struct evaluator *e, struct error *error)
     uint8_t answer = 0;
     struct bytes why = {0};
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, both) != 0) {
-        return error_set(error, STATUS_UNAVAILABLE, "no socket can be had: %s", strerror(errno));
+        return error_set(error, STATUS_UNAVAILABLE, "cannot create a socket: %s", strerror(errno));
     }
     int result = spawn(both[1], &e->pid);
     (void)close(both[1]);
     if (result != 0) {
         (void)close(both[0]);
         e->pid = 0;
-        return error_set(error, STATUS_UNAVAILABLE, "no process can be started: %s",
+        return error_set(error, STATUS_UNAVAILABLE, "cannot start the jq process: %s",
                          strerror(result));
     }
     e->socket = both[0];

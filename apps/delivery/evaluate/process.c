@@ -178,8 +178,9 @@ static enum status evaluate(jq_state *jq, uint64_t arrival_ms, struct bytes reco
     jv arrival = jv_array_append(jv_array(), jv_number((double)arrival_ms / 1000));
     jq_start(jq, jv_array_append(arrival, with_doubles(value)), 0);
     jv result = jq_next(jq);
-    return jv_get_kind(result) == JV_KIND_ARRAY ? add_values(result, out)
-                                                : add_refusal(result, "there is no value", out);
+    return jv_get_kind(result) == JV_KIND_ARRAY
+               ? add_values(result, out)
+               : add_refusal(result, "the jq expression has no result", out);
 }
 
 /* ---- its life ---- */
@@ -216,7 +217,7 @@ static bool begin(jq_state *jq, struct buf *text, struct buf *out)
     limit_time(0);
     jq_set_error_cb(jq, NULL, NULL);
     enum status status = good            ? buf_append(out, &done, 1)
-                         : why.size == 0 ? refuse("jq does not understand it", out)
+                         : why.size == 0 ? refuse("jq cannot compile the expression", out)
                                          : refuse((const char *)why.data, out);
     status = good && status == STATUS_OK ? talk_add(out, bytes_of("", 0)) : status;
     return status == STATUS_OK && write_all(out) && good;

@@ -84,11 +84,12 @@ static enum status add_passing(const struct arrival *a, struct bytes data)
 
 static enum status fail_key(const struct arrival *a, struct bytes data, enum status why)
 {
-    return fail(a, data, EXTRACTION_FAILED,
-                why == STATUS_NOT_FOUND    ? "partitionKeys values must not be null or empty"
-                : why == STATUS_VALIDATION ? "strftime needs a Unix time in seconds: divide "
-                                             "milliseconds by 1000, and give a text to fromdate"
-                                           : NO_JSON);
+    return fail(
+        a, data, EXTRACTION_FAILED,
+        why == STATUS_NOT_FOUND ? "partitionKeys values must not be null or empty"
+        : why == STATUS_VALIDATION
+            ? "strftime needs a Unix time in seconds: divide milliseconds by 1000, and parse a string with fromdate"
+            : NO_JSON);
 }
 
 /* Into the group of its keys; with expressions it waits for their values first. */
@@ -217,7 +218,7 @@ static enum status add_messages(const struct arrival *a, struct bytes packed, st
     }
     return status == STATUS_NOT_FOUND ? STATUS_OK
            : status == STATUS_INVALID ? fail(a, packed, "CloudWatchLogProcessing.ParseError",
-                                             "The record has no log events of CloudWatch Logs")
+                                             "The record contains no CloudWatch Logs events")
                                       : status;
 }
 
@@ -228,7 +229,7 @@ static enum status unpack(const struct arrival *a, struct bytes data)
     if (status == STATUS_INVALID || status == STATUS_TOO_LARGE) {
         return fail(a, data, "Decompression.Failed",
                     status == STATUS_INVALID ? "The record is not gzip"
-                                             : "The record becomes larger than 20 MiB");
+                                             : "The decompressed record is larger than 20 MiB");
     }
     if (status == STATUS_OK) {
         status = a->spec->unpack == SPEC_UNPACK_LOGS ? add_messages(a, data, buf_bytes(&text))

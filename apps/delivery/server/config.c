@@ -34,7 +34,7 @@ static enum status check(const void *config, struct error *error)
     const struct worker_config *c = config;
     struct guard guard;
     if (c->memory < MEMORY_MIN) {
-        return error_set(error, STATUS_INVALID, "memory is at least 16MiB");
+        return error_set(error, STATUS_INVALID, "memory must be at least 16MiB");
     }
     enum status status = guard_parse(c->allow, &guard, error);
     return status == STATUS_OK ? process_config_check(0, c->log_level, c->log_format, error)

@@ -155,7 +155,7 @@ static bool move_to(struct course *c, struct plan *plan)
         !window_note_move(&note, plan->version, waiting) || !lane_store_note(c->lane, &note)) {
         return false;
     }
-    trace(TRACE_INFO, "delivery", "%s, %s: records that have waited move from version %u to %u",
+    trace(TRACE_INFO, "delivery", "%s, %s: pending records move from version %u to %u",
           t->parcel.delivery, weir_lease_shard(c->lane->lease), t->plan->version, plan->version);
     struct plan *old = plan_keep(t->plan);
     bool is_in_part = t->part == WINDOW_DATA && atomic_load(&t->has_written);
@@ -186,10 +186,10 @@ static void move_or_wait(struct course *c, struct retry *retry)
     }
     char why[2 * TROUBLE_BYTES];
     if (plan != NULL && c->is_at_last_move) {
-        (void)snprintf(why, sizeof(why),
-                       "version %u may have delivered some of the records that wait; mend its "
-                       "target, or run weirctl delivery release: %s",
-                       t->plan->version, t->trouble);
+        (void)snprintf(
+            why, sizeof(why),
+            "version %u may have delivered some of the pending records; repair its target, or run weirctl delivery release: %s",
+            t->plan->version, t->trouble);
     } else {
         (void)snprintf(why, sizeof(why), "%s", t->trouble);
     }

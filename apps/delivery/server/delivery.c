@@ -78,7 +78,7 @@ static enum status load_zone(const char *name, struct zone **out, struct error *
     FILE *file = fopen(path, "rbe");
     if (file == NULL) {
         return error_set(error, STATUS_NOT_FOUND,
-                         "this system knows no time zone %s (Debian's package tzdata has them)",
+                         "time zone %s is not installed on this system (Debian package: tzdata)",
                          name);
     }
     size_t size = fread(data, 1, ZONE_FILE_MAX, file);
@@ -214,7 +214,7 @@ static enum weir_processed on_records(struct weir_lease *lease, const struct wei
 {
     struct delivery *delivery = context;
     if (records->skipped) {
-        say(delivery, "records had passed their retention before they were delivered");
+        say(delivery, "records expired from the stream before they were delivered");
     }
     if (records->lost) {
         say(delivery, "a forced recovery of the shard has lost records");

@@ -35,7 +35,7 @@ static void write_metrics(void *context, struct metrics *m)
          atomic_load(&w->deliveries)},
         {"weir_delivery_shards", "Shards that this worker delivers.", METRIC_GAUGE,
          atomic_load(&w->lanes)},
-        {"weir_delivery_gathered_bytes", "What is gathered and not delivered yet.", METRIC_GAUGE,
+        {"weir_delivery_gathered_bytes", "Bytes buffered and not yet delivered.", METRIC_GAUGE,
          atomic_load(&w->gathered)},
         {"weir_delivery_records_total", "Records read from streams.", METRIC_COUNTER,
          atomic_load(&w->records)},
@@ -43,13 +43,13 @@ static void write_metrics(void *context, struct metrics *m)
          atomic_load(&w->bytes)},
         {"weir_delivery_objects_total", "Objects written.", METRIC_COUNTER,
          atomic_load(&w->objects)},
-        {"weir_delivery_object_bytes_total", "What they take, packed.", METRIC_COUNTER,
-         atomic_load(&w->object_bytes)},
+        {"weir_delivery_object_bytes_total", "Bytes of objects written, after compression.",
+         METRIC_COUNTER, atomic_load(&w->object_bytes)},
         {"weir_delivery_failures_total", "Object writes that were retried.", METRIC_COUNTER,
          atomic_load(&w->failures)},
         {"weir_delivery_error_records_total", "Records written into error objects.", METRIC_COUNTER,
          atomic_load(&w->errors)},
-        {"weir_delivery_early_cuts_total", "Windows that were cut because memory was short.",
+        {"weir_delivery_early_cuts_total", "Windows closed early because memory was low.",
          METRIC_COUNTER, atomic_load(&w->early_cuts)},
         {"weir_delivery_again_total", "Windows of another worker that were delivered again.",
          METRIC_COUNTER, atomic_load(&w->again)},
@@ -58,7 +58,7 @@ static void write_metrics(void *context, struct metrics *m)
         metrics_one(m, all[i].name, all[i].type, all[i].help, (double)all[i].value);
     }
     metrics_family(m, "weir_delivery_waiting_seconds", METRIC_GAUGE,
-                   "For how long a delivery has been trying the same again; 0: it gets on.");
+                   "How long a delivery has been retrying; 0 while it makes progress.");
     (void)pthread_mutex_lock(&w->lock);
     for (size_t i = 0; i < w->waiting_count; i++) {
         metrics_put(m, (double)w->waiting[i].ms / 1000, "delivery", w->waiting[i].name, NULL);
@@ -110,7 +110,7 @@ static enum status run(struct program *p, struct error *error)
     list_init(&worker->redrives);
     uint8_t noise[(WORKER_ID_BYTES - 1) / 2];
     if (getrandom(noise, sizeof(noise), 0) != sizeof(noise)) {
-        return error_set(error, STATUS_IO, "the system has no random numbers");
+        return error_set(error, STATUS_IO, "cannot get random bytes from the system");
     }
     hex_write(noise, sizeof(noise), worker->self);
     (void)pthread_mutex_init(&worker->lock, NULL);
@@ -120,7 +120,7 @@ static enum status run(struct program *p, struct error *error)
         return status;
     }
     if (pthread_create(&keeper, NULL, keep, worker) != 0) {
-        return error_set(error, STATUS_NO_MEMORY, "a thread cannot be started");
+        return error_set(error, STATUS_NO_MEMORY, "cannot start a thread");
     }
     trace(TRACE_INFO, "server", "delivering");
     daemon_wait(&p->daemon);

@@ -102,10 +102,10 @@ enum status object_make(const char *delivery, const struct plan *plan,
     out->is_data = group->error_type == NULL;
     out->body = (struct bytes){0};
     if (status == STATUS_TOO_LARGE && group->error_type == NULL) {
-        return object_refuse(group, "DynamicPartitioning.KeyTooLong",
-                             "With the values of its partition keys an object's name has more than "
-                             "1024 bytes, or more than 240 between two slashes",
-                             &out->failed);
+        return object_refuse(
+            group, "DynamicPartitioning.KeyTooLong",
+            "The partition key values make the object name longer than 1024 bytes, or longer than 240 between two slashes",
+            &out->failed);
     }
     if (status != STATUS_OK) {
         return status;

@@ -38,11 +38,11 @@ static enum status take_verdict(const struct passing *p, struct bytes record,
             return fail(p, record, item, verdict->code, verdict->why);
         }
         return fail(p, record, item, "Lambda.ProcessingFailedStatus",
-                    "The function says that it could not process the record");
+                    "The function reported that it could not process the record");
     case VERDICT_MISSING:
     default:
         return fail(p, record, item, "Lambda.MissingRecordId",
-                    "The function's answer does not have the record's id, or is malformed");
+                    "The function's response does not have the record's id, or is malformed");
     }
 }
 

@@ -193,7 +193,7 @@ static bool redrive_object(struct redrive *r, const char *key)
         return true; /* these are no errors */
     }
     if (status != STATUS_OK) { /* before any is delivered: the next redrive would do it again */
-        (void)error_set(&error, status, "line %zu cannot be read, of %s", errors.count + 1, key);
+        (void)error_set(&error, status, "cannot read line %zu of %s", errors.count + 1, key);
         say(r, error.text, false);
         r->met_damage = true;
         return true;
@@ -259,7 +259,9 @@ static void work(struct redrive *r)
     r->kms_key = beside ? spec->kms_key : spec->backup_kms_key;
     r->sink = sink_new(&r->worker->guard, &r->stop);
     if (r->place == NULL || r->sink == NULL) {
-        say(r, r->place == NULL ? "the target of its errors is not there" : "out of memory", true);
+        say(r,
+            r->place == NULL ? "the target of its error objects does not exist" : "out of memory",
+            true);
     } else {
         bool good = redrive_all(r) && !r->met_damage;
         (void)pthread_mutex_lock(&r->lock);

@@ -87,7 +87,7 @@ static enum status write_files(const struct load *load, const struct group *grou
     const struct parcel *from = &s->transfer->parcel;
     enum status status = object_make(from->delivery, s->plan, &from->origin, group, &made);
     if (status != STATUS_OK) {
-        return error_set(error, STATUS_INVALID, "a file cannot be made: %s", status_text(status));
+        return error_set(error, STATUS_INVALID, "cannot create a file: %s", status_text(status));
     }
     out->failed = made.failed;
     out->place_changed_ms = load->store->changed_ms;
@@ -233,11 +233,11 @@ enum status redshift_send(const struct sending *s, const struct target *target,
 {
     struct place *store = place_of(s, PLACE_BACKUP, error);
     struct load load = {.s = s, .target = target, .store = store, .progress = progress};
-    enum status status = store != NULL && store->target.type == TARGET_S3
-                             ? load_group(&load, error)
-                             : error_set(error, STATUS_INVALID,
-                                         "Redshift reads the files of a store that speaks S3: "
-                                         "--backup has to be one");
+    enum status status =
+        store != NULL && store->target.type == TARGET_S3
+            ? load_group(&load, error)
+            : error_set(error, STATUS_INVALID,
+                        "Redshift loads files from S3: --backup must be an S3 target");
     place_drop(store);
     return status;
 }

@@ -179,7 +179,7 @@ static enum status wait_for_backup(const struct sending *s, struct progress *p, 
     }
     take_back(p, p->receipt.is_open);
     return error_set(error, STATUS_INVALID,
-                     "a record is refused, and no --backup says where such go: %s",
+                     "a record was rejected, and no --backup is configured: %s",
                      is_read ? first.text : "");
 }
 

@@ -139,7 +139,7 @@ struct place *place_of(const struct sending *s, enum place_role role, struct err
                                               : spec->function;
     if (name[0] == '\0') {
         (void)error_set(error, STATUS_NOT_FOUND,
-                        "records cannot be processed, and no --backup says where such go");
+                        "records cannot be processed, and no --backup is configured");
         return NULL;
     }
     struct place *place =

@@ -133,7 +133,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
             return SENT_ELSEWHERE;
         }
         if (is_there && !fits) {
-            (void)error_set(&error, status, "the backup is no folder and no store of objects");
+            (void)error_set(&error, status, "the backup is not a directory or an object store");
         }
         if (is_own) {
             bool is_named = role == PLACE_MAIN || s->plan->spec.backup[0] != '\0';
@@ -159,7 +159,7 @@ static bool make_until_done(const struct sending *s, const struct group *group, 
             return true;
         }
         if (status == STATUS_NO_MEMORY || spec_check_usable(&s->plan->spec, &error) == STATUS_OK) {
-            (void)error_set(&error, status, "an object cannot be made: %s", status_text(status));
+            (void)error_set(&error, status, "cannot create an object: %s", status_text(status));
         }
         if (is_own) {
             note_failure(t, status == STATUS_NO_MEMORY ? SINK_NOT_SENT : SINK_IMPOSSIBLE);
@@ -233,7 +233,8 @@ static enum sent send_object(const struct sending *s, const struct group *group,
         made.failed.size = 0;
         enum status status = object_refuse(
             group, "DynamicPartitioning.InvalidName",
-            "The store rejects the name that the values of its partition keys make", &made.failed);
+            "The object store rejects the name that results from the partition key values",
+            &made.failed);
         CHECK(status == STATUS_OK); /* as in transfer_send() */
         return put_errors(s, group, FAILED_PROCESSING, &made.failed, true) ? SENT : SENT_STOPPED;
     }

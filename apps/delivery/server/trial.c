@@ -18,14 +18,14 @@ struct trying {
 static enum status try_prefix(const struct trying *t, const struct place *place, bool is_backup,
                               enum spec_prefix which, struct error *error)
 {
-    static const char body[] = "weirctl delivery test has written this, and removes it\n";
+    static const char body[] = "Temporary object of weirctl delivery test\n";
     AUTO(buf_release) struct buf name = {0};
     const struct spec *spec = &t->plan->spec;
     uint64_t number = 0;
     if (getrandom(&number, sizeof(number), 0) != sizeof(number) ||
         spec_sample_name(spec, which, SPEC_SAMPLE_LABEL, clock_unix_ms(), number, &name) !=
             STATUS_OK) {
-        return error_set(error, STATUS_INVALID, "no name can be made for an object");
+        return error_set(error, STATUS_INVALID, "cannot generate an object name");
     }
     const struct object object = {.bucket = is_backup ? spec->backup_bucket : spec->bucket,
                                   .kms_key = is_backup ? spec->backup_kms_key : spec->kms_key,
@@ -39,13 +39,13 @@ static enum status try_backup(const struct trying *t, enum target_type main, str
     const struct spec *spec = &t->plan->spec;
     struct place *place = place_find(t->worker, false, spec->backup);
     if (place == NULL) {
-        return error_set(error, STATUS_NOT_FOUND, "its backup is not there");
+        return error_set(error, STATUS_NOT_FOUND, "its backup target does not exist");
     }
     enum status status = spec_check_backup(spec, place->target.type, error);
     if (status == STATUS_OK && main == TARGET_REDSHIFT) {
         status = place->target.type == TARGET_S3
                      ? try_prefix(t, place, true, SPEC_PREFIX_DATA, error)
-                     : error_set(error, STATUS_INVALID, "Redshift's backup has to be an S3 store");
+                     : error_set(error, STATUS_INVALID, "Redshift's backup must be an S3 target");
     }
     if (status == STATUS_OK && !target_has_objects(main)) {
         status = try_prefix(t, place, true, SPEC_PREFIX_ERRORS, error);
@@ -61,7 +61,7 @@ static enum status try_function(const struct trying *t, struct error *error)
 {
     struct place *place = place_find(t->worker, false, t->plan->spec.function);
     enum status status =
-        place == NULL ? error_set(error, STATUS_NOT_FOUND, "its function is not there")
+        place == NULL ? error_set(error, STATUS_NOT_FOUND, "its function does not exist")
                       : sink_try(t->sink, &place->target, &t->plan->spec, &t->plan->columns, error);
     place_drop(place);
     return status;
@@ -72,7 +72,7 @@ static enum status try_plan(const struct trying *t, struct error *error)
     const struct spec *spec = &t->plan->spec;
     struct place *place = place_find(t->worker, spec->own_target, spec->target);
     if (place == NULL) {
-        return error_set(error, STATUS_NOT_FOUND, "its target is not there");
+        return error_set(error, STATUS_NOT_FOUND, "its target does not exist");
     }
     enum target_type type = place->target.type;
     enum status status = spec_check_usable(spec, error);

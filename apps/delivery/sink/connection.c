@@ -73,10 +73,10 @@ static enum status read_url(const struct target *target, struct url *out, struct
     PQconninfoFree(options);
     return good && out->hosts[0] != '\0' && strchr(out->hosts, '/') == NULL
                ? STATUS_OK
-               : error_set(error, STATUS_INVALID,
-                           "%s is no address postgresql://HOST:PORT/DATABASE, with sslmode and "
-                           "target_session_attrs at most",
-                           target->url);
+               : error_set(
+                     error, STATUS_INVALID,
+                     "%s is not a URL of the form postgresql://HOST:PORT/DATABASE, with only sslmode and target_session_attrs as parameters",
+                     target->url);
 }
 
 /* Three lists of the same length for libpq, which then resolves no name itself. */

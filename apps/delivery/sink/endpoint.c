@@ -102,7 +102,7 @@ enum status endpoint_send(CURL *curl, const struct target *target, const struct 
     }
     if (status == STATUS_OK && !names_it(&x.answer, id)) {
         return error_set(error, STATUS_UNAVAILABLE,
-                         "%s answers 200, and does not name the request's id", target->url);
+                         "%s responded with 200, but without the request's id", target->url);
     }
     receipt_settle(receipt, parcel->first, status == STATUS_OK ? count : 0, RECORD_DELIVERED);
     return status;

@@ -154,8 +154,8 @@ enum status exchange_login(struct exchange *x, const struct target *target)
 
 enum status exchange_not_made(enum status status, const struct target *target, struct error *error)
 {
-    return error_set(error, status, "no request to %s can be made: %s", target->url,
-                     status == STATUS_INVALID ? "a key or token has a line end in it"
+    return error_set(error, status, "cannot create a request to %s: %s", target->url,
+                     status == STATUS_INVALID ? "a key or token contains a line break"
                                               : status_text(status));
 }
 
@@ -214,7 +214,7 @@ enum status exchange_run(CURL *curl, const struct target *target, struct exchang
     CURLcode code = curl_easy_perform(curl);
     (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
     if (code == CURLE_WRITE_ERROR) {
-        return error_set(error, STATUS_UNAVAILABLE, "%s answers with more than %zu bytes",
+        return error_set(error, STATUS_UNAVAILABLE, "the response of %s is larger than %zu bytes",
                          target->url, x->answer_max == 0 ? (size_t)ANSWER_MAX : x->answer_max);
     }
     if (code != CURLE_OK) {
@@ -237,17 +237,17 @@ enum status exchange_refused(const struct exchange *x, const struct target *targ
     }
     shown[length] = '\0';
     if (x->code >= 300 && x->code < 400) {
-        return error_set(error, STATUS_INVALID,
-                         "%s says that it is elsewhere (%ld), which is not followed: correct the "
-                         "target's address",
-                         target->url, x->code);
+        return error_set(
+            error, STATUS_INVALID,
+            "%s responded with a redirect (%ld), which is not followed: correct the target's address",
+            target->url, x->code);
     }
     enum status status = x->code == 401 || x->code == 403   ? STATUS_DENIED
                          : x->code == 404                   ? STATUS_NOT_FOUND
                          : x->code == 413                   ? STATUS_TOO_LARGE
                          : x->code == 429 || x->code >= 500 ? STATUS_UNAVAILABLE
                                                             : STATUS_INVALID;
-    return error_set(error, status, "%s answers %ld: %s", target->url, x->code, shown);
+    return error_set(error, status, "%s returned %ld: %s", target->url, x->code, shown);
 }
 
 void exchange_release(struct exchange *x)

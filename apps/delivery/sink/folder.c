@@ -47,7 +47,7 @@ static enum status make_folders(char *path, size_t from, struct error *error)
         *at = '\0';
         bool made = mkdir(path, FOLDER_MODE) == 0;
         if (!made && errno != EEXIST) {
-            status = failed("cannot make", path, error);
+            status = failed("cannot create", path, error);
         }
         if (made && status == STATUS_OK) { /* the one above has a new name in it */
             char *slash = strrchr(path, '/');
@@ -106,16 +106,16 @@ enum status folder_put(const struct target *target, const struct object *object,
     uint32_t own_part = 0;
     size_t own = path_of(target, object, path);
     if (own == 0) {
-        return error_set(error, STATUS_VALIDATION, "the object's name cannot be a path in %s",
+        return error_set(error, STATUS_VALIDATION, "the object name is not a valid path in %s",
                          target->path);
     }
     if (object->kms_key != NULL && object->kms_key[0] != '\0') {
         return error_set(error, STATUS_INVALID,
-                         "%s is a folder, which cannot encrypt objects with a KMS key",
+                         "%s is a directory, which cannot encrypt objects with a KMS key",
                          target->path);
     }
     if (getrandom(&own_part, sizeof(own_part), 0) != sizeof(own_part)) {
-        return failed("cannot name a part of", path, error);
+        return failed("cannot name a temporary file for", path, error);
     }
     name_part(path, own_part, beside);
     enum status status = make_folders(path, own, error);
@@ -140,7 +140,7 @@ enum status folder_delete(const struct target *target, const struct object *obje
 {
     char path[PATH_BYTES];
     if (path_of(target, object, path) == 0) {
-        return error_set(error, STATUS_INVALID, "the object's name cannot be a path");
+        return error_set(error, STATUS_INVALID, "the object name is not a valid path");
     }
     return unlink(path) == 0 || errno == ENOENT ? STATUS_OK : failed("cannot remove", path, error);
 }
@@ -185,7 +185,7 @@ enum status folder_get(const struct target *target, const struct object *object,
     enum { PIECE = 64 * 1024 };
     char path[PATH_BYTES];
     if (path_of(target, object, path) == 0) {
-        return error_set(error, STATUS_INVALID, "the object's name cannot be a path");
+        return error_set(error, STATUS_INVALID, "the object name is not a valid path");
     }
     AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t got = fd < 0 ? -1 : 1;

@@ -229,7 +229,7 @@ static void judge(const struct reply *reply, struct arena *arena, struct verdict
                "The function's result must be Ok, Dropped or ProcessingFailed");
     } else if (!reply->has_data) {
         reject(out, "Lambda.JsonProcessingException",
-               "The function's result is Ok, but it has no member \"data\" that is a string");
+               "The function's result is Ok, but it has no string field \"data\"");
     } else if (!decode_data(reply->data, arena, &out->data)) {
         reject(out, "Lambda.JsonProcessingException", "The function's \"data\" is not base64");
     } else {
@@ -379,7 +379,7 @@ enum status function_ask(CURL *curl, const struct target *target, const struct p
     status = status == STATUS_OK ? exchange_header(&x, "Content-Type", "application/json") : status;
     status = status == STATUS_OK ? exchange_login(&x, target) : status;
     if (status != STATUS_OK) {
-        return error_set(error, status, "the request cannot be made: %s", status_text(status));
+        return error_set(error, status, "cannot create the request: %s", status_text(status));
     }
     x.body = buf_bytes(&body);
     status = exchange_run(curl, target, &x, error);

@@ -52,13 +52,14 @@ enum status guard_parse(const char *list, struct guard *out, struct error *error
         size_t length = strcspn(list, ", ");
         if (guard.count == GUARD_RULES_MAX || length >= sizeof(text)) {
             return error_set(error, STATUS_INVALID,
-                             "allow has more than %d addresses, or a long one", GUARD_RULES_MAX);
+                             "allow has more than %d addresses, or one that is too long",
+                             GUARD_RULES_MAX);
         }
         memcpy(text, list, length);
         text[length] = '\0';
         if (!parse_rule(text, &guard.rules[guard.count++])) {
             return error_set(error, STATUS_INVALID,
-                             "'%s' is no address or network, such as 10.0.0.0/8 or ::1", text);
+                             "'%s' is not an address or network, such as 10.0.0.0/8 or ::1", text);
         }
         list += length;
     }

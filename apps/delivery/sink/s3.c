@@ -211,16 +211,15 @@ static enum status judge(CURL *curl, const struct request *r, struct error *erro
             CURLHE_OK) {
             (void)snprintf(region, sizeof(region), "%s", header->value);
         }
-        return error_set(error, STATUS_INVALID,
-                         "%s says that the bucket %s is elsewhere (%ld %s%s%s): correct the "
-                         "target's address or region",
-                         url, r->object.bucket, code, why, region[0] != '\0' ? ", region " : "",
-                         region);
+        return error_set(
+            error, STATUS_INVALID,
+            "%s redirects requests for the bucket %s (%ld %s%s%s): correct the target's address or region",
+            url, r->object.bucket, code, why, region[0] != '\0' ? ", region " : "", region);
     }
     enum status status = code == 401 || code == 403   ? STATUS_DENIED
                          : code == 429 || code >= 500 ? STATUS_UNAVAILABLE
                                                       : status_of_bad_request(why);
-    return error_set(error, status, "%s answers %ld %s %s", url, code, why, text);
+    return error_set(error, status, "%s returned %ld %s %s", url, code, why, text);
 }
 
 /* A busy store refuses some requests. An object in parts needs many in a row, and would never be
@@ -256,7 +255,7 @@ static enum status ask(CURL *curl, struct request *r, struct error *error)
 {
     enum status status = write_url(r);
     if (status != STATUS_OK) {
-        return error_set(error, status, "the request cannot be made: %s", status_text(status));
+        return error_set(error, status, "cannot create the request: %s", status_text(status));
     }
     status = ask_signed(curl, r, error);
     return r->x.was_clock_off ? ask_signed(curl, r, error) : status;
@@ -305,9 +304,10 @@ static enum status begin_upload(CURL *curl, struct upload *upload, struct error 
     if (status == STATUS_OK) {
         take_element(&r.x.answer, "UploadId", id, sizeof(id));
         status = id[0] == '\0' ? STATUS_INVALID : write_encoded(id, upload->id, ID_BYTES);
-        status = status == STATUS_OK ? status
-                                     : error_set(error, status, "%s begins no upload in parts",
-                                                 upload->target->url);
+        status = status == STATUS_OK
+                     ? status
+                     : error_set(error, status, "%s did not start a multipart upload",
+                                 upload->target->url);
     }
     return status;
 }
@@ -389,7 +389,7 @@ static enum status complete(CURL *curl, const struct upload *upload, struct erro
     status = ask(curl, &r, error);
     bool failed =
         status == STATUS_OK && memmem(r.x.answer.data, r.x.answer.size, "<Error>", 7) != NULL;
-    return failed ? error_set(error, STATUS_UNAVAILABLE, "%s has not put an upload together",
+    return failed ? error_set(error, STATUS_UNAVAILABLE, "%s did not complete a multipart upload",
                               upload->target->url)
                   : status;
 }

@@ -324,7 +324,7 @@ static enum status refuse(const struct parcel *parcel, const struct document *do
                           struct receipt *receipt)
 {
     char index[INDEX_BYTES], code[24] = "400",
-                             text[2 * TEXT_BYTES] = "The record is no JSON object";
+                             text[2 * TEXT_BYTES] = "The record is not a JSON object";
     write_index(parcel->spec, document->item->arrival_ms, index);
     if (document->is_sent) {
         (void)snprintf(code, sizeof(code), "%lld", (long long)document->outcome.code);
@@ -371,7 +371,7 @@ static enum status settle(const struct target *target, const struct parcel *parc
                                        trouble->code == 403   ? STATUS_DENIED
                                        : trouble->code == 404 ? STATUS_NOT_FOUND
                                                               : STATUS_UNAVAILABLE,
-                                       "%s refuses documents (%lld %s: %s)", target->url,
+                                       "%s rejects documents (%lld %s: %s)", target->url,
                                        (long long)trouble->code, trouble->type, trouble->reason);
 }
 
@@ -404,7 +404,8 @@ enum status search_send(CURL *curl, const struct target *target, const struct pa
             status == STATUS_OK && x.code != 200 ? exchange_refused(&x, target, error) : status;
         if (status == STATUS_OK && !read_outcomes(&x.answer, documents, count)) {
             status = error_set(error, STATUS_UNAVAILABLE,
-                               "%s does not answer as a search service does", target->url);
+                               "the response of %s is not that of Elasticsearch or OpenSearch",
+                               target->url);
         }
     }
     return status == STATUS_OK ? settle(target, parcel, documents, count, receipt, error) : status;

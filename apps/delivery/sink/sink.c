@@ -136,7 +136,7 @@ static enum status ready_for_objects(struct sink *sink, const struct target *tar
 {
     return target->type == TARGET_S3
                ? prepare(sink, target, error)
-               : error_set(error, STATUS_INVALID, "%s is no store of objects", target->url);
+               : error_set(error, STATUS_INVALID, "%s is not an object store", target->url);
 }
 
 static enum sink_failure failure_of(enum status status, unsigned requests)
@@ -261,7 +261,7 @@ enum status sink_send(struct sink *sink, const struct target *target, const stru
     case TARGET_REDSHIFT:
     case TARGET_FUNCTION:
     default:
-        return error_set(error, STATUS_INVALID, "%s takes no records", target->url);
+        return error_set(error, STATUS_INVALID, "%s does not accept records", target->url);
     }
     return explain(sink, target, status, error);
 }

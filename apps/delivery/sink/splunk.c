@@ -38,7 +38,7 @@ enum {
     HEC_INDEXED_FIELDS = 15,
 };
 
-#define NO_ACK "%s does not acknowledge events: switch on indexer acknowledgement for this token"
+#define NO_ACK "%s does not acknowledge events: enable indexer acknowledgement for this token"
 
 /* A record, or one of the JSON objects in it. */
 struct event {
@@ -395,7 +395,7 @@ static enum status wait_for_acks(struct call *call, const atomic_bool *stop, str
             clock_sleep_ms(STEP_MS);
         }
         if (atomic_load(stop)) {
-            return error_set(error, STATUS_CANCELLED, "the shard is somebody else's");
+            return error_set(error, STATUS_CANCELLED, "another worker has taken over the shard");
         }
         if (clock_steady_ms() >= until) {
             return error_set(error, STATUS_UNAVAILABLE,

@@ -70,7 +70,8 @@ static enum status make_marks(struct sql *sql, const struct target *target, stru
                          error);
     }
     if (status != STATUS_OK && strcmp(sql->code, "23505") == 0) {
-        return error_set(error, STATUS_UNAVAILABLE, "another worker makes the table of marks");
+        return error_set(error, STATUS_UNAVAILABLE,
+                         "another worker is creating the table weir_delivery");
     }
     sql->has_marks = status == STATUS_OK;
     return status;
@@ -295,9 +296,10 @@ static enum status copy_files(struct sql *sql, const struct target *target,
     AUTO(arena_release) struct arena arena = {0};
     bool columns = spec->table_columns[0] != '\0', token = stored->session_token[0] != '\0';
     if (strpbrk(parcel->manifest, "'\\") != NULL || strpbrk(stored->secret, "';\\") != NULL) {
-        return error_set(error, STATUS_INVALID,
-                         "a quotation mark in %s or in its store's secret cannot be in a COPY",
-                         parcel->manifest);
+        return error_set(
+            error, STATUS_INVALID,
+            "COPY does not allow a quotation mark in %s or in the object store's secret key",
+            parcel->manifest);
     }
     struct bytes text =
         arena_format(&arena,

@@ -270,11 +270,11 @@ static enum status next_piece(struct bytes *rest, bool *quoted, struct piece *ou
         out->count = (unsigned)count;
         if (letter_max(first) == 0) {
             return error_set(error, STATUS_INVALID,
-                             "Unknown pattern letter: %c (text stands in 'quotes')", first);
+                             "Unknown pattern letter: %c (put literal text in 'quotes')", first);
         }
         if (!count_is_good(first, out->count)) {
-            return error_set(error, STATUS_INVALID,
-                             "%zu times the pattern letter %c has no meaning", count, first);
+            return error_set(error, STATUS_INVALID, "Invalid number (%zu) of pattern letters: %c",
+                             count, first);
         }
     } else if (!*quoted && strchr("#{}[]", first) != NULL) {
         return error_set(error, STATUS_INVALID, "Pattern includes reserved character: '%c'", first);

@@ -46,11 +46,10 @@ static enum status parse_expression(struct bytes all, struct part *out, struct e
         out->kind = PARTITION_KEY;
         return STATUS_OK;
     }
-    return error_set(error, STATUS_INVALID,
-                     "The prefix has an expression that nobody knows: !{%.*s}. There are "
-                     "timestamp:PATTERN, firehose:random-string, firehose:error-output-type, "
-                     "partitionKeyFromQuery:KEY and partitionKeyFromLambda:KEY",
-                     (int)(all.size > 60 ? 60 : all.size), (const char *)all.data);
+    return error_set(
+        error, STATUS_INVALID,
+        "The prefix has an unknown expression: !{%.*s}. Use one of timestamp:PATTERN, firehose:random-string, firehose:error-output-type, partitionKeyFromQuery:KEY and partitionKeyFromLambda:KEY",
+        (int)(all.size > 60 ? 60 : all.size), (const char *)all.data);
 }
 
 /* The next part of a prefix that is not at its end. */
@@ -65,7 +64,7 @@ static enum status next_part(const char **at, struct part *out, struct error *er
     }
     const char *end = strchr(begin, '}');
     if (end == NULL) {
-        return error_set(error, STATUS_INVALID, "The prefix has an expression without its end: %s",
+        return error_set(error, STATUS_INVALID, "The prefix has an unterminated expression: %s",
                          begin);
     }
     *at = end + 1;
@@ -105,8 +104,9 @@ enum status prefix_check(const char *prefix, const struct prefix_rules *rules, s
             return status;
         }
         if (part.kind == ERROR_TYPE && !rules->is_error) {
-            return error_set(error, STATUS_INVALID,
-                             "!{firehose:error-output-type} belongs into the ErrorOutputPrefix");
+            return error_set(
+                error, STATUS_INVALID,
+                "!{firehose:error-output-type} is allowed only in the ErrorOutputPrefix");
         }
         if (part.kind == PARTITION_KEY && (rules->is_error || !rules->partitions)) {
             return error_set(error, STATUS_INVALID,

@@ -256,7 +256,7 @@ static enum status map_members(struct parser *p, struct column *parent)
             const struct column *other = &parent->children[parent->table[at] - 1];
             if (bytes_equal(other->spelling, field->spelling)) {
                 return error_set(p->error, STATUS_INVALID,
-                                 "columns %.60s and %.60s are mapped to the same member",
+                                 "columns %.60s and %.60s are mapped to the same JSON field",
                                  (const char *)other->path.data, (const char *)field->path.data);
             }
         }

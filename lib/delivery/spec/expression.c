@@ -200,7 +200,7 @@ enum status expression_check(const char *text, struct error *error)
     size_t length = expression_length(text);
     if (text[strspn(text, " \r\n\t")] == '\0' || length == SIZE_MAX || text[length] != '\0') {
         return error_set(error, STATUS_INVALID,
-                         "'%s' is no expression of jq, such as .user.id or .ts|strftime(\"%%Y\")",
+                         "'%s' is not a jq expression, such as .user.id or .ts|strftime(\"%%Y\")",
                          text);
     }
     struct bytes word = find_word(text, looks_outside);

@@ -82,30 +82,30 @@ enum status fields_read(struct json_reader *json, const struct field *fields, si
                         struct error *error)
 {
     if (!json_take(json, '{')) {
-        return error_set(error, STATUS_INVALID, "a definition is a JSON object");
+        return error_set(error, STATUS_INVALID, "a definition must be a JSON object");
     }
     bool more = !json_take(json, '}');
     while (more) {
         struct bytes name;
         enum status status = json_read_name(json, &name);
         if (status != STATUS_OK) {
-            return error_set(error, status, "the definition is no JSON");
+            return error_set(error, status, "the definition is not valid JSON");
         }
         int shown = (int)(name.size > 60 ? 60 : name.size);
         const struct field *field = find(fields, count, name);
         if (field == NULL) {
-            return error_set(error, STATUS_INVALID, "a definition has no member \"%.*s\"", shown,
-                             (const char *)name.data);
+            return error_set(error, STATUS_INVALID, "unknown field \"%.*s\" in the definition",
+                             shown, (const char *)name.data);
         }
         status = read_field(json, field, out, own);
         if (status != STATUS_OK) {
             return error_set(error, status == STATUS_NO_MEMORY ? status : STATUS_INVALID,
-                             "\"%s\" has a value that it cannot have%s", field->name,
+                             "\"%s\" has an invalid value%s", field->name,
                              status == STATUS_TOO_LARGE ? ": it is too long" : "");
         }
         more = json_take(json, ',');
         if (!more && !json_take(json, '}')) {
-            return error_set(error, STATUS_INVALID, "the definition is no JSON");
+            return error_set(error, STATUS_INVALID, "the definition is not valid JSON");
         }
     }
     return STATUS_OK;

@@ -106,10 +106,10 @@ enum status path_check(const char *path, struct error *error)
         step = take_step(&at, false);
     }
     if (step.kind == STEP_BAD || !take_format(at, format)) {
-        return error_set(error, STATUS_INVALID,
-                         "'%s' is not understood: a partition key is a path such as .user.id, or "
-                         ".ts|strftime(\"%%Y\")",
-                         path);
+        return error_set(
+            error, STATUS_INVALID,
+            "'%s' is invalid: a partition key is a path such as .user.id, or .ts|strftime(\"%%Y\")",
+            path);
     }
     return STATUS_OK;
 }

@@ -78,7 +78,7 @@ static const char *read_integer(struct bytes text, enum column_type type, int64_
     bool is_exact = true;
     const char *why = !numeral_read(text, &numeral) ? read_hexadecimal(text, &value)
                       : !numeral_scale(&numeral, 0, &value, &is_exact) ? out_of_range
-                      : !is_exact                                      ? "it is not a whole number"
+                      : !is_exact                                      ? "it is not an integer"
                                                                        : NULL;
     *out = (int64_t)value;
     return why != NULL ? why : value > most || value < -most - 1 ? out_of_range : NULL;
@@ -96,7 +96,7 @@ static const char *read_decimal(struct bytes text, const struct column *column, 
         *out <= -limit) {
         return "it has too many digits before the point";
     }
-    return is_exact ? NULL : "it has too many digits behind the point";
+    return is_exact ? NULL : "it has too many digits after the point";
 }
 
 static const char *read_timestamp(const struct column *column, struct cell *cell)

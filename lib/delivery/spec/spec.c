@@ -116,7 +116,7 @@ static enum status check_prefixes(const struct spec *spec, struct error *error)
                               errors = {.is_error = true};
     if (prefix_has_expressions(spec->prefix) && spec->error_prefix[0] == '\0') {
         return error_set(error, STATUS_INVALID,
-                         "a prefix with expressions needs an error prefix beside it");
+                         "a prefix with expressions also needs an error prefix");
     }
     const struct prefix_rules plain = {0};
     enum status status = prefix_check(spec->prefix, &own, error);
@@ -140,18 +140,17 @@ enum status spec_check(const struct spec *spec, struct error *error)
                          spec->source[0] == '\0' ? "stream as its source" : "target");
     }
     if (spec->size < 1 || spec->size > SPEC_SIZE_MAX) {
-        return error_set(error, STATUS_INVALID, "an object has between 1 byte and 1 GiB");
+        return error_set(error, STATUS_INVALID, "the object size must be between 1 byte and 1 GiB");
     }
     if (spec->interval_ms > SPEC_INTERVAL_MAX_MS) {
-        return error_set(error, STATUS_INVALID, "the interval is a day at most");
+        return error_set(error, STATUS_INVALID, "the interval must be at most one day");
     }
     if (!zone_name_is_good(spec->time_zone)) {
         return error_set(error, STATUS_INVALID,
-                         "'%s' is no time zone; they are called Europe/Berlin or UTC",
-                         spec->time_zone);
+                         "'%s' is not a time zone, such as Europe/Berlin or UTC", spec->time_zone);
     }
     if (spec->split == SPEC_SPLIT_DELIMITER && spec->splitter[0] == '\0') {
-        return error_set(error, STATUS_INVALID, "no delimiter is given to split records at");
+        return error_set(error, STATUS_INVALID, "splitting records requires a delimiter");
     }
     if (spec->backup_all && spec->backup[0] == '\0') {
         return error_set(error, STATUS_INVALID,
@@ -164,7 +163,7 @@ enum status spec_check(const struct spec *spec, struct error *error)
         }
         if (spec->format == FORMAT_ZIP || spec->format == FORMAT_HADOOP_SNAPPY) {
             return error_set(error, STATUS_INVALID,
-                             "%s files are compressed by snappy, zstd, gzip or not at all",
+                             "the compression of %s files must be snappy, zstd, gzip or none",
                              spec->file == SPEC_ORC ? "ORC" : "Parquet");
         }
     }

@@ -35,8 +35,9 @@ static enum status check_url(const char *url, bool may_have_path, struct error *
     const char *host = strstr(url, "://");
     bool known = strncmp(url, "https://", 8) == 0 || strncmp(url, "http://", 7) == 0;
     if (!known || host[3] == '\0' || host[3] == '/') {
-        return error_set(error, STATUS_INVALID,
-                         "a store's address is https://HOST:PORT (or http://), not '%s'", url);
+        return error_set(
+            error, STATUS_INVALID,
+            "an object store's address must be https://HOST:PORT (or http://), not '%s'", url);
     }
     size_t length = strcspn(host + 3, "/?#@ ");
     if (may_have_path && host[3 + length] != '@' && strpbrk(url, " \r\n") == NULL) {
@@ -44,7 +45,7 @@ static enum status check_url(const char *url, bool may_have_path, struct error *
     }
     if (host[3 + length] != '\0' && strcmp(host + 3 + length, "/") != 0) {
         return error_set(error, STATUS_INVALID,
-                         "a store's address has nothing behind its host and port: '%s'", url);
+                         "an object store's address must end after its host and port: '%s'", url);
     }
     return STATUS_OK;
 }
@@ -56,10 +57,10 @@ static enum status check_database(const char *url, struct error *error)
     bool known = strncmp(url, "postgresql://", 13) == 0 || strncmp(url, "postgres://", 11) == 0;
     const char *path = known ? strchr(host + 3, '/') : NULL;
     if (path == NULL || path == host + 3 || path[1] == '\0' || strchr(url, '@') != NULL) {
-        return error_set(error, STATUS_INVALID,
-                         "a database's address is postgresql://HOST:PORT/DATABASE, without a user, "
-                         "not '%s'",
-                         url);
+        return error_set(
+            error, STATUS_INVALID,
+            "a database's address must be postgresql://HOST:PORT/DATABASE, without a user, not '%s'",
+            url);
     }
     return STATUS_OK;
 }
@@ -70,22 +71,23 @@ enum status target_check(const struct target *target, struct error *error)
         return target->path[0] == '/'
                    ? STATUS_OK
                    : error_set(error, STATUS_INVALID,
-                               "a folder is named from the root on: /srv/lake, not '%s'",
+                               "the directory must be an absolute path such as /srv/lake, not '%s'",
                                target->path);
     }
     if (target_is_database(target->type)) {
         return target->access_key[0] != '\0'
                    ? check_database(target->url, error)
-                   : error_set(error, STATUS_INVALID, "a database needs a user's name");
+                   : error_set(error, STATUS_INVALID, "a database needs a user name");
     }
     if (target->type != TARGET_S3) {
         return check_url(target->url, true, error);
     }
     if (target->region[0] == '\0') {
-        return error_set(error, STATUS_INVALID, "a store needs a region, such as us-east-1");
+        return error_set(error, STATUS_INVALID,
+                         "an object store needs a region, such as us-east-1");
     }
     if (target->access_key[0] == '\0') {
-        return error_set(error, STATUS_INVALID, "a store needs an access key");
+        return error_set(error, STATUS_INVALID, "an object store needs an access key");
     }
     return check_url(target->url, false, error);
 }

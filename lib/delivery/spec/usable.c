@@ -98,10 +98,9 @@ static enum status check_name(const struct spec *spec, enum spec_prefix which, b
         return error_set(error, status, "the %s: %s", prefix_names[which], status_text(status));
     }
     const char *bad = is_folder ? bad_path_part((const char *)name.data) : NULL;
-    return bad == NULL
-               ? STATUS_OK
-               : error_set(error, STATUS_INVALID, "the %s gives names that no folder can have: %s",
-                           prefix_names[which], bad);
+    return bad == NULL ? STATUS_OK
+                       : error_set(error, STATUS_INVALID, "the %s produces invalid file names: %s",
+                                   prefix_names[which], bad);
 }
 
 enum status spec_check_usable(const struct spec *spec, struct error *error)
@@ -144,9 +143,9 @@ static enum status check_folder(const struct spec *spec, enum spec_prefix which,
                                 const char *kms_key, struct error *error)
 {
     if (kms_key[0] != '\0') {
-        return error_set(error, STATUS_INVALID,
-                         "the target %s is a folder, which cannot encrypt objects with a KMS key",
-                         target);
+        return error_set(
+            error, STATUS_INVALID,
+            "the target %s is a directory, which cannot encrypt objects with a KMS key", target);
     }
     enum status status = check_name(spec, which, true, error);
     return status == STATUS_OK ? check_name(spec, SPEC_PREFIX_ERRORS, true, error) : status;
@@ -159,18 +158,18 @@ static enum status check_index(const char *index, struct error *error)
                 strspn(index, "_-+") == 0 && strlen(index) <= INDEX_NAME_MAX;
     return good || is_date_math
                ? STATUS_OK
-               : error_set(error, STATUS_INVALID,
-                           "'%.80s' cannot be an index: a name has no capitals, spaces or "
-                           "\\/*?\"<>|,#, and does not begin with _, - or +",
-                           index);
+               : error_set(
+                     error, STATUS_INVALID,
+                     "'%.80s' is not a valid index name: it must not contain capitals, spaces or \\/*?\"<>|,#, or begin with _, - or +",
+                     index);
 }
 
 enum status spec_check_target(const struct spec *spec, enum target_type type, struct error *error)
 {
     if (type == TARGET_FOLDER && spec->storage_class[0] != '\0') {
         return error_set(error, STATUS_INVALID,
-                         "the target %s is a folder, which has no storage class %s", spec->target,
-                         spec->storage_class);
+                         "the target %s is a directory, which has no storage class %s",
+                         spec->target, spec->storage_class);
     }
     if (type == TARGET_FOLDER) {
         return check_folder(spec, SPEC_PREFIX_DATA, spec->target, spec->kms_key, error);
@@ -182,7 +181,8 @@ enum status spec_check_backup(const struct spec *spec, enum target_type type, st
 {
     if (!target_has_objects(type)) {
         return error_set(error, STATUS_INVALID,
-                         "a backup is a folder or an S3 store, and %s is not", spec->backup);
+                         "a backup must be a directory or an S3 target, and %s is neither",
+                         spec->backup);
     }
     return type == TARGET_FOLDER
                ? check_folder(spec, SPEC_PREFIX_BACKUP, spec->backup, spec->backup_kms_key, error)
@@ -256,7 +256,8 @@ enum status target_check_usable(const struct target *target, struct error *error
                       : has_controls(target->access_key)    ? "access key ID or user name"
                       : has_controls(target->session_token) ? "session token"
                                                             : NULL;
-    return bad == NULL ? STATUS_OK
-                       : error_set(error, STATUS_INVALID,
-                                   "the %s has a line end or another control character in it", bad);
+    return bad == NULL
+               ? STATUS_OK
+               : error_set(error, STATUS_INVALID,
+                           "the %s contains a line break or another control character", bad);
 }

@@ -51,9 +51,9 @@ TEST(what_does_not_run_is_rejected_with_the_form_to_use)
         {"DESCRIBE s", "DESCRIBE is not", "weir sql discover"},
         {"SELECT * FROM page-views-2 WHERE v > 1", "hyphen", "write \"page-views-2\""},
         {"SELECT * FROM 'clicks'", "expected a stream", "double quotes"},
-        {"SELECT * FROM `clicks`", "no meaning", "straight quotes"},
-        {"SELECT * FROM s EMIT CHANGES", "EMIT CHANGES is not", "leave it out"},
-        {"SELECT v::DOUBLE FROM s", "no meaning", "CAST("},
+        {"SELECT * FROM `clicks`", "not valid", "straight quotes"},
+        {"SELECT * FROM s EMIT CHANGES", "EMIT CHANGES is not", "remove it"},
+        {"SELECT v::DOUBLE FROM s", "not valid", "CAST("},
         {"SELECT * FROM s WHERE k ILIKE 'a%'", "ILIKE is not", "LOWER("},
         {"SELECT * FROM s WHERE v > (SELECT MAX(v) FROM s)", "SELECT in this place", "FROM"},
         {"SELECT t AT TIME ZONE 'CET' FROM s", "AT TIME ZONE is not", "INTERVAL"},
@@ -62,12 +62,12 @@ TEST(what_does_not_run_is_rejected_with_the_form_to_use)
         {"CREATE STREAM c (t TIMESTAMP, WATERMARK FOR t AS t)", "WATERMARK is not", "WITHIN"},
         {"CREATE MATERIALIZED VIEW m AS SELECT * FROM s", "materialized view", "CREATE PUMP"},
         {"SELECT * FROM s ORDER BY k WITHIN INTERVAL '1' SECOND", "needs a time", "CAST("},
-        {"SELECT * FROM s ORDER BY t WITHIN INTERVAL '1' SECOND DESC", "that rises", "DESC"},
+        {"SELECT * FROM s ORDER BY t WITHIN INTERVAL '1' SECOND DESC", "ascending", "DESC"},
         {"SELECT * FROM s ORDER BY t WITHIN INTERVAL '-1' SECOND", "not be negative", ""},
-        {"SELECT 1 FROM (SELECT t AS ROWTIME, " MINUTE " AS w FROM s) GROUP BY w", "rises with",
+        {"SELECT 1 FROM (SELECT t AS ROWTIME, " MINUTE " AS w FROM s) GROUP BY w", "monotonic in",
          "STEP("},
         {"SELECT 1 FROM (SELECT " MINUTE " AS w FROM s UNION ALL SELECT t FROM r) GROUP BY w",
-         "rises with", "STEP("},
+         "monotonic in", "STEP("},
     };
     for (size_t i = 0; i < COUNT(samples); i++) {
         struct sql_errors errors = {0};
@@ -89,12 +89,13 @@ TEST(what_runs_but_is_hardly_meant_gets_a_warning)
         {"SELECT r.k FROM r JOIN (SELECT k FROM s GROUP BY k, " MINUTE ") m ON m.k = r.k",
          "has no window", "OVER"},
         {"SELECT DISTINCT k FROM s", "same millisecond", "STEP("},
-        {"SELECT COUNT(*) FROM s GROUP BY 1, " MINUTE, "GROUP BY 1 is a constant", "count from 1"},
+        {"SELECT COUNT(*) FROM s GROUP BY 1, " MINUTE, "GROUP BY 1 is a constant",
+         "numbered from 1"},
         {"SELECT COUNT(*) FROM (SELECT * FROM " BY_TIME("s") " UNION ALL SELECT * FROM " BY_TIME(
              "r") ") AS s GROUP BY " MINUTE,
          "in several places", "WITHIN"},
         {"SELECT FLOOR(t TO HOUR) AS ROWTIME, k FROM s ORDER BY t WITHIN INTERVAL '1' SECOND",
-         "and not this", "the same"},
+         "not by this", "the same"},
     };
     for (size_t i = 0; i < COUNT(samples); i++) {
         struct sql_errors errors = {0};

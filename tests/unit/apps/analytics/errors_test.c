@@ -40,13 +40,13 @@ TEST(forms_of_other_dialects_are_answered_with_ours)
     expect("SELECT STREAM JSON_VALUE(\"k\", '$.a') FROM s", 2, 15, "no function JSON_VALUE",
            "MAPPING");
     expect("SELECT STREAM * FROM s LIMIT 5", 2, 24, "LIMIT is not supported", "WHERE");
-    expect("SELECT STREAM \xe2\x80\x9ck\xe2\x80\x9d FROM s", 2, 15, "no meaning in SQL",
+    expect("SELECT STREAM \xe2\x80\x9ck\xe2\x80\x9d FROM s", 2, 15, "not valid in SQL",
            "straight quotes");
 }
 
 TEST(windows_are_asked_for)
 {
-    expect("SELECT STREAM \"k\", COUNT(*) FROM s GROUP BY \"k\"", 2, 36, "rises with ROWTIME",
+    expect("SELECT STREAM \"k\", COUNT(*) FROM s GROUP BY \"k\"", 2, 36, "monotonic in ROWTIME",
            "STEP(\"S\".ROWTIME");
     expect("SELECT STREAM COUNT(*) FROM s", 2, 15, "COUNT needs a window", "GROUP BY STEP");
     expect("SELECT STREAM \"k\" FROM s GROUP BY FLOOR(s.ROWTIME TO DAY)", 2, 15,
@@ -61,7 +61,7 @@ TEST(types_are_checked)
 {
     expect("SELECT STREAM \"k\" + 1 FROM s", 2, 19, "VARCHAR(8) + INTEGER has no meaning", "||");
     expect("SELECT STREAM * FROM s WHERE \"k\" = 1", 2, 34, "cannot be compared", "CAST");
-    expect("SELECT STREAM * FROM s WHERE \"v\"", 2, 30, "WHERE must be true or false", "");
+    expect("SELECT STREAM * FROM s WHERE \"v\"", 2, 30, "WHERE must be BOOLEAN", "");
     expect("SELECT STREAM SUBSTRING(\"v\") FROM s", 2, 15, "does not take (INTEGER)",
            "SUBSTRING(text FROM start");
 }
@@ -73,9 +73,9 @@ TEST(a_pump_and_its_stream_must_fit)
     expect("CREATE PUMP p AS INSERT INTO t SELECT STREAM * FROM s", 2, 30, "no stream \"T\"",
            "CREATE STREAM");
     expect("CREATE STREAM t (a INTEGER); CREATE PUMP p AS INSERT INTO t SELECT STREAM a FROM t", 2,
-           42, "reads what it fills", "");
-    expect("CREATE STREAM s (a INTEGER)", 2, 15, "two things have this name", "");
-    expect("CREATE STREAM t (a INTEGER); CREATE STREAM t (a INTEGER)", 2, 44, "exists already",
+           42, "reads its own output", "");
+    expect("CREATE STREAM s (a INTEGER)", 2, 15, "already in use", "");
+    expect("CREATE STREAM t (a INTEGER); CREATE STREAM t (a INTEGER)", 2, 44, "already exists",
            "OR REPLACE");
 }
 
@@ -109,12 +109,12 @@ TEST(what_needs_one_order_cannot_read_by_shard)
 #define BY_SHARD \
     "CREATE OR REPLACE INPUT s (\"t\" TIMESTAMP) FROM STREAM 'x' FORMAT JSON BY SHARD;\n"
     expect(BY_SHARD "SELECT STREAM COUNT(*) OVER (ROWS 2 PRECEDING) FROM s", 2, 25,
-           "the sliding window of line 3 needs all rows in one order", "leave BY SHARD out");
+           "the sliding window of line 3 needs all rows in one order", "remove BY SHARD");
     expect(BY_SHARD "SELECT STREAM \"t\" AS ROWTIME FROM s", 2, 25, "AS ROWTIME of line 3",
            "leave");
     expect("CREATE INPUT t (\"n\" INTEGER) FROM STREAM 'y' FORMAT JSON BY SHARD", 2, 14,
-           "only some inputs are read BY SHARD", "behind each input");
+           "only some inputs are read BY SHARD", "for every input");
     expect("CREATE INPUT t (\"n\" INTEGER) FROM STREAM 'y' FORMAT JSON IN ORDER", 2, 14,
-           "only some inputs are read IN ORDER", "behind each input");
+           "only some inputs are read IN ORDER", "for every input");
 #undef BY_SHARD
 }

@@ -45,7 +45,7 @@ TEST(a_boolean_is_never_false_by_default)
 TEST(fields_are_not_dropped)
 {
     assert_has(replayed(CSV(""), "Acme, Inc,1,true"), "has 4 fields, but there are 3 columns");
-    assert_has(replayed(CSV(""), "\"a\"b,1"), "field 1 goes on behind its closing quote");
+    assert_has(replayed(CSV(""), "\"a\"b,1"), "field 1 continues after its closing quote");
     assert_has(replayed(CSV(""), "\"a,1"), "field 1 has no closing quote");
     assert_rows(CSV(""), " \"a, \"\"b\"\"\" ,1,true,,", "a, \"b\",1,true");
 }
@@ -64,8 +64,8 @@ TEST(a_header_is_no_row_and_says_where_columns_are)
     assert_rows(CSV("HEADER"), "sep=,\nok,other,n,name\nt,x,1,a", "a,1,true");
     assert_rows(CSV("HEADER"), "who,count,good\na,1,t", "a,1,true");
     assert_has(replayed(CSV("HEADER"), "n,name,good\n1,a,t"), "the header has no column \"OK\"");
-    assert_has(replayed(CSV("HEADER"), "a,1,t\nb,2,f"), "leave HEADER out");
-    assert_has(replayed(CSV("HEADER"), "Report,,\nn,name,ok\n1,a,t"), "lines that stand before it");
+    assert_has(replayed(CSV("HEADER"), "a,1,t\nb,2,f"), "remove HEADER");
+    assert_has(replayed(CSV("HEADER"), "Report,,\nn,name,ok\n1,a,t"), "lines before it");
     assert_has(replayed(CSV("HEADER"), "name;n;ok\na;1;t"), "COLUMN DELIMITER ';'");
     assert_has(replayed(CSV(""), "name,n,ok\na,1,t"), "write HEADER");
     assert_has(replayed(CSV("") "; CREATE OUTPUT FROM e TO STREAM 'o' FORMAT CSV HEADER", ""),
@@ -109,7 +109,7 @@ TEST(an_array_of_objects_is_a_row_for_each)
                 "[{\"n\":1,\"l\":[{\"x\":1},{\"x\":2}]},{\"n\":2}]", "1,1\n1,2\n2,NULL");
     assert_rows(JSON(""), "[7,{\"n\":1}]",
                 "NULL,1\nMALFORMED_RECORD: the JSON value at byte 2 is no object");
-    assert_has(replayed(JSON(""), "[{\"n\":1} {"), "no JSON from byte 10 on");
+    assert_has(replayed(JSON(""), "[{\"n\":1} {"), "invalid JSON at byte 10");
 }
 
 /* ---- columns that are found in records ---- */
@@ -262,7 +262,7 @@ TEST(what_a_table_loses_is_a_warning)
     assert_has(checked(NAMES("CSV"), "1,a\nx,b\n"), "warning: 1 of 2 rows of f cannot be read");
     assert_has(checked(NAMES("CSV"), "1\n2\n"), "warning: no row of f has a value for column");
     assert_has(checked(NAMES("CSV"), "1,Copenhagen\n"), "warning: 1 values of f are cut");
-    assert_has(checked(NAMES("CSV"), "1, a\n"), "begin or end with a blank");
+    assert_has(checked(NAMES("CSV"), "1, a\n"), "begin or end with a space");
     assert_has(checked(NAMES("JSON"), "\n"), "warning: f has no rows");
     assert_has(checked(JOINED("id VARCHAR, name VARCHAR", "CSV", "TRUE"), "ID,Name\n1,a\n"),
                "write HEADER");

@@ -181,7 +181,7 @@ TEST(every_and_any_are_aggregates)
                  "SELECT STREAM EVERY(\"no\" > 1), ANY(\"no\" > 1), EVERY(\"big\" > 1)" MINUTE,
                  "{\"no\":1} {} {\"no\":2}"),
         "false,true,NULL");
-    assert_has(replayed(INPUT "SELECT STREAM ANY(\"no\")" MINUTE, RECORD), "true or false");
+    assert_has(replayed(INPUT "SELECT STREAM ANY(\"no\")" MINUTE, RECORD), "BOOLEAN");
     assert_string_equal(replayed(INPUT "CREATE FUNCTION every (a INT) RETURNS INT RETURN a + 1;"
                                        "SELECT STREAM every(1) FROM e",
                                  RECORD),
@@ -217,11 +217,11 @@ TEST(an_unknown_function_is_named_with_what_to_write)
 TEST(a_value_that_does_not_fit_is_named)
 {
     assert_has(value("CAST(\"price\" AS DECIMAL(1,1))"),
-               "is 19.99, which does not become DECIMAL(1,1)");
+               "is 19.99, which cannot be converted to DECIMAL(1,1)");
     assert_has(replayed(INPUT "CREATE STREAM o (total DECIMAL(1,1));"
                               "CREATE PUMP p AS INSERT INTO o SELECT STREAM \"amount\" FROM e",
                         RECORD),
-               "column \"TOTAL\" is 8.325, which does not become DECIMAL(1,1)");
+               "column \"TOTAL\" is 8.325, which cannot be converted to DECIMAL(1,1)");
 }
 
 TEST(a_half_that_comes_of_exact_numbers_rounds_away_from_zero)
@@ -272,7 +272,7 @@ TEST(a_comparison_that_is_never_true_has_a_warning)
 TEST(a_replacement_is_plain_text)
 {
     assert_value("REGEX_REPLACE('ab', '(a)', '$1', 1, 0)", "$1b");
-    expect_warning("REGEX_REPLACE('ab', '(a)', '$1', 1, 0)", "does not name groups");
+    expect_warning("REGEX_REPLACE('ab', '(a)', '$1', 1, 0)", "capture groups");
     expect_warning("REGEX_REPLACE('ab', '(a)', '$', 1, 0)", NULL);
 }
 
@@ -294,7 +294,7 @@ TEST(an_error_of_a_row_has_its_place)
     assert_has(replayed(INPUT "CREATE STREAM o (n INT NOT NULL);\n"
                               "CREATE PUMP p AS INSERT INTO o SELECT STREAM \"no\" FROM e",
                         RECORD),
-               "line 3, column 46: this value has no meaning here: column \"N\" is NOT NULL");
+               "line 3, column 46: invalid argument: column \"N\" is NOT NULL");
     assert_has(replayed(INPUT "SELECT STREAM VAR_POP(\"price\") OVER (ROWS 1 PRECEDING) FROM e",
                         "{\"price\":1}{\"price\":1e308}"),
                "OVERFLOW: line 2,");

@@ -63,5 +63,5 @@ TEST(a_secret_that_no_request_would_have_is_rejected)
     expect_rejected(DESTINATION_SPLUNK, "{\"SecretsManagerConfiguration\":{\"Enabled\":true}}",
                     "give HECToken");
     expect_rejected(DESTINATION_HTTP, "{" HTTP(",\"AccessKey\":\"key\\n\"") "," BACKUP "}",
-                    "line end");
+                    "line break");
 }

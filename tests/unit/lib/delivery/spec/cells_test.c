@@ -96,7 +96,7 @@ TEST(decimals_come_from_their_digits_and_are_never_rounded)
         rows_of("a decimal(38,1)", "{'a':-9999999999999999999999999999999999999.9}"),
         "[-9999999999999999999999999999999999999.9]");
     assert_rejected("a decimal(4,2)", "{'a':19.999}",
-                    "Column a (decimal(4,2)) cannot take '19.999': it has too many digits behind");
+                    "Column a (decimal(4,2)) cannot take '19.999': it has too many digits after");
     assert_rejected("a decimal(4,2)", "{'a':100}", "before the point");
     assert_rejected("a decimal(38)", "{'a':1e999999999999}", "before the point");
     assert_rejected("a decimal", "{'a':NaN}", "not a number");
@@ -117,7 +117,7 @@ TEST(ordinary_spellings_of_scalars_are_read)
                         "[1234000]");
     assert_string_equal(rows_of("s varchar(2)", "{'s':'äö'}"), "[äö]");
     assert_rejected("s varchar(2)", "{'s':'abc'}", "too long");
-    assert_rejected("i int", "{'i':1.0000000000000000001}", "not a whole number");
+    assert_rejected("i int", "{'i':1.0000000000000000001}", "not an integer");
     assert_rejected("i int", "{'i':NaN}", "not a number");
 }
 
@@ -235,7 +235,7 @@ TEST(a_mapping_names_the_member_of_a_field_at_any_depth)
                         "[1 3 2 [4]]");
     assert_int_equal(columns_parse_with("unused int, x int", &options, NULL, &error),
                      STATUS_INVALID);
-    assert_string_equal(error.text, "columns unused and x are mapped to the same member");
+    assert_string_equal(error.text, "columns unused and x are mapped to the same JSON field");
 }
 
 TEST(names_may_be_matched_with_case)

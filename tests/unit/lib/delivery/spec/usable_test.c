@@ -46,7 +46,7 @@ TEST(names_have_to_fit_the_kind_of_target)
     expect_rejected(spec_check_usable(parsed(members), &error), "backup prefix is too long");
     expect_rejected(spec_check_backup(parsed("\"backup_prefix\":\"../\""), TARGET_FOLDER, &error),
                     "'..'");
-    expect_rejected(spec_check_backup(&spec, TARGET_HTTP, &error), "folder or an S3 store");
+    expect_rejected(spec_check_backup(&spec, TARGET_HTTP, &error), "directory or an S3 target");
     expect_rejected(spec_check_target(parsed("\"table\":\"Logs\""), TARGET_SEARCH, &error), "Logs");
     assert_int_equal(spec_check_target(&spec, TARGET_POSTGRES, &error), STATUS_OK);
 }
@@ -89,6 +89,6 @@ TEST(a_database_has_only_parameters_that_workers_follow)
 TEST(a_key_with_a_line_end_is_rejected_and_not_shown)
 {
     static const struct target target = {.type = TARGET_HTTP, .secret = "sesame\n"};
-    expect_rejected(target_check_usable(&target, &error), "line end");
+    expect_rejected(target_check_usable(&target, &error), "line break");
     assert_null(strstr(error.text, "sesame"));
 }
