@@ -33,7 +33,12 @@ struct shape {
 };
 
 /* Where an operator is, as flags by op.number. */
-enum { FEEDS_OUTPUT = 1, FEEDS_CLOCK = 2, FEEDS_GATE = 4 };
+enum {
+    FEEDS_OUTPUT = 1,
+    FEEDS_CLOCK = 2,
+    FEEDS_GATE = 4,  /* its rows reach a window of is_gate() */
+    STEERS_GATE = 8, /* and their values, not only their times, may decide when that closes */
+};
 
 /* The old text or the new one. */
 struct side {
@@ -70,12 +75,28 @@ static bool is_gate(const struct op *op)
            (op->own_time || op->is_open_ended || strcmp(op->kind->name, "stagger window") == 0);
 }
 
+static bool is_tumbling(const struct op *op)
+{
+    return strcmp(op->kind->name, "window") == 0 || strcmp(op->kind->name, "ORDER BY") == 0;
+}
+
+/* The flags of an operator's input, from those of its output. */
+static uint8_t input_flags(const struct op *op, uint8_t flags)
+{
+    if (flags == 0) {
+        return 0;
+    }
+    flags |= is_clock(op) ? FEEDS_CLOCK : 0;
+    flags |= is_gate(op) ? FEEDS_GATE : 0;
+    bool reads_values =
+        op->filter.text != 0 || (is_gate(op) && (op->is_open_ended || !is_tumbling(op)));
+    return flags | ((flags & FEEDS_GATE) && reads_values ? STEERS_GATE : 0);
+}
+
 static void take_flags(struct op *reader, void *context)
 {
     struct search *search = context;
-    uint8_t flags = search->flags[reader->number];
-    search->found |= flags | (flags != 0 && is_clock(reader) ? FEEDS_CLOCK : 0) |
-                     (flags != 0 && is_gate(reader) ? FEEDS_GATE : 0);
+    search->found |= input_flags(reader, search->flags[reader->number]);
 }
 
 static void find_feeders(struct plan *plan, const struct op *output, uint8_t *flags)
@@ -136,11 +157,17 @@ static uint32_t with_tables(const struct side *side, struct op_sum sum)
     return sum.text;
 }
 
-/* Something that chooses or computes rows at a place with these flags. */
+/* Something that chooses the rows at a place with these flags. */
 static void add_feeder(struct shape *shape, unsigned flags, uint32_t sum)
 {
     shape->front += flags & FEEDS_CLOCK ? sum : 0;
     shape->gates += flags & FEEDS_GATE ? sum : 0;
+}
+
+/* Something that only computes their values. */
+static void add_values(struct shape *shape, unsigned flags, uint32_t sum)
+{
+    add_feeder(shape, flags & STEERS_GATE ? flags : flags & FEEDS_CLOCK, sum);
 }
 
 static void add_operator(struct shape *shape, const struct side *side, struct op *op, uint8_t flags)
@@ -150,9 +177,8 @@ static void add_operator(struct shape *shape, const struct side *side, struct op
     uint32_t sum = crc32c(crc32c(op->time_sum, name, strlen(name)), &reach, sizeof(reach));
     bool holds = holds_rows(op);
     shape->overtakes |= op->is_union;
-    add_feeder(shape, flags, with_tables(side, op->columns));
-    add_feeder(shape, flags | (is_clock(op) ? FEEDS_CLOCK : 0U) | (is_gate(op) ? FEEDS_GATE : 0U),
-               with_tables(side, op->filter));
+    add_values(shape, flags, with_tables(side, op->columns));
+    add_feeder(shape, input_flags(op, flags), with_tables(side, op->filter));
     shape->holds_open |= holds && (op->own_time || op->is_open_ended);
     if (op->sets_time) {
         shape->clocks += op->time_sum;
@@ -161,14 +187,13 @@ static void add_operator(struct shape *shape, const struct side *side, struct op
         shape->within_ms += reach;
         shape->has_window_starts |= op->gives_window_starts;
     } else if (holds) {
-        bool is_tumbling = strcmp(name, "window") == 0 || strcmp(name, "ORDER BY") == 0;
         shape->holders += sum;
         shape->has_gates |= is_gate(op);
         add_feeder(shape, flags, sum);
         shape->windows++;
         shape->window_ms += reach;
         shape->held_ms += op->own_time ? 0 : reach;
-        shape->overtakes |= !is_tumbling || (flags & FEEDS_CLOCK);
+        shape->overtakes |= !is_tumbling(op) || (flags & FEEDS_CLOCK);
     } else if (!op->kind->takes_any_order) {
         shape->keepers += sum;
     }
@@ -191,7 +216,7 @@ static struct shape shape_of(const struct side *side, const struct plan_output *
         shape.overtakes |= feeds && stream->writers > 1;
         shape.has_errors |= feeds && stream->kind == STREAM_ERRORS;
         if (stream->kind == STREAM_INNER) {
-            add_feeder(&shape, flags[stream->op->number],
+            add_values(&shape, flags[stream->op->number],
                        columns_sum(0, stream->columns, stream->count));
         }
     }

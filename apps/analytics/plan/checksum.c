@@ -171,7 +171,8 @@ void query_set_checksums(const struct query *query, struct op *projection)
     columns.text = results_sum(&s, columns.text);
     projection->filter.text += nodes_sum(&s, node_sum(&s, 0, select->having), &select->group) +
                                (select->distinct ? columns.text : 0);
-    projection->columns = select->within_ms == 0 ? columns : (struct op_sum){0};
+    /* WITHIN only passes the columns through, so they count as computed after it. */
+    (select->within_ms == 0 ? projection : query->last)->columns = columns;
     if (projection->sets_time) {
         projection->time_sum = projection->gives_window_starts ? 1 : node_sum(&s, 0, query->time);
     }

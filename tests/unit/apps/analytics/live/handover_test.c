@@ -275,6 +275,8 @@ TEST(a_filter_that_kept_a_window_open_loses_no_record)
 
 TEST(a_new_table_that_only_adds_columns_repeats_no_row)
 {
+    const struct text set = {SET("t") " LEFT JOIN r ON MOD(id, 2) = k", WINDOW(5)};
+    expect_exact(set, set);
     expect_exact((struct text){JOINED("t"), WINDOW(5)}, (struct text){JOINED("t"), WINDOW(5)});
 }
 
