@@ -59,7 +59,7 @@ TEST(windows_are_asked_for)
 
 TEST(types_are_checked)
 {
-    expect("SELECT STREAM \"k\" + 1 FROM s", 2, 19, "VARCHAR(8) + INTEGER has no meaning", "||");
+    expect("SELECT STREAM \"k\" + 1 FROM s", 2, 19, "VARCHAR(8) + INTEGER is not defined", "||");
     expect("SELECT STREAM * FROM s WHERE \"k\" = 1", 2, 34, "cannot be compared", "CAST");
     expect("SELECT STREAM * FROM s WHERE \"v\"", 2, 30, "WHERE must be BOOLEAN", "");
     expect("SELECT STREAM SUBSTRING(\"v\") FROM s", 2, 15, "does not take (INTEGER)",
@@ -69,7 +69,7 @@ TEST(types_are_checked)
 TEST(a_pump_and_its_stream_must_fit)
 {
     expect("CREATE STREAM t (a INTEGER); CREATE PUMP p AS INSERT INTO t SELECT STREAM * FROM s", 2,
-           61, "gives 2 columns", "it takes \"A\"");
+           61, "returns 2 columns", "it takes \"A\"");
     expect("CREATE PUMP p AS INSERT INTO t SELECT STREAM * FROM s", 2, 30, "no stream \"T\"",
            "CREATE STREAM");
     expect("CREATE STREAM t (a INTEGER); CREATE PUMP p AS INSERT INTO t SELECT STREAM a FROM t", 2,
@@ -111,7 +111,7 @@ TEST(what_needs_one_order_cannot_read_by_shard)
     expect(BY_SHARD "SELECT STREAM COUNT(*) OVER (ROWS 2 PRECEDING) FROM s", 2, 25,
            "the sliding window of line 3 needs all rows in one order", "remove BY SHARD");
     expect(BY_SHARD "SELECT STREAM \"t\" AS ROWTIME FROM s", 2, 25, "AS ROWTIME of line 3",
-           "leave");
+           "remove");
     expect("CREATE INPUT t (\"n\" INTEGER) FROM STREAM 'y' FORMAT JSON BY SHARD", 2, 14,
            "only some inputs are read BY SHARD", "for every input");
     expect("CREATE INPUT t (\"n\" INTEGER) FROM STREAM 'y' FORMAT JSON IN ORDER", 2, 14,

@@ -108,7 +108,7 @@ TEST(an_array_of_objects_is_a_row_for_each)
     assert_rows(ALL_OF("n INT, x INT MAPPING '$.l[0:].x'", "JSON"),
                 "[{\"n\":1,\"l\":[{\"x\":1},{\"x\":2}]},{\"n\":2}]", "1,1\n1,2\n2,NULL");
     assert_rows(JSON(""), "[7,{\"n\":1}]",
-                "NULL,1\nMALFORMED_RECORD: the JSON value at byte 2 is no object");
+                "NULL,1\nMALFORMED_RECORD: the JSON value at byte 2 is not an object");
     assert_has(replayed(JSON(""), "[{\"n\":1} {"), "invalid JSON at byte 10");
 }
 
@@ -145,7 +145,7 @@ TEST(a_nested_member_has_its_path_as_name)
               record),
         "1,3,3,3,Ulm,Ulm");
     assert_has(found("{\"a\":{\"x\":1},\"b\":{\"x\":2}}", "SELECT x FROM e", ""),
-               "write which: \"a.x\" or \"b.x\"");
+               "specify \"a.x\" or \"b.x\"");
 }
 
 TEST(later_texts_and_numbers_may_be_larger_than_the_sample)
@@ -261,7 +261,7 @@ TEST(what_a_table_loses_is_a_warning)
 {
     assert_has(checked(NAMES("CSV"), "1,a\nx,b\n"), "warning: 1 of 2 rows of f cannot be read");
     assert_has(checked(NAMES("CSV"), "1\n2\n"), "warning: no row of f has a value for column");
-    assert_has(checked(NAMES("CSV"), "1,Copenhagen\n"), "warning: 1 values of f are cut");
+    assert_has(checked(NAMES("CSV"), "1,Copenhagen\n"), "warning: 1 values of f are truncated");
     assert_has(checked(NAMES("CSV"), "1, a\n"), "begin or end with a space");
     assert_has(checked(NAMES("JSON"), "\n"), "warning: f has no rows");
     assert_has(checked(JOINED("id VARCHAR, name VARCHAR", "CSV", "TRUE"), "ID,Name\n1,a\n"),
@@ -322,7 +322,7 @@ TEST(a_key_that_is_longer_than_its_partner_is_a_warning)
     "CREATE INPUT e (k VARCHAR(4)) FROM STREAM 'e' FORMAT JSON; CREATE REFERENCE TABLE t " \
     "(n VARCHAR, c VARCHAR) FROM FILE 'f' FORMAT CSV; SELECT STREAM n FROM e JOIN t ON " select
     assert_has(checked(BY_TICKER("k = c"), "Acme,ACME\nWidgets,WIDGT\n"),
-               "warning: 1 values of column \"C\" in f find no partner");
+               "warning: 1 values of column \"C\" in f can never match");
     assert_string_equal(checked(BY_TICKER("k = c"), "Widgets,W\xc3\x84RE\n"), "");
     assert_string_equal(checked(BY_TICKER("k = SUBSTRING(c, 1, 4)"), "Widgets,WIDGT\n"), "");
     assert_has(checked(BY_TICKER("k = c WHERE k IN ('ACME', 'WIDGT')"), "Acme,ACME\n"),
@@ -344,7 +344,8 @@ TEST(a_value_that_is_not_read_is_named_with_what_to_write)
         "CREATE INPUT e (t TIMESTAMP, x DOUBLE) FROM STREAM 'e' FORMAT JSON; SELECT STREAM * FROM e";
     assert_has(replayed(sql, "{\"t\":1772359230000}"), "TO_TIMESTAMP(milliseconds)");
     assert_has(replayed(sql, "{\"t\":\"01/03/2026\"}"), "CHAR_TO_TIMESTAMP");
-    assert_has(replayed(sql, "{\"t\":\"\"}"), "cannot hold an empty text: if that means no value");
+    assert_has(replayed(sql, "{\"t\":\"\"}"),
+               "cannot hold an empty string: if that means no value");
     assert_has(replayed(sql, "{\"x\":\"n/a\"}"), "NULLIF");
     assert_has(replayed(sql, "{\"x\":\"1,5\"}"), "a point and no commas");
 }
