@@ -61,9 +61,11 @@ static void drop_list(void *list)
 
 ADMIN_GIVE(give_list, weir_stream_list_fn)
 
-static enum weir_status ask_list(struct weir_client *client, const struct admin_way *way)
+static enum weir_status ask_list(struct weir_client *client, bool ledgers,
+                                 const struct admin_way *way)
 {
     Weir__GetMetadata body = WEIR__GET_METADATA__INIT;
+    body.ledgers = ledgers;
     const struct admin_question question = {.method = RPC_GET_METADATA,
                                             .body = &body.base,
                                             .take = take_list,
@@ -75,13 +77,19 @@ static enum weir_status ask_list(struct weir_client *client, const struct admin_
 enum weir_status weir_stream_list_async(struct weir_client *client, uint32_t timeout_ms,
                                         weir_stream_list_fn *got, void *context)
 {
-    return ask_list(client, ADMIN_CALL(timeout_ms, got, context));
+    return ask_list(client, false, ADMIN_CALL(timeout_ms, got, context));
 }
 
 enum weir_status weir_stream_list(struct weir_client *client, uint32_t timeout_ms,
                                   struct weir_stream_list **out, struct weir_error *error)
 {
-    return ask_list(client, ADMIN_WAIT(timeout_ms, out, error));
+    return ask_list(client, false, ADMIN_WAIT(timeout_ms, out, error));
+}
+
+enum weir_status weir_stream_list_all(struct weir_client *client, uint32_t timeout_ms,
+                                      struct weir_stream_list **out, struct weir_error *error)
+{
+    return ask_list(client, true, ADMIN_WAIT(timeout_ms, out, error));
 }
 
 /* ---- the cluster ---- */

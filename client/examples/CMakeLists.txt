@@ -1,4 +1,4 @@
-foreach(name IN ITEMS wordcount logship)
+foreach(name IN ITEMS wordcount logship jobs)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${name}.c)
         string(REPLACE "_" "-" program ${name})
         weir_program(weir-${program} SOURCES ${name}.c LINK weir_client)

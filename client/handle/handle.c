@@ -184,6 +184,7 @@ static bool start_thread(struct weir_client *client)
 /* Accepts a half-opened client. */
 static void release(struct weir_client *client)
 {
+    client->closing = true;
     if (client->mailbox != NULL) {
         net_mailbox_close(client->mailbox);
     }

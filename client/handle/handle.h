@@ -11,7 +11,7 @@
 #include "client/cluster/cluster.h"
 #include "proto/net/net.h"
 
-enum { HANDLE_TIMEOUT_MS = 30000, REQUEST_ID_BYTES = 16 };
+enum { HANDLE_TIMEOUT_MS = 30000, REQUEST_ID_BYTES = 16, QUEUE_FRONTS = 256 };
 
 struct weir_client {
     struct net_loop *loop;
@@ -21,6 +21,8 @@ struct weir_client {
     bool own_thread;
     pthread_t thread;
     uint64_t next_producer, producers_left; /* of the block that the controllers gave us */
+    uint32_t queue_fronts[QUEUE_FRONTS];    /* the broker to call, by the hash of a queue's name */
+    bool closing; /* its last callbacks are running, and the mailbox takes no more mail */
 };
 
 /* Monotonic milliseconds for any thread. Not comparable with net_now_ms(). */

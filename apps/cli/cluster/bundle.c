@@ -110,7 +110,7 @@ static void lists(struct bundle *b)
     list(b, "stream", "list", NULL, "streams.json");
     list(b, "app", "list", NULL, "applications.json");
     list(b, "top", "--once", NULL, "top.json");
-    if (weir_stream_list(b->program->client, ANSWER_MS, &streams, &error) != WEIR_OK) {
+    if (weir_stream_list_all(b->program->client, ANSWER_MS, &streams, &error) != WEIR_OK) {
         return; /* streams.json says why */
     }
     for (size_t i = 0; i < streams->count; i++) {

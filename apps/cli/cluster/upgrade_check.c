@@ -82,7 +82,8 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
                                      struct weir_error *error)
 {
     struct weir_stream_list *list;
-    enum weir_status status = weir_stream_list(program->client, program->timeout_ms, &list, error);
+    enum weir_status status =
+        weir_stream_list_all(program->client, program->timeout_ms, &list, error);
     if (status != WEIR_OK) {
         return status;
     }

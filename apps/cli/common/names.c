@@ -9,8 +9,8 @@ void names_open(struct names *names, const struct program *program)
     struct weir_error error;
     uint32_t left_ms = program_left_ms(program);
     *names = (struct names){0};
-    if (weir_stream_list(program->client, left_ms < ASK_MS ? left_ms : ASK_MS, &names->streams,
-                         &error) != WEIR_OK) {
+    if (weir_stream_list_all(program->client, left_ms < ASK_MS ? left_ms : ASK_MS, &names->streams,
+                             &error) != WEIR_OK) {
         names->streams = NULL;
     }
 }

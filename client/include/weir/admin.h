@@ -218,6 +218,11 @@ typedef void weir_stream_list_fn(struct weir_stream_list *list, const struct wei
 WEIR_NODISCARD enum weir_status weir_stream_list_async(struct weir_client *client,
                                                        uint32_t timeout_ms,
                                                        weir_stream_list_fn *got, void *context);
+/* For administrators, this list also has the ledgers that store queues. */
+WEIR_NODISCARD enum weir_status weir_stream_list_all(struct weir_client *client,
+                                                     uint32_t timeout_ms,
+                                                     struct weir_stream_list **out,
+                                                     struct weir_error *error);
 
 struct weir_controller_status {
     uint32_t id;

@@ -17,6 +17,7 @@
 #include <weir/moves.h>
 #include <weir/process.h>
 #include <weir/producer.h>
+#include <weir/queue.h>
 #include <weir/reader.h>
 #include <weir/rights.h>
 #include <weir/status.h>

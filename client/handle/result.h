@@ -1,0 +1,37 @@
+/* A result for the library's caller that owns an arena, with the unpacked reply that it points into. */
+#pragma once
+
+#include <stdlib.h>
+
+#include "base/arena.h"
+#include "base/list.h"
+
+struct result {
+    struct arena arena;
+    max_align_t value[];
+};
+
+/* A zeroed value of `size` bytes; NULL if memory ran out. */
+static inline void *result_new(size_t size)
+{
+    struct result *result = calloc(1, sizeof(*result) + size);
+    if (result == NULL) {
+        return NULL;
+    }
+    result->arena.limit = ARENA_REQUEST_LIMIT;
+    return result->value;
+}
+
+static inline struct arena *result_arena(void *value)
+{
+    return &CONTAINER_OF(value, struct result, value)->arena;
+}
+
+/* Accepts NULL. */
+static inline void result_free(void *value)
+{
+    if (value != NULL) {
+        arena_release(result_arena(value));
+        free(CONTAINER_OF(value, struct result, value));
+    }
+}
