@@ -224,12 +224,13 @@ static int make_body(struct program *program, const char *path, const struct def
     bool is_good = check_streams(program, path, plan, &pairs) &&
                    choose_way(program, old, plan, pairs, &body.by_shard);
     exit_code = is_good ? sql_read_tables(path, body.sql, plan, false, &tables) : EXIT_CODE_FAILED;
-    if (exit_code == EXIT_CODE_OK) {
-        const struct handover_update update = {.after = plan, .version = version};
-        exit_code = hand_over(program, path, old, update, &body);
-    }
     for (size_t i = 0; i < body.table_count; i++) {
         body.tables[i] = tables.texts[i];
+    }
+    if (exit_code == EXIT_CODE_OK) {
+        const struct handover_update update = {
+            .after = plan, .version = version, .body_before = old, .body_after = &body};
+        exit_code = hand_over(program, path, old, update, &body);
     }
     exit_code = exit_code == EXIT_CODE_OK ? write_body(program, path, &body, out) : exit_code;
     plan_free(plan);
