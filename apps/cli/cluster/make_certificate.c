@@ -192,6 +192,7 @@ enum status authority_issue(const struct authority *authority, const char *dir,
         !add_extension(made, issuer, NID_basic_constraints, "critical,CA:FALSE") ||
         !add_extension(made, issuer, NID_key_usage, "critical,digitalSignature") ||
         !add_extension(made, issuer, NID_ext_key_usage, "serverAuth,clientAuth") ||
+        !add_extension(made, issuer, NID_authority_key_identifier, "keyid,issuer") ||
         !add_extension(made, issuer, NID_subject_alt_name, wish->alternatives) ||
         X509_sign(made, authority->key, EVP_sha256()) == 0) {
         return error_set(error, STATUS_INVALID, "cannot create a certificate for %s", wish->name);
