@@ -7,7 +7,7 @@ weir_library(client_certificates SOURCES cluster/make_certificate.c LINK base Pk
 add_subdirectory(dev)
 
 weir_library(client_program
-    SOURCES common/input.c common/names.c common/place.c common/program.c common/signals.c common/usage.c
+    SOURCES common/input.c common/names.c common/place.c common/program.c common/signals.c common/usage.c common/values.c
             common/command.c common/complete.c common/help.c common/weir_commands.c common/weirctl_commands.c
             stream/app_change.c stream/apps.c stream/control.c stream/lag.c stream/limits.c stream/streams.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c
@@ -18,6 +18,8 @@ weir_library(client_program
             iam/keyring.c iam/keys.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
             data/pick.c data/print.c data/put.c data/tail.c data/dev.c data/worker.c
+            queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c
+            queue/redrive.c queue/send.c queue/work.c
             sql/applications.c sql/sql.c sql/sql_control.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_tools.c

@@ -275,7 +275,7 @@ class Tests:
             shown = read_until(parent, b" records, ")
             get.terminate()
         os.close(parent)
-        expect(re.search(rb"\d+ records, \d+ a second", shown), f"the terminal shows {shown}")
+        expect(re.search(rb"\d+ records, \d+ per second", shown), f"the terminal shows {shown}")
 
     def progress_of_acks(self):
         """A log of acknowledgements, which come all the time, does not keep the terminal from showing how many."""

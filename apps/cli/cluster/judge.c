@@ -433,6 +433,31 @@ void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, 
     }
 }
 
+void judge_ledger(struct judge *judge, const struct weir_queue_ledger *ledger)
+{
+    char queues[JUDGE_TEXT_BYTES];
+    if (ledger->queue[0] != '\0') {
+        (void)snprintf(queues, sizeof(queues), "queue %s", ledger->queue);
+    } else {
+        (void)snprintf(queues, sizeof(queues), "%u queue%s", ledger->parts,
+                       ledger->parts == 1 ? "" : "s");
+    }
+    if (ledger->parts > 0 && ledger->leader == 0) {
+        find(judge, PROBLEM,
+             "start the brokers that are down; weirctl shard list LEDGER shows its replicas",
+             "%s cannot be used: ledger %s has no leader", queues, ledger->name);
+    } else if (ledger->parts > 0 && ledger->error[0] != '\0') {
+        find(judge, PROBLEM, "see the log of that broker, and weirctl queue ledgers",
+             "%s cannot be used: ledger %s at broker-%u: %s", queues, ledger->name, ledger->leader,
+             ledger->error);
+    }
+    if (ledger->orphans > 0) {
+        find(judge, WARNING, "recover them before their messages expire: weirctl queue adopt",
+             "ledger %s has %u parts of queues that the controllers do not know", ledger->name,
+             ledger->orphans);
+    }
+}
+
 void judge_limit(struct judge *judge, const char *where, const char *limit, double used)
 {
     if (used < limit_near) {

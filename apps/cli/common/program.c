@@ -92,6 +92,20 @@ int program_error(const struct program *program, const struct weir_error *error)
     return program_fail(program, error->status, "%s", text);
 }
 
+bool program_confirm(const struct program *program, const char *format, ...)
+{
+    char answer[16] = "";
+    if (program->json || isatty(STDIN_FILENO) == 0 || isatty(STDERR_FILENO) == 0) {
+        return true;
+    }
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vfprintf(stderr, format, arguments);
+    va_end(arguments);
+    (void)fputs(" [y/N] ", stderr);
+    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
+}
+
 /* Whoever reads our output has all it wanted: "weirctl shard list big | head". */
 static bool reader_is_gone(void)
 {

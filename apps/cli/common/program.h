@@ -100,6 +100,10 @@ int program_fail(const struct program *program, enum weir_status status, const c
     __attribute__((format(printf, 3, 4)));
 int program_error(const struct program *program, const struct weir_error *error);
 
+/* Asks a yes-or-no question on a terminal. Scripts are not asked, and get true. */
+bool program_confirm(const struct program *program, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
 /* A line on standard error that the next one, a failure or program_progress_end() takes away again.
  * One thread at a time. */
 void program_progress(const char *format, ...) __attribute__((format(printf, 1, 2)));

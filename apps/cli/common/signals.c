@@ -1,8 +1,11 @@
 #include "apps/cli/common/signals.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdint.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 
@@ -39,4 +42,29 @@ void signals_take(void (*stop)(int number))
     stop_command = stop;
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
+}
+
+static int stop_pipe[2] = {-1, -1};
+static atomic_int received;
+
+static void write_to_pipe(int number)
+{
+    received = number;
+    if (write(stop_pipe[1], "", 1) < 0) {
+        signals_end_by(number); /* nothing else would wake the reader */
+    }
+}
+
+int signals_open_pipe(void)
+{
+    if (pipe2(stop_pipe, O_CLOEXEC) != 0) {
+        return -1;
+    }
+    signals_take(write_to_pipe);
+    return stop_pipe[0];
+}
+
+int signals_received(void)
+{
+    return received;
 }

@@ -6,3 +6,9 @@
 void signals_take(void (*stop)(int number));
 /* The process ends as the signal says. */
 void signals_end_by(int number);
+
+/* Instead of signals_take(): returns a descriptor that is readable after the first signal. -1: it
+ * cannot be created, and signals keep their default action. */
+int signals_open_pipe(void);
+/* That signal's number, or 0. Any thread. */
+int signals_received(void);

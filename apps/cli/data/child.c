@@ -47,8 +47,7 @@ bool child_exists(const char *program)
     return false;
 }
 
-/* The child's ends become 0 and 1; all others are closed by exec. */
-static int spawn(char *const *command, int in, int out, pid_t *out_pid)
+int child_spawn(char *const *command, char *const *environment, int in, int out, pid_t *out_pid)
 {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
@@ -70,7 +69,7 @@ static int spawn(char *const *command, int in, int out, pid_t *out_pid)
                                                         POSIX_SPAWN_SETSIGMASK);
         (void)posix_spawnattr_setsigdefault(&attributes, &defaults);
         (void)posix_spawnattr_setsigmask(&attributes, &none);
-        result = posix_spawnp(out_pid, command[0], &actions, &attributes, command, environ);
+        result = posix_spawnp(out_pid, command[0], &actions, &attributes, command, environment);
         (void)posix_spawnattr_destroy(&attributes);
     }
     (void)posix_spawn_file_actions_destroy(&actions);
@@ -93,7 +92,7 @@ enum status child_start(char *const *command, struct child **out, struct error *
         free(child);
         return error_set(error, STATUS_IO, "cannot create a pipe: %s", strerror(errno));
     }
-    int result = spawn(command, in[0], answers[1], &child->pid);
+    int result = child_spawn(command, environ, in[0], answers[1], &child->pid);
     if (result != 0) {
         close_pipe(in);
         close_pipe(answers);

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/bytes.h"
 #include "base/status.h"
@@ -16,6 +17,10 @@ bool child_exists(const char *program);
 /* In a process group of its own, so that a Ctrl-C at the terminal is ours alone. IO with a
  * sentence: it cannot be started. */
 NODISCARD enum status child_start(char *const *command, struct child **out, struct error *error);
+
+/* Only starts it in that way, with these descriptors as its standard input and output. Any thread.
+ * Returns an errno. */
+int child_spawn(char *const *command, char *const *environment, int in, int out, pid_t *out_pid);
 
 /* Writes all of `text`, and meanwhile keeps what it prints.
  * IO        it has closed its standard input, or exited

@@ -134,3 +134,25 @@ void lines_release(struct lines *lines)
     free(lines->data);
     lines->data = NULL;
 }
+
+struct bytes lines_field(struct bytes line, uint64_t n, char delimiter)
+{
+    const char *at = (const char *)line.data;
+    const char *end = at + line.size;
+    const char *stop = at;
+    for (uint64_t i = 0; i < n; i++) {
+        at = i == 0 ? at : stop + (delimiter != '\0' && stop < end);
+        while (delimiter == '\0' && at < end && (*at == ' ' || *at == '\t')) {
+            at++;
+        }
+        if (at >= end) {
+            return bytes_of(NULL, 0);
+        }
+        stop = at;
+        while (stop < end &&
+               (delimiter != '\0' ? *stop != delimiter : *stop != ' ' && *stop != '\t')) {
+            stop++;
+        }
+    }
+    return bytes_of(at, (size_t)(stop - at));
+}

@@ -30,3 +30,6 @@ enum lines_got lines_next(struct lines *lines, struct bytes *out);
 /* Whether the next line is read already. If so, the lines before it stay good over the next call. */
 bool lines_has_next(const struct lines *lines);
 void lines_release(struct lines *lines);
+
+/* Field `n` of the line, from 1; size 0 if there is none. Delimiter 0: runs of spaces and tabs. */
+struct bytes lines_field(struct bytes line, uint64_t n, char delimiter);

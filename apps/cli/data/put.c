@@ -4,10 +4,8 @@
  * them; a third thread writes them to the log of acknowledgements as fast as the disk takes them,
  * and shows the progress. */
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -187,58 +185,9 @@ static void *report(void *data)
     return NULL;
 }
 
-/* ---- signals ---- */
-
-/* SIGINT and SIGTERM end the input: what was put is waited for and counted, and then the process
- * ends as the signal says. */
-static int stop_pipe[2] = {-1, -1};
-static volatile sig_atomic_t stopped_by;
-
-static void on_signal(int number)
-{
-    stopped_by = number;
-    if (write(stop_pipe[1], "", 1) < 0) {
-        _exit(EXIT_CODE_FAILED); /* nobody could wake the reader of the input */
-    }
-}
-
-/* Readable from the first signal on; -1: there is no such pipe, and signals do what they always
- * do. */
-static int put_signals_open(void)
-{
-    if (pipe2(stop_pipe, O_CLOEXEC) != 0) {
-        return -1;
-    }
-    signals_take(on_signal);
-    return stop_pipe[0];
-}
-
 /* ---- lines ---- */
 
 static const char too_large[] = "it is too large: a record has 10 MiB at most, its key 1,024 bytes";
-
-/* Field `n` (from 1) of the line; size 0 when there is none. */
-static struct bytes field_of(struct bytes line, uint64_t n, char delimiter)
-{
-    const char *at = (const char *)line.data;
-    const char *end = at + line.size;
-    const char *stop = at;
-    for (uint64_t i = 0; i < n; i++) {
-        at = i == 0 ? at : stop + (delimiter != '\0' && stop < end);
-        while (delimiter == '\0' && at < end && (*at == ' ' || *at == '\t')) {
-            at++;
-        }
-        if (at >= end) {
-            return bytes_of(NULL, 0);
-        }
-        stop = at;
-        while (stop < end &&
-               (delimiter != '\0' ? *stop != delimiter : *stop != ' ' && *stop != '\t')) {
-            stop++;
-        }
-    }
-    return bytes_of(at, (size_t)(stop - at));
-}
 
 /* splitmix64 from a seed of the kernel's: keys need to be spread, not secret. */
 static void random_key(struct put *put, char out[RANDOM_KEY_BYTES + 1])
@@ -267,7 +216,7 @@ static void add_line(struct put *put, struct together *some, uint64_t number, st
 {
     struct bytes key;
     if (put->key_field != 0) {
-        key = field_of(line, put->key_field, put->delimiter);
+        key = lines_field(line, put->key_field, put->delimiter);
         if (key.size == 0) {
             fail_line(put, number, WEIR_INVALID, "it has no such field, so no key");
             return;
@@ -311,13 +260,13 @@ static bool put_together(struct put *put, struct together *some, uint64_t read)
 static int put_lines(struct put *put)
 {
     struct lines lines = {
-        .fd = STDIN_FILENO, .stop = put_signals_open(), .bytes_max = RECORD_BYTES_MAX};
+        .fd = STDIN_FILENO, .stop = signals_open_pipe(), .bytes_max = RECORD_BYTES_MAX};
     struct together some = {0};
     struct bytes line;
     enum lines_got got = LINES_END;
     bool go_on = true;
     uint64_t number = 0;
-    while (go_on && (stopped_by == 0 || some.count > 0)) {
+    while (go_on && (signals_received() == 0 || some.count > 0)) {
         got = lines_next(&lines, &line);
         if (got != LINES_ONE && got != LINES_TOO_LONG) {
             break;
@@ -515,9 +464,9 @@ int run_put(struct program *program, const char *const *words)
         code = program_fail(program, WEIR_IO, "%s: %s", program->ack_log, strerror(errno));
     }
     buf_release(&put.acks);
-    if (stopped_by != 0) {
+    if (signals_received() != 0) {
         (void)program_fail(program, WEIR_CANCELLED, "stopped: the rest of the input was not read");
-        signals_end_by(stopped_by);
+        signals_end_by(signals_received());
     }
     return code;
 }

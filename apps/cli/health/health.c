@@ -120,6 +120,19 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
     }
 }
 
+static enum weir_status check_queues(const struct program *program, struct judge *judge,
+                                     uint32_t timeout_ms)
+{
+    const struct weir_queue_request request = {.action = WEIR_QUEUE_LEDGERS};
+    struct weir_queues *all = NULL;
+    enum weir_status status = weir_queue_admin(program->client, &request, timeout_ms, &all, NULL);
+    for (size_t i = 0; status == WEIR_OK && i < all->ledger_count; i++) {
+        judge_ledger(judge, &all->ledgers[i]);
+    }
+    weir_queues_free(all);
+    return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without queues */
+}
+
 static void print_findings(const struct judge *judge, bool is_problem, const char *word)
 {
     for (size_t i = 0; i < judge->count; i++) {
@@ -130,10 +143,11 @@ static void print_findings(const struct judge *judge, bool is_problem, const cha
     }
 }
 
-/* `cluster` is NULL if no controller gave its status. `of_apps` says whether applications were
- * checked, or why not. */
+/* `cluster` is NULL if no controller gave its status. `of_apps` and `of_queues` say whether those
+ * were checked, or why not. */
 static int print(const struct program *program, const struct judge *judge,
-                 const struct weir_cluster *cluster, enum weir_status of_apps)
+                 const struct weir_cluster *cluster, enum weir_status of_apps,
+                 enum weir_status of_queues)
 {
     if (program->json) {
         struct json json = {0};
@@ -145,6 +159,7 @@ static int print(const struct program *program, const struct judge *judge,
             json_bool(&json, "takes_records", !judge_stops(judge));
         }
         json_bool(&json, "applications_checked", of_apps == WEIR_OK);
+        json_bool(&json, "queues_checked", of_queues == WEIR_OK);
         json_array_begin(&json, "findings");
         for (size_t i = 0; i < judge->count; i++) {
             json_object_begin(&json, NULL);
@@ -166,6 +181,11 @@ static int print(const struct program *program, const struct judge *judge,
     print_findings(judge, false, "warning");
     if (judge->left_out > 0) {
         (void)printf("and %zu more\n", judge->left_out);
+    }
+    if (of_queues != WEIR_OK) {
+        (void)printf("queues were not checked: %s\n",
+                     of_queues == WEIR_DENIED ? "permission denied"
+                                              : "no active controller listed them in time");
     }
     if (of_apps != WEIR_OK) {
         (void)printf("applications were not checked: %s\n",
@@ -251,7 +271,7 @@ int run_health(struct program *program, const char *const *words)
     struct weir_error error = {0};
     struct weir_cluster *cluster = NULL;
     struct processes processes = {0};
-    enum weir_status of_apps = WEIR_UNAVAILABLE;
+    enum weir_status of_apps = WEIR_UNAVAILABLE, of_queues = WEIR_UNAVAILABLE;
     judge = (struct judge){0};
     if (get_status(program, &budget, &judge, &cluster, &error) == WEIR_OK) {
         if (processes_ask_of(program, cluster, WEIR_PROCESS_METRICS, NULL, NULL,
@@ -263,13 +283,14 @@ int run_health(struct program *program, const char *const *words)
         look_at_processes(&judge, &processes);
         program->until_ms = budget.begin_ms + budget.total_ms;
         if (cluster->active_controller != 0) { /* else nobody could answer */
+            of_queues = check_queues(program, &judge, time_for_step(&budget, PROCESSES_PERCENT));
             of_apps = backlogs_judge(program, &judge);
         }
     } else if (judge.count == 0) {
         return program_error(program, &error);
     }
     look_at_certificate(&judge, program);
-    int code = print(program, &judge, processes.cluster, of_apps);
+    int code = print(program, &judge, processes.cluster, of_apps, of_queues);
     processes_release(&processes);
     return code != EXIT_CODE_OK ? code : judge.count == 0 ? EXIT_CODE_OK : EXIT_CODE_FAILED;
 }

@@ -1,30 +1,46 @@
 /* weirctl iam allow, revoke, show, explain, check: verbs in place of actions. */
 #include <fnmatch.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "apps/cli/iam/iam.h"
+#include "apps/cli/queue/queue.h"
 #include "base/text.h"
 
-/* What people want to do with a stream, and what the clients that do it need (KPL, KCL, Flink, and
+/* What people want to do with a stream or queue, and what the clients that do it need (KPL, KCL, Flink, and
  * our own). */
 static const struct verb {
     const char *name, *asked; /* the action by which it is explained */
     const char *stream, *consumer, *application, *cluster;
+    const char *queue, *stream_queue, *asked_of_stream_queue; /* of the verbs for queues */
 } verbs[] = {
     {"put", "kinesis:PutRecords",
      "\"kinesis:PutRecord\", \"kinesis:PutRecords\", \"kinesis:DescribeStream\", "
      "\"kinesis:DescribeStreamSummary\", \"kinesis:ListShards\"",
-     NULL, NULL, "\"kms:GenerateDataKey\""},
+     .cluster = "\"kms:GenerateDataKey\""},
     {"read", "kinesis:GetRecords",
      "\"kinesis:GetRecords\", \"kinesis:GetShardIterator\", \"kinesis:ListShards\", "
      "\"kinesis:DescribeStream\", \"kinesis:DescribeStreamSummary\", "
      "\"kinesis:RegisterStreamConsumer\", \"kinesis:ListStreamConsumers\"",
      "\"kinesis:SubscribeToShard\", \"kinesis:DescribeStreamConsumer\"", "\"weir:*Application\"",
-     "\"cloudwatch:PutMetricData\", \"weir:DescribeCluster\", \"kms:Decrypt\""},
-    {"manage", "kinesis:UpdateShardCount", "\"kinesis:*\"", "\"kinesis:*\"", NULL,
-     "\"kinesis:ListStreams\", \"kinesis:DescribeLimits\", \"weir:DescribeCluster\", "
-     "\"kms:GenerateDataKey\", \"kms:Decrypt\""},
+     .cluster = "\"cloudwatch:PutMetricData\", \"weir:DescribeCluster\", \"kms:Decrypt\""},
+    {"manage", "kinesis:UpdateShardCount", "\"kinesis:*\"", "\"kinesis:*\"",
+     .cluster = "\"kinesis:ListStreams\", \"kinesis:DescribeLimits\", \"weir:DescribeCluster\", "
+                "\"kms:GenerateDataKey\", \"kms:Decrypt\""},
+    {"send", "sqs:SendMessage", .cluster = "\"kms:GenerateDataKey\", \"kms:Decrypt\"",
+     .queue = "\"sqs:SendMessage\", \"sqs:GetQueueUrl\", \"sqs:GetQueueAttributes\""},
+    {"receive", "sqs:ReceiveMessage", .cluster = "\"kms:Decrypt\"",
+     .queue = "\"sqs:ReceiveMessage\", \"sqs:DeleteMessage\", \"sqs:ChangeMessageVisibility\", "
+              "\"sqs:GetQueueUrl\", \"sqs:GetQueueAttributes\"",
+     .stream_queue = "\"kinesis:ReceiveQueueRecords\", \"kinesis:AcknowledgeQueueRecords\", "
+                     "\"kinesis:UpdateQueueRecordsVisibility\", \"kinesis:DescribeQueue\"",
+     .asked_of_stream_queue = "kinesis:ReceiveQueueRecords"},
+    {"manage-queue", "sqs:SetQueueAttributes",
+     .cluster =
+         "\"sqs:ListQueues\", \"kinesis:ListQueues\", \"kms:GenerateDataKey\", \"kms:Decrypt\"",
+     .queue = "\"sqs:*\"", .stream_queue = "\"kinesis:*\"",
+     .asked_of_stream_queue = "kinesis:UpdateQueue"},
 };
 
 static const struct verb *find_verb(const char *name)
@@ -37,9 +53,17 @@ static const struct verb *find_verb(const char *name)
     return NULL;
 }
 
+static bool is_stream_queue(const struct verb *verb, const char *name)
+{
+    return verb->stream_queue != NULL && weir_queue_kind_of(name) == WEIR_QUEUE_OVER_STREAM;
+}
+
 static int no_verb(const struct program *program, const char *word)
 {
-    return program_fail(program, WEIR_INVALID, "'%s' is none of put, read and manage", word);
+    return program_fail(
+        program, WEIR_INVALID,
+        "'%s' is none of put, read and manage (streams), or send, receive and manage-queue (queues)",
+        word);
 }
 
 /* ---- allow, revoke ---- */
@@ -108,13 +132,22 @@ static void add_tables(struct statements *s, const char *application, const char
     }
 }
 
+/* `queue_id` is that of a queue over a stream, whose ARN does not have its name; or 0. */
 static const char *write_policy(const struct program *program, const struct verb *verb,
-                                const char *stream, struct arena *arena)
+                                const char *stream, uint64_t queue_id, struct arena *arena)
 {
     static const char prefix[] = "\"arn:aws:kinesis:*:*:stream/";
     const char *application = program->app;
     struct statements s = {arena, ""};
-    add_statement(&s, verb->stream, arena_format(arena, "%s%s\"", prefix, stream));
+    if (queue_id != 0) {
+        add_statement(
+            &s, verb->stream_queue,
+            arena_format(arena, "\"arn:aws:kinesis:*:*:queue/%016" PRIx64 "\"", queue_id));
+    } else if (verb->queue != NULL) {
+        add_statement(&s, verb->queue, arena_format(arena, "\"arn:aws:sqs:*:*:%s\"", stream));
+    } else {
+        add_statement(&s, verb->stream, arena_format(arena, "%s%s\"", prefix, stream));
+    }
     if (verb->consumer != NULL) {
         add_statement(&s, verb->consumer, arena_format(arena, "%s%s/consumer/*\"", prefix, stream));
     }
@@ -131,13 +164,15 @@ static const char *write_policy(const struct program *program, const struct verb
         arena_format(arena, "{\"Version\": \"2012-10-17\", \"Statement\": [%s]}", s.text));
 }
 
-/* One policy for each verb and stream, so that the same again changes nothing. */
+/* One policy for each verb and stream, so that the same again changes nothing. Queues have
+ * another separator, or "manage queue-a" and "manage-queue a" would share a name. */
 static void write_policy_name(const struct verb *verb, const char *stream,
                               char out[POLICY_NAME_BYTES])
 {
-    (void)snprintf(out, POLICY_NAME_BYTES, "%s-%s", verb->name, stream);
+    (void)snprintf(out, POLICY_NAME_BYTES, "%s%c%s", verb->name, verb->queue != NULL ? '=' : '-',
+                   stream);
     for (char *c = out; *c != '\0'; c++) {
-        *c = *c == '*' || *c == '?' ? '+' : *c;
+        *c = *c == '*' || *c == '?' ? '+' : *c == '/' ? '@' : *c;
     }
 }
 
@@ -157,6 +192,15 @@ static void warn_of_missing_stream(const struct program *program, const char *pa
         (void)fprintf(stderr, "%s: warning: there is no stream %s yet\n", program->name, pattern);
     }
     weir_stream_list_free(list);
+}
+
+static void warn_of_missing_queue(const struct program *program, const char *name)
+{
+    const struct weir_queue_request get = {.action = WEIR_QUEUE_GET, .name = name};
+    if (strpbrk(name, "*?") == NULL && weir_queue_admin(program->client, &get, program->timeout_ms,
+                                                        NULL, NULL) == WEIR_NOT_FOUND) {
+        (void)fprintf(stderr, "%s: warning: there is no queue %s yet\n", program->name, name);
+    }
 }
 
 /* The document of one of the policies that somebody has now; NULL: there is none, or no answer. */
@@ -225,11 +269,23 @@ int run_iam_allow(struct program *program, const char *const *words)
     if (verb == NULL) {
         return no_verb(program, words[1]);
     }
-    if (!is_name(words[2], false) || (program->app != NULL && !is_name(program->app, false)) ||
+    uint64_t queue_id = 0;
+    if (is_stream_queue(verb, words[2])) {
+        struct weir_queues *found = NULL;
+        int got = queue_get(program, words[2], &found);
+        if (got != EXIT_CODE_OK) {
+            return got;
+        }
+        queue_id = found->queues[0].id;
+        weir_queues_free(found);
+    }
+    if ((queue_id == 0 && !is_name(words[2], false)) ||
+        (program->app != NULL && !is_name(program->app, false)) ||
         (tables != NULL && !is_name(tables, true))) {
-        return program_fail(program, WEIR_INVALID,
-                            "a stream, application or table is named by letters, digits, '_', '.', "
-                            "'-', and * for any text");
+        return program_fail(
+            program, WEIR_INVALID,
+            "a stream, queue, application or table is named by letters, digits, '_', '.', "
+            "'-', and * for any text");
     }
     if (verb->application == NULL && (program->app != NULL || tables != NULL)) {
         return program_fail(program, WEIR_INVALID,
@@ -237,7 +293,7 @@ int run_iam_allow(struct program *program, const char *const *words)
     }
     write_policy_name(verb, words[2], name);
     const struct node *before = get_policy(program, &who, name, &arena);
-    const char *document = write_policy(program, verb, words[2], &arena);
+    const char *document = write_policy(program, verb, words[2], queue_id, &arena);
     form_begin(&form, "Put", &who, "Policy");
     form_add(&form, "PolicyName", name);
     form_add(&form, "PolicyDocument", document);
@@ -245,7 +301,7 @@ int run_iam_allow(struct program *program, const char *const *words)
     int code = iam_ask(program, &form, &arena, &root);
     if (code == EXIT_CODE_OK) {
         warn_of_dropped(program, name, before, document, &arena);
-        warn_of_missing_stream(program, words[2]);
+        (verb->queue != NULL ? warn_of_missing_queue : warn_of_missing_stream)(program, words[2]);
     }
     arena_release(&arena);
     return code;
@@ -328,7 +384,10 @@ int run_iam_explain(struct program *program, const char *const *words)
     form_add(&form, "Action", "SimulatePrincipalPolicy");
     form_add(&form, "PolicySourceArn", who.name);
     form_add(&form, "PolicySourceKind", who.kind);
-    form_add(&form, "ActionNames.member.1", verb == NULL ? words[1] : verb->asked);
+    form_add(&form, "ActionNames.member.1",
+             verb == NULL                      ? words[1]
+             : is_stream_queue(verb, words[2]) ? verb->asked_of_stream_queue
+                                               : verb->asked);
     form_add(&form, "ResourceArns.member.1", words[2]);
     if (program->endpoint != NULL) {
         form_add(&form, "EndpointId", program->endpoint);

@@ -71,21 +71,10 @@ int run_stream_create(struct program *program, const char *const *words)
     return program_changed(program, words[0], !program->no_wait);
 }
 
-/* People are asked; a program that pipes something in, or reads what we say, is not. */
-static bool is_sure(const struct program *program, const char *stream)
-{
-    char answer[16] = "";
-    if (program->json || isatty(STDIN_FILENO) == 0 || isatty(STDERR_FILENO) == 0) {
-        return true;
-    }
-    (void)fprintf(stderr, "Permanently delete stream %s and all its records? [y/N] ", stream);
-    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
-}
-
 int run_stream_delete(struct program *program, const char *const *words)
 {
     struct weir_error error;
-    if (!is_sure(program, words[0])) {
+    if (!program_confirm(program, "Permanently delete stream %s and all its records?", words[0])) {
         return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
     }
     if (weir_stream_delete(program->client, words[0], !program->no_wait, program->timeout_ms,

@@ -1,0 +1,282 @@
+/* weir queue create, set, list, purge and delete. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "apps/cli/common/place.h"
+#include "apps/cli/common/text.h"
+#include "apps/cli/common/values.h"
+#include "apps/cli/queue/queue.h"
+#include "base/minmax.h"
+
+int queue_admin(const struct program *program, const struct weir_queue_request *request,
+                struct weir_queues **out)
+{
+    struct weir_error error;
+    if (weir_queue_admin(program->client, request, program->timeout_ms, out, &error) == WEIR_OK) {
+        return EXIT_CODE_OK;
+    }
+    error.status = error.status == WEIR_VALIDATION ? WEIR_INVALID : error.status; /* a bad option */
+    return program_error(program, &error);
+}
+
+int queue_get(const struct program *program, const char *name, struct weir_queues **out)
+{
+    return queue_admin(program,
+                       &(struct weir_queue_request){.action = WEIR_QUEUE_GET, .name = name}, out);
+}
+
+int queue_count(const struct program *program, const char *name, struct weir_queue_counts *out)
+{
+    const struct weir_queue_query query = {.type = WEIR_QUEUE_COUNTS};
+    struct weir_queue_view *view = NULL;
+    struct weir_error error;
+    if (weir_queue_inspect(program->client, name, &query, program->timeout_ms, &view, &error) !=
+        WEIR_OK) {
+        return program_error(program, &error);
+    }
+    *out = view->counts;
+    weir_queue_view_free(view);
+    return EXIT_CODE_OK;
+}
+
+int queue_print_outcome(const struct program *program, const char *name, const char *key,
+                        uint64_t value)
+{
+    if (!program->json) {
+        return EXIT_CODE_OK;
+    }
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_string(&json, "queue", name);
+    if (key != NULL) {
+        json_number(&json, key, value);
+    }
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
+/* ---- create and set ---- */
+
+static void read_durations(struct values *values, struct weir_queue_settings *out)
+{
+    const uint64_t two_weeks_ms = UINT64_C(14) * 24 * 3600 * 1000;
+    const struct {
+        const char *option;
+        uint32_t bit, *seconds;
+        uint64_t high_ms;
+    } all[] = {
+        {"--visibility", WEIR_QUEUE_SET_VISIBILITY, &out->visibility_s, QUEUE_VISIBILITY_MS_MAX},
+        {"--retention", WEIR_QUEUE_SET_RETENTION, &out->retention_s, two_weeks_ms},
+        {"--delay", WEIR_QUEUE_SET_DELAY, &out->delay_s, QUEUE_DELAY_MS_MAX},
+        {"--delay-max", WEIR_QUEUE_SET_DELAY_MAX, &out->delay_max_s, QUEUE_DELAY_MS_MAX},
+        {"--wait", WEIR_QUEUE_SET_WAIT, &out->wait_s, WEIR_QUEUE_WAIT_MS_MAX},
+        {"--keep", WEIR_QUEUE_SET_KEEP, &out->keep_s, two_weeks_ms},
+    };
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        uint64_t ms = values_duration(values, all[i].option, all[i].high_ms, 0);
+        values_require(values, ms % 1000 == 0, "%s must be whole seconds", all[i].option);
+        *all[i].seconds = (uint32_t)(ms / 1000);
+        out->given |= values_text(values, all[i].option) != NULL ? all[i].bit : 0;
+    }
+}
+
+static bool read_choice(struct values *values, const char *option, const char *yes, const char *no)
+{
+    const char *text = values_text(values, option);
+    bool is_yes = text != NULL && strcmp(text, yes) == 0;
+    values_require(values, text == NULL || is_yes || strcmp(text, no) == 0, "%s must be %s or %s",
+                   option, yes, no);
+    return is_yes;
+}
+
+static const char *read_name_or_none(const struct values *values, const char *option)
+{
+    const char *text = values_text(values, option);
+    return text == NULL || strcmp(text, "none") == 0 ? "" : text;
+}
+
+static void read_settings(struct values *values, const char *name, struct weir_queue_settings *out)
+{
+    static const struct {
+        const char *option;
+        uint32_t bits;
+    } others[] = {
+        {"--max-size", WEIR_QUEUE_SET_MAX_MESSAGE_BYTES},
+        {"--dead-letter", WEIR_QUEUE_SET_DEAD_LETTER_QUEUE | WEIR_QUEUE_SET_MAX_RECEIVES},
+        {"--receives", WEIR_QUEUE_SET_MAX_RECEIVES},
+        {"--content-deduplication", WEIR_QUEUE_SET_CONTENT_DEDUPLICATION},
+        {"--deduplication-scope", WEIR_QUEUE_SET_DEDUPLICATE_BY_GROUP},
+        {"--key", WEIR_QUEUE_SET_KEY},
+    };
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+        out->given |= values_text(values, others[i].option) != NULL ? others[i].bits : 0;
+    }
+    read_durations(values, out);
+    out->max_message_bytes =
+        (uint32_t)values_bytes(values, "--max-size", 1024, WEIR_QUEUE_MESSAGE_BYTES_MAX, 0);
+    out->dead_letter_queue = read_name_or_none(values, "--dead-letter");
+    out->max_receives = (uint32_t)values_number(values, "--receives", 0, 1000, 0);
+    out->content_deduplication = read_choice(values, "--content-deduplication", "on", "off");
+    out->deduplicate_by_group = read_choice(values, "--deduplication-scope", "group", "queue");
+    out->key = read_name_or_none(values, "--key");
+    values_require(values,
+                   weir_queue_kind_of(name) == WEIR_QUEUE_OVER_STREAM ||
+                       (out->dead_letter_queue[0] != '\0') == (out->max_receives > 0),
+                   "--dead-letter QUEUE and --receives N must be given together");
+}
+
+static int change(const struct values *values, const struct weir_queue_request *request)
+{
+    const struct program *program = values->program;
+    struct weir_queues *result = NULL;
+    int code = values_finish(values);
+    code = code == EXIT_CODE_OK ? queue_admin(program, request, &result) : code;
+    if (result != NULL && result->count == 1 && program->json) {
+        struct json json = {0};
+        json_object_begin(&json, NULL);
+        queue_json_settings(&json, &result->queues[0]);
+        json_object_end(&json);
+        code = program_print_json(program, &json);
+    }
+    weir_queues_free(result);
+    return code;
+}
+
+int run_queue_create(struct program *program, const char *const *words)
+{
+    struct values values = {.program = program};
+    struct read_place place = {.from = WEIR_LATEST};
+    if (program->from != NULL) {
+        values.error.status = place_read(program->from, program->from_what, &place, &values.error);
+        values_require(&values, weir_queue_kind_of(words[0]) == WEIR_QUEUE_OVER_STREAM,
+                       "--from applies only to a queue over a stream, STREAM/NAME");
+    }
+    struct weir_queue_request request = {.action = WEIR_QUEUE_CREATE,
+                                         .name = words[0],
+                                         .from = place.from,
+                                         .timestamp_ms = place.timestamp_ms};
+    read_settings(&values, words[0], &request.settings);
+    return change(&values, &request);
+}
+
+int run_queue_set(struct program *program, const char *const *words)
+{
+    struct values values = {.program = program};
+    struct weir_queue_request request = {.action = WEIR_QUEUE_SET, .name = words[0]};
+    read_settings(&values, words[0], &request.settings);
+    values_require(&values, request.settings.given != 0,
+                   "no setting is given; see 'weir queue set --help'");
+    return change(&values, &request);
+}
+
+/* ---- list ---- */
+
+struct listing {
+    const struct program *program;
+    bool with_counts;
+    int name_width; /* 0 before the heading */
+    struct json json;
+};
+
+static int list_one(struct listing *listing, const struct weir_queue *queue)
+{
+    struct weir_queue_counts counts = {0};
+    int code =
+        listing->with_counts ? queue_count(listing->program, queue->name, &counts) : EXIT_CODE_OK;
+    if (code != EXIT_CODE_OK) {
+        return code == EXIT_CODE_NOT_FOUND ? EXIT_CODE_OK : code; /* deleted meanwhile */
+    }
+    if (listing->program->json) {
+        json_object_begin(&listing->json, NULL);
+        queue_json_settings(&listing->json, queue);
+        if (listing->with_counts) {
+            queue_json_counts(&listing->json, &counts);
+        }
+        json_object_end(&listing->json);
+        return EXIT_CODE_OK;
+    }
+    const struct weir_queue_settings *settings = &queue->settings;
+    char visibility[TEXT_DURATION_BYTES];
+    text_duration((uint64_t)settings->visibility_s * 1000, visibility);
+    (void)printf("%-*s  %-8s  ", listing->name_width, queue->name, queue_kind_name(queue->kind));
+    if (listing->with_counts) {
+        (void)printf("%10" PRIu64 "  %10" PRIu64 "  %10" PRIu64 "\n", counts.visible,
+                     counts.in_flight, counts.delayed);
+    } else {
+        (void)printf("%-10s  %s\n", visibility,
+                     settings->max_receives == 0             ? "-"
+                     : queue->kind == WEIR_QUEUE_OVER_STREAM ? "built in"
+                                                             : settings->dead_letter_queue);
+    }
+    return EXIT_CODE_OK;
+}
+
+/* Pages are printed as they come, so the first one decides the width of the names. */
+static void print_heading(struct listing *listing, const struct weir_queues *page)
+{
+    size_t width = strlen("QUEUE");
+    for (size_t i = 0; i < page->count; i++) {
+        width = max_u64(width, strlen(page->queues[i].name));
+    }
+    listing->name_width = (int)width;
+    (void)printf("%-*s  KIND      %s\n", listing->name_width, "QUEUE",
+                 listing->with_counts ? "   VISIBLE   IN FLIGHT     DELAYED"
+                                      : "VISIBILITY  DEAD LETTERS");
+}
+
+int run_queue_list(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct listing listing = {.program = program,
+                              .with_counts = args_given(&program->args, "--counts", 0) != NULL};
+    struct weir_queue_request request = {.action = WEIR_QUEUE_LIST,
+                                         .name = args_given(&program->args, "--prefix", 0)};
+    struct weir_queues *previous = NULL;
+    int code;
+    json_object_begin(&listing.json, NULL);
+    json_array_begin(&listing.json, "queues");
+    do {
+        struct weir_queues *page = NULL;
+        code = queue_admin(program, &request, &page);
+        weir_queues_free(previous);
+        previous = page;
+        if (page != NULL && listing.name_width == 0 && !program->json) {
+            print_heading(&listing, page);
+        }
+        for (size_t i = 0; page != NULL && code == EXIT_CODE_OK && i < page->count; i++) {
+            code = list_one(&listing, &page->queues[i]);
+        }
+        request.after = page != NULL ? page->next : "";
+    } while (code == EXIT_CODE_OK && request.after[0] != '\0');
+    weir_queues_free(previous);
+    json_array_end(&listing.json);
+    json_object_end(&listing.json);
+    if (code == EXIT_CODE_OK && program->json) {
+        return program_print_json(program, &listing.json);
+    }
+    json_release(&listing.json);
+    return code;
+}
+
+/* ---- purge and delete ---- */
+
+int run_queue_purge(struct program *program, const char *const *words)
+{
+    struct weir_error error;
+    if (!program_confirm(program, "Permanently delete all messages of queue %s?", words[0])) {
+        return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
+    }
+    return weir_queue_purge(program->client, words[0], program->timeout_ms, &error) == WEIR_OK
+               ? queue_print_outcome(program, words[0], NULL, 0)
+               : program_error(program, &error);
+}
+
+int run_queue_delete(struct program *program, const char *const *words)
+{
+    if (!program_confirm(program, "Permanently delete queue %s and its messages?", words[0])) {
+        return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
+    }
+    const struct weir_queue_request request = {.action = WEIR_QUEUE_DELETE, .name = words[0]};
+    int code = queue_admin(program, &request, NULL);
+    return code == EXIT_CODE_OK ? queue_print_outcome(program, words[0], NULL, 0) : code;
+}
