@@ -164,7 +164,8 @@ static uint64_t tick(struct controller *c)
         return 0;
     }
     make_first(c);
-    return controller_now(c) + FIRST_MS;
+    /* A new cluster's first command is about to be applied. */
+    return controller_now(c) + (db_meta(c->db)->has_cluster ? FIRST_MS : CONFIRM_MS);
 }
 
 static uint64_t begin(struct controller *c)
