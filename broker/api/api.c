@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/stream_name.h"
 #include "broker/api/internal.h"
 
 struct api *api_new(const struct api_options *options)
@@ -101,11 +102,13 @@ struct shard *api_shard(struct api *api, struct session_call *call, uint64_t id)
                             api->options.broker);
         return NULL;
     }
-    struct shard *shard = shards_find(api->options.shards, id);
+    const struct route_stream *stream = route_stream(api->options.route, (uint32_t)(id >> 32));
+    bool is_ledger = stream != NULL && stream_is_ledger(stream->name);
+    struct shard *shard = is_ledger ? NULL : shards_find(api->options.shards, id);
     if (shard != NULL) {
         return shard;
     }
-    if (route_shard(api->options.route, id) != NULL) {
+    if (!is_ledger && route_shard(api->options.route, id) != NULL) {
         session_reply_error(call, STATUS_NOT_LEADER, leader_name(api, id),
                             "broker-%u has no replica of shard %u of stream %u",
                             api->options.broker, (uint32_t)id, (uint32_t)(id >> 32));
