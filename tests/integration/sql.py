@@ -230,6 +230,19 @@ class Tests:
             self.c.run("weirctl", "stream", "delete", name)
         self.c.run("weirctl", "stream", "delete", "wide")
 
+    def an_application_starts_at_a_time(self):
+        text = """CREATE INPUT s ("n" INTEGER) FROM STREAM 'timed' FORMAT JSON; CREATE STREAM o (n INTEGER);
+            CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM s; CREATE OUTPUT FROM o TO STREAM 'since' FORMAT JSON;"""
+        for stream in ("timed", "since"):
+            self.c.create(stream, 1)
+        for n in (1, 2):
+            self.c.run("weir", "put", "timed", stdin=json.dumps({"n": n}))
+        second = self.c.json("weir", "get", "timed", "--tail", "1")["arrival_ms"]
+        self.c.run("weirctl", "sql", "create", "since", self.write("since.sql", text), "--from", str(second))
+        first = self.c.run("weir", "get", "since", "--follow", "--count", "1", timeout=60).stdout
+        expect(json.loads(first)["N"] == 2, f"the first row is {first}")
+        self.c.run("weirctl", "sql", "delete", "since")
+
     def a_busy_stream_has_positions(self):
         """It is never idle, and the next worker does not read all of it again."""
         for stream in ("busy", "passed"):
@@ -328,6 +341,7 @@ def main():
                  ("updates hold at once", t.updates_hold_at_once),
                  ("each shard by itself", t.by_shard),
                  ("many shards are read in one order", t.many_shards_are_read_in_one_order),
+                 ("an application starts at a time", t.an_application_starts_at_a_time),
                  ("a busy stream has positions", t.a_busy_stream_has_positions),
                  ("no application takes the position of another", t.no_application_takes_the_position_of_another),
                  ("the worker reads its configuration again", lambda: the_worker_reads_its_configuration_again(cluster)),

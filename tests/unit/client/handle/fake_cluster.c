@@ -392,6 +392,10 @@ static void take_put(struct fake_node *node, struct session_call *call)
 static void broker_called(struct session *session, struct session_call *call)
 {
     struct fake_node *node = session_data(session);
+    if (node->fake->on_broker_call != NULL) {
+        node->fake->on_broker_call(node, call);
+        return;
+    }
     node->calls[call->method]++;
     if (node->refuse > 0) {
         node->refuse--;

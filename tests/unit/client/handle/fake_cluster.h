@@ -65,6 +65,9 @@ struct fake {
     int last_position_type;
     uint64_t last_position_offset, last_position_ms;
 
+    /* If set, it serves all calls to brokers. */
+    void (*on_broker_call)(struct fake_node *node, struct session_call *call);
+
     struct weir_client *client;
 };
 

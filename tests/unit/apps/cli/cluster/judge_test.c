@@ -280,7 +280,7 @@ TEST(without_controllers_every_address_is_named)
     answers[1].error.status = WEIR_OK;
     judge_bootstrap(&judge, asks, answers, 2);
     assert_int_equal(judge.count, 2);
-    expect_text(judge.finding[0].what, "no active controller answers");
+    expect_text(judge.finding[0].what, "no active controller responds");
 }
 
 TEST(the_application_of_a_delivery_is_not_to_be_deleted)
@@ -313,4 +313,18 @@ TEST(an_idle_application_matters_more_as_its_records_age)
     expect_text(judge.finding[2].what, "records of orders that expire in 4 hours");
     assert_true(judge.finding[2].is_problem);
     assert_false(judge_stops(&judge));
+}
+
+TEST(ledgers_that_do_not_serve_are_reported)
+{
+    struct weir_queue_ledger ledger = {
+        .name = "L", .queue = "", .error = "", .parts = 3, .leader = 1};
+    begin();
+    judge_ledger(&judge, &ledger);
+    assert_int_equal(judge.count, 0);
+    ledger.error = "its key is disabled";
+    ledger.orphans = 1;
+    judge_ledger(&judge, &ledger);
+    expect_text(judge.finding[0].what, "3 queues cannot be used: ledger L at broker-1: its key");
+    expect_text(judge.finding[1].todo, "weirctl queue adopt");
 }
