@@ -75,7 +75,9 @@ struct shape {
     bool may_be_alone;
     bool is_literal; /* of a string: numbers and truth values are taken as they are written */
     bool is_lenient; /* of a number in JSON: a value of another type counts as null */
-    bool is_raw;     /* of a document: decoded as a VALUE_BLOB with its JSON text, not as a tree */
+    /* Of a document: decoded as a VALUE_BLOB with its JSON text, not as a tree. Of a string in
+     * JSON: it may be invalid UTF-8, and is if it had an invalid escape. */
+    bool is_raw;
     /* Of a list or a map: what forms call its items in place of the member's name; may be NULL. */
     const char *flat_name;
     const char *package; /* of a structure: messages put it before the name; may be NULL */

@@ -185,6 +185,16 @@ static enum status read_container(struct body *in, const struct shape *shape, st
     return status;
 }
 
+static enum status read_unchecked(struct body *in, struct bytes *out)
+{
+    bool escaped = false;
+    enum status status = json_read_raw(&in->json, out, &escaped);
+    if (status == STATUS_OK && escaped && json_unescape(&in->json, *out, out) != STATUS_OK) {
+        *out = bytes_of_string("\xff");
+    }
+    return in->json.arena->failed ? STATUS_NO_MEMORY : status;
+}
+
 static enum status read_quoted(struct body *in, const struct shape *shape, struct value *value)
 {
     if (shape->type == SHAPE_BLOB) {
@@ -192,7 +202,8 @@ static enum status read_quoted(struct body *in, const struct shape *shape, struc
         return read_blob(in, &value->bytes);
     }
     struct bytes text = {0};
-    enum status status = json_read_string(&in->json, &text);
+    enum status status =
+        shape->is_raw ? read_unchecked(in, &text) : json_read_string(&in->json, &text);
     if (status != STATUS_OK) {
         return status;
     }

@@ -1,8 +1,13 @@
+#define OPENSSL_SUPPRESS_DEPRECATED /* MD5 through EVP costs an allocation for each message */
 #include "lib/aws/message_attribute.h"
 
 #include <ctype.h>
 #include <strings.h>
 
+#include <openssl/md5.h>
+
+#include "base/hex.h"
+#include "base/minmax.h"
 #include "base/text.h"
 
 /* Whether eight bytes are all from 0x20 to 0x7f. */
@@ -122,4 +127,123 @@ enum status message_attribute_check(struct bytes name, struct bytes type, struct
     return rule == NULL ? STATUS_OK
                         : error_set(error, STATUS_INVALID, "message attribute '%.*s' %s",
                                     (int)utf8_cut(name, 100).size, name.data, rule);
+}
+
+/* ---- all attributes of a message ---- */
+
+static bool is_before(struct bytes a, struct bytes b)
+{
+    int order = memcmp(a.data, b.data, min_u64(a.size, b.size));
+    return order != 0 ? order < 0 : a.size < b.size;
+}
+
+bool message_attributes_insert(struct message_attributes *all, const struct message_attribute *one)
+{
+    uint32_t at = 0;
+    while (at < all->count && is_before(all->items[at].name, one->name)) {
+        at++;
+    }
+    if (all->count > MESSAGE_ATTRIBUTES_MAX ||
+        (at < all->count && bytes_equal(all->items[at].name, one->name))) {
+        return false;
+    }
+    memmove(all->items + at + 1, all->items + at, (all->count++ - at) * sizeof(*one));
+    all->items[at] = *one;
+    return true;
+}
+
+enum status message_attributes_read(const struct value *map, struct message_attributes *out,
+                                    struct error *error)
+{
+    out->count = 0;
+    if (value_count(map) > MESSAGE_ATTRIBUTES_MAX) {
+        return error_set(error, STATUS_INVALID, "a message has up to %d attributes, not %u",
+                         MESSAGE_ATTRIBUTES_MAX, value_count(map));
+    }
+    VALUE_FOR_EACH(item, map)
+    {
+        struct bytes type = value_bytes(item, "DataType");
+        struct bytes text = value_bytes(item, "StringValue"),
+                     blob = value_bytes(item, "BinaryValue");
+        const struct message_attribute one = {item->name, type,
+                                              message_attribute_is_binary(type) ? blob : text};
+        enum status status = message_attribute_check(one.name, type, one.value, error);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        if ((text.size > 0 && blob.size > 0) || !message_attributes_insert(out, &one)) {
+            return error_set(error, STATUS_INVALID, "message attribute '%.*s' has two values",
+                             (int)utf8_cut(one.name, 100).size, one.name.data);
+        }
+    }
+    return STATUS_OK;
+}
+
+void message_attributes_write(struct arena *arena, struct value *to, const char *name,
+                              const struct message_attributes *all)
+{
+    struct value *map = all->count > 0 ? value_add_map(arena, to, name) : NULL;
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct message_attribute *one = &all->items[i];
+        struct value *item = value_new(arena, VALUE_STRUCT);
+        if (message_attribute_is_binary(one->type)) {
+            value_add_blob(arena, item, "BinaryValue", one->value);
+        } else {
+            value_add_bytes(arena, item, "StringValue", one->value);
+        }
+        value_add_bytes(arena, item, "DataType", one->type);
+        value_append(map, one->name, item);
+    }
+}
+
+size_t message_attributes_size(const struct message_attributes *all)
+{
+    size_t size = 0;
+    for (uint32_t i = 0; i < all->count; i++) {
+        size += all->items[i].name.size + all->items[i].type.size + all->items[i].value.size;
+    }
+    return size;
+}
+
+/* ---- digests ---- */
+
+void message_md5(struct bytes body, uint8_t out[MESSAGE_MD5_BYTES])
+{
+    (void)MD5(body.data, body.size, out);
+}
+
+void message_add_md5(struct arena *arena, struct value *to, const char *name,
+                     const uint8_t md5[MESSAGE_MD5_BYTES])
+{
+    char text[2 * MESSAGE_MD5_BYTES + 1];
+    hex_write(md5, MESSAGE_MD5_BYTES, text);
+    value_add_text(arena, to, name, text);
+}
+
+static void hash_with_size(MD5_CTX *hash, struct bytes bytes)
+{
+    const uint8_t size[] = {(uint8_t)(bytes.size >> 24), (uint8_t)(bytes.size >> 16),
+                            (uint8_t)(bytes.size >> 8), (uint8_t)bytes.size};
+    (void)MD5_Update(hash, size, sizeof(size));
+    (void)MD5_Update(hash, bytes.data, bytes.size);
+}
+
+void message_attributes_add_md5(struct arena *arena, struct value *to, const char *name,
+                                const struct message_attributes *all)
+{
+    MD5_CTX hash;
+    uint8_t md5[MESSAGE_MD5_BYTES];
+    if (all->count == 0) {
+        return;
+    }
+    (void)MD5_Init(&hash);
+    for (uint32_t i = 0; i < all->count; i++) {
+        const uint8_t transport = message_attribute_is_binary(all->items[i].type) ? 2 : 1;
+        hash_with_size(&hash, all->items[i].name);
+        hash_with_size(&hash, all->items[i].type);
+        (void)MD5_Update(&hash, &transport, 1);
+        hash_with_size(&hash, all->items[i].value);
+    }
+    (void)MD5_Final(md5, &hash);
+    message_add_md5(arena, to, name, md5);
 }

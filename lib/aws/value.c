@@ -244,6 +244,17 @@ void value_add_text(struct arena *arena, struct value *to, const char *name, con
     }
 }
 
+void value_add_decimal(struct arena *arena, struct value *to, const char *name, uint64_t number)
+{
+    char text[sizeof("18446744073709551615")] = {0};
+    size_t at = sizeof(text) - 1;
+    do {
+        text[--at] = (char)('0' + number % 10);
+        number /= 10;
+    } while (number > 0);
+    value_add_text(arena, to, name, text + at);
+}
+
 void value_add_format(struct arena *arena, struct value *to, const char *name, const char *format,
                       ...)
 {

@@ -119,5 +119,7 @@ void value_add_blob(struct arena *arena, struct value *to, const char *name, str
 void value_add_bytes(struct arena *arena, struct value *to, const char *name, struct bytes text);
 /* A C string, copied; nothing is added when it is NULL. */
 void value_add_text(struct arena *arena, struct value *to, const char *name, const char *text);
+/* A number as a string. */
+void value_add_decimal(struct arena *arena, struct value *to, const char *name, uint64_t number);
 void value_add_format(struct arena *arena, struct value *to, const char *name, const char *format,
                       ...) __attribute__((format(printf, 4, 5)));

@@ -43,7 +43,8 @@ const struct rights_builtin rights_builtins[] = {
            "\"kinesis:SubscribeToShard\""),
      false},
     INERT("/service-role/", "AWSLambdaRole", "lambda:InvokeFunction"),
-    INERT("/service-role/", "AWSLambdaSQSQueueExecutionRole", "sqs:ReceiveMessage"),
+    {"/service-role/", "AWSLambdaSQSQueueExecutionRole", "Consuming from all queues.",
+     ALLOW("\"sqs:ReceiveMessage\", \"sqs:DeleteMessage\", \"sqs:GetQueueAttributes\""), false},
     INERT("/service-role/", "AWSLambdaVPCAccessExecutionRole", "ec2:CreateNetworkInterface"),
     INERT("/", "AWSXRayDaemonWriteAccess", "xray:PutTraceSegments"),
     INERT("/", "AWSXrayWriteOnlyAccess", "xray:PutTraceSegments"),
@@ -78,11 +79,11 @@ const struct rights_builtin rights_builtins[] = {
     INERT("/", "AmazonEKSWorkerNodePolicy", "eks:DescribeCluster"),
     INERT("/", "AmazonEKS_CNI_Policy", "ec2:CreateNetworkInterface"),
     {"/service-role/", "AmazonElasticMapReduceforEC2Role",
-     "All tables and metrics, and using all streams.",
+     "All tables, queues and metrics, and using all streams.",
      ALLOW("\"cloudwatch:*\", \"dynamodb:*\", \"kinesis:CreateStream\", "
            "\"kinesis:DeleteStream\", \"kinesis:DescribeStream\", \"kinesis:GetRecords\", "
            "\"kinesis:GetShardIterator\", \"kinesis:MergeShards\", \"kinesis:PutRecord\", "
-           "\"kinesis:SplitShard\""),
+           "\"kinesis:SplitShard\", \"sqs:*\""),
      false},
     {"/", "AmazonKinesisAnalyticsFullAccess", "All SQL applications.",
      ALLOW("\"kinesisanalytics:*\", \"kinesis:CreateStream\", \"kinesis:DeleteStream\", "
@@ -109,7 +110,9 @@ const struct rights_builtin rights_builtins[] = {
     INERT("/", "AmazonS3FullAccess", "s3:*"),
     INERT("/", "AmazonS3ReadOnlyAccess", "s3:Get*"),
     INERT("/", "AmazonSNSFullAccess", "sns:*"),
-    INERT("/", "AmazonSQSFullAccess", "sqs:*"),
+    {"/", "AmazonSQSFullAccess", "All queues.", ALLOW("\"sqs:*\""), false},
+    {"/", "AmazonSQSReadOnlyAccess", "Describing all queues.", ALLOW("\"sqs:Get*\", \"sqs:List*\""),
+     false},
     INERT("/", "AmazonSSMManagedInstanceCore", "ssm:UpdateInstanceInformation"),
     INERT("/", "AmazonSSMReadOnlyAccess", "ssm:Get*"),
     {"/", "CloudWatchAgentServerPolicy", "Publishing metrics.",
@@ -143,7 +146,8 @@ const struct rights_builtin rights_builtins[] = {
            "\"firehose:Describe*\", \"firehose:List*\", \"iam:Get*\", \"iam:List*\", "
            "\"iam:Simulate*\", \"kinesis:Describe*\", \"kinesis:Get*\", \"kinesis:List*\", "
            "\"kinesisanalytics:Describe*\", \"kinesisanalytics:Discover*\", "
-           "\"kinesisanalytics:List*\", \"kms:Describe*\", \"kms:Get*\", \"kms:List*\""),
+           "\"kinesisanalytics:List*\", \"kms:Describe*\", \"kms:Get*\", \"kms:List*\", "
+           "\"sqs:Get*\", \"sqs:List*\", \"sqs:Receive*\""),
      false},
     {"/", "SecretsManagerReadWrite", "Listing keys.",
      ALLOW("\"kms:DescribeKey\", \"kms:ListAliases\", \"kms:ListKeys\""), false},
@@ -151,7 +155,7 @@ const struct rights_builtin rights_builtins[] = {
      "What every access key and certificate could do before there were rights.",
      ALLOW("\"kinesis:*\", \"firehose:*\", \"kinesisanalytics:*\", \"dynamodb:*\", "
            "\"cloudwatch:*\", \"kms:GenerateDataKey\", \"kms:Decrypt\", \"kms:DescribeKey\", "
-           "\"iam:PassRole\", \"weir:*Application\", \"weir:DescribeCluster\""),
+           "\"iam:PassRole\", \"weir:*Application\", \"weir:DescribeCluster\", \"sqs:*\""),
      false},
 };
 

@@ -546,7 +546,8 @@ IN(policies_of_another_account_are_found)
         {ON("arn:aws-cn:kinesis:*:*:stream/a"), "2"},
         {ON("arn:aws:kinesis:us-*:111122223333:stream/a"), "1"},
         {ON("arn:aws:iam::aws:policy/*"), "1"},
-        {ON("arn:aws:sqs:eu-west-1:999988887777:a"), "1"},
+        {ON("arn:aws:sqs:eu-west-1:999988887777:a"), "2"},
+        {ON("arn:aws:logs:eu-west-1:999988887777:a"), "1"},
     };
     (void)ask(w, "Action=CreateUser&UserName=ann");
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {

@@ -1,0 +1,130 @@
+/* Calls to the front and to the active controller, on behalf of a request. */
+#include "base/sha256.h"
+#include "broker/gateway/controller_call.h"
+#include "broker/gateway/sqs/private.h"
+#include "proto/schema/in_arena.h"
+#include "proto/wire/call_token.h"
+
+ProtobufCBinaryData sqs_token(struct sqs_request *q, bool with_attempt)
+{
+    const struct gateway_request *r = q->r;
+    const struct invocation invocation = gateway_put_invocation(r);
+    uint8_t *token = invocation.id.size == 0 ? NULL : arena_take_bytes(q->arena, CALL_TOKEN_BYTES);
+    if (token == NULL) {
+        return (ProtobufCBinaryData){0};
+    }
+    uint8_t digest[SHA256_BYTES];
+    struct sha256 hash = sha256_begin();
+    sha256_add(&hash, bytes_of(r->body_hash, sizeof(r->body_hash)));
+    sha256_add(&hash, bytes_of(r->caller.access_key, strlen(r->caller.access_key) + 1));
+    sha256_add(&hash, invocation.id);
+    sha256_add(&hash, r->http->query);
+    sha256_end(&hash, digest);
+    memcpy(token, digest, CALL_TOKEN_BYTES);
+    if (with_attempt) {
+        const struct call_attempt attempt = {invocation.attempt, r->caller.signed_ms / 1000,
+                                             r->caller.signature};
+        call_token_make(digest, &attempt, token);
+    }
+    return (ProtobufCBinaryData){.len = CALL_TOKEN_BYTES, .data = token};
+}
+
+/* ---- the front ---- */
+
+static void on_front_done(struct front_call *call, ProtobufCMessage *reply,
+                          const struct error *error)
+{
+    struct sqs_request *q = CONTAINER_OF(call, struct sqs_request, call);
+    bool was_cancelled = reply == NULL && error->status == STATUS_CANCELLED && q->r->http->gone;
+    if (reply == NULL && !was_cancelled) {
+        sqs_reject_status(q, error->status, error->text);
+    } else if (was_cancelled || q->on_front_reply == NULL) {
+        sqs_respond(q, NULL);
+    } else {
+        q->on_front_reply(q, reply);
+    }
+}
+
+void sqs_call_front(struct sqs_request *q, enum rpc_method method, ProtobufCMessage *request,
+                    void (*on_reply)(struct sqs_request *q, const void *reply))
+{
+    if (q->arena->failed) {
+        sqs_reject_status(q, STATUS_NO_MEMORY, NULL);
+        return;
+    }
+    q->on_front_reply = on_reply;
+    q->call = (struct front_call){.method = method,
+                                  .queue = q->queue,
+                                  .request = request,
+                                  .arena = q->arena,
+                                  .done = on_front_done};
+    front_start(q->r->options->front, &q->call);
+}
+
+void sqs_count_messages(struct sqs_request *q,
+                        void (*on_reply)(struct sqs_request *q, const void *reply))
+{
+    Weir__QueueLook *look = sqs_take(q, sizeof(*look));
+    if (look != NULL) {
+        weir__queue_look__init(look);
+        look->what = WEIR__QUEUE_LOOK__WHAT__COUNTS;
+        sqs_call_front(q, RPC_QUEUE_LOOK, &look->base, on_reply);
+    }
+}
+
+/* ---- the controller ---- */
+
+bool sqs_begin_control(struct sqs_request *q, Weir__QueueControl__Action action)
+{
+    struct {
+        Weir__QueueControl control;
+        Weir__QueueSettings settings;
+    } *both = sqs_take(q, sizeof(*both));
+    if (both == NULL) {
+        return false;
+    }
+    weir__queue_control__init(&both->control);
+    weir__queue_settings__init(&both->settings);
+    q->control = &both->control;
+    q->control->action = action;
+    q->control->name = q->name;
+    q->control->queue = action == WEIR__QUEUE_CONTROL__ACTION__CREATE ? 0 : q->queue;
+    q->control->request = gateway_retry_id(q->r);
+    q->control->settings = &both->settings;
+    q->control->tags = q->tags;
+    q->control->n_tags = q->tag_count;
+    return true;
+}
+
+static void on_control_done(struct gateway_request *r, enum status status, const char *text,
+                            struct bytes body)
+{
+    struct sqs_request *q = r->state;
+    const Weir__QueueControlReply *reply =
+        weir__queue_control_reply__unpack(IN_ARENA(q->arena), body.size, body.data);
+    if (status == STATUS_STALE) {
+        sqs_retry(q);
+    } else if (status == STATUS_NOT_FOUND && q->control->task != NULL) {
+        sqs_reject(q, SQS_NO_RESOURCE, "%s", text);
+    } else if (status != STATUS_OK || reply == NULL) {
+        sqs_reject_status(q, status != STATUS_OK ? status : STATUS_INTERNAL, text);
+    } else if (q->on_control_reply != NULL) {
+        q->on_control_reply(q, reply);
+    } else {
+        sqs_respond(q, NULL);
+    }
+}
+
+void sqs_call_control(struct sqs_request *q,
+                      void (*on_reply)(struct sqs_request *q, const Weir__QueueControlReply *reply))
+{
+    enum { CONTROL_BYTES_MAX = 256 * 1024 };
+    q->on_control_reply = on_reply;
+    if (q->arena->failed) {
+        sqs_reject_status(q, STATUS_NO_MEMORY, NULL);
+    } else if (weir__queue_control__get_packed_size(q->control) > CONTROL_BYTES_MAX) {
+        sqs_reject(q, SQS_INVALID_VALUE, "The attributes or tags are too large.");
+    } else {
+        gateway_ask_controller(q->r, RPC_QUEUE_CONTROL, &q->control->base, on_control_done);
+    }
+}

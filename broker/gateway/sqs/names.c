@@ -1,0 +1,68 @@
+#include "broker/gateway/sqs/names.h"
+
+#include <ctype.h>
+
+enum { HOST_MAX = 253 + sizeof(":65535") };
+
+static const char fifo_suffix[] = ".fifo";
+static const struct bytes no_name = {(const uint8_t *)"", 0};
+
+static bool is_made_of(struct bytes text, const char *punctuation, size_t most)
+{
+    bool good = text.size > 0 && text.size <= most;
+    for (size_t i = 0; good && i < text.size; i++) {
+        good = isalnum(text.data[i]) ||
+               (text.data[i] != 0 && strchr(punctuation, text.data[i]) != NULL);
+    }
+    return good;
+}
+
+bool sqs_is_id(struct bytes text)
+{
+    return is_made_of(text, "_-", SQS_NAME_MAX);
+}
+
+bool sqs_is_fifo_name(struct bytes name)
+{
+    size_t size = strlen(fifo_suffix);
+    return name.size >= size && memcmp(name.data + name.size - size, fifo_suffix, size) == 0;
+}
+
+bool sqs_is_queue_name(struct bytes name)
+{
+    size_t suffix = sqs_is_fifo_name(name) ? strlen(fifo_suffix) : 0;
+    return name.size <= SQS_NAME_MAX && sqs_is_id(bytes_of(name.data, name.size - suffix));
+}
+
+bool sqs_is_host(struct bytes host)
+{
+    return is_made_of(host, "_-.:[]", HOST_MAX);
+}
+
+/* Removes and returns what follows the last separator, or everything if there is none. */
+static struct bytes take_last(struct bytes *text, char separator)
+{
+    const struct bytes all = *text;
+    const uint8_t *at = all.size == 0 ? NULL : memrchr(all.data, separator, all.size);
+    text->size = at == NULL ? 0 : (size_t)(at - all.data);
+    return at == NULL ? all : bytes_of(at + 1, all.size - text->size - 1);
+}
+
+struct bytes sqs_name_in_url(struct bytes url, const char *account)
+{
+    url.size -= url.size > 0 && url.data[url.size - 1] == '/';
+    struct bytes name = take_last(&url, '/');
+    bool is_ours = url.size == 0 || bytes_equal(take_last(&url, '/'), bytes_of_string(account));
+    return is_ours && sqs_is_queue_name(name) ? name : no_name;
+}
+
+struct bytes sqs_name_in_arn(struct bytes arn, const char *region, const char *account)
+{
+    struct bytes name = take_last(&arn, ':');
+    struct bytes its_account = take_last(&arn, ':');
+    struct bytes its_region = take_last(&arn, ':');
+    bool is_ours = bytes_equal(arn, bytes_of_string("arn:aws:sqs")) &&
+                   bytes_equal(its_account, bytes_of_string(account)) &&
+                   (region == NULL || bytes_equal(its_region, bytes_of_string(region)));
+    return is_ours && sqs_is_queue_name(name) ? name : no_name;
+}

@@ -1,0 +1,145 @@
+/* The SQS API: what its files share.
+ *
+ * This is a thin surface. It decodes requests, checks permissions and speaks SQS's errors. Messages
+ * go through the front (broker/front), queues are read from the catalog (broker/catalog), and changes
+ * go to the active controller. The loop's thread only. */
+#pragma once
+
+#include "broker/catalog/catalog.h"
+#include "broker/front/front.h"
+#include "broker/gateway/service.h"
+#include "broker/gateway/sqs/names.h"
+
+enum { SQS_BATCH_MAX = 10, SQS_VISIBILITY_MAX_S = FRONT_VISIBILITY_MS_MAX / 1000 };
+
+/* It lives in the arena of its gateway request, and ends with the response. */
+struct sqs_request {
+    struct gateway_request *r;
+    struct arena *arena;
+    const struct value *input;
+    struct rights_caller caller;
+    char name[SQS_NAME_MAX + 1]; /* of its queue; empty if that cannot be one of ours */
+    uint64_t queue;              /* the id of its row */
+    Weir__Tag **tags;            /* that it sets */
+    size_t tag_count;
+    void *state; /* the handler's */
+
+    /* sqs.c */
+    struct catalog_sync sync;
+    struct list syncing;
+    bool has_synced;
+
+    /* calls.c */
+    struct front_call call;
+    void (*on_front_reply)(struct sqs_request *q, const void *reply);
+    Weir__QueueControl *control;
+    void (*on_control_reply)(struct sqs_request *q, const Weir__QueueControlReply *reply);
+};
+
+static inline ProtobufCBinaryData sqs_binary(struct bytes bytes)
+{
+    return (ProtobufCBinaryData){.len = bytes.size, .data = (uint8_t *)(uintptr_t)bytes.data};
+}
+
+/* The handlers. The caller has permission, and the input has its required members. `row` is the
+ * request's queue, borrowed for the call; only ListQueues and CreateQueue may get NULL. */
+#define OPERATION(name, handler, ...) \
+    void sqs_##handler(struct sqs_request *q, const Weir__QueueRow *row);
+#include "broker/gateway/sqs/api.def"
+
+/* Unless they say otherwise, the functions below that return false or NULL have rejected or
+ * restarted the request, which must not be touched afterwards. */
+
+/* ---- sqs.c ---- */
+
+/* Runs the request again from its start, when the catalog has the controllers' newest rows. */
+void sqs_retry(struct sqs_request *q);
+/* `output` may be NULL. */
+void sqs_respond(struct sqs_request *q, const struct value *output);
+/* Zeroed memory in the request's arena. */
+void *sqs_take(struct sqs_request *q, size_t size);
+/* A copy for a field of a message. It never fails: a zero byte becomes 0x01, which is invalid
+ * wherever a zero is, and a failed arena is noticed before anything is sent. */
+char *sqs_text(struct sqs_request *q, struct bytes text);
+/* These never reject: as sqs_name_in_arn(), and its inverse. */
+struct bytes sqs_read_arn(const struct sqs_request *q, struct bytes arn);
+const char *sqs_arn(struct sqs_request *q, const char *name);
+
+/* ---- errors.c ---- */
+
+enum sqs_error {
+    SQS_OK,
+#define ERROR(id, shape, code, http) SQS_##id,
+#include "broker/gateway/sqs/errors.def"
+};
+
+struct aws_fault sqs_fault(enum sqs_error error, struct bytes text);
+enum sqs_error sqs_error_of(enum status status);
+void sqs_reject(struct sqs_request *q, enum sqs_error error, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* `text` may be NULL. */
+void sqs_reject_status(struct sqs_request *q, enum status status, const char *text);
+void sqs_reject_missing(struct sqs_request *q, const char *parameter);
+/* Whether a parameter of the request is absent or in range. */
+bool sqs_check_range(struct sqs_request *q, const char *parameter, int64_t min, int64_t max);
+
+/* ---- permissions.c ---- */
+
+/* `row` is NULL if the queue of this name does not exist. */
+bool sqs_allows(struct sqs_request *q, const char *action, const char *name,
+                const Weir__QueueRow *row);
+/* A kms: action on the queue's key, if it has one of its own. */
+bool sqs_allows_key(struct sqs_request *q, const char *action, const Weir__QueueRow *row);
+
+/* ---- calls.c: a call that fails rejects the request; `on_reply` NULL responds without output ---- */
+
+/* `request` is in the arena, and so is the reply. */
+void sqs_call_front(struct sqs_request *q, enum rpc_method method, ProtobufCMessage *request,
+                    void (*on_reply)(struct sqs_request *q, const void *reply));
+/* The reply is a QueueLookReply with counts. */
+void sqs_count_messages(struct sqs_request *q,
+                        void (*on_reply)(struct sqs_request *q, const void *reply));
+/* Sets q->control to a change of the request's queue, with empty settings. */
+bool sqs_begin_control(struct sqs_request *q, Weir__QueueControl__Action action);
+void sqs_call_control(struct sqs_request *q,
+                      void (*on_reply)(struct sqs_request *q,
+                                       const Weir__QueueControlReply *reply));
+/* What all attempts of an SDK's call have in common, as a token for the front; empty if the client
+ * does not identify its calls. `with_attempt`: in the form of proto/wire/call_token.h. */
+ProtobufCBinaryData sqs_token(struct sqs_request *q, bool with_attempt);
+
+/* ---- attributes.c ---- */
+
+/* Puts the request's Attributes into q->control. */
+bool sqs_read_attributes(struct sqs_request *q);
+
+/* ---- batch.c: an operation on one message is a batch of one, with another response ---- */
+
+struct sqs_entry {
+    const struct value *input;
+    struct value *output; /* NULL: it has none */
+    enum sqs_error error;
+    struct bytes error_text;
+};
+
+struct sqs_batch {
+    bool is_single;
+    uint32_t count;
+    struct sqs_entry entries[SQS_BATCH_MAX];
+};
+
+bool sqs_batch_read(struct sqs_request *q, bool is_single, struct sqs_batch *out);
+/* Fails one entry, not the request. Returns false. */
+bool sqs_entry_fail(struct sqs_request *q, struct sqs_entry *entry, enum sqs_error error,
+                    const char *format, ...) __attribute__((format(printf, 4, 5)));
+void sqs_batch_respond(struct sqs_request *q, const struct sqs_batch *batch);
+
+/* ---- tasks.c ---- */
+
+/* The name of the queue in a TaskHandle; empty if it is none. Never rejects. */
+struct bytes sqs_name_in_task_handle(struct bytes handle);
+
+/* ---- queues.c ---- */
+
+/* Whether `row` sends its dead letters to the request's queue. Never rejects. */
+bool sqs_is_source(const struct sqs_request *q, const Weir__QueueRow *row);
