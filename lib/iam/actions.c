@@ -38,10 +38,16 @@ static bool has_star(const struct template *pattern)
     return false;
 }
 
+static bool is_new(const char *service, const char *action)
+{
+    return strcmp(service, "sqs:") == 0 || strstr(action, "Queue") != NULL;
+}
+
 int actions_about(const struct template *pattern)
 {
     struct subject subject;
     int about = ACTIONS_NONE;
+    bool matches_new = false;
     for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++) {
         const struct service *service = &services[i];
         if (!may_be_of(pattern, service->name)) {
@@ -53,13 +59,15 @@ int actions_about(const struct template *pattern)
             memcpy(name, service->name, size);
             memcpy(name + size, service->actions[k], more);
             subject_set(&subject, bytes_of(name, size + more), true);
-            if (template_matches(pattern->tokens, pattern->count, &subject)) {
+            bool matches = template_matches(pattern->tokens, pattern->count, &subject);
+            if (matches && !is_new(service->name, service->actions[k])) {
                 return ACTIONS_SOME;
             }
+            matches_new = matches_new || matches;
         }
         about = has_star(pattern) ? ACTIONS_NONE : ACTIONS_TYPO;
     }
-    return about;
+    return matches_new ? ACTIONS_NEW : about;
 }
 
 static const struct service *find_service(struct bytes name)

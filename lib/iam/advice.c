@@ -71,8 +71,13 @@ void iam_advise(const struct iam_policy *policy,
         say(&a, "no operation is called ", action, "");
     }
     for (; a.statement < policy->count; a.statement++) {
-        if (policy->statements[a.statement].is_ours) {
-            look_at(&a, &policy->statements[a.statement]);
+        const struct statement *statement = &policy->statements[a.statement];
+        if (statement->flaw != NULL) {
+            say(&a,
+                statement->denies ? "it always denies, because " : "it allows nothing, because ",
+                statement->flaw, "");
+        } else if (statement->is_ours) {
+            look_at(&a, statement);
         }
     }
 }

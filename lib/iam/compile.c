@@ -159,10 +159,13 @@ NODISCARD static enum status compile_actions(struct compiling *c, const struct n
     for (uint32_t i = 0; i < out->actions.count; i++, one = one->next) {
         int about = actions_about(&out->actions.patterns[i]);
         out->is_ours = out->is_ours || about == ACTIONS_SOME;
+        out->is_new = out->is_new || about == ACTIONS_NEW;
         if (about == ACTIONS_TYPO && c->policy->unknown_action.size == 0) {
             c->policy->unknown_action = one->text;
         }
     }
+    out->is_new = out->is_new && !out->is_ours;
+    out->is_ours = out->is_ours || out->is_new;
     return STATUS_OK;
 }
 
@@ -294,6 +297,21 @@ NODISCARD static enum status check_elements(struct compiling *c, const struct no
     return STATUS_OK;
 }
 
+/* Earlier releases stored statements about new actions without reading their resources and
+ * conditions. One that turns out to be malformed must not take the rest of its policy with it. As an
+ * Allow it allows nothing, and as a Deny it denies its actions everywhere. */
+NODISCARD static enum status fail_closed(struct compiling *c, const struct node *node,
+                                         struct statement *out)
+{
+    out->flaw = (const char *)arena_copy(c->arena, bytes_of_string(c->error->text)).data;
+    out->is_ours = false;
+    enum status status = compile_resources(c, node, out); /* as far as they did check */
+    out->is_ours = out->denies;
+    out->resources = (struct patterns){0};
+    out->condition_count = 0;
+    return status;
+}
+
 NODISCARD static enum status compile_statement(struct compiling *c, const struct node *node,
                                                struct statement *out)
 {
@@ -314,14 +332,16 @@ NODISCARD static enum status compile_statement(struct compiling *c, const struct
     if (status == STATUS_OK) {
         status = compile_principal(c, node, out);
     }
-    if (status == STATUS_OK) {
-        status = compile_resources(c, node, out);
+    if (status != STATUS_OK) {
+        return status;
     }
+    status = compile_resources(c, node, out);
     if (status == STATUS_OK && out->is_ours) {
         status = conditions_compile(c->arena, node_get(node, "Condition"), c->has_variables, out,
                                     c->error);
     }
-    return status;
+    bool may_be_old = out->is_new && c->kind != &kinds[IAM_RESOURCE];
+    return status == STATUS_INVALID && may_be_old ? fail_closed(c, node, out) : status;
 }
 
 /* "Statement 2 (NoDelete): ..." */

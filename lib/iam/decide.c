@@ -167,8 +167,9 @@ static struct iam_decision allowed(enum iam_source source, const struct finding 
 static bool is_way_back(const struct judge *judge)
 {
     static const char *const ways[] = {"kinesis:GetResourcePolicy", "kinesis:PutResourcePolicy",
-                                       "kinesis:DeleteResourcePolicy"};
-    for (size_t i = 0; i < 3; i++) {
+                                       "kinesis:DeleteResourcePolicy", "sqs:GetQueueAttributes",
+                                       "sqs:SetQueueAttributes"};
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
         if (bytes_equal(judge->question->action, bytes_of_string(ways[i]))) {
             return judge->question->caller->kind == IAM_ROOT;
         }

@@ -18,6 +18,7 @@ enum {
     ACTIONS_NONE = 0,
     ACTIONS_SOME = 1, /* the pattern matches actions of ours */
     ACTIONS_TYPO = 2, /* it matches none, though it is for a service of ours */
+    ACTIONS_NEW = 3,  /* it matches only actions that the first releases did not know */
 };
 
 /* What a pattern of actions is about. */
@@ -56,7 +57,9 @@ struct patterns {
 struct statement {
     struct bytes id, source;
     bool denies;
-    bool is_ours; /* else it is never judged */
+    bool is_ours;     /* else it is never judged */
+    bool is_new;      /* ours only by ACTIONS_NEW */
+    const char *flaw; /* why such a statement fails closed; NULL: it is understood */
     struct patterns actions, resources;
     bool has_principal, names_others; /* NotPrincipal */
     const struct bytes *principals;

@@ -179,13 +179,15 @@ static bool read_context(struct simulation *s)
 /* A name in place of an ARN means the resource that the action's service is about. */
 static const char *resource_named(struct iam_call *call, const char *action, const char *text)
 {
-    static const char *const kinds[][3] = {{"dynamodb:", "dynamodb", "table"},
-                                           {"firehose:", "firehose", "deliverystream"},
-                                           {"kinesisanalytics:", "kinesisanalytics", "application"},
-                                           {"weir:", "weir", "application"},
-                                           {"kms:", "kms", "key"},
-                                           {"sts:", "iam", "role"},
-                                           {"", "kinesis", "stream"}};
+    static const char *const kinds[][3] = {
+        {"dynamodb:", "dynamodb", "table/"},
+        {"firehose:", "firehose", "deliverystream/"},
+        {"kinesisanalytics:", "kinesisanalytics", "application/"},
+        {"weir:", "weir", "application/"},
+        {"kms:", "kms", "key/"},
+        {"sqs:", "sqs", ""},
+        {"sts:", "iam", "role/"},
+        {"", "kinesis", "stream/"}};
     size_t i = 0;
     if (text == NULL || strcmp(text, "*") == 0 || strncmp(text, "arn:", 4) == 0) {
         return text == NULL ? "*" : text;
@@ -193,7 +195,7 @@ static const char *resource_named(struct iam_call *call, const char *action, con
     while (strncmp(action, kinds[i][0], strlen(kinds[i][0])) != 0) {
         i++;
     }
-    struct bytes arn = arena_format(call->arena, "arn:aws:%s:%s:%s:%s/%s", kinds[i][1],
+    struct bytes arn = arena_format(call->arena, "arn:aws:%s:%s:%s:%s%s", kinds[i][1],
                                     strcmp(kinds[i][1], "iam") == 0 ? "" : call->by.region,
                                     call->by.account, kinds[i][2], text);
     return arn.data == NULL ? "" : (const char *)arn.data;

@@ -36,10 +36,32 @@ static bool begins(const char *text, const char *with)
 
 bool rights_is_change(const char *action)
 {
-    static const char *const others[] = {
-        "Get",     "List",     "Describe", "PutRecord",  "SubscribeToShard", "Batch",
-        "Query",   "Scan",     "PutItem",  "UpdateItem", "DeleteItem",       "PutMetricData",
-        "Decrypt", "Generate", "Consume",  "Simulate",   "Transact",         "ConditionCheckItem"};
+    static const char *const others[] = {"Get",
+                                         "List",
+                                         "Describe",
+                                         "PutRecord",
+                                         "SubscribeToShard",
+                                         "Batch",
+                                         "Query",
+                                         "Scan",
+                                         "PutItem",
+                                         "UpdateItem",
+                                         "DeleteItem",
+                                         "PutMetricData",
+                                         "Decrypt",
+                                         "Generate",
+                                         "Consume",
+                                         "Simulate",
+                                         "Transact",
+                                         "ConditionCheckItem",
+                                         "SendMessage",
+                                         "Receive",
+                                         "DeleteMessage",
+                                         "ChangeMessageVisibility",
+                                         "Acknowledge",
+                                         "UpdateQueueRecords",
+                                         "UpdateDeadLetter",
+                                         "RestoreDeadLetter"};
     const char *colon = strchr(action, ':'), *name = colon == NULL ? action : colon + 1;
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
         if (begins(name, others[i])) {

@@ -62,6 +62,30 @@ TEST(blanks_do_not_count_towards_a_documents_length)
     assert_string_equal(error.text, "it is longer than 6144 characters");
 }
 
+TEST(malformed_statements_about_queues_that_earlier_releases_stored_fail_closed)
+{
+    struct iam_policy *policy = compile(
+        "{\"Statement\":[{\"Effect\":\"Allow\",\"Action\":[\"kinesis:*\",\"sqs:Delete*\"],\"Resource\":\"*\"},"
+        "{\"Effect\":\"Allow\",\"Action\":\"sqs:*\",\"Resource\":\"https://sqs/jobs\"},"
+        "{\"Effect\":\"Deny\",\"Action\":\"sqs:DeleteQueue\",\"Resource\":\"*\",\"Condition\":{\"Odd\":1}}]}");
+    static const struct {
+        const char *action;
+        enum iam_why why;
+    } cases[] = {{"kinesis:PutRecord", IAM_ALLOWED},
+                 {"sqs:DeleteMessage", IAM_ALLOWED},
+                 {"sqs:SendMessage", IAM_MISSING},
+                 {"sqs:DeleteQueue", IAM_EXPLICIT}};
+    const struct iam_policy *list = policy;
+    const struct iam_policies policies = {.of[IAM_OF_IDENTITY] = {&list, 1}};
+    const struct iam_caller user = {.kind = IAM_USER};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        const struct iam_question question = {&user, bytes_of_string(cases[i].action),
+                                              .resource = bytes_of_string("*")};
+        assert_int_equal(iam_decide(&policies, &question).why, cases[i].why);
+    }
+    iam_policy_free(policy);
+}
+
 TEST(every_operation_of_the_interface_is_known)
 {
     struct arena arena = {0};
@@ -71,7 +95,7 @@ TEST(every_operation_of_the_interface_is_known)
         assert_int_equal(template_compile(&arena, bytes_of_string(api_operations[i].action), rules,
                                           &pattern, NULL),
                          STATUS_OK);
-        if (actions_about(&pattern) != ACTIONS_SOME) {
+        if (actions_about(&pattern) == ACTIONS_TYPO) {
             fail_msg("%s is missing in broker/gateway/kinesis/actions.def",
                      api_operations[i].action);
         }
