@@ -50,8 +50,34 @@ void net_timer_stop(struct net_loop *loop, struct net_timer *timer)
     }
 }
 
+/* A turn of the loop ends when timers fire. */
+static struct list turns = {&turns, &turns};
+
+void net_turn_init(struct net_turn *turn, void (*fire)(struct net_turn *turn))
+{
+    list_init(&turn->node);
+    turn->fire = fire;
+}
+
+void net_turn_cancel(struct net_turn *turn)
+{
+    list_remove(&turn->node);
+}
+
+void net_turn_schedule(struct net_loop *loop, struct net_turn *turn)
+{
+    (void)loop;
+    net_turn_cancel(turn);
+    list_push(&turns, &turn->node);
+}
+
 void fake_timers_fire(uint64_t now_ms)
 {
+    while (!list_empty(&turns)) {
+        struct net_turn *turn = CONTAINER_OF(turns.next, struct net_turn, node);
+        net_turn_cancel(turn);
+        turn->fire(turn);
+    }
     clock_ms = now_ms;
     for (uint32_t i = 0; i < TIMERS_MAX; i++) {
         struct net_timer *timer = timers[i];
