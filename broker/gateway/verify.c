@@ -46,6 +46,7 @@ enum status verify_request(const struct verify_source *source, const struct veri
     const struct sigv4_rules checks = {.region = rules->region,
                                        .service = signing_services[rules->service],
                                        .any_path = rules->any_path,
+                                       .any_query = rules->any_query,
                                        .any_encoding = rules->any_encoding,
                                        .is_dev = rules->is_dev,
                                        .now_ms = source->wall_ms(source->context),

@@ -25,7 +25,7 @@ struct verify_source {
 struct verify_rules {
     enum signing_service service;
     const char *region;
-    bool any_path, any_encoding, is_dev; /* as struct sigv4_rules has them */
+    bool any_path, any_query, any_encoding, is_dev; /* as struct sigv4_rules has them */
 };
 
 /* As sigv4_verify(). `body_hash` (SHA-256) may be NULL. */

@@ -62,8 +62,8 @@ static bool is_plain_path(struct bytes path)
     bool plain = path.size > 0 && path.data[0] == '/';
     for (size_t i = 0; i < path.size && plain; i++) {
         uint8_t c = path.data[i];
-        plain =
-            isalnum(c) || c == '-' || c == '_' || (c == '/' && (i == 0 || path.data[i - 1] != '/'));
+        bool begins_segment = i > 0 && path.data[i - 1] == '/';
+        plain = isalnum(c) || c == '-' || c == '_' || ((c == '/' || c == '.') && !begins_segment);
     }
     return plain;
 }
