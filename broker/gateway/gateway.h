@@ -53,6 +53,7 @@ struct gateway_options {
 
     bool deduplicate;              /* recognise SDKs' retries of puts by their invocation id */
     const char *operation_limits;  /* the configuration key limit-operations */
+    const char *sqs_url_base;      /* the configuration key sqs-url-base */
     uint32_t client_metrics;       /* series of clients' metrics that are kept */
     uint32_t source_connections;   /* from one address; 0: no limit */
     uint32_t source_handshakes;    /* new connections per second from one address; 0: no limit */
