@@ -319,6 +319,7 @@ static struct gateway_request *open_request(struct front *f, struct http_request
     struct gateway_request *r =
         request_new(f->gateway, &f->gateway->entries[SIGNING_KINESIS], http);
     assert_non_null(r);
+    (void)snprintf(r->caller.region, sizeof(r->caller.region), "%s", gateway_region(f->gateway));
     spend(&r->arena, f->spent);
     r->refreshed = f->refresh == NULL;
     r->operation = api_operation_find(bytes_of(target, (size_t)size));
