@@ -105,6 +105,11 @@ def any_key_and_region():
             AttributeDefinitions=[{"AttributeName": "k", "AttributeType": "S"}])["TableDescription"]["TableArn"]
         expect(table == f"arn:aws:dynamodb:{REGION}:{ACCOUNT}:table/leases", table)
         client(weir.endpoint, "cloudwatch").put_metric_data(Namespace="app", MetricData=[{"MetricName": "m", "Value": 1}])
+        sqs = client(weir.endpoint, "sqs")
+        url = sqs.create_queue(QueueName="jobs")["QueueUrl"]
+        queue = sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+        expect((url, queue) == (f"{weir.endpoint}/{ACCOUNT}/jobs", f"arn:aws:sqs:{REGION}:{ACCOUNT}:jobs"), f"{url} {queue}")
+        sqs.create_queue(QueueName="source", Attributes={"RedrivePolicy": json.dumps({"deadLetterTargetArn": queue, "maxReceiveCount": 3})})
         session = client(weir.endpoint, "sts").get_session_token()["Credentials"]
         caller = client(weir.endpoint, "sts", key=session["AccessKeyId"], token=session["SessionToken"]).get_caller_identity()
         expect(caller["Arn"] == f"arn:aws:iam::{ACCOUNT}:user/dev", str(caller))
