@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Reads lib/aws/api.def. Run as a program, it prints the table of operations of docs/using/kinesis.md.
+"""Reads lib/aws/api.def. Run as a program, it prints the table of operations of docs/reference/kinesis-operations.md.
 
 usage: scripts/kinesis_api.py"""
 import os
@@ -74,7 +74,7 @@ def read_absent() -> dict[str, str]:
 
 def table() -> Iterator[str]:
     shapes, operations = read_api()
-    yield "| Operation | Must have | May have | Answers | Acts on | AWS's rate |"
+    yield "| Operation | Required | Optional | Response | Resource | Default quota |"
     yield "|---|---|---|---|---|---|"
     for name, op in sorted(operations.items()):
         members = shapes[op["input"]].get("members", {})
@@ -86,7 +86,7 @@ def table() -> Iterator[str]:
             answers = {"EMPTY": "nothing", "EVENTS": "a stream of " + op["output"]}[op["answer"]]
         resource = {"EITHER": "stream or consumer"}.get(op["resource"], op["resource"].lower())
         yield "| %s | %s | %s | %s | %s | %s |" % (name, must or "–", may or "–", answers, resource,
-                                                  "%d/s%s" % (op["rate"], " a stream" * (op["per"] == "STREAM")) if op["rate"] else "–")
+                                                  "%d/s%s" % (op["rate"], " per stream" * (op["per"] == "STREAM")) if op["rate"] else "–")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The documents are true: every configuration key is documented, every link and path they name exists.
+"""The documents are true: every configuration key is documented, every link, anchor and path they name exists, and
+the index lists every page.
 
 usage: docs.py --bin DIR"""
 import glob
@@ -42,15 +43,35 @@ def configuration(bin_dir):
     return f"{count} keys"
 
 
+def prose(document):
+    return re.sub(r"^ *```.*?^ *```$", "", read(document), flags=re.M | re.S)
+
+
+def anchors(document):
+    """The anchors that GitHub generates for a page's headings."""
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)", prose(document), re.M)}
+
+
+def targets(document):
+    """A page's links within the tree, as (path, anchor)."""
+    return [(os.path.normpath(os.path.join(os.path.dirname(document), path)) if path else document, anchor)
+            for path, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", prose(document))]
+
+
 def links():
-    count = 0
-    for document in DOCUMENTS:
-        for target in re.findall(r"\]\(([^)#]+)\)", read(document)):
-            if not target.startswith("http"):
-                path = os.path.join(TREE, os.path.dirname(document), target)
-                expect(os.path.exists(path), f"{document}: {target} does not exist")
-                count += 1
-    return f"{count} links"
+    pages = DOCUMENTS + glob.glob("docs/decisions/*.md", root_dir=TREE) + glob.glob("tests/*/README.md", root_dir=TREE)
+    found = [(page, *target) for page in pages for target in targets(page)]
+    broken = [f"{page}: {path}#{anchor}".rstrip("#") for page, path, anchor in found
+              if not os.path.exists(os.path.join(TREE, path)) or (anchor and anchor not in anchors(path))]
+    expect(not broken, f"broken links: {', '.join(broken)}")
+    return f"{len(found)} links"
+
+
+def index():
+    pages = {page for page in DOCUMENTS if page.startswith("docs/")} - {"docs/README.md"}
+    missing = pages - {path for path, _ in targets("docs/README.md")}
+    expect(not missing, f"docs/README.md does not list {sorted(missing)}")
+    return f"{len(pages)} pages"
 
 
 def folders(path):
@@ -77,7 +98,8 @@ def help_texts(bin_dir):
 def main():
     bin_dir = os.path.abspath(arguments_of(__doc__).bin)
     return run_all([("every configuration key is documented", lambda: configuration(bin_dir)), ("links lead somewhere", links),
-                    ("named paths exist", paths), ("every program explains itself", lambda: help_texts(bin_dir))])
+                    ("the index lists every page", index), ("named paths exist", paths),
+                    ("every program explains itself", lambda: help_texts(bin_dir))])
 
 
 if __name__ == "__main__":

@@ -387,8 +387,9 @@ def readme_lines_work(api):
     cli, = lines_of("README.md", "kinesis()")
     python, javascript = lines_of("docs/using/kinesis.md", "import boto3", "import {")
     need_program("aws", "--tests")
-    said = cluster.run("bash", "-euc", cli).stdout
-    expect("aGVsbG8=" in said or "YUdWc2JHOD0=" in said, f"the CLI reads: {said}")  # version 1 takes it as it is
+    calls = "\n".join(line for line in cli.splitlines() if "kinesis" in line)  # on this cluster instead of weir dev
+    said = cluster.run("bash", "-euc", calls).stdout
+    expect(said.endswith("hello"), f"the CLI reads: {said}")
     api.wait_active("orders")
     shown = cluster.run(sys.executable, "-c", python).stdout
     found = "hello from Python" in shown

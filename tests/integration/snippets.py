@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """What README.md and docs/ tell their readers to type is typed, as it stands there, against a local cluster. Every code block of
 theirs is in TYPED, or in OTHERS, which says why it is not typed here. The directories that blocks name are replaced by
-temporary ones, and HOME is temporary, too. --main leaves out what needs node.
+temporary ones, and HOME is temporary, too. A block fenced as `output` must match what the block before it prints, apart from
+VARIABLE. --main leaves out what needs node.
 
 usage: snippets.py --bin DIR [--main] [--only FILE]"""
 import glob
+import itertools
 import os
 import re
 import shutil
@@ -35,10 +37,15 @@ class Typed(typing.NamedTuple):
 DIRECTORIES = ("/tmp/lake", "/srv/lake")  # the reader may have data there
 TRADE = """echo '{"ticker": "ACME", "price": 10.5}' | weir put trades"""
 TRADES = f"weirctl stream create trades; {TRADE}; for i in $(seq 600); do {TRADE}; sleep 1; done &"
-ORDERS = "for i in $(seq 600); do echo $i | weir put orders; sleep 1; done &"
-ANOTHER_LAKE = "weirctl delivery delete raw; weirctl delivery target delete lake; mkdir -p /srv/lake"
+# Parts of an output that differ between runs: timestamps, durations with rates, and the placement of replicas.
+VARIABLE = r"\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+|in [\d.]+ s \([\d,]+|broker-\d( \([abc]\))?"
+LAKE = "weirctl stream create clicks --shards 4; mkdir -p /srv/lake"
 # Typed at a terminal, at which somebody types q from time to time.
 TERMINAL = "set +o pipefail; while sleep 1; do printf q; done | script --quiet --return --command 'bash -e typed' /dev/null"
+# The default port may belong to the developer's own weir dev.
+ON_A_FREE_PORT = """port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+weir() { exec weir "$@" --port "$port"; }
+. ./typed; wait"""
 QUERY = """weirctl stream create minutes
 cat >app.sql <<'END'
 CREATE INPUT trades ("ticker" VARCHAR(8), "price" DOUBLE) FROM STREAM 'trades' FORMAT JSON;
@@ -51,18 +58,25 @@ END
 echo 'ACME,Acme Incorporated' >companies.csv"""
 
 TYPED = [
-    Typed("README.md", 'eval "$(deploy/local/weir-local env', '"data": *"hello"'),
-    Typed("README.md", "kinesis() {", '"Data": "(aGVsbG8=|YUdWc2JHOD0=)"',  # the CLI's version 1 takes the text as it is
-          ready="weirctl upgrade check"),
-    Typed("README.md", "weirctl key create --name ann", "denied|no statement|not allowed"),
-    Typed("README.md", "mkdir /tmp/lake", before="mkdir -p $(dirname /tmp/lake)"),
-    Typed("README.md", "weir sql -c", r"\b[1-9]\b", ORDERS, ends=False),
+    Typed("README.md", "export PATH=", r"(?m)^hello", run=ON_A_FREE_PORT),
+    Typed("docs/start.md", 'eval "$(deploy/local/weir-local env'),
+    Typed("docs/start.md", "weirctl stream create visits"),
+    Typed("docs/start.md", "weir put visits"),
+    Typed("docs/start.md", "weir get visits"),
+    Typed("docs/start.md", "aws kinesis list-shards"),
+    Typed("docs/start.md", "leader="),
+    Typed("docs/start.md", "weir consume reports", ready="weirctl upgrade check"),
+    Typed("docs/start.md", "echo "),
+    Typed("docs/start.md", "mkdir -p build/archive"),
+    Typed("docs/start.md", "sort ", ready="grep /pay build/archive/*/*/*/*/visits-raw-*"),
+    Typed("docs/start.md", "weir sql"),
     Typed("docs/using/analytics.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/using/analytics.md", "weir sql -c", "ACME", TRADES, ends=False),
     Typed("docs/using/analytics.md", "weirctl sql create", "minutes", QUERY),
     Typed("docs/using/analytics.md", '{"table"', "Acme Incorporated", run="weir sql replay app.sql typed"),
-    Typed("docs/using/client.md", "weir consume-exec", "a: hello", "echo hello | weir put orders --key a", ends=False),
-    Typed("docs/using/delivery.md", "weirctl delivery target create lake --folder", "raw", ANOTHER_LAKE),
+    Typed("docs/using/client.md", "weir consume-exec", "a: hello", "weirctl stream create orders --shards 2; echo hello | weir put orders --key a",
+          ends=False),
+    Typed("docs/using/delivery.md", "weirctl delivery target create lake --folder", "raw", LAKE),
     Typed("docs/using/delivery.md", "weirctl delivery create by-user"),
     Typed("docs/using/columns.md", "weirctl delivery create table"),
     Typed("docs/using/columns.md", "weirctl delivery schema infer", "user string", """echo '{"user": "ann"}' | weir put clicks"""),
@@ -72,15 +86,22 @@ TYPED = [
     Typed("docs/operating/operations.md", "weirctl health", "take records", run=TERMINAL, ready="weirctl app delete billing; weirctl health"),
     Typed("docs/operating/recovery.md", "weirctl controller backup --out FILE"),
     Typed("docs/operating/security.md", "weirctl key create --name mary"),
-    Typed("docs/operating/security.md", "weirctl key create --name bea"),
-    Typed("docs/operating/security.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
-    Typed("docs/operating/security.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
+    Typed("docs/operating/iam.md", "weirctl key create --name bea", "denied"),
+    Typed("docs/operating/iam.md", "weirctl iam attach admin", "assumed-role/loader/job1"),
+    Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
+    Typed("docs/operating/encryption.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
+    Typed("docs/using/queues.md", "weir queue create jobs", "resize b.png"),
+    Typed("docs/using/queues.md", "echo 'resize c.png'", "done: resize c.png"),
+    Typed("docs/using/queues.md", "weir queue create reminders", "1 delayed"),
+    Typed("docs/using/queues.md", "weir queue create payments", "a1 close"),
+    Typed("docs/using/queues.md", "weir queue create failed", "1 moved"),
+    Typed("docs/using/queues.md", "weir queue replay", "1 replayed"),
+    Typed("docs/start.md", "weir-local down"),  # last: it removes the cluster
 ]
 
 OTHERS = {
     ("README.md", "./deploy/local/quickstart"): "installs packages and builds; tests/integration/local_cluster and tests/run are these commands",
-    ("README.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
-    ("docs/internals/architecture.md", "  weir, libweir"): "a drawing",
+    ("docs/using/dev.md", ""): "starts clusters of its own, or needs Docker: tests/integration/dev.py",
     ("docs/internals/architecture.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
     ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
@@ -88,19 +109,19 @@ OTHERS = {
     ("docs/using/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",
     ("docs/operating/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
     ("docs/operating/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",
-    ("docs/operating/install.md", "kubectl"): "needs a Kubernetes: tests/deploy/kubelet",
+    ("docs/using/spark.md", ""): "needs Spark: tests/integration/spark.py",
+    ("docs/operating/install.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
+    ("docs/operating/install.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
     ("docs/operating/install.md", "listen kinesis"): "a part of HAProxy's configuration",
     ("docs/using/kcl.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
     ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
-    ("docs/operating/moves.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
     ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
     ("docs/reference/performance.md", "tests/bench/run"): "needs other systems, and minutes",
-    ("docs/operating/security.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
-    ("docs/operating/security.md", "weirctl endpoint list"): "needs those doors: tests/integration/doors.py",
-    ("docs/operating/security.md", '{"Version"'): "the policy of such a door: tests/integration/doors.py",
-    ("docs/operating/security.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
-    ("docs/operating/security.md", "aws iam create-role"): "an administrator's lines and ann's: tests/integration/iam.py",
+    ("docs/operating/network.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
+    ("docs/operating/network.md", "weirctl endpoint list"): "needs those endpoints: tests/integration/doors.py",
+    ("docs/operating/network.md", '{"Version"'): "the policy of such an endpoint: tests/integration/doors.py",
+    ("docs/operating/iam.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
 }
 
 
@@ -124,7 +145,7 @@ class Reader:
         return subprocess.run(["bash", "-c", command], cwd=self.home, env=self.env, stdin=subprocess.DEVNULL, capture_output=True,
                               timeout=patient(90), check=False).returncode == 0
 
-    def type(self, typed, block):
+    def type(self, typed, block, output):
         """Types the block in a shell that ends at the first line that fails."""
         names_its_endpoint(block)
         if needs_node(typed):
@@ -150,6 +171,7 @@ class Reader:
             said = self.read(out)
             expect(code == 0 or not typed.ends, f"exit code {code}: {said[-1500:]}")
             expect(re.search(typed.prints, said), f"it does not print {typed.prints}: {said[-1500:]}")
+            expect(output is None or stable(said) == stable(output), f"the page shows:\n{output}but it prints:\n{said}")
         finally:
             try:
                 os.killpg(process.pid, signal.SIGKILL)
@@ -160,6 +182,10 @@ class Reader:
     def read(path):
         with open(path, encoding="utf-8", errors="replace") as file:
             return file.read()
+
+
+def stable(output):
+    return re.sub(VARIABLE, "*", output).split()
 
 
 def needs_node(typed):
@@ -187,11 +213,13 @@ def whole(every):
 
 
 def main():
-    every = [block for document in DOCUMENTS for block in blocks(document)]
-    cases = {f"{block.file}:{block.line}: {typed.begins}": (typed, block)
+    found = [block for document in DOCUMENTS for block in blocks(document)]
+    outputs = {block: after.text for block, after in itertools.pairwise(found) if after.language == "output"}
+    every = [block for block in found if block.language != "output"]
+    cases = {f"{block.file}:{block.line}: {typed.begins}": (typed, block, outputs.get(block))
              for typed in TYPED if (block := next((b for b in every if is_about(typed, b)), None))}
     known = "every block of the documents is known"
-    options = arguments_of(__doc__, "--only", main=[known, *(name for name, (typed, _) in cases.items() if not needs_node(typed))])
+    options = arguments_of(__doc__, "--only", main=[known, *(name for name, (typed, *_) in cases.items() if not needs_node(typed))])
     with_modules(["boto3", "awscli"], ["boto3", "awscli"])
     alone()
     home = tempfile.mkdtemp(prefix="weir-reader-")
