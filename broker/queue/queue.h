@@ -261,7 +261,7 @@ struct ledger_part {
     uint64_t id, queue;
     const char *name; /* valid until the next input */
     Weir__QueueRow__Kind kind;
-    uint32_t retention_s;
+    uint32_t layout, retention_s;
     uint64_t messages, bytes; /* in any state; without what cursors have not reached */
     uint32_t open, runs, waits;
     uint32_t cursors, next_shard; /* that have not ended; 1 + the highest shard it ever had, or 0 */
