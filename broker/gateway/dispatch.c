@@ -120,10 +120,13 @@ static void admit(struct gateway_request *r)
 static void authenticate(struct gateway_request *r)
 {
     const struct verify_source *source = &r->options->signatures;
+    bool is_in_query = r->entry->service->is_query_compatible && r->protocol == AWS_QUERY &&
+                       r->http->body.size == 0;
     const struct verify_rules rules = {.service = r->entry->signing,
                                        .region = gateway_region(r->gateway),
                                        .is_dev = is_dev(r),
                                        .any_path = r->entry->service->any_path,
+                                       .any_query = is_in_query,
                                        .any_encoding = r->entry->service->any_encoding};
     struct api_error error = {0};
     if (!source->knows_metadata(source->context)) {

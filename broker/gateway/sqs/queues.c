@@ -9,6 +9,11 @@ enum { PAGE_QUEUES = 1000 };
  * the one by which this client has reached us. NULL: the request has been rejected. */
 static const char *url_prefix(struct sqs_request *q)
 {
+    const char *base = q->r->options->sqs_url_base, *account = gateway_account(q->r->gateway);
+    if (base != NULL && base[0] != '\0') {
+        const char *slash = base[strlen(base) - 1] == '/' ? "" : "/";
+        return sqs_text(q, arena_format(q->arena, "%s%s%s/", base, slash, account));
+    }
     struct bytes host = gateway_header(q->r, "host");
     host = host.size > 0 ? host : gateway_header(q->r, ":authority");
     if (!sqs_is_host(host)) {
@@ -16,7 +21,7 @@ static const char *url_prefix(struct sqs_request *q)
         return NULL;
     }
     return sqs_text(q, arena_format(q->arena, "%s://%.*s/%s/", q->r->http->tls ? "https" : "http",
-                                    PRINT_BYTES(host), gateway_account(q->r->gateway)));
+                                    PRINT_BYTES(host), account));
 }
 
 void sqs_get_url(struct sqs_request *q, const Weir__QueueRow *row)
