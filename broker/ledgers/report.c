@@ -191,6 +191,7 @@ static void add_orphan(struct report *r, const struct ledger_part *state)
         orphan->part = state->id;
         orphan->name = (char *)(uintptr_t)arena_copy(r->arena, bytes_of_string(state->name)).data;
         orphan->retention_s = state->retention_s;
+        orphan->layout = state->layout;
         orphan->closed = state->closed_ms != 0;
         r->orphans[r->message->n_orphans++] = orphan;
     }

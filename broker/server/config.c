@@ -43,6 +43,11 @@ static const struct config_key keys[] = {
     KEY("cache-bytes", CONFIG_STRING, cache_bytes, "auto",
         "leader's cache of large batches for lagging readers; auto: 1/16 of memory, at most "
         "256MiB, and 0 with less than 1GiB"),
+    KEY("queue-cache-bytes", CONFIG_BYTES, queue_cache_bytes, "64MiB",
+        "Cache of decrypted messages for the queues led here; at least 1MiB"),
+    KEY("queue-memory", CONFIG_STRING, queue_memory, "auto",
+        "Memory for the state of the queues led here, beyond which the largest are throttled; "
+        "auto: 1/4 of memory"),
     KEY("block-bytes", CONFIG_BYTES, block_bytes, "1MiB", "largest journal write"),
     KEY("disk-reserve", CONFIG_STRING, disk_reserve, "auto",
         "puts are rejected below this much free space; auto: 2 percent, at least 4 GiB"),
@@ -103,6 +108,8 @@ static const struct config_key keys[] = {
         "deduplicate puts that an AWS SDK retries within ten minutes"),
     KEY("kinesis-clock-skew", CONFIG_DURATION, kinesis_clock_skew_ms, "5m",
         "clock skew allowed in request signatures, 1 to 15 minutes"),
+    KEY("sqs-url-base", CONFIG_STRING, sqs_url_base, "",
+        "Scheme and host of queue URLs, behind a proxy that ends TLS; empty: those of the request"),
     KEY("neighbours", CONFIG_BOOL, neighbours, "true",
         "serve the DynamoDB, CloudWatch, STS and IAM APIs beside Kinesis, Firehose and KMS"),
     KEY("client-metrics", CONFIG_U32, client_metrics, "20000",
@@ -186,6 +193,11 @@ NODISCARD static enum status check(const void *config, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "kinesis-cert-file and kinesis-key-file: one does not go without the "
                          "other");
+    }
+    if (c->sqs_url_base[0] != '\0' && strncmp(c->sqs_url_base, "http://", 7) != 0 &&
+        strncmp(c->sqs_url_base, "https://", 8) != 0) {
+        return error_set(error, STATUS_INVALID,
+                         "sqs-url-base: must begin with http:// or https://");
     }
     if (c->kinesis_clock_skew_ms < 60 * 1000 || c->kinesis_clock_skew_ms > 15 * 60 * 1000) {
         return error_set(error, STATUS_INVALID, "kinesis-clock-skew: not 1 to 15 minutes");

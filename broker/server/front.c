@@ -106,6 +106,7 @@ NODISCARD static enum status open_gateway(struct server *s, struct error *error)
         .route = s->route,
         .rights = s->rights,
         .catalog = s->catalog,
+        .sqs_url_base = s->config->sqs_url_base,
         .front = s->front,
         .kept = shards_kept(s->shards),
         .signatures = {.wall_ms = wall_ms,

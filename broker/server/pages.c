@@ -75,6 +75,7 @@ static void write_metrics(void *context, struct metrics *m)
                                       .health = &s->health,
                                       .mend = &s->mend};
     measured_write(&measured, m);
+    ledgers_write_metrics(s->ledgers, m);
     front_write_metrics(s->front, m);
     if (s->gateway != NULL) {
         gateway_write_metrics(s->gateway, m);

@@ -57,6 +57,7 @@ static void on_turn(struct net_turn *turn)
     if (s->closing) {
         return;
     }
+    ledgers_turn(s->ledgers);
     shards_turn(s->shards); /* the disk first: its write runs beside the sending */
     tips_turn(s->tips);
     peers_turn(s->peers);
@@ -151,6 +152,7 @@ static void route_changed(void *context)
         open_children(s);
         set_floors(s);
     }
+    ledgers_on_route_changed(s->ledgers);
     front_on_route_changed(s->front);
     if (s->gateway != NULL) {
         gateway_on_route_changed(s->gateway);
@@ -209,7 +211,7 @@ void server_serve(struct server *s, struct session_call *call)
 {
     if (!process_called(&s->process, call) && !repairs_called(s->mend.repairs, call) &&
         !tips_called(s->tips, call) && !api_called(s->api, call) &&
-        !queue_calls_called(&s->queue_calls, call)) {
+        !ledgers_called(s->ledgers, call) && !queue_calls_called(&s->queue_calls, call)) {
         session_reply_error(call, STATUS_UNSUPPORTED, NULL, "brokers do not answer this method");
     }
 }
@@ -421,6 +423,7 @@ NODISCARD static enum status open_all(struct server *s, struct error *error)
     status = open_loop_parts(s, error);
     status = status == STATUS_OK ? open_parts(s, error) : status;
     status = status == STATUS_OK ? server_open_routing(s, error) : status;
+    status = status == STATUS_OK ? server_open_ledgers(s, error) : status;
     status = status == STATUS_OK ? open_listener(s, error) : status;
     status = status == STATUS_OK ? server_open_front(s, error) : status;
     if (status == STATUS_OK) {
@@ -490,6 +493,7 @@ static void close_traffic(struct server *s)
     server_close_pages(s);
     front_close(s->front);
     router_close(&s->router);
+    ledgers_close(s->ledgers);
     if (s->gateway != NULL) {
         gateway_close(s->gateway);
     }
@@ -544,6 +548,7 @@ void server_close(struct server *s)
     peers_free(s->peers);
     controllers_free(s->controllers);
     front_free(s->front);
+    ledgers_free(s->ledgers);
     catalog_free(s->catalog);
     keys_free(s->keys);
     rights_free(s->rights);

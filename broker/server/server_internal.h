@@ -16,6 +16,7 @@
 #include "broker/server/health.h"
 #include "broker/server/judge.h"
 #include "broker/server/leave.h"
+#include "broker/server/ledgers.h"
 #include "broker/server/loads.h"
 #include "broker/server/mend.h"
 #include "broker/server/quarantine.h"
@@ -46,6 +47,7 @@ struct server {
     struct net_tls *public_tls; /* its certificate */
     struct entrances entrances; /* besides, with names */
     struct router router;
+    struct ledgers *ledgers;
     struct catalog *catalog; /* the rows of queues */
     struct front *front;
     struct catalog_listener front_rows;

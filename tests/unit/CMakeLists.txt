@@ -39,6 +39,7 @@ weir_test_needs(broker/log LINK broker_log SOURCES ${disk} support/store_model.c
 weir_test_needs(broker/shard LINK broker_shard broker_disk SOURCES support/fake_disk.c)
 weir_test_needs(broker/shard/drop WRAP store_delete_shard)
 weir_test_needs(broker/api SOURCES unit/broker/shard/world.c)
+weir_test_needs(broker/ledgers LINK broker_ledgers broker_api SOURCES ${broker_world})
 weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world} unit/broker/gateway/fake_server.c)
 weir_test_needs(broker/gateway LINK broker_gateway_services SOURCES unit/broker/api/fake_net.c)
 weir_test_needs(broker/server/judge ALONE LINK broker_catalog iam_rights proto_net proto_route SOURCES broker/server/judge.c)
