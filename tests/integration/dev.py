@@ -231,7 +231,7 @@ def keeps_its_directory():
     for number in (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM):
         with dev("--dir", path, "--stream", "orders") as weir:
             records.append(str(len(records)).encode())
-            shell(weir, f"echo {len(records) - 1} | weir put orders; weirctl health")
+            shell(weir, f"echo {len(records) - 1} | weir put orders; until weirctl health; do sleep 0.1; done")
             expect(read(client(weir.endpoint, "kinesis"), "orders") == records, "records are missing")
             expect("in use" in run("weir", "dev", "--port", "0", "--dir", path, code=1), "two clusters share a directory")
             pids = children(weir)
