@@ -110,6 +110,9 @@ def any_key_and_region():
         queue = sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
         expect((url, queue) == (f"{weir.endpoint}/{ACCOUNT}/jobs", f"arn:aws:sqs:{REGION}:{ACCOUNT}:jobs"), f"{url} {queue}")
         sqs.create_queue(QueueName="source", Attributes={"RedrivePolicy": json.dumps({"deadLetterTargetArn": queue, "maxReceiveCount": 3})})
+        sqs.send_message(QueueUrl=url, MessageBody=queue)
+        messages = sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20)["Messages"]
+        expect([message["Body"] for message in messages] == [queue], str(messages))
         session = client(weir.endpoint, "sts").get_session_token()["Credentials"]
         caller = client(weir.endpoint, "sts", key=session["AccessKeyId"], token=session["SessionToken"]).get_caller_identity()
         expect(caller["Arn"] == f"arn:aws:iam::{ACCOUNT}:user/dev", str(caller))
