@@ -88,7 +88,7 @@ static const char *take_door(struct bytes word, bool with_port, struct doors *ou
     size_t size = (size_t)(equals - word.data);
     struct door *door = &out->door[out->count];
     if (!take_names(bytes_of(word.data, size), door)) {
-        return "an id, and a network behind @, has 1 to 64 letters, digits, '-', '_' and '.'";
+        return "an endpoint ID, and a VPC ID after @, must be 1 to 64 letters, digits, '-', '_' or '.'";
     }
     struct address *at = &out->at[out->count];
     const char *wrong =
@@ -134,7 +134,7 @@ enum status doors_parse_files(const char *text, struct doors *doors, struct erro
         }
         if (found == 0) {
             return error_set(error, STATUS_INVALID,
-                             "'%.*s' is not the id of a door, = and a path: vpce-1=/path/file.pem",
+                             "'%.*s' is not ENDPOINT-ID=PATH, such as vpce-1=/path/file.pem",
                              quoted(word), (const char *)word.data);
         }
     }

@@ -462,7 +462,7 @@ static void read_request(struct api *api, struct session_call *call, struct shar
     } else if (request->offset >= shard->commit && !shard->sealed &&
                shards_are_out(api->options.shards)) {
         api_refuse(api, call, shard->id, STATUS_NOT_LEADER,
-                   "this broker's disk is out: what is new is elsewhere");
+                   "this broker's disk has failed; newer records are on other replicas");
     } else if (request->offset >= shard->commit && (request->wait_ms == 0 || shard->sealed)) {
         reply_nothing(api, call, shard, wish_of(request));
     } else if (request->offset >= shard->commit) {
@@ -535,7 +535,8 @@ void api_read(struct api *api, struct session_call *call)
         request->max_bytes = API_READ_BYTES_MAX;
     }
     if (call->session != NULL && session_queued(call->session) > SESSION_QUEUE_MAX / 2) {
-        session_reply_error(call, STATUS_BUSY, NULL, "earlier replies have not been taken yet");
+        session_reply_error(call, STATUS_BUSY, NULL,
+                            "the client has not read earlier responses yet");
     } else {
         struct shard *shard = api_shard(api, call, request->shard);
         if (shard != NULL && may_read(api, call, shard, request)) {

@@ -65,8 +65,7 @@ static void beyond_confirmed(struct api *api, struct session_call *call, struct 
     if (offset <= shard->commit) {
         reply_kept(call, shard, offset);
     } else if (leads) {
-        api_refuse(api, call, shard->id, STATUS_INVALID,
-                   "the offset lies beyond the newest record");
+        api_refuse(api, call, shard->id, STATUS_INVALID, "the offset is after the latest record");
     } else {
         refuse_tip(api, call, shard);
     }

@@ -199,7 +199,7 @@ static void take_update(struct controllers *c, struct bytes body)
         return;
     }
     if (status != STATUS_OK) {
-        trace(TRACE_WARNING, "controllers", "metadata: %s: watching anew", error.text);
+        trace(TRACE_WARNING, "controllers", "metadata: %s: restarting the watch", error.text);
         session_cancel(&c->watch);
         return;
     }
@@ -388,7 +388,8 @@ void controllers_summoned(struct controllers *c, struct controller *by)
     if (by == c->active || by == c->asked || by->session == NULL) {
         return;
     }
-    trace(TRACE_INFO, "controllers", "%s says that it is active", session_peer(by->session)->name);
+    trace(TRACE_INFO, "controllers", "%s is the active controller",
+          session_peer(by->session)->name);
     c->active = NULL;
     c->again_ms = 0;
     c->next = (uint32_t)(by - c->controller);
@@ -430,7 +431,8 @@ static void closed(struct session *session, const struct error *why)
     if (c->active == at) {
         c->active = NULL;
         if (!c->closing) {
-            trace(TRACE_INFO, "controllers", "the active controller is gone: %s", why->text);
+            trace(TRACE_INFO, "controllers", "lost the connection to the active controller: %s",
+                  why->text);
             seek(c);
         }
     }

@@ -23,7 +23,7 @@ static void make(struct controllers *c, const Weir__LearnShard *m)
     struct shard *shard;
     enum status status = shards_create(c->options.shards, m->shard, c->disk_gen, m->epoch, &shard);
     trace(status == STATUS_OK ? TRACE_INFO : TRACE_WARNING, "controllers",
-          "shard %s: a learner is made: %s", SHARD_NAME(m->shard), status_text(status));
+          "shard %s: creating a learner: %s", SHARD_NAME(m->shard), status_text(status));
 }
 
 static void learn(struct controllers *c, const Weir__LearnShard *m)

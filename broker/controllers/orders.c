@@ -225,13 +225,13 @@ static struct shard *fenced_shard(struct controllers *c, const Weir__FenceShard 
     }
     if (!m->fresh || c->disk_gen == 0 || meant->disk_gen != c->disk_gen) {
         trace(TRACE_WARNING, "controllers",
-              "shard %s is not here and not new: not made, the fence is not answered",
+              "shard %s has no replica here and is not new: ignoring the fence",
               SHARD_NAME(m->shard));
         return NULL;
     }
     enum status status = shards_create(c->options.shards, m->shard, c->disk_gen, 0, &shard);
     if (status != STATUS_OK) {
-        trace(TRACE_WARNING, "controllers", "shard %s cannot be made: %s", SHARD_NAME(m->shard),
+        trace(TRACE_WARNING, "controllers", "cannot create shard %s: %s", SHARD_NAME(m->shard),
               status_text(status));
         return NULL;
     }

@@ -291,7 +291,7 @@ void journal_close(struct journal *j)
     }
     status_ignore(journal_sync(j), "nobody waits for it any more");
     if (j->in_flight) {
-        status_ignore(journal_writer_wait(j->writer), "the journal is out");
+        status_ignore(journal_writer_wait(j->writer), "the journal has failed");
     }
     journal_writer_close(j->writer);
     journal_files_close(j);

@@ -37,7 +37,7 @@ static enum status make_dir(const struct disk *disk, const char *path, struct er
 {
     int made = disk->mkdir(disk->context, path);
     if (made < 0 && made != -EEXIST) {
-        return error_set(error, disk_status(made), "cannot make the directory %s: %s", path,
+        return error_set(error, disk_status(made), "cannot create the directory %s: %s", path,
                          strerror(-made));
     }
     return STATUS_OK;
@@ -368,10 +368,11 @@ static enum status open_all(struct store *store, struct error *error)
     if (status == STATUS_OK) {
         status = journal_open(&store->journal_options, &store->journal, error);
         if (status == STATUS_NOT_FOUND) {
-            status = error_set(error, STATUS_CORRUPT,
-                               "the journal of %s is gone, and with it what this broker promised: "
-                               "empty the directory and let it begin as a new replica",
-                               store->dir);
+            status =
+                error_set(error, STATUS_CORRUPT,
+                          "the journal of %s is missing: empty the directory so that the broker's "
+                          "replicas are rebuilt",
+                          store->dir);
         }
     }
     if (status == STATUS_OK) {

@@ -62,7 +62,7 @@ static const char *trouble(const struct peers *peers, const struct shard *shard,
         return "has no leader yet: this broker is to be it";
     }
     if (leader == NULL || leader->lacks_ms == 0 || now_ms > leader->lacks_ms + TOLD_MS) {
-        return "has a leader that is not heard";
+        return "has an unreachable leader";
     }
     struct replica_view view;
     replica_view(shard->replica, &view);

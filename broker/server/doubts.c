@@ -58,12 +58,14 @@ static bool hears_most_brokers(const struct doubts *d)
 static void log_change(struct doubts *d, enum doubt_why doubt)
 {
     static const char *const text[] = {
-        [DOUBT_BEHIND] = "others have newer rights or keys, which this broker cannot fetch",
-        [DOUBT_ALONE] = "neither a controller nor most of the brokers are heard",
-        [DOUBT_OLD] = "no controller has been heard for rights-life",
+        [DOUBT_BEHIND] =
+            "other brokers have newer permissions or keys, which this broker cannot fetch",
+        [DOUBT_ALONE] = "no controller and no majority of brokers is reachable",
+        [DOUBT_OLD] = "no controller has been reachable for rights-life",
     };
     if (doubt != DOUBT_NONE) {
-        trace(TRACE_WARNING, "rights", "%s: users are refused until it is over", text[doubt]);
+        trace(TRACE_WARNING, "rights", "%s: rejecting user requests until this is resolved",
+              text[doubt]);
     } else {
         trace(TRACE_INFO, "rights", "this broker knows again who may do what");
     }

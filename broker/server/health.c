@@ -91,7 +91,7 @@ static void log_space(struct health *h, const struct store_status *disk)
               (unsigned long long)(disk->free_bytes >> 20),
               (unsigned long long)(disk->reserve_bytes >> 20),
               disk->full ? "puts are refused. Free space on this disk, or lower disk-reserve"
-                         : "puts are taken again");
+                         : "accepting puts again");
     }
     h->logged_full = disk->full;
 }

@@ -129,7 +129,7 @@ void leave_begin(struct leave *l)
         gateway_warn(l->gateway);
     }
     if (leading > 0) {
-        trace(TRACE_INFO, "server", "hands %u leaderships over", leading);
+        trace(TRACE_INFO, "server", "transferring leadership of %u shards", leading);
     }
     if (net_timer_start(l->loop, &l->timer, now_ms, leave_fired) != STATUS_OK) {
         net_loop_stop(l->loop);

@@ -16,7 +16,7 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
     if (s->closing || s->leave.until_ms != 0) {
         text = "it is stopping";
     } else if (shards_are_out(s->shards)) {
-        text = "its disk is out";
+        text = "its disk has failed";
     } else if (health_certificate_expired(&s->health)) {
         text = "its certificate has expired";
     } else if (controllers_floor_version(s->controllers) == 0 ||
@@ -24,7 +24,7 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
         text = "it is not registered with the active controller";
     } else if (!controllers_is_watching(s->controllers) ||
                route_version(s->route) < controllers_floor_version(s->controllers)) {
-        text = "its image of the metadata is not current";
+        text = "its metadata is stale";
     }
     if (text != NULL) {
         (void)snprintf(why, PROCESS_WHY_BYTES, "%s", text);

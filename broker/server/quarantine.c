@@ -90,8 +90,9 @@ static void look_at_quarantined(void *context, uint64_t id)
     }
     controllers_next_beat(q->controllers)->reclaimed++;
     trace(TRACE_ERROR, "quarantine",
-          "shard %u of stream %u (%016llx) is listed again, but this broker's replica lies in "
-          "%s/quarantine: it does not vote; let the others restore it, or an operator decide",
+          "shard %u of stream %u (%016llx) is listed again, but this broker's replica is in "
+          "%s/quarantine and does not vote; it must be rebuilt from other replicas or recovered "
+          "manually",
           (unsigned)id, (unsigned)(id >> 32), (unsigned long long)id, q->data_dir);
 }
 
@@ -112,7 +113,7 @@ static void look_at_quarantine(struct quarantine *q)
     q->held.quarantine_known = true;
     if (info.count != beat->quarantined || info.removed > 0) {
         trace(TRACE_WARNING, "quarantine",
-              "%u shards or segments lie in %s/quarantine; %u were removed after %llu days",
+              "%u shards or segments are in %s/quarantine; %u were removed after %llu days",
               info.count, q->data_dir, info.removed, (unsigned long long)(q->keep_ms / 86400000));
     }
     beat->quarantined = info.count;

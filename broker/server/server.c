@@ -243,7 +243,7 @@ static void messaged(struct session *session, enum rpc_method method, struct byt
 static void closed(struct session *session, const struct error *why)
 {
     struct server *s = session_data(session);
-    trace(TRACE_DEBUG, "server", "a connection ended: %s", why->text);
+    trace(TRACE_DEBUG, "server", "connection closed: %s", why->text);
     peers_incoming_closed(s->peers, session);
 }
 

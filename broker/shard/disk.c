@@ -53,10 +53,10 @@ void shards_fail(struct shards *set, enum status status, const char *what)
         return;
     }
     set->out = true;
-    trace(
-        TRACE_ERROR, "shards",
-        "the disk is out (%s: %s): this broker reads and writes nothing new until it is restarted",
-        what, status_text(status));
+    trace(TRACE_ERROR, "shards",
+          "the disk has failed (%s: %s): this broker reads and writes nothing new until it is "
+          "restarted",
+          what, status_text(status));
     /* What waits may still be committed by the others' disks, but nobody here will hear of it. */
     for (struct shard *shard = shards_next(set, NULL); shard != NULL;
          shard = shards_next(set, shard)) {

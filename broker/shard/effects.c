@@ -162,7 +162,7 @@ static void do_step_down(struct shard *shard, uint32_t epoch)
         shard->open = false;
         shard->set->leading--;
     }
-    trace(TRACE_INFO, "shards", "shard %s: epoch %u is over, %u puts are uncertain",
+    trace(TRACE_INFO, "shards", "shard %s: lost leadership of epoch %u, %u puts are uncertain",
           SHARD_NAME(shard->id), epoch, shard->put_count);
     puts_fail(shard, STATUS_UNCERTAIN);
     shard->confirmed_ms = shard->mark_end = 0;

@@ -119,7 +119,7 @@ NODISCARD static enum status check_payload(struct coder *coder, const struct bat
     }
     if (status == STATUS_CORRUPT) {
         return error_set(error, STATUS_INVALID,
-                         "the batch does not decompress (%s) to the %zu bytes that it says",
+                         "the batch does not decompress (%s) to its declared size of %zu bytes",
                          codec_name(h->codec), codec_plain_bytes(h, payload));
     }
     if (status != STATUS_OK) {
@@ -175,7 +175,7 @@ NODISCARD static enum status check_leader(struct shard *shard, struct replica_sl
                                           struct error *error)
 {
     if (shard->set->out) {
-        return error_set(error, STATUS_IO, "the disk of broker-%u is out", shard->set->broker);
+        return error_set(error, STATUS_IO, "the disk of broker-%u has failed", shard->set->broker);
     }
     if (shard->set->closing) {
         return error_set(error, STATUS_CLOSING, "broker-%u is stopping", shard->set->broker);

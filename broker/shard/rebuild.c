@@ -116,7 +116,8 @@ static void guess_last_ms(struct shard *shard)
 static void give_up(struct shard *shard, enum status status)
 {
     trace(TRACE_WARNING, "shards",
-          "shard %s: reading at offset %llu what producers have written: %s; they must start anew",
+          "shard %s: cannot rebuild the producer state at offset %llu: %s; producers must start a "
+          "new epoch",
           SHARD_NAME(shard->id), (unsigned long long)shard->producers_upto, status_text(status));
     producer_table_truncate(shard->producers, 0);
     shard->is_last_ms_known = shard->producers_built = true;

@@ -20,7 +20,7 @@ static void say(struct shard *shard, uint32_t epoch, uint32_t promised)
 {
     struct shards *set = shard->set;
     trace(TRACE_INFO, "shards", "shard %s: resigns epoch %u: %s", SHARD_NAME(shard->id), epoch,
-          set->out          ? "the disk is out"
+          set->out          ? "the disk has failed"
           : shard->is_alone ? "no other replica answers"
           : promised == 0   ? "nothing was committed for a while"
                             : "a majority promised a higher one");

@@ -36,7 +36,7 @@ static bool is_settled(const Weir__StreamInfo *stream)
 static const struct admin_wait until_known = {
     .every_ms = 20,
     .is_settled = is_settled,
-    .late = "the change is made, but not all brokers know of it yet",
+    .late = "the change is committed, but has not reached all brokers yet",
 };
 
 /* ---- what is asked for ---- */

@@ -5,8 +5,8 @@
 static const struct admin_wait children_take_over = {
     .every_ms = 20,
     .is_settled = admin_is_active,
-    .late = "the change is under way, but not done yet: it goes on by itself, as soon as every "
-            "shard that it closes has a leader",
+    .late = "resharding is still in progress: it continues automatically once every shard to be "
+            "closed has a leader",
 };
 
 /* What the message points to. */

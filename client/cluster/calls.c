@@ -21,7 +21,7 @@ static void give_up(struct cluster_call *call)
     const char *what = "no active controller answered in time";
     if (call->is_change && call->maybe) {
         status = STATUS_UNCERTAIN;
-        what = "the controllers did not say in time whether it was done";
+        what = "timed out waiting for the controllers; the outcome is unknown";
     } else if (call->ending != STATUS_OK) {
         status = call->ending;
         what = status_text(status);

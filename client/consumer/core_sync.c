@@ -374,7 +374,8 @@ bool core_next_checkpoint(struct core_lease *lease, uint64_t now)
 
 static const char *refusal(enum status status)
 {
-    return status == STATUS_UNCERTAIN ? "the controllers did not say in time whether it is stored"
+    return status == STATUS_UNCERTAIN
+               ? "timed out waiting for the controllers; it may or may not be stored"
            : status == STATUS_UNAVAILABLE ? "no active controller answered in time"
                                           : status_text(status);
 }

@@ -43,8 +43,7 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
     uint64_t now = clock_steady_ms();
     if (reader != NULL && reader->stream != (uint32_t)(lease->core.shard >> 32)) {
         weir_reader_close(reader); /* the lease of the old one goes away soon */
-        consumer_trouble(consumer, lease, STATUS_NOT_FOUND,
-                         "the stream was deleted, and another of its name made");
+        consumer_trouble(consumer, lease, STATUS_NOT_FOUND, "the stream was deleted and recreated");
         core_open_failed(&consumer->core, &lease->core, now);
     } else if (reader != NULL) {
         lease->reader = reader;

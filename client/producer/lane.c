@@ -123,8 +123,9 @@ static void batch_failed(struct producer_batch *batch, enum status status)
                        lane->refusal[0] != '\0' ? lane->refusal : why);
         batch_done(batch, status, batch->detail);
     } else if (status == STATUS_UNCERTAIN) {
-        batch_done(batch, status,
-                   "the record was sent, but nobody said in time whether it is stored");
+        batch_done(
+            batch, status,
+            "timed out waiting for the acknowledgement; the record may or may not be stored");
     } else {
         batch_done(batch, status, status_text(status));
     }

@@ -109,7 +109,8 @@ static void on_reply(struct session_request *request, const struct session_reply
         return;
     }
     if (reply->status != STATUS_OK || row == NULL) {
-        ask_again(reading, "the leader of a shard does not say what it has of this identity");
+        ask_again(reading,
+                  "a shard's leader did not return the last record of this producer identity");
         return;
     }
     Weir__ProducerMarkReply *has =

@@ -141,7 +141,8 @@ static bool step(struct controller *c, struct balancer_move *m)
     }
     if (now_ms - m->began_ms >= GIVE_UP_MS) {
         trace(TRACE_INFO, "balance",
-              "shard %s: broker-%u did not hand over to broker-%u, which may lag: it goes on",
+              "shard %s: leadership transfer from broker-%u to broker-%u failed: the target may "
+              "be lagging",
               SHARD_NAME(row->id), m->from, m->to);
         return true;
     }
@@ -256,7 +257,7 @@ static const char *why_replicas_wait(const struct controller *c)
     if (moves_missing(c) > 0) {
         return "replicas that are missing, or leave their brokers, come first";
     }
-    return db_rebalancing(c->db) ? "weirctl rebalance is under way" : NULL;
+    return db_rebalancing(c->db) ? "weirctl rebalance is in progress" : NULL;
 }
 
 static void begin_leaders(struct controller *c, const struct balance_half *half)
@@ -265,8 +266,8 @@ static void begin_leaders(struct controller *c, const struct balance_half *half)
     for (size_t i = 0; i < half->count && b->move_count < BALANCE_MOVES_MAX; i++) {
         const struct balance_move *m = &half->moves[i];
         trace(TRACE_INFO, "balance",
-              "shard %s: its leadership goes from broker-%u, which has %u %% of the mean load, to "
-              "broker-%u, which has %u %%",
+              "shard %s: transferring leadership from broker-%u (%u %% of the mean load) to "
+              "broker-%u (%u %%)",
               SHARD_NAME(m->shard), m->from.broker, m->from_percent, m->to, m->to_percent);
         b->moves[b->move_count++] = (struct balancer_move){
             .shard = m->shard, .from = m->from.broker, .to = m->to, .began_ms = controller_now(c)};

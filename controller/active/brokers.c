@@ -59,7 +59,7 @@ static void row_changed(struct controller *c, uint32_t id)
         elections_broker_down(c, id);
         client->broker = 0;
         session_close(client->session, STATUS_EXPIRED,
-                      "it was given up as it came back: register again");
+                      "the broker was declared dead while reconnecting: register again");
     }
 }
 
@@ -99,10 +99,11 @@ static bool has_to_wait(struct controller *c, struct session_call *call,
     }
     char hint[NODE_NAME_BYTES];
     (void)snprintf(hint, sizeof(hint), "wait-%llu", (unsigned long long)wait_ms);
-    session_reply_error(call, STATUS_BUSY, hint,
-                        "other brokers of its zone come back, too, and no shard needs broker-%u "
-                        "yet: its turn is in %llu s",
-                        in->broker, (unsigned long long)(wait_ms + 999) / 1000);
+    session_reply_error(
+        call, STATUS_BUSY, hint,
+        "other brokers in its zone are rejoining, and no shard needs broker-%u yet: its turn is "
+        "in %llu s",
+        in->broker, (unsigned long long)(wait_ms + 999) / 1000);
     return true;
 }
 
@@ -115,10 +116,11 @@ void handle_register_broker(struct controller *c, struct session_call *call,
                             call->caller.name, (unsigned long long)call->caller.boot, in->broker,
                             (unsigned long long)in->boot);
     } else if (!in->knows_rights && watch_settings(c->watch)->rights_version != 0) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "this cluster has users and policies, which a newer version made: "
-                            "broker-%u is older, and would let in everybody",
-                            in->broker);
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster uses IAM policies, which the older version of broker-%u cannot "
+            "enforce: upgrade it",
+            in->broker);
     } else if (!in->knows_queues && watch_settings(c->watch)->has_queues) {
         session_reply_error(call, STATUS_UNSUPPORTED, NULL,
                             "this cluster has queues, which a newer version made: broker-%u is "
@@ -149,8 +151,8 @@ static void log_held(struct controller *c)
     uint32_t held = liveness_held(&c->liveness);
     if (held > own(c)->held) {
         trace(TRACE_ERROR, "brokers",
-              "%u more brokers are silent, and too many are to be true: this controller may be cut "
-              "off. Nothing is failed over for them; if they are dead: weirctl cluster "
+              "%u more brokers stopped sending heartbeats, more than the failover limit allows: "
+              "this controller may be partitioned. If they are really down, run weirctl cluster "
               "consent-failover",
               held);
     } else if (held == 0 && own(c)->held > 0) {
@@ -177,8 +179,8 @@ static void log_isolated(struct controller *c)
         bool isolated = broker->isolated_ms != 0 && !broker->dead;
         if (isolated && !broker->isolated_told) {
             trace(TRACE_WARNING, "brokers",
-                  "broker-%u is silent, but other brokers reach it: it keeps its leaderships for "
-                  "%d s at most",
+                  "broker-%u stopped sending heartbeats, but other brokers reach it: it remains "
+                  "leader for up to %d s",
                   broker->id, LIVENESS_ISOLATED_MS / 1000);
         }
         broker->isolated_told = isolated;
@@ -225,13 +227,13 @@ static void judge(struct controller *c)
     while ((dead = liveness_next_dead(&c->liveness, now)) != NULL) {
         any = true;
         trace(TRACE_WARNING, "brokers", "broker-%u is dead: %s", dead->id,
-              dead->lost ? "its session was lost" : "its beats stopped");
+              dead->lost ? "its session was lost" : "its heartbeats stopped");
         struct client *client = dead->here ? dead->session : NULL;
         if (client != NULL) {
             /* It may only sleep: when it wakes it learns that it has to register again. */
             liveness_lost(&c->liveness, now, dead->id, client);
             client->broker = 0;
-            session_close(client->session, STATUS_EXPIRED, "no beat came in time: register again");
+            session_close(client->session, STATUS_EXPIRED, "heartbeat timed out: register again");
         }
         c->counts.brokers_lost++;
         elections_broker_down(c, dead->id);
@@ -247,7 +249,8 @@ static void judge(struct controller *c)
 void brokers_consent(struct controller *c)
 {
     uint32_t count = liveness_consent(&c->liveness);
-    trace(TRACE_WARNING, "brokers", "an administrator says that %u held brokers are dead", count);
+    trace(TRACE_WARNING, "brokers", "an administrator approved the failover of %u held brokers",
+          count);
     judge(c);
 }
 

@@ -119,10 +119,11 @@ static void fill(const struct controller *c, const Weir__LeaseSync *in,
 static void reply_error(struct session_call *call, const Weir__LeaseSync *in, enum status status)
 {
     if (status == STATUS_EXPIRED) {
-        session_reply_error(call, status, NULL,
-                            "worker %s of application %s is not in: it was silent for too long, or "
-                            "the application was deleted; join again",
-                            in->worker, in->application);
+        session_reply_error(
+            call, status, NULL,
+            "worker %s is no longer a member of application %s: its leases expired, or the "
+            "application was deleted; join again",
+            in->worker, in->application);
     } else if (status == STATUS_FENCED) {
         session_reply_error(call, status, NULL,
                             "another process has joined application %s as worker %s: give every "

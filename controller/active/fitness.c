@@ -146,8 +146,8 @@ static void note_events(struct controller *c)
 static void announce(struct controller *c, const struct fitness_broker *broker)
 {
     if (broker->unfit) {
-        trace(TRACE_WARNING, "brokers", "broker-%u: %s: its leaderships move away", broker->id,
-              fitness_text(broker->why));
+        trace(TRACE_WARNING, "brokers", "broker-%u: %s: transferring leadership to other brokers",
+              broker->id, fitness_text(broker->why));
     } else {
         trace(TRACE_INFO, "brokers", "broker-%u may lead again", broker->id);
     }

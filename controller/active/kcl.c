@@ -142,7 +142,7 @@ static void say_why_stuck(struct kcl *k, Weir__LeaseInfo *lease, uint64_t time_m
     if (silent_s >= SILENT_S && !is_finished) {
         struct bytes text =
             arena_format(k->arena,
-                         lease->worker[0] == '\0' ? "nobody has taken it for %llu s"
+                         lease->worker[0] == '\0' ? "no worker has leased it for %llu s"
                                                   : "its worker has not renewed it for %llu s",
                          (unsigned long long)silent_s);
         lease->stuck = keep(k->arena, text);

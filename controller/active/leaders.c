@@ -59,8 +59,8 @@ static void step_one(struct controller *c, struct leader_call *l)
         finish(l, l->target, l->sent_ms == 0 ? 0 : now_ms - l->sent_ms, 0);
     } else if (now_ms >= l->deadline_ms) {
         refuse(l, STATUS_TIMEOUT,
-               "the leader did not hand over: the broker that is to lead may lag, or be away; what "
-               "leads goes on");
+               "leadership transfer timed out: the target is lagging or down; the leader is "
+               "unchanged");
     } else if (row->phase == DB_SHARD_ACTIVE && elections_is_open(c, row->id) &&
                now_ms >= l->asked_ms + ASK_MS) {
         l->asked_ms = now_ms;
@@ -169,14 +169,15 @@ static bool find_target(struct controller *c, const Weir__LeaderControl *in, str
         votes = votes || row->cfg.voter[v].broker == l->target;
     }
     if (!votes) {
-        session_reply_error(call, STATUS_INVALID, NULL,
-                            row->cfg.voter_count < REPLICAS_PER_SHARD
-                                ? "broker-%u has no replica of the shard: broker-%u has, and the "
-                                  "others are being made"
-                                : "broker-%u has no replica of the shard: broker-%u, broker-%u and "
-                                  "broker-%u have",
-                            l->target, row->cfg.voter[0].broker, row->cfg.voter[1].broker,
-                            row->cfg.voter[2].broker);
+        session_reply_error(
+            call, STATUS_INVALID, NULL,
+            row->cfg.voter_count < REPLICAS_PER_SHARD
+                ? "broker-%u has no replica of the shard: broker-%u has one, and the others are "
+                  "being rebuilt"
+                : "broker-%u has no replica of the shard: broker-%u, broker-%u and "
+                  "broker-%u have",
+            l->target, row->cfg.voter[0].broker, row->cfg.voter[1].broker,
+            row->cfg.voter[2].broker);
         return false;
     }
     if (brokers_client(c, l->target) == NULL) {

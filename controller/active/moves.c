@@ -129,7 +129,7 @@ void moves_propose(struct controller *c, const struct plan_output *plan)
 
 static void propose_end(struct controller *c, const struct db_shard *row, const char *why)
 {
-    trace(TRACE_WARNING, "moves", "shard %s: the replica that copies to broker-%u is given up: %s",
+    trace(TRACE_WARNING, "moves", "shard %s: cancelling the replica move to broker-%u: %s",
           SHARD_NAME(row->id), row->move.to.broker, why);
     uint64_t shard = row->id;
     Weir__CmdMoveEnd end;

@@ -80,7 +80,8 @@ void rejoins_look(struct controller *c)
         const struct rpc_identity *peer = session_peer(session);
         if (peer->role == RPC_ROLE_BROKER && rejoin_wait_ms(own(c), now_ms, peer->id) > 0 &&
             rejoins_miss(c, peer->id)) {
-            trace(TRACE_INFO, "brokers", "broker-%u is missed: its turn is now", peer->id);
+            trace(TRACE_INFO, "brokers", "broker-%u is needed for a quorum: rejoining now",
+                  peer->id);
             rejoin_call(own(c), now_ms, peer->id);
             status_ignore(
                 session_send(session, RPC_FENCE, (struct session_payload){.body = &fence.base}),

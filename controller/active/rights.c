@@ -54,15 +54,16 @@ bool rights_are_held_back(struct controller *c, char out[GATE_TEXT_BYTES])
         if (brokers_is_gone(c, &brokers[i]) || (client != NULL && client->knows_rights)) {
             continue;
         }
-        (void)snprintf(out, GATE_TEXT_BYTES,
-                       client == NULL ? "broker-%u is away and may run an older version, which "
-                                        "does not know rights: start it, or remove it"
-                                      : "broker-%u runs an older version, which does not know "
-                                        "rights: upgrade it first",
-                       brokers[i].id);
+        (void)snprintf(
+            out, GATE_TEXT_BYTES,
+            client == NULL
+                ? "broker-%u is down and may run an older version without IAM support: start it, "
+                  "or remove it"
+                : "broker-%u runs an older version without IAM support: upgrade it first",
+            brokers[i].id);
         return true;
     }
-    (void)snprintf(out, GATE_TEXT_BYTES, "the first users are being made: ask again");
+    (void)snprintf(out, GATE_TEXT_BYTES, "the initial users are being created: try again");
     return false;
 }
 
@@ -131,7 +132,7 @@ static void look(struct controller *c)
         uint32_t late = c->active ? who_lacks(c, wait) : 0;
         if (late == 0 || controller_now(c) >= wait->until_ms) {
             if (late != 0) {
-                trace(TRACE_WARNING, "rights", "broker-%u has not confirmed a change of rights",
+                trace(TRACE_WARNING, "rights", "broker-%u has not confirmed a permission change",
                       late);
             }
             list_remove(&wait->node);

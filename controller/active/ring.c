@@ -204,7 +204,7 @@ static void make_default(struct controller *c, bool of_queues)
     ring.action = WEIR__RING_CONTROL__ACTION__CREATE;
     enum status status = ring_prepare(c, &ring, 0, id, sealed);
     if (status != STATUS_OK) {
-        trace(TRACE_ERROR, "ring", "cannot make %s: %s", alias, status_text(status));
+        trace(TRACE_ERROR, "ring", "cannot create %s: %s", alias, status_text(status));
         return;
     }
     ring.alias = alias;

@@ -26,7 +26,7 @@ static uint64_t begin(struct controller *c)
     }
     secret_wipe(key, sizeof(key));
     if (status != STATUS_OK) {
-        trace(TRACE_ERROR, "keys", "cannot make the key that seals tokens: %s",
+        trace(TRACE_ERROR, "keys", "cannot create the token encryption key: %s",
               status_text(status));
         return 0;
     }

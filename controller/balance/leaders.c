@@ -120,10 +120,10 @@ static void explain(const struct reasons *reasons, uint32_t threshold, struct ba
         (void)snprintf(out->text, sizeof(out->text),
                        "a gap of %u %% of the mean; what would narrow it %s", out->percent,
                        reasons->rests ? "has moved lately and rests"
-                                      : "has replicas that are away or lag");
+                                      : "has replicas that are down or lagging");
     } else {
         (void)snprintf(out->text, sizeof(out->text),
-                       "a gap of %u %% of the mean, which no leadership that could move narrows",
+                       "a gap of %u %% of the mean, which no leadership transfer would reduce",
                        out->percent);
     }
 }

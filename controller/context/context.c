@@ -92,7 +92,7 @@ void reply_not_active(const struct controller *c, struct session_call *call)
     leader_name(c, hint);
     session_reply_error(call, STATUS_NOT_ACTIVE, hint,
                         "controller-%u is not the active controller%s%s", c->options.id,
-                        hint[0] == '\0' ? "; nobody is at the moment" : ", ask ", hint);
+                        hint[0] == '\0' ? "; no controller is active" : ", ask ", hint);
 }
 
 bool has_cluster_key(const struct controller *c, struct session_call *call)

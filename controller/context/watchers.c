@@ -43,7 +43,7 @@ static void watcher_end(struct watcher *watcher, enum status status, const char 
 
 static void watch_cancelled(struct session_call *call)
 {
-    watcher_end(call->data, STATUS_CANCELLED, "the watch was given up");
+    watcher_end(call->data, STATUS_CANCELLED, "the watch was cancelled");
 }
 
 static void ahead_fired(struct net_timer *timer)

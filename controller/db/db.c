@@ -284,7 +284,7 @@ enum status db_upgrade(struct db *db, struct error *error)
         "COMMIT"};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         if (sqlite3_exec(db->sql, steps[i], NULL, NULL, NULL) != SQLITE_OK) {
-            return error_set(error, STATUS_IO, "%s: cannot make the tables: %s", db->path,
+            return error_set(error, STATUS_IO, "%s: cannot create the tables: %s", db->path,
                              sqlite3_errmsg(db->sql));
         }
     }

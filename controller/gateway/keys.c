@@ -72,7 +72,7 @@ static void create(struct controller *c, struct session_call *call, Weir__KeyCon
         secret_wipe(secret, sizeof(secret));
     }
     if (status != STATUS_OK) {
-        session_reply_error(call, status, NULL, "a key cannot be made: %s", status_text(status));
+        session_reply_error(call, status, NULL, "cannot create a key: %s", status_text(status));
         return;
     }
     made.sealed.data = sealed;
@@ -245,7 +245,7 @@ static const char *what_is_wrong(const struct controller *c, const Weir__GetSign
         return "the region is not the cluster's";
     }
     if (strcmp(in->service, "kinesis") != 0) {
-        return "the service is none of ours";
+        return "unknown service";
     }
     if (in->n_dates < 1 || in->n_dates > SIGNING_DATES_MAX) {
         return "one to four dates are given at a time";

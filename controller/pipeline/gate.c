@@ -60,10 +60,11 @@ const struct gate_member *gate_holder(const struct gate *gate, uint32_t version)
 void gate_text(const struct gate_member *holder, char out[GATE_TEXT_BYTES])
 {
     if (holder->version == 0) {
-        (void)snprintf(out, GATE_TEXT_BYTES,
-                       "controller-%u has not been heard of yet and may run an older version: "
-                       "bring it back, or remove it",
-                       holder->id);
+        (void)snprintf(
+            out, GATE_TEXT_BYTES,
+            "controller-%u has not connected yet and may run an older version: start it, or "
+            "remove it",
+            holder->id);
     } else {
         (void)snprintf(out, GATE_TEXT_BYTES,
                        "controller-%u runs an older version, which does not know this change: "

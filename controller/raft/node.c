@@ -456,10 +456,11 @@ void raft_node_removed(struct raft_node *node, uint32_t from, uint64_t index)
         }
     }
     if (node->started && !raft_core_is_active(&node->core)) {
-        raft_core_fail(&node->core, STATUS_CORRUPT,
-                       "this controller was removed from the cluster, says controller-%u: its "
-                       "directory is of no use any more, and its id must not be used again",
-                       from);
+        raft_core_fail(
+            &node->core, STATUS_CORRUPT,
+            "this controller was removed from the cluster, according to controller-%u: do not "
+            "reuse its directory or ID",
+            from);
         raft_node_settle(node);
     }
 }

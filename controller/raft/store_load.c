@@ -250,7 +250,7 @@ static enum status check_identity(struct raft_store *store, struct error *error)
     }
     enum status status = STATUS_OK;
     if (rc != SQLITE_ROW) {
-        status = rc == SQLITE_DONE ? damaged(error, "it does not say whose it is")
+        status = rc == SQLITE_DONE ? damaged(error, "it has no controller identity")
                                    : store_error(store->db, rc, "reading", error);
     } else if (sqlite3_column_int64(statement, 0) != store->options.id) {
         status = error_set(error, STATUS_INVALID, "%s belongs to controller-%lld, not to us",
@@ -452,8 +452,8 @@ static enum status check_list(const struct raft_store *store, const struct raft_
                          store->dir);
     }
     trace(TRACE_WARNING, "raft",
-          "%s was bootstrapped with other controllers than the configuration names: that is as it "
-          "should be only if weirctl controller has changed them while this one was away",
+          "%s was bootstrapped with other controllers than the configuration names: this is "
+          "expected only if the membership changed while this controller was down",
           store->dir);
     return STATUS_OK;
 }

@@ -127,7 +127,7 @@ static void copy_done(uv_work_t *work, int code)
 static void copy_start(struct controller *c, struct session_call *call)
 {
     if (c->node->backup != NULL && c->node->backup->under_way) {
-        session_reply_error(call, STATUS_BUSY, NULL, "another backup is being made");
+        session_reply_error(call, STATUS_BUSY, NULL, "another backup is in progress");
         return;
     }
     if (!gather_end_or_fail(c)) {

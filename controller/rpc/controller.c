@@ -39,7 +39,7 @@ static enum status fsm_apply(void *data, const struct raft_node_command *command
     status = watch_apply(c->watch, c->db, changes);
     if (status != STATUS_OK) {
         command_results_release(&results);
-        return error_set(error, status, "the metadata image: %s", status_text(status));
+        return error_set(error, status, "the metadata snapshot: %s", status_text(status));
     }
     if (c->active) {
         duties_applied(c, changes);
@@ -77,7 +77,7 @@ static enum status load_image(struct controller *c, struct error *error)
     const struct error *why = db_error(c->db);
     return status == STATUS_OK
                ? STATUS_OK
-               : error_set(error, status, "the metadata image: %s",
+               : error_set(error, status, "the metadata snapshot: %s",
                            why->status == STATUS_OK ? status_text(status) : why->text);
 }
 
@@ -107,7 +107,7 @@ static void fsm_changed(void *data, bool active, uint64_t term, uint32_t leader)
     if (active && !c->active) {
         trace(TRACE_INFO, "controller", "active in term %llu", (unsigned long long)term);
     } else if (leader != c->engine->leader && leader == 0) {
-        trace(TRACE_INFO, "controller", "term %llu: nobody leads", (unsigned long long)term);
+        trace(TRACE_INFO, "controller", "term %llu: no leader", (unsigned long long)term);
     } else if (leader != c->engine->leader && leader != c->options.id) {
         trace(TRACE_INFO, "controller", "term %llu: controller-%u leads", (unsigned long long)term,
               leader);

@@ -32,7 +32,8 @@ static struct voters count(const struct controller *c, const struct db_shard *ro
 static const char *objection(const Weir__LeaderControl *in, const struct voters *voters)
 {
     if (!in->accept_loss) {
-        return "what only the other replicas have is lost for ever: say --accept-loss";
+        return "records that are only on the other replicas will be lost permanently: confirm with "
+               "--accept-loss";
     }
     if (voters->survivor.broker == 0) {
         return "that broker has no replica of the shard, or has lost its disk";
@@ -46,7 +47,7 @@ static const char *objection(const Weir__LeaderControl *in, const struct voters 
     uint32_t all = voters->majority * 2 - 1; /* of an odd number, as ever but after a recovery */
     if (!in->insist && all - voters->gone >= voters->majority) {
         return "a majority of the shard's replicas may come back: their disks are not known to be "
-               "lost. Start those brokers; or, if they are lost, say --insist";
+               "lost. Start those brokers, or pass --insist if they are lost";
     }
     return NULL;
 }

@@ -44,7 +44,7 @@ static void change_done(struct raft_node_request *request, enum status status)
         reply_empty(m->call);
     } else {
         session_reply_error(m->call, STATUS_UNCERTAIN, NULL,
-                            "the leadership of the controllers was lost: ask again");
+                            "this controller is no longer active: try again");
     }
     free(m);
 }
@@ -137,10 +137,11 @@ static void refuse(struct controller *c, struct session_call *call, enum status 
     } else if (status == STATUS_NOT_ACTIVE) {
         reply_not_active(c, call);
     } else if (status == STATUS_BUSY) {
-        session_reply_error(call, status, NULL,
-                            in->action == WEIR__CONTROLLER_CONTROL__ACTION__PROMOTE
-                                ? "it does not have the log yet, or another change is under way"
-                                : "another change is under way");
+        session_reply_error(
+            call, status, NULL,
+            in->action == WEIR__CONTROLLER_CONTROL__ACTION__PROMOTE
+                ? "it has not caught up yet, or another membership change is in progress"
+                : "another membership change is in progress");
     } else if (status == STATUS_TOO_LARGE) {
         session_reply_error(call, status, NULL, "there are %d controllers, and no more may be",
                             RAFT_NODE_SERVERS_MAX);
@@ -199,7 +200,7 @@ void handle_controller_control(struct controller *c, struct session_call *call,
             /* The next one does it; the caller finds it. */
             status_ignore(raft_node_transfer(c->engine->raft, 0), "the caller asks again");
             session_reply_error(call, STATUS_NOT_ACTIVE, NULL,
-                                "the active controller hands over first");
+                                "the active controller is transferring leadership first");
             return;
         }
     }
@@ -227,8 +228,8 @@ bool members_met(void *data, const struct rpc_identity *who)
         return true;
     }
     trace(TRACE_ERROR, "members",
-          "controller-%u comes with boot %llu, which another process has had: its directory was "
-          "emptied or restored from a copy. It must be replaced",
+          "controller-%u reuses boot ID %llu: its directory was emptied or restored from a copy. "
+          "It must be replaced",
           who->id, (unsigned long long)who->boot);
     return false;
 }

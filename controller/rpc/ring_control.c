@@ -126,7 +126,7 @@ static void change(struct controller *c, struct session_call *call, Weir__RingCo
         session_reply_error(call, status, NULL, "a key is destroyed after %d to %d days, not %u",
                             RING_DAYS_MIN, RING_DAYS_MAX, in->days);
     } else if (status != STATUS_OK) {
-        session_reply_error(call, status, NULL, "a key cannot be made: %s", status_text(status));
+        session_reply_error(call, status, NULL, "cannot create a key: %s", status_text(status));
     } else {
         Weir__Command command = COMMAND(RING, ring, &ring);
         command.request = in->request;

@@ -155,7 +155,7 @@ enum status server_directory_open(const char *path, const uint8_t cluster[CLUSTE
                                   uint32_t id, uint64_t *out_boot, struct error *error)
 {
     if (mkdir(path, 0700) != 0 && errno != EEXIST) {
-        return error_set(error, STATUS_IO, "%s: cannot make the directory: %s", path,
+        return error_set(error, STATUS_IO, "%s: cannot create the directory: %s", path,
                          strerror(errno));
     }
     AUTO(close_fd) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

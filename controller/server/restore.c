@@ -91,10 +91,10 @@ static enum status copy_state(int fd, const char *file, const struct backup_head
         return error_set(error, status, "%s: %s", file, why.text);
     }
     if (bytes != head->bytes || memcmp(hash, head->hash, sizeof(hash)) != 0) {
-        return error_set(error, STATUS_CORRUPT,
-                         "%s: is damaged: its content is not what its head says (%llu of %llu "
-                         "bytes)",
-                         file, (unsigned long long)bytes, (unsigned long long)head->bytes);
+        return error_set(
+            error, STATUS_CORRUPT,
+            "%s: is damaged: its content does not match its header (%llu of %llu bytes)", file,
+            (unsigned long long)bytes, (unsigned long long)head->bytes);
     }
     return fsync(out) == 0 ? STATUS_OK : failed(error, to);
 }

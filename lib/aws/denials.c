@@ -120,16 +120,18 @@ enum status principal_check(struct bytes principal, const struct policy_place *p
         return STATUS_OK;
     }
     if (!is_account(principal) && (!take_arn(principal, &account, &rest) || !is_somebody(rest))) {
-        return VAIN(error,
-                    "the principal \"%.*s\" is nobody: a user is \"arn:aws:iam::%s:user/NAME\", "
-                    "everybody \"*\"",
-                    PRINT_BYTES(principal), place->account);
+        return VAIN(
+            error,
+            "the principal \"%.*s\" is invalid: use \"arn:aws:iam::%s:user/NAME\" for a user, "
+            "or \"*\" for all",
+            PRINT_BYTES(principal), place->account);
     }
     if (!bytes_equal(account, bytes_of_string(place->account))) {
-        return VAIN(error,
-                    "the principal \"%.*s\" is of another account, and so nobody: the account here "
-                    "is %s",
-                    PRINT_BYTES(principal), place->account);
+        return VAIN(
+            error,
+            "the principal \"%.*s\" is of another account and never matches: the account here "
+            "is %s",
+            PRINT_BYTES(principal), place->account);
     }
     return check_user(rest, place, error);
 }
@@ -139,7 +141,7 @@ NODISCARD static enum status check_principals(const struct value *denial, const 
 {
     const struct value *names = value_get(value_get(denial, member), "AWS");
     if (value_has(denial, member) && value_count(names) == 0) {
-        return VAIN(error, "its %s names nobody who can come here: write {\"AWS\": ...}", member);
+        return VAIN(error, "its %s names no supported principal: write {\"AWS\": ...}", member);
     }
     VALUE_FOR_EACH(one, names)
     {

@@ -218,7 +218,7 @@ static void turn_away(struct http_server *server, const char *address, const cha
 /* Gives it a place, for which a stranger may have to go. */
 static bool admit(struct http_server *server, struct http_connection *connection)
 {
-    static const char late[] = "no place is left, and nobody had signed a request on it";
+    static const char late[] = "unauthenticated connection closed at the connection limit";
     const char *address = stream_source(connection->stream);
     uint64_t now_ms = net_now_ms(server->loop);
     struct guest *leaves = NULL;

@@ -33,14 +33,14 @@ static bool holds_without(const struct statement *statement, enum iam_key key)
 static void look_at(const struct advising *a, const struct statement *statement)
 {
     if (statement->denies && holds_without(statement, IAM_SOURCE_IP)) {
-        say(a, "it also denies whoever comes by a door, whose requests have no ", "aws:SourceIp",
+        say(a, "it also denies requests through a VPC endpoint, which have no ", "aws:SourceIp",
             "; if that is not meant, add \"Null\": {\"aws:SourceIp\": \"false\"}");
     }
     for (uint32_t i = 0; i < statement->condition_count; i++) {
         const struct condition *condition = &statement->conditions[i];
         const char *name = iam_key_name(condition->key);
         if (condition->key == IAM_USER_AGENT || condition->key == IAM_REFERER) {
-            say(a, "", name, " is whatever a client says: it keeps nobody out");
+            say(a, "", name, " is set by the client, so it does not restrict access");
         }
         if (condition->key >= IAM_OTHER) {
             char key[80];

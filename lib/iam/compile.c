@@ -223,10 +223,11 @@ NODISCARD static enum status take_principals(struct compiling *c, const struct n
     const struct node *one = node_items(node);
     for (uint32_t i = 0; i < count; i++, one = one->next) {
         if (one->kind != NODE_STRING || !is_principal(one->text)) {
-            return INVALID(c,
-                           "the principal \"%.*s\" is neither *, an account nor an ARN: patterns "
-                           "within names mean nobody",
-                           PRINT_BYTES(one->text));
+            return INVALID(
+                c,
+                "the principal \"%.*s\" is neither *, an account nor an ARN: wildcards within "
+                "names are not supported",
+                PRINT_BYTES(one->text));
         }
         principals[i] = one->text;
     }

@@ -129,9 +129,10 @@ static const struct {
     void (*answer)(const struct process *p, struct page *out);
 } page_list[] = {
     {"/metrics", "metrics, for Prometheus", answer_metrics},
-    {"/healthz", "200 while the process answers: for whoever restarts it", answer_health},
+    {"/healthz", "liveness: 200 while the process responds", answer_health},
     {"/serving", "200 while clients should be sent here: for load balancers", answer_serving},
-    {"/readyz", "200 when a rolling update may go on to the next process", answer_ready},
+    {"/readyz", "readiness: 200 when a rolling restart can continue with the next process",
+     answer_ready},
 };
 
 static void answer_index(const struct process *p, struct page *out)

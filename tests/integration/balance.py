@@ -66,7 +66,7 @@ class Balance(Moves):
         after = self.status()["leaders"]
         expect(after["moved"] <= SHARDS, f"{after['moved']} moves of {SHARDS} leaderships, {moved} to begin with: {after}")
         log = self.cluster.log(self.cluster.active_controller())
-        expect("its leadership goes from broker-1" in log, "no line of the log says what was decided")
+        expect("transferring leadership from broker-1" in log, "no line of the log says what was decided")
         there = [shard["leader"] for shard in self.cluster.shards(STREAM)]
         self.cluster.run("weirctl", "leader", "balance")
         now = [shard["leader"] for shard in self.cluster.shards(STREAM)]

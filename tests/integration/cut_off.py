@@ -131,7 +131,7 @@ def no_controllers(world):
             world.network.cut(1, other)
         for other in (3, HUB):
             world.network.cut(other, 1)
-        wait_until(lambda: "neither a controller nor most of the brokers are heard" in world.cluster.log("broker-1"), 20,
+        wait_until(lambda: "no controller and no majority of brokers is reachable" in world.cluster.log("broker-1"), 20,
                    "broker-1 hears nobody, and goes on")
     finally:
         world.network.heal()

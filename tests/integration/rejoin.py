@@ -57,7 +57,7 @@ class Rejoin:
         self.cluster.local("kill", "broker-2")
         self.until(lambda rows: all(rows[f"broker-{number}"]["session"] for number in ZONE), "who is missed does not come")
         wait_for("every shard has a leader", 90, lambda: all(shard["leader"] for shard in self.cluster.shards(STREAM)))
-        called = [name for name in self.cluster.names() if "is missed: its turn is now" in self.cluster.log(name)]
+        called = [name for name in self.cluster.names() if "is needed for a quorum: rejoining now" in self.cluster.log(name)]
         expect(called, "nobody was called")
 
 

@@ -171,7 +171,7 @@ class DiskOut(Campaign):
             return lambda: open(os.path.join(self.directory, str(pid)), "w", encoding="ascii").close()
         said = self.put_during("disk-out", prepare)
         c = self.cluster
-        expect("the disk is out" in c.log(self.down), f"{self.down} did not say that its disk is out")
+        expect("the disk has failed" in c.log(self.down), f"{self.down} did not say that its disk has failed")
         state = next(b for b in brokers(c) if b["name"] == self.down)
         expect(state["alive"] and state["disk_state"] == "out", f"weirctl says of {self.down}: {state}")
         for shard in c.shards("disk-out"):

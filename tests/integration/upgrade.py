@@ -71,7 +71,7 @@ def go_back(cluster, name, old, new, loads, may_refuse):
         return f"{name} went back and forth"
     last = cluster.log(name).splitlines()[-1]
     expect(may_refuse, f"{name} cannot go back although no format has changed: {result.stderr}{last}")
-    reasons = ("this cluster has users and policies, which a newer version made",) if name.startswith("broker") else (
+    reasons = ("this cluster uses IAM policies",) if name.startswith("broker") else (
         "newer Weir", "newer version")
     expect(any(reason in last for reason in reasons), f"{name} does not run with the older program: {result.stderr}{last}")
     before = contents(os.path.join(cluster.dir, name, "data"))
@@ -266,7 +266,7 @@ def rights_wait_for_an_older_broker(cluster, old):
     for name in ("broker-2", "broker-3"):
         cluster.local("restart", name, "--bin", BIN)
     cluster.local("term", "broker-1")
-    expect_no_rights(cluster, "broker-1 is away and may run an older version")
+    expect_no_rights(cluster, "broker-1 is down and may run an older version")
     use_programs(cluster, old)
     cluster.local("start", "broker-1")
     wait_safe(cluster)
@@ -310,7 +310,7 @@ def what_an_older_controller_does_not_know_waits():
         c.local("term", last)
         use_programs(c, BIN)
         restart_the_others()
-        expect_refused(c, last, "has not been heard of yet and may run an older version")
+        expect_refused(c, last, "has not connected yet and may run an older version")
         c.local("start", last)
         expect_done(c, "first")
         c.local("term", last)

@@ -36,8 +36,9 @@ enum status policy_check(struct bytes document, struct error *error)
     struct iam_policy *policy = NULL;
     enum status status = iam_compile(document, IAM_RESOURCE, &policy, error);
     if (status == STATUS_OK && !iam_names_only(policy, is_shared)) {
-        status = error_set(error, STATUS_INVALID,
-                           "an action is none that a stream or a consumer can be shared for");
+        status =
+            error_set(error, STATUS_INVALID,
+                      "an action is not allowed in the resource policy of a stream or consumer");
     }
     if (status == STATUS_INVALID && strncmp(error->text, "this is no valid JSON", 21) == 0) {
         status = error_set(error, status, "This policy contains invalid Json"); /* AWS's words */

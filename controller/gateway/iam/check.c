@@ -98,8 +98,8 @@ void check_policies(struct iam_call *call, Weir__RightsRow__Kind of)
         check(&c, shared->arn, shared->text, shared->binds ? IAM_RESOURCE : IAM_STORED);
         if (!shared->binds) {
             tell(&c, "",
-                 "this policy is from before there were rights, and does not hold for native "
-                 "clients until it is put again");
+                 "this policy predates IAM support, and does not apply to native clients until "
+                 "it is put again");
         }
     }
     answer_end(&call->answer);

@@ -269,7 +269,7 @@ void update_row(struct iam_call *call, Weir__RightsRow__Kind of)
     }
     if (name[0] != '\0' && strcmp(name, old->name) != 0) {
         (void)refuse(call, 400, "InvalidInput",
-                     "A name cannot be changed here: make a new %s instead.", kind_facts[of].lower);
+                     "Renaming is not supported: create a new %s instead.", kind_facts[of].lower);
         return;
     }
     Weir__RightsRow *row = change_row(call, old);

@@ -48,9 +48,9 @@ TEST(what_is_no_door_is_refused_with_its_fault)
         const char *says;
     } table[] = {
         {"10.1.0.5:7441", true, "an id is missing"},
-        {"=10.1.0.5:7441", true, "an id"},
+        {"=10.1.0.5:7441", true, "an endpoint ID"},
         {"a b=10.1.0.5:7441", true, "an id is missing"},
-        {"a@=10.1.0.5:7441", true, "an id, and a network"},
+        {"a@=10.1.0.5:7441", true, "and a VPC ID"},
         {"a=10.1.0.5", true, "a port is missing"},
         {"a=1=10.1.0.5:1", true, "one = is enough"},
         {"a=", true, "an address is missing"},

@@ -171,7 +171,7 @@ TEST(a_directory_that_cannot_be_made)
     struct store_fixture f;
     fixture_init(&f);
     f.options.dir = "/proc/weir-no-such";
-    assert_int_equal(try_open(&f, "cannot make the directory"), STATUS_NOT_FOUND);
+    assert_int_equal(try_open(&f, "cannot create the directory"), STATUS_NOT_FOUND);
     f.options.dir = f.dir;
     fixture_release(&f);
 }

@@ -96,14 +96,14 @@ TEST(a_deletion_is_waited_for_no_longer_than_was_said)
 TEST(a_split_is_waited_for_no_longer_than_was_said)
 {
     is_seen_to_happen(begin_split);
-    ends_in_time(begin_split, "not done yet");
+    ends_in_time(begin_split, "still in progress");
     is_not_waited_for(begin_split);
 }
 
 TEST(a_change_is_waited_for_no_longer_than_was_said)
 {
     is_seen_to_happen(begin_mode);
-    ends_in_time(begin_mode, "not all brokers know of it yet");
+    ends_in_time(begin_mode, "has not reached all brokers yet");
     is_not_waited_for(begin_mode);
 }
 

@@ -154,7 +154,7 @@ TEST_IN(set_up, tear_down, a_damaged_backup_is_refused)
     struct raft_node_restored out;
     struct error error = {0};
     assert_int_not_equal(server_restore(place->file, place->dir, ours, &out, &error), STATUS_OK);
-    assert_null(strstr(error.text, "its content is not what its head says"));
+    assert_null(strstr(error.text, "its content does not match its header"));
     /* longer and shorter */
     assert_int_equal(pwrite(fd, "x", 1, BACKUP_HEAD_BYTES + (off_t)sizeof(CONTENT)), 1);
     assert_refused(place, ours, STATUS_CORRUPT, "is damaged");

@@ -152,7 +152,7 @@ TEST_IN(set_up, tear_down, one_hot_shard_stays_where_it_is)
     assert_false(plan.leaders.now);
     assert_int_equal(plan.leaders.count, 0);
     assert_true(plan.leaders.percent > 200);
-    assert_non_null(strstr(plan.leaders.text, "no leadership that could move"));
+    assert_non_null(strstr(plan.leaders.text, "no leadership transfer"));
 }
 
 static void expect_no_target(uint32_t broker)

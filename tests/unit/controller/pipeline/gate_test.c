@@ -36,9 +36,8 @@ TEST_IN(set_up, NULL, who_has_not_been_heard_of_holds_back)
     gate_heard(&gate, 1, 3);
     assert_int_equal(holder(3), 3);
     gate_text(gate_holder(&gate, 3), text);
-    assert_string_equal(text,
-                        "controller-3 has not been heard of yet and may run an older version: "
-                        "bring it back, or remove it");
+    assert_string_equal(text, "controller-3 has not connected yet and may run an older version: "
+                              "start it, or remove it");
     gate_heard(&gate, 3, 3);
     assert_int_equal(holder(3), 0);
 }

@@ -288,7 +288,7 @@ TEST_IN(setup_older, rig_teardown, the_first_users_do_not_wait_for_a_dead_broker
     rig_until(rig, two_are_alive);
     rig_run_ms(rig, 600); /* twice the time between two looks */
     assert_int_equal(ask_rights(rig), STATUS_BUSY);
-    assert_non_null(strstr(rig->reply.text, "broker-3 is away"));
+    assert_non_null(strstr(rig->reply.text, "broker-3 is down"));
     ahead_ms = rig->ahead_ms = 61 * minute_ms;
     rig_until(rig, there_are_rights);
 }

@@ -31,9 +31,9 @@ TEST(a_denial_that_can_match_nobody_is_refused_with_what_would_be_right)
         const char *elements, *word;
     } cases[] = {
         {DENY("\"Principal\": {\"AWS\": \"bob\"}"), "\"arn:aws:iam::000000000000:user/NAME\""},
-        {DENY("\"Principal\": {\"AWS\": \"arn:aws:iam::000000000000:user/bob \"}"), "is nobody"},
-        {DENY("\"Principal\": {\"AWS\": \"arn:aws:iam::000000000000:User/bob\"}"), "is nobody"},
-        {DENY("\"Principal\": {\"AWS\": [\"*\", \"arn:aws:iam::000000000000:user/\"]}"), "nobody"},
+        {DENY("\"Principal\": {\"AWS\": \"arn:aws:iam::000000000000:user/bob \"}"), "is invalid"},
+        {DENY("\"Principal\": {\"AWS\": \"arn:aws:iam::000000000000:User/bob\"}"), "is invalid"},
+        {DENY("\"Principal\": {\"AWS\": [\"*\", \"arn:aws:iam::000000000000:user/\"]}"), "invalid"},
         {DENY("\"Principal\": {\"aws\": \"*\"}"), "{\"AWS\": ...}"},
         {DENY("\"NotPrincipal\": {\"Service\": \"lambda.amazonaws.com\"}"), "{\"AWS\": ...}"},
         {DENY("\"Principal\": {\"AWS\": \"arn:aws:iam::123456789012:user/bob\"}"),
