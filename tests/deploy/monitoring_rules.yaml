@@ -133,3 +133,43 @@ tests:
             exp_annotations:
               summary: delivery orders does not get on
               description: Its records wait in the stream, and are lost when they pass its retention.
+  - name: a ledger in trouble
+    interval: 1m
+    input_series:
+      - {series: 'weir_ledger_serving{instance="broker-1",ledger="one"}', values: '1 0x20'}
+      - {series: 'weir_ledger_oldest_transfer_seconds{instance="broker-1",ledger="one"}', values: '0+60x20'}
+      - {series: 'weir_ledger_keep_ignored{instance="broker-1",ledger="one"}', values: '0 1x20'}
+      - {series: 'weir_ledger_memory_low{instance="broker-1",ledger="one"}', values: '0 1x20'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: WeirLedgerNotServed, exp_alerts: []}
+      - eval_time: 15m
+        alertname: WeirLedgerNotServed
+        exp_alerts:
+          - exp_labels: {severity: critical, ledger: one}
+            exp_annotations:
+              summary: the queues in one are not served
+              description: The ledger cannot be loaded, or its key cannot be used.
+      - {eval_time: 2m, alertname: WeirQueueTransferWaits, exp_alerts: []}
+      - eval_time: 15m
+        alertname: WeirQueueTransferWaits
+        exp_alerts:
+          - exp_labels: {severity: warning, ledger: one}
+            exp_annotations:
+              summary: dead letters or redriven messages wait in one
+              description: Their target queue does not take them. They hold back their FIFO groups.
+      - {eval_time: 2m, alertname: WeirQueueKeepIgnored, exp_alerts: []}
+      - eval_time: 15m
+        alertname: WeirQueueKeepIgnored
+        exp_alerts:
+          - exp_labels: {severity: warning, ledger: one}
+            exp_annotations:
+              summary: deleted messages in one cannot be replayed
+              description: A replica has less than 20% of its disk free.
+      - {eval_time: 2m, alertname: WeirQueueMemoryLow, exp_alerts: []}
+      - eval_time: 15m
+        alertname: WeirQueueMemoryLow
+        exp_alerts:
+          - exp_labels: {severity: warning, ledger: one}
+            exp_annotations:
+              summary: the largest queues in one are throttled
+              description: Its leader has reached queue-memory.

@@ -198,6 +198,34 @@ groups:
         annotations:
           summary: '{{ $value }} workers lost their leases within ten minutes'
           description: 'They were silent for lease-term, or were ended.'
+      - alert: WeirLedgerNotServed
+        expr: 'max by (ledger) (weir_ledger_serving) == 0'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'the queues in {{ $labels.ledger }} are not served'
+          description: 'The ledger cannot be loaded, or its key cannot be used.'
+      - alert: WeirQueueTransferWaits
+        expr: 'max by (ledger) (weir_ledger_oldest_transfer_seconds) > 60'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'dead letters or redriven messages wait in {{ $labels.ledger }}'
+          description: 'Their target queue does not take them. They hold back their FIFO groups.'
+      - alert: WeirQueueKeepIgnored
+        expr: 'max by (ledger) (weir_ledger_keep_ignored) == 1'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'deleted messages in {{ $labels.ledger }} cannot be replayed'
+          description: 'A replica has less than 20% of its disk free.'
+      - alert: WeirQueueMemoryLow
+        expr: 'max by (ledger) (weir_ledger_memory_low) == 1'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the largest queues in {{ $labels.ledger }} are throttled'
+          description: 'Its leader has reached queue-memory.'
       - alert: WeirMetricsLeftOut
         expr: 'weir_metrics_left_out > 0'
         for: 15m
