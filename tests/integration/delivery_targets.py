@@ -124,7 +124,7 @@ def into_postgres(cluster, database, lake):
         whole = file.read()
         file.write("{torn")
     refused = cluster.run("weirctl", "delivery", "redrive", "rows", check=False)
-    expect(len(kept) == 1 and refused.returncode != 0 and "line 2 cannot be read" in refused.stderr, f"{kept} {refused}")
+    expect(len(kept) == 1 and refused.returncode != 0 and "cannot read line 2" in refused.stderr, f"{kept} {refused}")
     with open(kept[0], "w", encoding="utf-8") as file:
         file.write(whole)
     said = cluster.run("weirctl", "delivery", "redrive", "rows").stdout

@@ -214,6 +214,7 @@ def corrected_errors(rig):
     (rig.lake / "blocked").write_text("a file where a folder is wanted")
     rig.deliver("half", [{"k": 1}, {"key": 2}, "none"], "--target", "lake", "--partition", "k=.k", "--prefix", "half/!{partitionKeyFromQuery:k}/")
     rig.wait("half", lambda: len(rig.errors("half")), 2)
+    wait_until(lambda: rig.waiting_seconds("half") is not None, 30, "the metric is not published")  # its absence shows the pause
     rig.ctl("update", "half", "--error-prefix", "blocked/")
     rig.ctl("pause", "half")
     wait_until(lambda: rig.waiting_seconds("half") is None, 30, "the worker does not pause")
