@@ -96,7 +96,7 @@ TYPED = [
     Typed("docs/using/queues.md", "weir queue create payments", "a1 close"),
     Typed("docs/using/queues.md", "weir queue create failed", "1 moved"),
     Typed("docs/using/queues.md", "weir queue replay", "1 replayed"),
-    Typed("docs/using/sqs.md", "url=$(aws sqs create-queue", "MD5OfMessageBody"),
+    Typed("docs/using/sqs.md", "sqs() {", "MD5OfMessageBody"),
     Typed("docs/start.md", "weir-local down"),  # last: it removes the cluster
 ]
 
