@@ -95,7 +95,7 @@ static Weir__QueueRow *read_row(struct db *db, sqlite3_stmt *statement, struct a
     }
     Weir__QueueRow *row = weir__queue_row__unpack(IN_ARENA(arena), packed.size, packed.data);
     (void)sqlite3_reset(statement);
-    if (row == NULL) {
+    if (row == NULL && !(arena->failed && arena->limit != 0)) { /* a request's limit is no fault */
         db_abort(db, STATUS_NO_MEMORY, "the row of a queue is damaged, or out of memory");
     }
     return row;

@@ -467,14 +467,17 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
     }
 }
 
-/* `weirctl iam explain` takes the stream's policy and tags into account; AWS's simulator does not. */
-static const Weir__StreamAttributes *explained_stream(const struct controller *c,
-                                                      const struct rights_ask *ask)
+/* `weirctl iam explain` takes the resource's policy and tags into account; AWS's simulator does not. */
+static void add_explained(const struct controller *c, const struct rights_ask *ask,
+                          struct iam_call *call)
 {
     struct bytes name = arena_copy(ask->arena, form_get(ask->form, "ResourceArns.member.1"));
     bool is_explaining = form_get(ask->form, "PolicySourceKind").size > 0 &&
                          form_get(ask->form, "ResourceArns.member.2").size == 0;
-    return is_explaining && name.data != NULL ? rights_stream(c, (const char *)name.data) : NULL;
+    if (is_explaining && name.data != NULL) {
+        call->stream = rights_stream(c, (const char *)name.data);
+        call->queue = db_queue_find(c->db, 0, (const char *)name.data, ask->arena);
+    }
 }
 
 void rights_ask(struct controller *c, const struct rights_ask *ask)
@@ -510,7 +513,7 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
         call.shared = shared.shared;
         call.shared_count = shared.count;
     }
-    call.stream = explained_stream(c, ask);
+    add_explained(c, ask, &call);
     call.by.id = ask->id;
     call.by.account = settings->account_id;
     call.by.region = settings->region;

@@ -136,6 +136,10 @@ bool judge_queue_control(struct controller *c, struct session_call *call,
     const Weir__QueueRow *row = db_queue_find(c->db, in->queue, in->name, &arena);
     rights_add_caller(c, call, &a.by, a.source);
     aim(&a, row, in->name);
+    if (a.is_over_stream && in->action != WEIR__QUEUE_CONTROL__ACTION__GET) {
+        a.request.policies[0] =
+            NULL; /* in Kinesis, a resource's policy has no say in its changes */
+    }
     switch ((unsigned)in->action) {
     case WEIR__QUEUE_CONTROL__ACTION__CREATE:
         return allows_creating(&a);

@@ -5,6 +5,7 @@
 
 #include "controller/gateway/iam/answer.h"
 #include "lib/aws/protocol.h"
+#include "lib/iam/rights/queue.h"
 #include "lib/iam/rights/rights.h"
 
 struct iam_access_key {
@@ -41,7 +42,8 @@ struct iam_call {
     size_t shared_count;
     /* The stream that `weirctl iam explain` asks about; NULL: none. */
     const Weir__StreamAttributes *stream;
-    uint8_t random[16]; /* of an id that is made */
+    const Weir__QueueRow *queue; /* the same of a queue */
+    uint8_t random[16];          /* of an id that is made */
 
     /* What comes of it. `http` 0: it is done once `rows` are committed. */
     uint16_t http;

@@ -264,6 +264,14 @@ static void evaluate(struct simulation *s, const char *action, const char *resou
     s->request.action = action == NULL ? "" : action;
     s->request.resource = resource_named(s->call, s->request.action, resource);
     struct rights_request request = s->request;
+    const Weir__QueueRow *queue = s->call->queue;
+    char *arn = queue == NULL ? NULL : arena_take(s->call->arena, RIGHTS_ARN_BYTES);
+    if (arn != NULL &&
+        strstr(request.action, queue->stream != 0 ? "kinesis:" : "sqs:") == request.action) {
+        rights_queue_arn(queue, request.account, request.region, arn);
+        rights_add_queue(&request, queue);
+        s->request.resource = request.resource = arn;
+    }
     if (s->call->stream != NULL && strncmp(request.action, "kinesis:", strlen("kinesis:")) == 0) {
         rights_add_stream(&request, s->call->stream);
     }
