@@ -51,18 +51,3 @@ enum api_operation_id api_operation_find(struct bytes target)
     }
     return (enum api_operation_id)id;
 }
-
-const struct api_absent *api_absent_find(struct bytes target)
-{
-    static const struct api_absent absent[] = {
-#define NOT_SERVED(name, things) {#name, things},
-#include "lib/aws/api.def"
-    };
-    struct bytes name = name_in(target);
-    for (size_t i = 0; i < sizeof absent / sizeof *absent; i++) {
-        if (bytes_equal(name, bytes_of_string(absent[i].name))) {
-            return &absent[i];
-        }
-    }
-    return NULL;
-}

@@ -33,6 +33,8 @@ enum pattern {
     PATTERN_RESOURCE_ARN,
     PATTERN_STREAM_ID,
     PATTERN_CHANNEL_ARN,
+    PATTERN_QUEUE_ARN,
+    PATTERN_RECORD_ID,
     PATTERN_ROLE_ARN, /* from here on made of pieces: validate_pieces.c */
     PATTERN_SCHEMA_ARN,
     PATTERN_BUCKET_ARN,
@@ -92,7 +94,8 @@ const struct shape_member *shape_member(const struct shape *structure, struct by
 enum api_resource {
     API_RESOURCE_STREAM,
     API_RESOURCE_CONSUMER,
-    API_RESOURCE_EITHER, /* ResourceARN names one of the two */
+    API_RESOURCE_EITHER, /* ResourceARN names one of the two, or a queue */
+    API_RESOURCE_QUEUE,
     API_RESOURCE_ACCOUNT,
 };
 
@@ -132,12 +135,3 @@ extern const struct api_operation api_operations[API_OPERATIONS];
 /* The operation that X-Amz-Target names ("Kinesis_20131202.PutRecord"); API_OPERATIONS when the
  * service or the operation is unknown. */
 enum api_operation_id api_operation_find(struct bytes target);
-
-/* An operation that Kinesis has and this interface has not. */
-struct api_absent {
-    const char *name;   /* "CreateQueue" */
-    const char *things; /* what it is about: "queues" */
-};
-
-/* The one that X-Amz-Target names; NULL: it names none of them. */
-const struct api_absent *api_absent_find(struct bytes target);

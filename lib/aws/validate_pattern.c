@@ -24,6 +24,10 @@ const char *pattern_text(enum pattern pattern)
         return "[a-z0-9]{20}-[a-z0-9]{3}";
     case PATTERN_CHANNEL_ARN:
         return "arn:aws.*:kinesis:.*:\\d{12}:channel/\\S+";
+    case PATTERN_QUEUE_ARN:
+        return "arn:aws.*:kinesis:.*:\\d{12}:queue/\\S+";
+    case PATTERN_RECORD_ID:
+        return "^[a-z0-9]+$";
     case PATTERN_ROLE_ARN:
         return "arn:aws[-a-z0-9]*:iam::\\d{12}:role/[a-zA-Z_0-9+=,.@\\-_/]+";
     case PATTERN_SCHEMA_ARN:
@@ -59,6 +63,11 @@ static bool is_digit(uint8_t c)
 static bool is_lower(uint8_t c)
 {
     return c >= 'a' && c <= 'z';
+}
+
+static bool is_lower_or_digit(uint8_t c)
+{
+    return is_lower(c) || is_digit(c);
 }
 
 static bool is_name(uint8_t c)
@@ -244,6 +253,10 @@ bool pattern_matches(enum pattern pattern, struct bytes text)
         return is_stream_id(text);
     case PATTERN_CHANNEL_ARN:
         return is_arn_of(text, "channel/");
+    case PATTERN_QUEUE_ARN:
+        return is_arn_of(text, "queue/");
+    case PATTERN_RECORD_ID:
+        return text.size > 0 && run(text, 0, is_lower_or_digit) == text.size;
     case PATTERN_ROLE_ARN:
     case PATTERN_SCHEMA_ARN:
     case PATTERN_BUCKET_ARN:

@@ -72,8 +72,3 @@ def test_the_strategy_changes_with_the_mode(kin, stream):
     strategy("USER_PARTITION_KEY")
     kds.wait_active(kin, stream)
     kds.fails("ValidationException", kds.call, op="PutRecord", StreamName=stream, Data="")
-
-
-def test_what_is_not_served_is_refused_by_name():
-    text = kds.fails("UnknownOperationException", kds.call, op="CreateQueue")
-    assert "CreateQueue" in text and "queues" in text

@@ -77,6 +77,18 @@ size_t change_tags(struct gateway_request *r, const struct value *map, Weir__Tag
     return count;
 }
 
+size_t change_tag_keys(struct gateway_request *r, char ***out)
+{
+    const struct value *keys = value_get(r->input, "TagKeys");
+    size_t count = 0;
+    *out = arena_take(&r->arena, (value_count(keys) + 1) * sizeof(char *));
+    VALUE_FOR_EACH(key, *out == NULL ? NULL : keys)
+    {
+        (*out)[count++] = (char *)(uintptr_t)arena_copy(&r->arena, value_own_bytes(key)).data;
+    }
+    return count;
+}
+
 /* ---- CreateStream, DeleteStream ---- */
 
 /* Creation takes a few milliseconds: a client that is told when it is over need not ask. */

@@ -12,6 +12,8 @@ void *change_part(struct gateway_request *r, size_t size);
 char *change_text(struct gateway_request *r, const char *name);
 /* A map of the input as tags. */
 size_t change_tags(struct gateway_request *r, const struct value *map, Weir__Tag ***out);
+/* The input's TagKeys. */
+size_t change_tag_keys(struct gateway_request *r, char ***out);
 
 /* `done` NULL: the answer is empty. */
 void change_send(struct gateway_request *r, const Weir__StreamControl *c,

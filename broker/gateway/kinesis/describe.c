@@ -4,6 +4,7 @@
 
 #include "base/stream_name.h"
 #include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/kinesis/queues.h"
 
 enum {
     DESCRIBE_SHARDS_MAX = 100,
@@ -77,7 +78,7 @@ static void answer_summary(struct gateway_request *r)
     value_add_int(arena, d, "OpenShardCount", open_shards(stream));
     value_add_int(arena, d, "ConsumerCount", (int64_t)a->n_consumers);
     value_add_int(arena, d, "ChannelCount", channel_count_of(kinesis_of(r), stream->name));
-    value_add_int(arena, d, "QueueCount", 0);
+    value_add_int(arena, d, "QueueCount", queue_count_of(r, stream));
     if (a->warm_mibps > 0) {
         struct value *warm = value_add_struct(arena, d, "WarmThroughput");
         value_add_int(arena, warm, "TargetMiBps", a->warm_mibps);

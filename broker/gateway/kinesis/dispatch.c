@@ -46,14 +46,7 @@ bool kinesis_on_head(struct gateway_request *r)
     if (r->operation < API_OPERATIONS) {
         return true;
     }
-    const struct api_absent *absent = api_absent_find(gateway_header(r, "x-amz-target"));
-    if (absent != NULL) {
-        gateway_reject(r, EXCEPTION_UNKNOWN_OPERATION,
-                       "%s is not served here: streams of Weir have no %s.", absent->name,
-                       absent->things);
-    } else {
-        gateway_reject_error(r, &(struct api_error){.exception = EXCEPTION_UNKNOWN_OPERATION});
-    }
+    gateway_reject_error(r, &(struct api_error){.exception = EXCEPTION_UNKNOWN_OPERATION});
     return false;
 }
 

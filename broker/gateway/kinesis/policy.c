@@ -18,7 +18,8 @@ bool policy_is_about(enum api_operation_id operation)
             return true;
         }
     }
-    return strncmp(name, "Describe", 8) == 0 || strncmp(name, "List", 4) == 0;
+    return strncmp(name, "Describe", 8) == 0 || strncmp(name, "List", 4) == 0 ||
+           strstr(name, "QueueRecords") != NULL;
 }
 
 static bool is_shared(const char *action)
@@ -28,7 +29,7 @@ static bool is_shared(const char *action)
             return policy_is_about((enum api_operation_id)i);
         }
     }
-    return false;
+    return strcasecmp(action, "kinesis:AssociateStreamsWithQueue") == 0;
 }
 
 enum status policy_check(struct bytes document, struct error *error)
@@ -36,9 +37,9 @@ enum status policy_check(struct bytes document, struct error *error)
     struct iam_policy *policy = NULL;
     enum status status = iam_compile(document, IAM_RESOURCE, &policy, error);
     if (status == STATUS_OK && !iam_names_only(policy, is_shared)) {
-        status =
-            error_set(error, STATUS_INVALID,
-                      "an action is not allowed in the resource policy of a stream or consumer");
+        status = error_set(
+            error, STATUS_INVALID,
+            "an action is not allowed in the resource policy of a stream, consumer or queue");
     }
     if (status == STATUS_INVALID && strncmp(error->text, "this is no valid JSON", 21) == 0) {
         status = error_set(error, status, "This policy contains invalid Json"); /* AWS's words */

@@ -1,9 +1,10 @@
-/* What hangs on a stream or a consumer: tags and policies. */
+/* What hangs on a stream, a consumer or a queue: tags and policies. */
 #include <string.h>
 
 #include "base/nearest.h"
 #include "broker/gateway/kinesis/change.h"
 #include "broker/gateway/kinesis/policy.h"
+#include "broker/gateway/kinesis/queues.h"
 #include "lib/aws/denials.h"
 
 enum { TAGS_SHOWN_MAX = 50 };
@@ -22,21 +23,14 @@ static void change_resource_tags(struct gateway_request *r, const struct route_s
 {
     Weir__StreamControl *c = change_new(r, stream);
     Weir__StreamControl__Tags *part = change_part(r, sizeof(*part));
-    const struct value *keys = value_get(r->input, "TagKeys");
-    char **remove = change_part(r, (value_count(keys) + 1) * sizeof(char *));
-    if (c != NULL && part != NULL && remove != NULL) {
+    if (c != NULL && part != NULL) {
         weir__stream_control__tags__init(part);
         if (consumer != NULL) {
             part->consumer = copy_text(r, consumer->name);
             c->consumer_s = consumer->created_s;
         }
         part->n_set = change_tags(r, value_get(r->input, "Tags"), &part->set);
-        VALUE_FOR_EACH(key, keys)
-        {
-            remove[part->n_remove++] =
-                (char *)(uintptr_t)arena_copy(&r->arena, value_own_bytes(key)).data;
-        }
-        part->remove = remove;
+        part->n_remove = change_tag_keys(r, &part->remove);
         c->kind_case = WEIR__STREAM_CONTROL__KIND_TAGS;
         c->tags = part;
     }
@@ -61,19 +55,49 @@ void handle_remove_tags_from_stream(struct gateway_request *r)
     change_stream_tags(r);
 }
 
-/* The stream (and the consumer) of ResourceARN. NULL: answered, or it goes on later. */
-static const struct route_stream *resource(struct gateway_request *r,
-                                           const Weir__Consumer **out_consumer)
+/* What ResourceARN names: a queue, a stream, or a stream's consumer. */
+struct resource {
+    const Weir__QueueRow *queue;
+    const struct route_stream *stream;
+    const Weir__Consumer *consumer;
+    const char *arn; /* NULL: out of memory */
+    const char *policy;
+    Weir__Tag **tags;
+    size_t tag_count;
+};
+
+/* False: answered, or it goes on later. */
+static bool find_resource(struct gateway_request *r, struct resource *out)
 {
-    return request_resource(r, value_bytes(r->input, "ResourceARN"), out_consumer);
+    if (request_names_queue(r)) {
+        const Weir__QueueRow *q = request_queue(r);
+        if (q != NULL) {
+            *out = (struct resource){q,       NULL,     NULL, queue_arn(r, q), q->settings->policy,
+                                     q->tags, q->n_tags};
+        }
+        return q != NULL;
+    }
+    const Weir__Consumer *c = NULL;
+    const struct route_stream *s = request_resource(r, value_bytes(r->input, "ResourceARN"), &c);
+    if (s != NULL && c != NULL) {
+        *out = (struct resource){NULL, s, c, consumer_arn(r, s, c), c->policy, c->tags, c->n_tags};
+    } else if (s != NULL) {
+        const Weir__StreamAttributes *a = s->attributes;
+        *out = (struct resource){NULL, s, NULL, stream_arn(r, s), a->policy, a->tags, a->n_tags};
+    }
+    return s != NULL;
 }
 
 static void change_tags_of_resource(struct gateway_request *r)
 {
-    const Weir__Consumer *consumer = NULL;
-    const struct route_stream *stream = resource(r, &consumer);
-    if (stream != NULL) {
-        change_resource_tags(r, stream, consumer);
+    struct resource resource;
+    if (!find_resource(r, &resource)) {
+        return;
+    }
+    if (resource.queue != NULL) {
+        queue_change_tags(r, resource.queue);
+    } else {
+        change_resource_tags(r, resource.stream, resource.consumer);
     }
 }
 
@@ -122,17 +146,14 @@ void handle_list_tags_for_stream(struct gateway_request *r)
 
 void handle_list_tags_for_resource(struct gateway_request *r)
 {
-    const Weir__Consumer *consumer = NULL;
-    const struct route_stream *stream = resource(r, &consumer);
-    if (stream == NULL) {
+    struct resource resource;
+    if (!find_resource(r, &resource)) {
         return;
     }
-    Weir__Tag **tags = consumer == NULL ? stream->attributes->tags : consumer->tags;
-    size_t count = consumer == NULL ? stream->attributes->n_tags : consumer->n_tags;
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     struct value *list = value_add_list(&r->arena, output, "Tags");
-    for (size_t i = 0; i < count; i++) {
-        add_tag(r, list, tags[i]);
+    for (size_t i = 0; i < resource.tag_count; i++) {
+        add_tag(r, list, resource.tags[i]);
     }
     answer(r, output);
 }
@@ -161,14 +182,13 @@ static const char *user_like(const void *users, struct bytes name)
 }
 
 /* False: answered. */
-static bool denials_are_good(struct gateway_request *r, const struct route_stream *stream,
-                             const Weir__Consumer *consumer)
+static bool denials_are_good(struct gateway_request *r, const char *arn)
 {
     struct error fault;
     const struct rights *rights = r->options->rights;
     const struct policy_place place = {
         .account = gateway_account(r->gateway),
-        .resource = consumer == NULL ? stream_arn(r, stream) : consumer_arn(r, stream, consumer),
+        .resource = arn,
         .user_like = rights_version(rights) == 0 ? NULL : user_like, /* nobody has a row yet */
         .users = rights};
     enum status status =
@@ -183,10 +203,14 @@ static bool denials_are_good(struct gateway_request *r, const struct route_strea
     return status == STATUS_OK;
 }
 
-static void change_policy(struct gateway_request *r, const struct route_stream *stream,
-                          const Weir__Consumer *consumer)
+static void change_policy(struct gateway_request *r, const struct resource *resource)
 {
-    Weir__StreamControl *c = change_new(r, stream);
+    if (resource->queue != NULL) {
+        queue_change_policy(r, resource->queue);
+        return;
+    }
+    const Weir__Consumer *consumer = resource->consumer;
+    Weir__StreamControl *c = change_new(r, resource->stream);
     Weir__StreamControl__Policy *part = change_part(r, sizeof(*part));
     if (c != NULL && part != NULL) {
         weir__stream_control__policy__init(part);
@@ -205,9 +229,8 @@ static void change_policy(struct gateway_request *r, const struct route_stream *
 
 void handle_put_resource_policy(struct gateway_request *r)
 {
-    const Weir__Consumer *consumer = NULL;
-    const struct route_stream *stream = resource(r, &consumer);
-    if (stream == NULL || !denials_are_good(r, stream, consumer)) {
+    struct resource resource;
+    if (!find_resource(r, &resource) || !denials_are_good(r, resource.arn)) {
         return; /* before the rest is judged, which cannot say what would be right here */
     }
     struct error fault;
@@ -215,7 +238,7 @@ void handle_put_resource_policy(struct gateway_request *r)
         gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "Policy validation error: %s", fault.text);
         return;
     }
-    change_policy(r, stream, consumer);
+    change_policy(r, &resource);
 }
 
 static void refuse_no_policy(struct gateway_request *r)
@@ -227,34 +250,29 @@ static void refuse_no_policy(struct gateway_request *r)
 
 void handle_get_resource_policy(struct gateway_request *r)
 {
-    const Weir__Consumer *consumer = NULL;
-    const struct route_stream *stream = resource(r, &consumer);
-    const char *policy = stream == NULL     ? NULL
-                         : consumer == NULL ? stream->attributes->policy
-                                            : consumer->policy;
-    if (stream == NULL) {
+    struct resource resource;
+    if (!find_resource(r, &resource)) {
         return;
     }
-    if (strcmp(policy, deleted_policy) == 0) {
+    if (strcmp(resource.policy, deleted_policy) == 0) {
         refuse_no_policy(r);
         return;
     }
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
-    value_add_text(&r->arena, output, "Policy", policy[0] == '\0' ? "{}" : policy);
+    value_add_text(&r->arena, output, "Policy",
+                   resource.policy[0] == '\0' ? "{}" : resource.policy);
     answer(r, output);
 }
 
 void handle_delete_resource_policy(struct gateway_request *r)
 {
-    const Weir__Consumer *consumer = NULL;
-    const struct route_stream *stream = resource(r, &consumer);
-    if (stream == NULL) {
+    struct resource resource;
+    if (!find_resource(r, &resource)) {
         return;
     }
-    const char *policy = consumer == NULL ? stream->attributes->policy : consumer->policy;
-    if (policy[0] == '\0' || strcmp(policy, deleted_policy) == 0) {
+    if (resource.policy[0] == '\0' || strcmp(resource.policy, deleted_policy) == 0) {
         refuse_no_policy(r);
     } else {
-        change_policy(r, stream, consumer);
+        change_policy(r, &resource);
     }
 }

@@ -1,9 +1,12 @@
 /* What who asks may do: judged on what the request names, whether it is there or not. */
 #include <string.h>
 
+#include "broker/gateway/authorize.h"
 #include "broker/gateway/kinesis/change.h"
 #include "broker/gateway/kinesis/internal.h"
 #include "broker/gateway/kinesis/policy.h"
+#include "broker/gateway/kinesis/queues.h"
+#include "lib/iam/rights/queue.h"
 
 /* Its policies are asked for what others can be let do with it only: nobody can be kept from
  * changing them. */
@@ -44,7 +47,9 @@ static bool is_allowed(struct gateway_request *r, const char *action, const char
 {
     *request = gateway_rights_request(r, action, arn);
     if (stream != NULL) {
-        bool is_reading = strcmp(action, "kinesis:GetRecords") == 0; /* as a channel is */
+        /* As a channel or a queue will be. */
+        bool is_reading =
+            strcmp(action, "kinesis:GetRecords") == 0 || r->operation == API_CreateQueue;
         add_resource(stream, consumer, is_reading || policy_is_about(r->operation), request);
     }
     if (value_has(r->input, "Tags") || value_has(r->input, "TagKeys")) {
@@ -80,9 +85,11 @@ bool request_may(struct gateway_request *r, const char *action, const char *arn,
 
 /* ---- the operation's own action ---- */
 
+/* On the stream or the queue that the request names. */
 static const char *action_of(const struct gateway_request *r)
 {
-    return api_operations[r->operation].action;
+    return r->operation == API_CreateQueue ? "kinesis:AssociateStreamsWithQueue"
+                                           : api_operations[r->operation].action;
 }
 
 /* A stream's policy may mean its consumers by its own ARN, too. */
@@ -115,6 +122,8 @@ static const char *key_action_of(const struct gateway_request *r)
     case API_GetRecords:
     case API_SubscribeToShard:
     case API_CreateChannel:
+    case API_ReceiveQueueRecords:
+    case API_ReceiveDeadLetterQueueRecords:
         return "kms:Decrypt";
     default:
         return NULL;
@@ -152,6 +161,27 @@ bool request_is_denied(struct gateway_request *r, const struct route_stream *str
            (consumer != NULL && is_denied_with_stream(r, stream)) || !may_use_key(r, stream);
 }
 
+bool request_may_use_queue(struct gateway_request *r, const char *arn, const Weir__QueueRow *row)
+{
+    struct rights_request request = gateway_rights_request(r, action_of(r), arn);
+    if (row != NULL) {
+        rights_add_queue(&request, row);
+        request.policies[0] = policy_is_about(r->operation) ? request.policies[0] : NULL;
+    }
+    add_request_tags(r, &request);
+    if (!gateway_authorize(r, &request)) {
+        return false;
+    }
+    const struct route_stream *stream =
+        row == NULL ? NULL : route_stream(r->options->route, row->stream);
+    if (row != NULL && stream == NULL) {
+        gateway_reject_status(r, STATUS_UNAVAILABLE,
+                              "This broker does not know the queue's stream yet.");
+        return false;
+    }
+    return row == NULL || may_use_key(r, stream);
+}
+
 bool request_may_seek(struct gateway_request *r, struct bytes stream)
 {
     struct bytes arn =
@@ -183,7 +213,8 @@ bool request_sees(struct gateway_request *r, const struct route_stream *stream)
     for (unsigned i = 0; arn != NULL && !sees && i < API_OPERATIONS; i++) {
         struct rights_request request;
         struct iam_decision decision;
-        sees = api_operations[i].resource != API_RESOURCE_ACCOUNT && i != API_CreateStream &&
+        sees = api_operations[i].resource != API_RESOURCE_ACCOUNT &&
+               api_operations[i].resource != API_RESOURCE_QUEUE && i != API_CreateStream &&
                is_allowed(r, api_operations[i].action, arn, stream, NULL, &request, &decision);
     }
     r->is_probing = false;

@@ -363,12 +363,6 @@ TEST(targets_name_operations)
     for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++) {
         assert_int_equal(api_operation_find(bytes_of_string(unknown[i])), API_OPERATIONS);
     }
-    assert_null(api_absent_find(bytes_of_string("Kinesis_20131202.MakeCoffee")));
-    assert_null(api_absent_find(bytes_of_string("Kinesis_20131202.PutRecord")));
-    const struct api_absent *absent =
-        api_absent_find(bytes_of_string("Kinesis_20131202.ReceiveQueueRecords"));
-    assert_non_null(absent);
-    assert_string_equal(absent->things, "queues");
     assert_string_equal(api_operations[API_PutRecord].action, "kinesis:PutRecord");
 }
 

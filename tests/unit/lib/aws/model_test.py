@@ -4,7 +4,7 @@
 usage: tests/unit/lib/aws/model_test.py [--newest | service-2.json.gz]
 
 Without an argument it takes the pinned botocore of build/venv, whichever Python runs it. --newest downloads today's botocore. An
-operation that is new in the model is a difference: serve it, or name it in api.def as NOT_SERVED."""
+operation that is new in the model is a difference."""
 import glob
 import gzip
 import json
@@ -18,7 +18,7 @@ import zipfile
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../..")
 AWS = os.path.join(ROOT, "lib", "aws")
 sys.path.insert(0, os.path.join(ROOT, "scripts"))
-from kinesis_api import read_absent, read_api, statements  # noqa: E402
+from kinesis_api import read_api, statements  # noqa: E402
 
 # What api.def has otherwise, and why.
 LOOSER = {("SubscribeToShardEvent", "ContinuationSequenceNumber"),  # absent at the end of a shard
@@ -104,14 +104,11 @@ def used(shapes, name, seen):
 
 def findings(model):
     shapes, operations = read_api()
-    absent = read_absent()
-    yield from ("not served, and not there: " + name for name in sorted(set(absent) - set(model["operations"])))
     theirs, needed, exceptions = model["shapes"], set(), set()
     for name, op in model["operations"].items():
         mine = operations.pop(name, None)
         if not mine:
-            if name not in absent:
-                yield "no operation " + name
+            yield "no operation " + name
             continue
         rate = rate_of(op)
         if rate and rate != (mine["rate"], mine["per"]):
