@@ -3,7 +3,7 @@
 upgraded process by process to the programs in BIN. No request fails, nothing is lost or doubled. Then a broker and a controller go
 back and forth again. Where a format has changed they may be refused instead: a broker of ecd3ef3 because the cluster has users and
 policies by then, which it does not know. What an older controller does not know is refused as long as there is one, and users and
-policies wait for the last broker, too. With NAME, only the cases that have it in their names run.
+policies wait for the last broker, too, as do queues. With NAME, only the cases that have it in their names run.
 
 old_programs.py builds the releases. Where the history does not have one (a shallow clone, a tarball) its cases are skipped."""
 import collections
@@ -19,7 +19,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cluster import LOCAL, Cluster, expect, patient, run_all, wait_until  # noqa: E402
-from iam import World, certificate, put  # noqa: E402
+from iam import World, certificate, put, refused  # noqa: E402
 from kinesis_api import with_boto3  # noqa: E402
 from old_programs import includes, programs_of, releases  # noqa: E402
 from steady_load import Native, Sdk  # noqa: E402
@@ -71,7 +71,7 @@ def go_back(cluster, name, old, new, loads, may_refuse):
         return f"{name} went back and forth"
     last = cluster.log(name).splitlines()[-1]
     expect(may_refuse, f"{name} cannot go back although no format has changed: {result.stderr}{last}")
-    reasons = ("this cluster uses IAM policies",) if name.startswith("broker") else (
+    reasons = ("this cluster uses IAM policies", "this cluster has queues") if name.startswith("broker") else (
         "newer Weir", "newer version")
     expect(any(reason in last for reason in reasons), f"{name} does not run with the older program: {result.stderr}{last}")
     before = contents(os.path.join(cluster.dir, name, "data"))
@@ -169,6 +169,27 @@ class Rights(threading.Thread):
         return f"{self.answers.total()} calls were judged as before"
 
 
+def use_queues(cluster, old):
+    """One of SQS, and one over a stream that the older release has begun. Older tools do not see their ledgers."""
+    sqs = World(cluster).client("sqs")
+    url = sqs.create_queue(QueueName="jobs")["QueueUrl"]
+    sqs.send_message(QueueUrl=url, MessageBody="first")
+    expect(sqs.receive_message(QueueUrl=url)["Messages"][0]["Body"] == "first", "the queue has another message")
+    cluster.run("weir", "queue", "create", "orders/work", "--from", "oldest")
+    stored = set(cluster.run("weir", "get", "orders", "--from", "oldest", "--quiet").stdout.splitlines())
+    received = []
+
+    def has_all():
+        received.extend(cluster.run("weir", "queue", "receive", "orders/work", "--count", "500").stdout.splitlines())
+        return stored <= set(received)
+
+    wait_until(has_all, 60, lambda: f"the queue has {len(received)} of the stream's {len(stored)} records")
+    expect(len(received) == len(set(received)) >= len(stored) > 0, "the queue has records twice")
+    listed = cluster.run(os.path.join(old, "weirctl"), "stream", "list", "--json").stdout
+    expect("orders" in listed and "ledger" not in listed, f"the older tools list {listed}")
+    return f"a queue has the {len(stored)} records of a stream"
+
+
 def an_older_cluster_is_upgraded_under_load(release):
     old = programs_of(release)
     with Cluster(old) as c:
@@ -196,6 +217,7 @@ def an_older_cluster_is_upgraded_under_load(release):
         back = [go_back(c, "broker-1", old, BIN, loads, may_refuse)]
         follower = next(n for n in c.names() if n.startswith("controller") and n != c.active_controller())
         back.append(go_back(c, follower, old, BIN, loads, may_refuse))
+        back.append(use_queues(c, old))
         wait_for_progress(loads)
         back.insert(0, rights.stop())
         for load in loads:
@@ -326,6 +348,35 @@ def what_an_older_controller_does_not_know_waits():
         return f"{last} was the older one"
 
 
+def queues_wait_for_the_last_process():
+    old = programs_of(WITH_RIGHTS)
+    with Cluster(old) as c:
+        def create():
+            return c.run(os.path.join(BIN, "weir"), "queue", "create", "jobs", check=False)
+
+        def waits_for(why):
+            wait_until(lambda: why in create().stderr, 30, lambda: f"queues do not wait, although {why}: {create()}", every=0.5)
+
+        for name in ("broker-2", "broker-3"):
+            c.local("restart", name, "--bin", BIN)
+        waits_for("upgrade")
+        error = refused(World(c).client("kinesis", broker=1).describe_queue, QueueARN="arn:aws:kinesis:us-east-1:000000000000:queue/a")
+        expect(error["Code"] == "ResourceNotFoundException", f"a newer broker under older controllers: {error}")
+        for name in c.names()[:3]:
+            c.local("restart", name, "--bin", BIN)
+        waits_for("broker-1 runs an older version, which does not know queues")
+        c.local("term", "broker-1")
+        waits_for("broker-1 is away and may run an older version")
+        use_programs(c, BIN)
+        c.local("start", "broker-1")
+        wait_safe(c)
+        wait_for_success(create, 30, "a queue is created")
+        wait_safe(c)
+        said = go_back(c, "broker-1", old, BIN, [], may_refuse=True)
+        expect("this cluster has queues" in said, said)
+        c.no_reports()
+
+
 def main():
     with_boto3()
     Cluster.journal_file_bytes = None
@@ -333,6 +384,7 @@ def main():
              for release in releases()]
     tests.append((f"what a controller or broker of {BEFORE_RIGHTS} does not know waits for its upgrade",
                   what_an_older_controller_does_not_know_waits))
+    tests.append((f"queues wait for the last process of {WITH_RIGHTS}", queues_wait_for_the_last_process))
     return run_all(tests, sys.argv[2] if len(sys.argv) > 2 else "")
 
 
