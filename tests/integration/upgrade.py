@@ -359,8 +359,11 @@ def queues_wait_for_the_last_process():
 
         for name in ("broker-2", "broker-3"):
             c.local("restart", name, "--bin", BIN)
-        waits_for("upgrade")
-        error = refused(World(c).client("kinesis", broker=1).describe_queue, QueueARN="arn:aws:kinesis:us-east-1:000000000000:queue/a")
+        c.create("orders", 1)
+        kinesis, arn = World(c).client("kinesis", broker=1), "arn:aws:kinesis:us-east-1:000000000000:"
+        error = refused(kinesis.create_queue, QueueName="a", StreamConfigurationList=[{"StreamARN": arn + "stream/orders"}])
+        expect("upgrade of all controllers" in error["Message"], f"a queue under older controllers: {error}")
+        error = refused(kinesis.describe_queue, QueueARN=arn + "queue/a")
         expect(error["Code"] == "ResourceNotFoundException", f"a newer broker under older controllers: {error}")
         for name in c.names()[:3]:
             c.local("restart", name, "--bin", BIN)
