@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/stream_name.h"
 #include "client/handle/handle.h"
 
 enum { ASK_AGAIN_MS = 300 };
@@ -14,7 +15,7 @@ enum status check_stream_name(const char *name, struct error *error)
                          STREAM_NAME_MAX);
     }
     size_t good = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-");
-    if (good != length) {
+    if (good != length && !stream_is_ledger(name)) { /* operators inspect and recover those */
         return error_set(error, STATUS_INVALID,
                          "'%s' is not a stream name: only letters, digits, '_', '.' and '-' may be "
                          "in it",

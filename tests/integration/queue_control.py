@@ -187,10 +187,12 @@ def a_ledger_moves_off_a_drained_broker(bin_dir):
             send(c, queue, queue)
         expect("broker-1" in [ledger["leader"] for ledger in ledgers(c)], "broker-1 leads no ledger")
         c.run("weirctl", "broker", "drain", "broker-1")
-        for broker in ("broker-1", "broker-2"):
-            c.local("kill", broker)
+        c.local("kill", "broker-1")
         same([drain(c, queue) for queue in "abcd"], [[queue] for queue in "abcd"])
-        same({replica["broker"] for replica in c.shards(ledgers(c)[0]["name"])[0]["replicas"]}, {"broker-2", "broker-3", "broker-4"})
+        for ledger in ledgers(c):
+            same({replica["broker"] for replica in c.shards(ledger["name"])[0]["replicas"]}, {"broker-2", "broker-3", "broker-4"})
+        for command in (["weir", "get"], ["weir", "put"], ["weirctl", "stream", "delete"]):
+            expect(c.run(*command, ledgers(c)[0]["name"], stdin="x\n", check=False).returncode != 0, f"{command} takes a ledger")
         c.no_reports()
 
 

@@ -235,7 +235,7 @@ def main():
     arguments = arguments_of(__doc__, "--only", main=cases[:4])
     with_boto3()
     alone()
-    with Cluster(arguments.bin, controllers=1) as cluster:
+    with Cluster(arguments.bin, controllers=1, settings=["limit-write-bytes=0"]) as cluster:
         world = World(cluster)
         world.weirctl("iam", "attach", "admin", "AdministratorAccess")
         code = run_all([(case.__name__, lambda case=case: case(world)) for case in cases], arguments.only)
