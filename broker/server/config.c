@@ -163,6 +163,11 @@ NODISCARD static enum status check_addresses(const struct server_config *c, stru
     if (address_check_host(c->advertised_host, &why) != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "advertised-host: %s", why.text);
     }
+    if (c->sqs_url_base[0] != '\0' && strncmp(c->sqs_url_base, "http://", 7) != 0 &&
+        strncmp(c->sqs_url_base, "https://", 8) != 0) {
+        return error_set(error, STATUS_INVALID,
+                         "sqs-url-base: must begin with http:// or https://");
+    }
     return STATUS_OK;
 }
 
@@ -193,11 +198,6 @@ NODISCARD static enum status check(const void *config, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "kinesis-cert-file and kinesis-key-file: one does not go without the "
                          "other");
-    }
-    if (c->sqs_url_base[0] != '\0' && strncmp(c->sqs_url_base, "http://", 7) != 0 &&
-        strncmp(c->sqs_url_base, "https://", 8) != 0) {
-        return error_set(error, STATUS_INVALID,
-                         "sqs-url-base: must begin with http:// or https://");
     }
     if (c->kinesis_clock_skew_ms < 60 * 1000 || c->kinesis_clock_skew_ms > 15 * 60 * 1000) {
         return error_set(error, STATUS_INVALID, "kinesis-clock-skew: not 1 to 15 minutes");
