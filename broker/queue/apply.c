@@ -94,6 +94,7 @@ static bool apply_send(struct entry *e)
     if (head.dedup != NULL) {
         struct fields stored = {0};
         add_bytes(&stored, head.dedup, DEDUP_HASH_BYTES);
+        add(&stored, head.ref.group, U64);
         add(&stored, head.ref.id, U48);
         add(&stored, head.ref.sent_ms, U48);
         if (!dedup_add(part, stored.data)) {

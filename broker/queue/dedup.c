@@ -11,13 +11,14 @@ static struct dedup_entry *entry_at(const struct dedup *dedup, uint32_t index)
 
 static uint64_t sent_ms_of(const uint8_t *stored)
 {
-    return number_at(stored + DEDUP_HASH_BYTES + U48, U48);
+    return number_at(stored + DEDUP_KEY_BYTES + U48, U48);
 }
 
-static uint32_t *bucket_of(const struct part *part, const uint8_t *hash)
+static uint32_t *bucket_of(const struct part *part, const uint8_t *key)
 {
     const struct dedup *dedup = &part->extras->dedup;
-    uint64_t mixed = idmap_mix(get_u64(hash) ^ part->ledger->options.seed);
+    uint64_t group = dedup->by_group ? get_u64(key + DEDUP_HASH_BYTES) : 0;
+    uint64_t mixed = idmap_mix(idmap_mix(get_u64(key) ^ part->ledger->options.seed) ^ group);
     return &dedup->buckets[mixed & (dedup->bucket_count - 1)];
 }
 
@@ -37,7 +38,7 @@ static void drop_index(struct dedup *dedup)
     dedup->bucket_count = 0;
 }
 
-static bool build_index(struct part *part)
+static bool build_index(struct part *part, bool by_group)
 {
     struct dedup *dedup = &part->extras->dedup;
     drop_index(dedup);
@@ -46,6 +47,7 @@ static bool build_index(struct part *part)
         return false;
     }
     dedup->bucket_count = dedup->ring.capacity;
+    dedup->by_group = by_group;
     dedup->first = 1;
     for (uint32_t i = 0; i < dedup->ring.count; i++) {
         link_entry(part, i);
@@ -132,19 +134,21 @@ const uint8_t *dedup_back(const struct dedup *dedup, uint32_t index)
     return entry_at(dedup, dedup->ring.count - dedup->back + index)->stored;
 }
 
-uint64_t dedup_find(struct part *part, const uint8_t *hash, uint64_t since_ms)
+uint64_t dedup_find(struct part *part, const uint8_t key[DEDUP_KEY_BYTES], bool by_group,
+                    uint64_t since_ms)
 {
     const struct dedup *dedup = &part->extras->dedup;
     CHECK(dedup->unread == 0);
-    bool is_stale = dedup->bucket_count != dedup->ring.capacity || dedup->first > INT32_MAX;
-    if (dedup->ring.count == 0 || (is_stale && !build_index(part))) {
+    bool is_stale = dedup->bucket_count != dedup->ring.capacity || dedup->first > INT32_MAX ||
+                    dedup->by_group != by_group;
+    if (dedup->ring.count == 0 || (is_stale && !build_index(part, by_group))) {
         return 0;
     }
-    for (uint32_t number = *bucket_of(part, hash); number >= dedup->first;) {
+    for (uint32_t number = *bucket_of(part, key); number >= dedup->first;) {
         const struct dedup_entry *entry = entry_at(dedup, number - dedup->first);
-        if (memcmp(entry->stored, hash, DEDUP_HASH_BYTES) == 0) {
+        if (memcmp(entry->stored, key, by_group ? DEDUP_KEY_BYTES : DEDUP_HASH_BYTES) == 0) {
             bool is_recent = sent_ms_of(entry->stored) >= since_ms;
-            return is_recent ? number_at(entry->stored + DEDUP_HASH_BYTES, U48) : 0;
+            return is_recent ? number_at(entry->stored + DEDUP_KEY_BYTES, U48) : 0;
         }
         number = entry->previous;
     }

@@ -263,6 +263,16 @@ static bool walk_part(struct walk *w)
 
 /* ---- history ---- */
 
+/* By an earlier leader whose disk was low. */
+static bool is_trimmed(const struct part *part, const struct ref *ref)
+{
+    const struct ledger_hooks *hooks = &part->ledger->hooks;
+    struct bytes record;
+    uint64_t next = ref->location + 1;
+    return !is_over_stream(part) && ref->location < part->ledger->snapshot.floor &&
+           hooks->read(hooks->context, ref->location, &record, &next) == STATUS_NOT_FOUND;
+}
+
 static bool walk_record(struct walk *w, struct bytes record, struct range ms)
 {
     struct reader from = reader_of(record);
@@ -283,7 +293,8 @@ static bool walk_record(struct walk *w, struct bytes record, struct range ms)
             continue;
         }
         if (!may_step(w) ||
-            !list(w, &source.ref, NULL, WEIR__QUEUE_MESSAGE__STATE__DELETED, at_ms)) {
+            !(is_trimmed(w->part, &source.ref) ||
+              list(w, &source.ref, NULL, WEIR__QUEUE_MESSAGE__STATE__DELETED, at_ms))) {
             return false;
         }
         w->steps++;

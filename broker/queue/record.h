@@ -19,8 +19,9 @@ enum {
     REF_BYTES = 40,
     PAGE_HEAD_BYTES = U8 + U64 + U48,
     AIM_BYTES = 4 * U64 + U32 + U8 + U48,
-    DEDUP_HASH_BYTES = 16,
-    DEDUP_BYTES = DEDUP_HASH_BYTES + U48 + U48, /* hash, message id, time */
+    DEDUP_HASH_BYTES = 12,
+    DEDUP_KEY_BYTES = DEDUP_HASH_BYTES + U64,  /* and the group */
+    DEDUP_BYTES = DEDUP_KEY_BYTES + U48 + U48, /* and the message's id and time */
     SOURCE_NAME_BYTES = 16,
     FIELDS_BYTES_MAX = 80,
     TRANSFER_INDEX_BITS = 16, /* of a transfer's number, below the offset of its LEAVE */

@@ -81,16 +81,6 @@ NODISCARD static enum status read_dedup_pages(struct part *part)
     return STATUS_OK;
 }
 
-static void hash_deduplication_id(uint64_t scope, const char *id, uint8_t out[SHA256_BYTES])
-{
-    uint8_t prefix[U64];
-    put_u64(prefix, scope);
-    struct sha256 hash = sha256_begin();
-    sha256_add(&hash, bytes_of(prefix, sizeof(prefix)));
-    sha256_add(&hash, bytes_of_string(id));
-    sha256_end(&hash, out);
-}
-
 static uint64_t due_ms_of(const struct part *part, uint64_t delay_ms)
 {
     uint64_t now_ms = part->ledger->now_ms;
@@ -118,10 +108,11 @@ static void send_one(struct run *run, const Weir__QueueSend *send,
             head.ref.sent_ms = entry->origin->sent_ms ? entry->origin->sent_ms : ledger->now_ms;
         }
     } else if (is_fifo(part) && entry->deduplication_id[0] != '\0') {
-        hash_deduplication_id(run->row->settings->deduplicate_by_group ? head.ref.group : 0,
-                              entry->deduplication_id, hash);
+        sha256_of(bytes_of_string(entry->deduplication_id), hash);
+        put_u64(hash + DEDUP_HASH_BYTES, head.ref.group);
         head.dedup = hash;
-        result->id = dedup_find(part, hash, time_ago(ledger, ledger->options.deduplication_ms));
+        result->id = dedup_find(part, hash, run->row->settings->deduplicate_by_group,
+                                time_ago(ledger, ledger->options.deduplication_ms));
         result->duplicate = result->id != 0;
         part->counters.deduplicated += result->id != 0;
     }

@@ -107,6 +107,7 @@ struct dedup {
     uint32_t first;    /* the number of the first entry */
     uint32_t *buckets; /* the number of the newest entry of each; NULL: not built */
     uint32_t bucket_count;
+    bool by_group; /* the scope that the buckets serve */
 };
 
 /* The highest transfer from one source (M11). */
@@ -410,8 +411,9 @@ bool dedup_fill(struct part *part, struct bytes entries);
 /* The first entries of the back have become a page. */
 bool dedup_apply_page(struct part *part, uint64_t offset, struct bytes entries);
 const uint8_t *dedup_back(const struct dedup *dedup, uint32_t index);
-/* The id of the message that was sent with this hash at or after that time; 0: none. */
-uint64_t dedup_find(struct part *part, const uint8_t *hash, uint64_t since_ms);
+/* The id of the message that was sent with this key at or after that time; 0: none. */
+uint64_t dedup_find(struct part *part, const uint8_t key[DEDUP_KEY_BYTES], bool by_group,
+                    uint64_t since_ms);
 /* dedup_forget() of any later time removes something. NEVER: it is empty. */
 uint64_t dedup_oldest_ms(const struct dedup *dedup);
 void dedup_forget(struct part *part, uint64_t before_ms);
