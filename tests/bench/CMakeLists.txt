@@ -24,3 +24,9 @@ add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/shard/world.c)
 target_include_directories(weir_bench_paths PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis PkgConfig::CMOCKA warnings)
+
+add_executable(weir_bench_ledger EXCLUDE_FROM_ALL ledger.c
+    ${CMAKE_SOURCE_DIR}/tests/unit/broker/queue/client.c
+    ${CMAKE_SOURCE_DIR}/tests/unit/broker/queue/rig.c)
+target_include_directories(weir_bench_ledger PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_libraries(weir_bench_ledger PRIVATE broker_queue warnings)
