@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/text.h"
 
 static void put(struct json *json, const void *data, size_t size)
@@ -18,14 +19,14 @@ static void put_text(struct json *json, const char *text)
 
 /* ---- strings ---- */
 
-/* Whether one of eight bytes is a control character, a quote, a backslash, or beyond 0x7e. True
- * too often, when a borrow reaches the byte above, never too seldom. */
-static bool is_special(uint64_t eight)
+/* The top bit of each of eight bytes that is a control character, a quote, a backslash, or beyond
+ * 0x7e. Bytes above the first such one may be marked wrongly, by a borrow or a carry. */
+static uint64_t mark_special(uint64_t eight)
 {
     const uint64_t ones = 0x0101010101010101u, tops = 0x8080808080808080u;
     uint64_t quote = eight ^ ones * '"', backslash = eight ^ ones * '\\';
-    return ((eight | (eight + ones) | (eight - ones * 0x20) | (quote - ones) | (backslash - ones)) &
-            tops) != 0;
+    return (eight | (eight + ones) | (eight - ones * 0x20) | (quote - ones) | (backslash - ones)) &
+           tops;
 }
 
 static bool needs_escape(uint8_t byte)
@@ -40,7 +41,7 @@ static bool is_plain(struct bytes text)
     for (; text.size - at >= 8; at += 8) {
         uint64_t eight;
         memcpy(&eight, text.data + at, sizeof(eight));
-        if (is_special(eight)) {
+        if (mark_special(eight) != 0) {
             return false;
         }
     }
@@ -52,32 +53,54 @@ static bool is_plain(struct bytes text)
     return true;
 }
 
-static void put_escape(struct json *json, uint8_t byte)
+/* Writes up to six bytes, and returns their end. */
+static uint8_t *write_escape(uint8_t *to, uint8_t byte)
 {
-    static const char short_forms[] = "\"\\\b\f\n\r\t";
-    static const char letters[] = "\"\\bfnrt";
-    const char *at = byte != 0 ? strchr(short_forms, byte) : NULL;
-    char escape[8];
-    if (at != NULL) {
-        (void)snprintf(escape, sizeof(escape), "\\%c", letters[at - short_forms]);
-    } else {
-        (void)snprintf(escape, sizeof(escape), "\\u%04x", byte);
+    static const uint8_t letters[0x80] = {['"'] = '"',  ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f',
+                                          ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
+    static const uint8_t digits[] = "0123456789abcdef";
+    const uint8_t long_form[] = {'\\', 'u', '0', '0', digits[byte >> 4], digits[byte & 15]};
+    if (letters[byte] == 0) {
+        memcpy(to, long_form, sizeof(long_form));
+        return to + sizeof(long_form);
     }
-    put_text(json, escape);
+    to[0] = '\\';
+    to[1] = letters[byte];
+    return to + 2;
 }
 
-/* Valid UTF-8. Runs of ordinary characters are copied as they are. */
-static void put_escaped(struct json *json, struct bytes text)
+/* `to` has room for six times the text. Returns the end of what was written. */
+static uint8_t *write_escaped(uint8_t *to, const uint8_t *at, const uint8_t *end)
 {
-    size_t run = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (needs_escape(text.data[i])) {
-            put(json, text.data + run, i - run);
-            put_escape(json, text.data[i]);
-            run = i + 1;
+    while (at < end) {
+        if (end - at >= 8 && *at < 0x80) {
+            uint64_t marks = mark_special(get_u64(at));
+            int plain = marks == 0 ? 8 : __builtin_ctzll(marks) / 8;
+            memcpy(to, at, 8);
+            to += plain;
+            at += plain;
+            if (marks == 0) {
+                continue;
+            }
+        }
+        if (needs_escape(*at)) {
+            to = write_escape(to, *at++);
+        } else {
+            *to++ = *at++;
         }
     }
-    put(json, text.data + run, text.size - run);
+    return to;
+}
+
+/* Valid UTF-8. Messages are often JSON themselves, with a quote every few bytes. */
+static void put_escaped(struct json *json, struct bytes text)
+{
+    enum { STEP = 512 };
+    uint8_t escaped[6 * STEP];
+    for (size_t at = 0; at < text.size; at += STEP) {
+        const uint8_t *end = text.data + min_u64(at + STEP, text.size);
+        put(json, escaped, (size_t)(write_escaped(escaped, text.data + at, end) - escaped));
+    }
 }
 
 static void put_quoted(struct json *json, struct bytes text)

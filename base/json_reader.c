@@ -54,30 +54,20 @@ enum status json_read_raw(struct json_reader *json, struct bytes *out, bool *out
         return STATUS_INVALID;
     }
     const uint8_t *start = json->at + 1;
-    const uint8_t *from = start;
-    const uint8_t *quote;
-    bool escaped = false;
-    for (;;) {
-        quote = from < json->end ? memchr(from, '"', (size_t)(json->end - from)) : NULL;
+    const uint8_t *quote = json->at, *backslashes;
+    do { /* a quote after an odd number of backslashes is escaped */
+        quote = memchr(quote + 1, '"', (size_t)(json->end - quote - 1));
         if (!quote) {
             return STATUS_INVALID;
         }
-        const uint8_t *escape = memchr(from, '\\', (size_t)(quote - from));
-        if (!escape) {
-            break;
+        backslashes = quote;
+        while (backslashes[-1] == '\\') {
+            backslashes--;
         }
-        escaped = true;
-        from = escape + 2; /* what is escaped may be the quote */
-        while (from < quote && (escape = memchr(from, '\\', (size_t)(quote - from))) != NULL) {
-            from = escape + 2;
-        }
-        if (from <= quote) {
-            break;
-        }
-    }
+    } while ((quote - backslashes) % 2 != 0);
     json->at = quote + 1;
     *out = bytes_of(start, (size_t)(quote - start));
-    *out_escaped = escaped;
+    *out_escaped = memchr(start, '\\', out->size) != NULL;
     return STATUS_OK;
 }
 
@@ -148,6 +138,10 @@ static bool read_escape(const uint8_t **at, const uint8_t *end, uint32_t *out)
     static const char letters[] = "\"\\/bfnrt";
     static const char meanings[] = "\"\\/\b\f\n\r\t";
     uint8_t letter = *(*at)++;
+    if (letter == '"') { /* by far the most frequent */
+        *out = letter;
+        return true;
+    }
     const char *found = letter ? strchr(letters, letter) : NULL;
     if (found) {
         *out = (uint8_t)meanings[found - letters];
