@@ -1,6 +1,7 @@
 /* Calls to the front and to the active controller, on behalf of a request. */
 #include "base/sha256.h"
 #include "broker/gateway/controller_call.h"
+#include "broker/gateway/front_call.h"
 #include "broker/gateway/sqs/private.h"
 #include "proto/schema/in_arena.h"
 #include "proto/wire/call_token.h"
@@ -31,10 +32,10 @@ ProtobufCBinaryData sqs_token(struct sqs_request *q, bool with_attempt)
 
 /* ---- the front ---- */
 
-static void on_front_done(struct front_call *call, ProtobufCMessage *reply,
+static void on_front_done(struct gateway_request *r, ProtobufCMessage *reply,
                           const struct error *error)
 {
-    struct sqs_request *q = CONTAINER_OF(call, struct sqs_request, call);
+    struct sqs_request *q = r->state;
     bool was_cancelled = reply == NULL && error->status == STATUS_CANCELLED && q->r->http->gone;
     if (reply == NULL && !was_cancelled) {
         sqs_reject_status(q, error->status, error->text);
@@ -48,17 +49,8 @@ static void on_front_done(struct front_call *call, ProtobufCMessage *reply,
 void sqs_call_front(struct sqs_request *q, enum rpc_method method, ProtobufCMessage *request,
                     void (*on_reply)(struct sqs_request *q, const void *reply))
 {
-    if (q->arena->failed) {
-        sqs_reject_status(q, STATUS_NO_MEMORY, NULL);
-        return;
-    }
     q->on_front_reply = on_reply;
-    q->call = (struct front_call){.method = method,
-                                  .queue = q->queue,
-                                  .request = request,
-                                  .arena = q->arena,
-                                  .done = on_front_done};
-    front_start(q->r->options->front, &q->call);
+    gateway_call_front(q->r, method, q->queue, request, on_front_done);
 }
 
 void sqs_count_messages(struct sqs_request *q,

@@ -30,7 +30,6 @@ struct sqs_request {
     bool has_synced;
 
     /* calls.c */
-    struct front_call call;
     void (*on_front_reply)(struct sqs_request *q, const void *reply);
     Weir__QueueControl *control;
     void (*on_control_reply)(struct sqs_request *q, const Weir__QueueControlReply *reply);

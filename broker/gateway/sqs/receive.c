@@ -171,12 +171,6 @@ static void on_receive_reply(struct sqs_request *q, const void *message)
     sqs_respond(q, output);
 }
 
-static void on_client_gone(struct http_request *http)
-{
-    struct sqs_request *q = http->data;
-    front_cancel(&q->call);
-}
-
 void sqs_receive(struct sqs_request *q, const Weir__QueueRow *row)
 {
     Weir__QueueReceive *request = sqs_take(q, sizeof(*request));
@@ -199,7 +193,5 @@ void sqs_receive(struct sqs_request *q, const Weir__QueueRow *row)
     if (row->kind == WEIR__QUEUE_ROW__KIND__FIFO) {
         request->attempt = sqs_binary(value_bytes(q->input, "ReceiveRequestAttemptId"));
     }
-    q->r->http->data = q;
-    q->r->http->cancelled = on_client_gone;
     sqs_call_front(q, RPC_QUEUE_RECEIVE, &request->base, on_receive_reply);
 }
