@@ -6,9 +6,9 @@
  * met something that does not fit the state. Afterwards the state can only be freed. */
 #pragma once
 
+#include "base/idmap.h"
 #include "base/minmax.h"
 #include "base/ring.h"
-#include "broker/queue/idmap.h"
 #include "broker/queue/mutant.h"
 #include "broker/queue/record.h"
 

@@ -1,4 +1,4 @@
-#include "broker/queue/idmap.h"
+#include "base/idmap.h"
 
 #include "base/array.h"
 
