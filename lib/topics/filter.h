@@ -1,0 +1,36 @@
+/* The filter policies of SNS (docs/using/sns-filters.md). Pure; a compiled filter never changes, so
+ * any thread may use it. */
+#pragma once
+
+#include "base/bytes.h"
+
+enum {
+    FILTER_POLICY_BYTES_MAX = 256 * 1024,
+    FILTER_KEYS_MAX = 5, /* at the top of a policy */
+    FILTER_COMBINATIONS_MAX = 150,
+};
+
+enum filter_scope { FILTER_ON_ATTRIBUTES, FILTER_ON_BODY };
+
+struct filter_attribute {
+    struct bytes name, type, value;
+};
+
+/* All borrowed. */
+struct filter_message {
+    struct bytes body;
+    const struct filter_attribute *attributes;
+    size_t attribute_count;
+};
+
+struct filter;
+
+/* An empty text and {} give NULL, the filter that every message passes.
+ * INVALID, with the reason; NO_MEMORY. */
+NODISCARD enum status filter_compile(struct bytes policy, enum filter_scope scope,
+                                     struct filter **out, struct error *error);
+void filter_free(struct filter *filter); /* NULL is fine */
+
+/* For many filters use index.h. NO_MEMORY. */
+NODISCARD enum status filter_test(const struct filter *filter, const struct filter_message *message,
+                                  bool *out_matches);
