@@ -15,6 +15,7 @@ weir_library(delivery_window SOURCES window/window.c LINK base)
 weir_library(delivery_format SOURCES format/format.c format/deflate.c format/blocks.c
     LINK delivery_spec base PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::SNAPPY)
 add_subdirectory(parquet)
+add_subdirectory(push)
 weir_protobuf_c(delivery_orc_layout orc/layout.proto)
 weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.c orc/pack.c orc/runs.c
     LINK delivery_orc_layout delivery_parquet delivery_format base)
