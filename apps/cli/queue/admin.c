@@ -15,6 +15,12 @@ int queue_admin(const struct program *program, const struct weir_queue_request *
     if (weir_queue_admin(program->client, request, program->timeout_ms, out, &error) == WEIR_OK) {
         return EXIT_CODE_OK;
     }
+    if (error.status == WEIR_UNSUPPORTED &&
+        (error.text[0] == '\0' || strstr(error.text, weir_status_text(error.status)) != NULL)) {
+        return program_fail(
+            program, error.status,
+            "the controllers run a release without queues: upgrade the cluster first");
+    }
     error.status = error.status == WEIR_VALIDATION ? WEIR_INVALID : error.status; /* a bad option */
     return program_error(program, &error);
 }
