@@ -288,9 +288,9 @@ class Tests:
         self.c.local("term", "analyst-1")
         before = len(self.log_of_the_worker())
         self.c.local("start", "analyst-1")
-        wait_until(lambda: len(re.findall(r": (goes on|begins)", self.log_of_the_worker()[before:])) >= APPLICATIONS_MAX, 120,
+        wait_until(lambda: len(re.findall(r": (resuming|starting)", self.log_of_the_worker()[before:])) >= APPLICATIONS_MAX, 120,
                    lambda: self.log_of_the_worker()[before:])
-        anew = re.findall(r"\S+: begins", self.log_of_the_worker()[before:])
+        anew = re.findall(r"\S+: starting", self.log_of_the_worker()[before:])
         expect(not anew, f"positions were lost: {anew}")
         for row in self.c.json("weirctl", "sql", "list")["applications"]:
             self.c.run("weirctl", "sql", "delete", row["name"])
