@@ -433,7 +433,8 @@ void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, 
     }
 }
 
-void judge_ledger(struct judge *judge, const struct weir_queue_ledger *ledger)
+void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
+                  const struct weir_queue_ledger *ledger)
 {
     char queues[JUDGE_TEXT_BYTES];
     if (ledger->queue[0] != '\0') {
@@ -442,7 +443,12 @@ void judge_ledger(struct judge *judge, const struct weir_queue_ledger *ledger)
         (void)snprintf(queues, sizeof(queues), "%u queue%s", ledger->parts,
                        ledger->parts == 1 ? "" : "s");
     }
-    if (ledger->parts > 0 && ledger->leader == 0) {
+    bool has_leader = false; /* a broker whose failover is suspended is still listed as one */
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        has_leader |= cluster->brokers[i].id == ledger->leader &&
+                      !judge_is_away(cluster, &cluster->brokers[i]);
+    }
+    if (ledger->parts > 0 && !has_leader) {
         find(judge, PROBLEM,
              "start the brokers that are down; weirctl shard list LEDGER shows its replicas",
              "%s cannot be used: ledger %s has no leader", queues, ledger->name);

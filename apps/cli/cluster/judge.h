@@ -42,7 +42,8 @@ void judge_process(struct judge *judge, const char *name, const char *host, unsi
  * they are about to expire. */
 void judge_backlog(struct judge *judge, const struct judge_backlog *backlog);
 /* What keeps the queues of a ledger from working. */
-void judge_ledger(struct judge *judge, const struct weir_queue_ledger *ledger);
+void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
+                  const struct weir_queue_ledger *ledger);
 /* A certificate that ends at `end_ms`; nothing when that is far. */
 void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, uint64_t now_ms);
 

@@ -120,14 +120,15 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
     }
 }
 
-static enum weir_status check_queues(const struct program *program, struct judge *judge,
+static enum weir_status check_queues(const struct program *program,
+                                     const struct weir_cluster *cluster, struct judge *judge,
                                      uint32_t timeout_ms)
 {
     const struct weir_queue_request request = {.action = WEIR_QUEUE_LEDGERS};
     struct weir_queues *all = NULL;
     enum weir_status status = weir_queue_admin(program->client, &request, timeout_ms, &all, NULL);
     for (size_t i = 0; status == WEIR_OK && i < all->ledger_count; i++) {
-        judge_ledger(judge, &all->ledgers[i]);
+        judge_ledger(judge, cluster, &all->ledgers[i]);
     }
     weir_queues_free(all);
     return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without queues */
@@ -283,7 +284,8 @@ int run_health(struct program *program, const char *const *words)
         look_at_processes(&judge, &processes);
         program->until_ms = budget.begin_ms + budget.total_ms;
         if (cluster->active_controller != 0) { /* else nobody could answer */
-            of_queues = check_queues(program, &judge, time_for_step(&budget, PROCESSES_PERCENT));
+            of_queues =
+                check_queues(program, cluster, &judge, time_for_step(&budget, PROCESSES_PERCENT));
             of_apps = backlogs_judge(program, &judge);
         }
     } else if (judge.count == 0) {

@@ -22,6 +22,9 @@ int queue_admin(const struct program *program, const struct weir_queue_request *
             "the controllers run a release without queues: upgrade the cluster first");
     }
     error.status = error.status == WEIR_VALIDATION ? WEIR_INVALID : error.status; /* a bad option */
+    if (request->name != NULL && strstr(error.text, request->name) == NULL) {
+        return program_fail(program, error.status, "%.260s: %s", request->name, error.text);
+    }
     return program_error(program, &error);
 }
 

@@ -320,11 +320,11 @@ TEST(ledgers_that_do_not_serve_are_reported)
     struct weir_queue_ledger ledger = {
         .name = "L", .queue = "", .error = "", .parts = 3, .leader = 1};
     begin();
-    judge_ledger(&judge, &ledger);
+    judge_ledger(&judge, &cluster, &ledger);
     assert_int_equal(judge.count, 0);
     ledger.error = "its key is disabled";
     ledger.orphans = 1;
-    judge_ledger(&judge, &ledger);
+    judge_ledger(&judge, &cluster, &ledger);
     expect_text(judge.finding[0].what, "3 queues cannot be used: ledger L at broker-1: its key");
     expect_text(judge.finding[1].todo, "weirctl queue adopt");
 }
