@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Terraform's provider for AWS, as it is, makes streams, keys, rights, a table of leases and delivery streams, finds nothing left to do,
+"""Terraform's provider for AWS, as it is, makes streams, queues, keys, rights, a table of leases and delivery streams, finds nothing left to do,
 changes and destroys them, in a network that has only loopback.
 
 usage: opentofu.py --bin DIR"""
@@ -25,7 +25,7 @@ def tests_of(cluster, program):
     cluster.run("weirctl", "iam", "attach", "admin", "AdministratorAccess")
 
     def tofu(command, *words, size=1):
-        return cluster.run(program, f"-chdir={module}", command, "-no-color", *words, timeout=300,
+        return cluster.run(program, f"-chdir={module}", command, "-no-color", *words, timeout=600,
                            env=dict(cluster.env, TF_CLI_CONFIG_FILE=settings.name, TF_VAR_size=str(size))).stdout
 
     def apply(size):
