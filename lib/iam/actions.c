@@ -40,7 +40,8 @@ static bool has_star(const struct template *pattern)
 
 static bool is_new(const char *service, const char *action)
 {
-    return strcmp(service, "sqs:") == 0 || strstr(action, "Queue") != NULL;
+    return strcmp(service, "sqs:") == 0 || strcmp(service, "sns:") == 0 ||
+           strcmp(service, "lambda:") == 0 || strstr(action, "Queue") != NULL;
 }
 
 int actions_about(const struct template *pattern)

@@ -211,7 +211,7 @@ static bool is_principal(struct bytes text)
            (!has_pattern && text.size > 8 && memcmp(text.data, "arn:aws:", 8) == 0);
 }
 
-/* Those of AWS; services and others are nobody here. */
+/* Those under "AWS". Federated and canonical users are nobody here. */
 NODISCARD static enum status take_principals(struct compiling *c, const struct node *node,
                                              struct statement *out)
 {
@@ -271,6 +271,7 @@ NODISCARD static enum status compile_principal(struct compiling *c, const struct
             return INVALID(c, "%.*s is no kind of principal", PRINT_BYTES(one->name));
         }
     }
+    out->services = node_get(node, "Service");
     const struct node *ours = node_get(node, "AWS");
     return ours == NULL ? STATUS_OK : take_principals(c, ours, out);
 }

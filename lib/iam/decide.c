@@ -95,6 +95,20 @@ static enum naming naming_of(const struct statement *statement, const struct iam
     return best;
 }
 
+static enum naming naming_of_service(const struct statement *statement, struct bytes service)
+{
+    const struct node *all = statement->services;
+    bool is_named = false;
+    for (uint32_t i = 0; i < statement->principal_count; i++) {
+        is_named = is_named || bytes_equal(statement->principals[i], bytes_of_string("*"));
+    }
+    for (const struct node *one = all == NULL ? NULL : node_items(all); one != NULL;
+         one = all->kind == NODE_LIST ? one->next : NULL) {
+        is_named = is_named || bytes_equal(one->text, service);
+    }
+    return is_named ? NAMED_CALLER : NAMED_NOT;
+}
+
 /* NAMED_NOT: the statement does not apply. */
 static enum naming applies(struct judge *judge, const struct statement *statement)
 {
@@ -104,7 +118,9 @@ static enum naming applies(struct judge *judge, const struct statement *statemen
         return NAMED_NOT;
     }
     if (statement->has_principal) {
-        how = naming_of(statement, judge->question->caller);
+        const struct iam_caller *caller = judge->question->caller;
+        how = caller->kind == IAM_SERVICE ? naming_of_service(statement, caller->name)
+                                          : naming_of(statement, caller);
         if (statement->names_others) {
             how = how == NAMED_NOT ? NAMED_CALLER : NAMED_NOT;
         }
@@ -166,9 +182,10 @@ static struct iam_decision allowed(enum iam_source source, const struct finding 
 /* Nobody can lock out an administrator for good. */
 static bool is_way_back(const struct judge *judge)
 {
-    static const char *const ways[] = {"kinesis:GetResourcePolicy", "kinesis:PutResourcePolicy",
+    static const char *const ways[] = {"kinesis:GetResourcePolicy",    "kinesis:PutResourcePolicy",
                                        "kinesis:DeleteResourcePolicy", "sqs:GetQueueAttributes",
-                                       "sqs:SetQueueAttributes"};
+                                       "sqs:SetQueueAttributes",       "sns:GetTopicAttributes",
+                                       "sns:SetTopicAttributes"};
     for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
         if (bytes_equal(judge->question->action, bytes_of_string(ways[i]))) {
             return judge->question->caller->kind == IAM_ROOT;

@@ -88,9 +88,10 @@ struct iam_fact {
 };
 
 enum iam_caller_kind {
-    IAM_ROOT,   /* may do everything */
-    IAM_USER,   /* also who has a certificate and no name */
-    IAM_ASSUMED /* has temporary credentials of a role */
+    IAM_ROOT,    /* may do everything */
+    IAM_USER,    /* also who has a certificate and no name */
+    IAM_ASSUMED, /* has temporary credentials of a role */
+    IAM_SERVICE  /* its `name` is the service principal */
 };
 
 struct iam_caller {
@@ -156,6 +157,18 @@ struct iam_decision {
 
 struct iam_decision iam_decide(const struct iam_policies *policies,
                                const struct iam_question *question);
+
+/* A service acts for one of its resources, as a topic does when it sends into a queue. */
+struct iam_service_request {
+    const char *service;    /* "sns.amazonaws.com" */
+    const char *source_arn; /* aws:SourceArn */
+    const char *action, *resource, *account, *region;
+    uint64_t now_ms;
+};
+
+/* By the resource's policy (IAM_RESOURCE) alone. Conditions see no tags. */
+struct iam_decision iam_decide_service(const struct iam_policy *policy,
+                                       const struct iam_service_request *request);
 
 /* "explicit identity", "no boundary", "resource": IAM_WHY_BYTES at most, with the zero. */
 enum { IAM_WHY_BYTES = 32 };

@@ -86,10 +86,16 @@ static void add_key_facts(struct facts *facts, const struct rights_request *requ
     if (request->via_stream == NULL) {
         return;
     }
-    bool is_queue = strncmp(request->via_stream, "arn:aws:sqs:", strlen("arn:aws:sqs:")) == 0;
-    const char *context = is_queue ? "aws:sqs:arn" : "aws:kinesis:arn";
-    (void)snprintf(facts->service, sizeof(facts->service), "%s.%.32s.amazonaws.com",
-                   is_queue ? "sqs" : "kinesis", request->region);
+    static const char *const services[][3] = {{"arn:aws:sqs:", "sqs", "aws:sqs:arn"},
+                                              {"arn:aws:sns:", "sns", "aws:sns:topicArn"},
+                                              {"", "kinesis", "aws:kinesis:arn"}};
+    size_t i = 0;
+    while (strncmp(request->via_stream, services[i][0], strlen(services[i][0])) != 0) {
+        i++;
+    }
+    const char *context = services[i][2];
+    (void)snprintf(facts->service, sizeof(facts->service), "%s.%.32s.amazonaws.com", services[i][1],
+                   request->region);
     add(facts, IAM_KMS_VIA_SERVICE, bytes_of_string(facts->service));
     add(facts, IAM_KMS_ALGORITHM, bytes_of_string(symmetric));
     add(facts, IAM_KMS_CONTEXT_KEYS, bytes_of_string(context));

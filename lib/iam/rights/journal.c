@@ -55,6 +55,7 @@ bool rights_is_change(const char *action)
                                          "Transact",
                                          "ConditionCheckItem",
                                          "SendMessage",
+                                         "Publish",
                                          "Receive",
                                          "DeleteMessage",
                                          "ChangeMessageVisibility",
