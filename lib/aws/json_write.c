@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 
 #include "base/json.h"
@@ -20,7 +21,8 @@ static void put_time(struct json *json, int64_t ms)
 static void put_real(struct json *json, double real)
 {
     char text[32];
-    int size = snprintf(text, sizeof text, "%.17g", real);
+    bool is_whole = fabs(real) < 1e15 && real == floor(real); /* 5.0: botocore reads 5 as an int */
+    int size = snprintf(text, sizeof text, is_whole ? "%.1f" : "%.17g", real);
     json_raw(json, NULL, bytes_of(text, (size_t)size));
 }
 

@@ -94,7 +94,7 @@ TEST(a_form_says_the_same_as_json_and_cbor)
     struct api_error error;
     const struct value *of_form, *of_json, *of_cbor;
     struct buf cbor = {0}, json = {0};
-    const char *text = "{\"Many\":[{\"Name\":\"a b\",\"Sizes\":[1.5,-2]},{\"Name\":\"c\"}]}";
+    const char *text = "{\"Many\":[{\"Name\":\"a b\",\"Sizes\":[1.5,-2.0]},{\"Name\":\"c\"}]}";
     assert_int_equal(form_parse(bytes_of_string("Action=Put&Many.member.1.Name=a+b&"
                                                 "Many.member.1.Sizes.member.1=1.5&"
                                                 "Many.member.1.Sizes.member.2=-2&"
