@@ -17,7 +17,7 @@ void command_broker_down(struct db *db, const Weir__Command *command, struct db_
         broker.alive = false;
         broker.down_ms = db_meta(db)->time_ms;
         db_broker_put(db, &broker);
-        db_event(db, DB_TOPIC_MEMBER, "", "broker-%u is away", broker.id);
+        db_event(db, DB_TOPIC_MEMBER, "", "broker-%u is down", broker.id);
         db_broker_plan_put(db, &broker);
         command_finish_deletions(db); /* what waited for it alone */
     }

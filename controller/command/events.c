@@ -164,7 +164,7 @@ static void tell_balance(struct db *db, const Weir__BalanceControl *in)
 static void tell_definition(struct db *db, const Weir__DefinitionControl *in)
 {
     static const char *const texts[] = {
-        [WEIR__DEFINITION_CONTROL__ACTION__CREATE] = "made",
+        [WEIR__DEFINITION_CONTROL__ACTION__CREATE] = "created",
         [WEIR__DEFINITION_CONTROL__ACTION__UPDATE] = "changed",
         [WEIR__DEFINITION_CONTROL__ACTION__PAUSE] = "paused or resumed",
         [WEIR__DEFINITION_CONTROL__ACTION__REWIND] = "rewound",
@@ -179,7 +179,7 @@ static void tell_definition(struct db *db, const Weir__DefinitionControl *in)
 static void tell_key(struct db *db, const Weir__Command *command)
 {
     if (command->kind_case == WEIR__COMMAND__KIND_KEY_CREATE) {
-        db_event(db, DB_TOPIC_KEY, "", "access key %.40s of %.64s was made",
+        db_event(db, DB_TOPIC_KEY, "", "access key %.40s of %.64s was created",
                  command->key_create->id, command->key_create->name);
     } else {
         db_event(db, DB_TOPIC_KEY, "", "access key %.40s was deleted", command->key_delete->id);
@@ -190,7 +190,7 @@ static void tell_ring(struct db *db, const Weir__CmdRing *in)
 {
     static const char *const texts[] = {
         [WEIR__RING_CONTROL__ACTION__NONE] = "given other tags, a description or a rotation",
-        [WEIR__RING_CONTROL__ACTION__CREATE] = "made",
+        [WEIR__RING_CONTROL__ACTION__CREATE] = "created",
         [WEIR__RING_CONTROL__ACTION__ENABLE] = "enabled",
         [WEIR__RING_CONTROL__ACTION__DISABLE] = "disabled",
         [WEIR__RING_CONTROL__ACTION__ROTATE] = "rotated",
@@ -219,8 +219,8 @@ void command_tell(struct db *db, const Weir__Command *command)
 {
     switch ((unsigned)command->kind_case) {
     case WEIR__COMMAND__KIND_CREATE_STREAM:
-        db_event(db, DB_TOPIC_STREAM, command->create_stream->name, "was made with %u shards",
-                 command->create_stream->shards);
+        db_event(db, DB_TOPIC_STREAM, command->create_stream->name, "was created with %u shard%s",
+                 command->create_stream->shards, command->create_stream->shards == 1 ? "" : "s");
         break;
     case WEIR__COMMAND__KIND_DELETE_STREAM:
         db_event(db, DB_TOPIC_STREAM, command->delete_stream->name, "was deleted");

@@ -81,7 +81,7 @@ TEST_IN(script_set_up, script_tear_down,
     apply(script, &command, "ann", 1000);
     assert_string_equal(look(script->db, (struct db_events_query){.stream = "orders"}).text,
                         "ann|stream|orders|0|keeps records for 2 days\n"
-                        "|stream|orders|0|was made with 2 shards\n");
+                        "|stream|orders|0|was created with 2 shards\n");
     assert_int_equal(look(script->db, (struct db_events_query){.stream = "other"}).count, 0);
     /* ... and three brokers. */
     assert_int_equal(look(script->db, (struct db_events_query){.stream = ""}).count, 5);
@@ -143,7 +143,7 @@ TEST_IN(script_set_up, script_tear_down,
     (void)script_run(script, "> active 1/0 epoch=2 leader=3 boot=1\n");
     assert_string_equal(look(script->db, query).text,
                         "|leader|orders|1|broker-3 leads instead of broker-2\n"
-                        "|stream|orders|0|was made with 2 shards\n");
+                        "|stream|orders|0|was created with 2 shards\n");
     leaderless = 0;
     db_leaderless_each(script->db, count_leaderless, &leaderless);
     assert_int_equal(leaderless, 1);
