@@ -149,7 +149,7 @@ static void review_report(struct controller *c, const struct db_ledger *ledger,
                           const Weir__QueueLoads__Ledger *in)
 {
     AUTO(arena_release) struct arena arena = {0};
-    Weir__QueueLoads__Part *news[AT_ONCE_MAX];
+    Weir__QueueLoads__Part known[AT_ONCE_MAX], *news[AT_ONCE_MAX];
     Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
     command.reports = news;
     for (size_t i = 0; i < in->n_parts && command.n_reports < AT_ONCE_MAX; i++) {
@@ -158,7 +158,10 @@ static void review_report(struct controller *c, const struct db_ledger *ledger,
             review_layout(c, row, in->ledger, in->parts[i]);
         }
         if (row != NULL && command_queue_report(row, in->parts[i])) {
-            news[command.n_reports++] = in->parts[i];
+            size_t at = command.n_reports++;
+            known[at] = *in->parts[i];
+            known[at].base.n_unknown_fields = 0; /* a newer broker's would keep it out of the log */
+            news[at] = &known[at];
         }
         arena_reuse(&arena);
     }

@@ -91,7 +91,9 @@ static void delete_unused_ledger(struct queue_change *c, uint32_t stream)
 {
     struct db_ledger ledger;
     Weir__QueueRow *row;
-    if (!db_ledger_get(c->db, stream, &ledger) || ledger.parts > 0 || ledger.is_restored) {
+    if (!db_ledger_get(c->db, stream, &ledger) || ledger.parts > 0 ||
+        (ledger.is_restored && !c->command->even_restored)) {
+        command_refuse(c->result, STATUS_IN_USE, "the ledger holds queues, or is being deleted");
         return;
     }
     queue_ledger_delete(c, stream);

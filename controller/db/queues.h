@@ -66,7 +66,8 @@ bool db_ledger_get(struct db *db, uint32_t stream, struct db_ledger *out);
 /* The first whose stream is above `after`. */
 bool db_ledger_next(struct db *db, uint32_t after, struct db_ledger *out);
 /* How many shared ledgers have the key, encryption and `keep` of *ledger. If there are any, *ledger
- * becomes the one with the fewest parts. */
+ * becomes the one with the fewest parts. A restored one counts only with a leader: it may have been
+ * deleted since the backup. */
 uint32_t db_ledger_emptiest(struct db *db, struct db_ledger *ledger);
 /* The stream of one that has had no parts since this time, and is not restored; or 0. */
 uint32_t db_ledger_unused(struct db *db, uint64_t since_ms);

@@ -1,6 +1,7 @@
 /* Streams and producer ids: calls that become commands. */
 #include <stdlib.h>
 
+#include "base/stream_name.h"
 #include "controller/rpc/internal.h"
 #include "controller/secret/secret.h"
 
@@ -71,8 +72,36 @@ static uint32_t weight_of(const struct controller *c, const char *name)
     return stream == NULL ? 1 : stream->shard_count;
 }
 
+/* Unused ledgers go by themselves, except after a restore. */
+static void delete_ledger(struct controller *c, struct session_call *call,
+                          const Weir__DeleteStream *in)
+{
+    const struct db_stream *stream = watch_stream_find(c->watch, in->name);
+    if (stream == NULL || call->caller.role != RPC_ROLE_ADMIN) {
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no stream %.128s", in->name);
+        return;
+    }
+    const Weir__QueueLoads__Ledger *report = ledgers_last_report(c, db_shard_id(stream->id, 0));
+    if (report != NULL && report->n_orphans > 0) {
+        session_reply_error(
+            call, STATUS_IN_USE, NULL,
+            "the ledger holds queues that a backup lacked: see weirctl queue adopt");
+        return;
+    }
+    Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
+    queue.unused_ledger = stream->id;
+    queue.even_restored = true;
+    Weir__Command command = COMMAND(QUEUE, queue, &queue);
+    command.request = in->request;
+    command_for_call(c, call, &command, 1, answer_empty);
+}
+
 void handle_delete_stream(struct controller *c, struct session_call *call, Weir__DeleteStream *in)
 {
+    if (stream_is_ledger(in->name)) {
+        delete_ledger(c, call, in);
+        return;
+    }
     Weir__CmdDeleteStream delete;
     weir__cmd_delete_stream__init(&delete);
     delete.name = in->name;

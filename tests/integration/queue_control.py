@@ -226,6 +226,11 @@ def queues_that_a_backup_lacks_are_adopted(bin_dir):
         same([drain(c, queue) for queue in ("kept", "moved", "later")],
              [["before", "since"], ["before", "restored", "since"], ["adopted", "since"]])
         expect("restored" in drain(c, "deleted"), "the queue that came back does not work")
+        for queue in ("kept", "moved", "later", "deleted"):
+            clients(c)[0].delete_queue(QueueUrl=queue)
+        wait_for("the orphans are gone", 30, lambda: not any(ledger["orphans"] for ledger in ledgers(c)))
+        c.run("weirctl", "stream", "delete", ledgers(c)[0]["name"])
+        same(len(ledgers(c)), 1)
         c.no_reports()
 
 

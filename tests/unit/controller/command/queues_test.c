@@ -253,7 +253,7 @@ TEST_IN(set_up, tear_down, deleted_queues_and_unused_ledgers_leave_a_bounded_res
     const struct db_queue_totals *totals = db_queue_totals(rows.db);
     EXPECT(OK, CREATE, "a");
     uint32_t stream = ledger_of("a").stream;
-    assert_int_equal(UPKEEP(.unused_ledger = stream), STATUS_OK);
+    assert_int_equal(UPKEEP(.unused_ledger = stream), STATUS_IN_USE);
     EXPECT(OK, DELETE, "a");
     assert_int_equal(totals->count + totals->bytes + totals->tombstones, 0);
     assert_int_equal(db_ledger_unused(rows.db, rows.clock_ms), stream);
@@ -271,7 +271,7 @@ TEST_IN(set_up, tear_down, deleted_queues_and_unused_ledgers_leave_a_bounded_res
     assert_int_equal(db_queue_since(rows.db, DB_QUEUES_ALL, 0, &arena)->id, 1);
 }
 
-TEST_IN(set_up, tear_down, after_a_restore_no_ledger_is_deleted_and_orphans_are_adopted_once)
+TEST_IN(set_up, tear_down, after_a_restore_orphans_are_adopted_once_and_ledgers_stay)
 {
     char backup[80];
     uint64_t index;
@@ -303,4 +303,10 @@ TEST_IN(set_up, tear_down, after_a_restore_no_ledger_is_deleted_and_orphans_are_
     EXPECT(OK, DELETE, "a");
     EXPECT(OK, DELETE, adopted->name);
     assert_int_equal(db_ledger_unused(rows.db, INT64_MAX), 0);
+
+    uint32_t restored = (uint32_t)(orphan->ledger >> 32);
+    EXPECT(OK, CREATE, "b");
+    assert_int_not_equal(ledger_of("b").stream, restored); /* which has no leader */
+    assert_int_equal(UPKEEP(.unused_ledger = restored), STATUS_IN_USE);
+    assert_int_equal(UPKEEP(.unused_ledger = restored, .even_restored = true), STATUS_OK);
 }
