@@ -44,8 +44,8 @@ def read_api() -> tuple[Named, Named]:
             patterns[name] = "".join(re.findall(r'"((?:\\.|[^"\\])*)"', body)).replace("\\\\", "\\")
     shapes: Named = {}
     operations: Named = {}
-    with open(os.path.join(AWS, "api.def")) as f:
-        for macro, a in statements(f.read()):
+    with open(os.path.join(AWS, "api.def")) as f, open(os.path.join(AWS, "api_queues.def")) as queues:
+        for macro, a in statements(f.read() + queues.read()):
             if macro == "STRING":
                 shapes[a[0]] = dict(type="string", min=limit(a[1]), max=limit(a[2]), pattern=patterns[a[3]])
             elif macro == "ENUM":
@@ -66,12 +66,6 @@ def read_api() -> tuple[Named, Named]:
     return shapes, operations
 
 
-def read_absent() -> dict[str, str]:
-    """Operations that Kinesis has and we have not, with what they are about."""
-    with open(os.path.join(AWS, "api.def")) as f:
-        return {a[0]: a[1].strip('"') for macro, a in statements(f.read()) if macro == "NOT_SERVED"}
-
-
 def table() -> Iterator[str]:
     shapes, operations = read_api()
     yield "| Operation | Required | Optional | Response | Resource | Default quota |"
@@ -84,7 +78,7 @@ def table() -> Iterator[str]:
             answers = " ".join(shapes[op["output"]]["members"])
         else:
             answers = {"EMPTY": "nothing", "EVENTS": "a stream of " + op["output"]}[op["answer"]]
-        resource = {"EITHER": "stream or consumer"}.get(op["resource"], op["resource"].lower())
+        resource = {"EITHER": "stream, consumer or queue"}.get(op["resource"], op["resource"].lower())
         yield "| %s | %s | %s | %s | %s | %s |" % (name, must or "–", may or "–", answers, resource,
                                                   "%d/s%s" % (op["rate"], " per stream" * (op["per"] == "STREAM")) if op["rate"] else "–")
 
