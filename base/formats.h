@@ -16,6 +16,8 @@
  *             and 1 of all others
  *   557dabd   command 3, state 6, directory 2  9b7c3c4
  *   next      command 4, directory 3, epochs 1 72b65b2
+ *             ledger 1                         6fc3ba8
+ *             state 7                          874479d
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
@@ -52,6 +54,8 @@ enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_A
     X(DAMAGE, "damage", 1, 1, FORMAT_OF_BROKERS)                                                   \
     /* The records of queues in a ledger (broker/queue). */                                        \
     X(LEDGER, "ledger", 1, 1, FORMAT_OF_BROKERS)                                                   \
+    /* The records in streams of topics (proto/schema/topic.proto). */                             \
+    X(TOPIC, "topic", 1, 1, FORMAT_OF_BROKERS)                                                     \
     /* A controller's data directory: its file `identity`. */                                      \
     X(CONTROLLER, "controller", 1, 1, FORMAT_OF_CONTROLLERS)                                       \
     /* raft.db, and what is in it but commands: configurations. */                                 \

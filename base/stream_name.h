@@ -18,3 +18,17 @@ static inline bool stream_is_ledger(const char *name)
 {
     return strncmp(name, LEDGER_NAME_PREFIX, sizeof(LEDGER_NAME_PREFIX) - 1) == 0;
 }
+
+/* The same for the streams that hold the messages of topics, and for the applications that read them. */
+#define TOPICS_NAME_PREFIX "_weir_topics@"
+
+static inline bool stream_is_of_topics(const char *name)
+{
+    return strncmp(name, TOPICS_NAME_PREFIX, sizeof(TOPICS_NAME_PREFIX) - 1) == 0;
+}
+
+/* Users cannot see, read, write or change it, and it counts against none of their limits. */
+static inline bool stream_is_hidden(const char *name)
+{
+    return stream_is_ledger(name) || stream_is_of_topics(name);
+}

@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "broker/catalog/copy.h"
 #include "broker/catalog/index.h"
+#include "broker/catalog/topics.h"
 
 struct shared_settings {
     struct id_node by_hash;
@@ -31,6 +32,7 @@ struct catalog {
     struct id_index queues, parts, settings;
     struct name_node *names;
     size_t count;
+    struct topic_table topics;
     struct list pending, listeners;
     struct catalog_source *source;
     uint64_t version;                /* catalog_version() */
@@ -144,13 +146,13 @@ static void entry_link(struct catalog *c, struct entry *e)
         e->parts[i] = (struct part_node){.by_id.id = part_at(row, i).id, .entry = e};
         id_index_add(&c->parts, &e->parts[i].by_id);
     }
-    if (!row->deleted) {
+    if (!row->deleted && row->topic == 0) {
         e->by_name.name = row->name;
         name_index_add(&c->names, &e->by_name);
         c->count++;
     }
     list_init(&e->pending);
-    if (row->n_dropped > 0 || row->n_layouts > 1 ||
+    if (row->n_dropped > 0 || row->n_layouts > 1 || row->topic != 0 ||
         (row->n_tasks > 0 && row->tasks[0]->n_parts > 0)) {
         list_push(&c->pending, &e->pending);
     }
@@ -162,7 +164,7 @@ static void entry_unlink(struct catalog *c, struct entry *e)
     for (uint32_t i = 0; i < e->part_count; i++) {
         id_index_remove(&c->parts, &e->parts[i].by_id);
     }
-    if (!e->row.deleted) {
+    if (e->by_name.name != NULL) {
         name_index_remove(&c->names, &e->by_name);
         c->count--;
     }
@@ -203,6 +205,7 @@ static void replace(struct catalog *c, struct entry *before, struct entry *after
 
 static void remove_older_generations(struct catalog *c)
 {
+    topic_table_sweep(&c->topics, c->generation);
     for (size_t i = 0; i < c->queues.bucket_count; i++) {
         for (struct id_node *node = c->queues.buckets[i], *next; node != NULL; node = next) {
             struct entry *e = CONTAINER_OF(node, struct entry, by_id);
@@ -224,7 +227,8 @@ struct catalog *catalog_new(void)
     }
     list_init(&c->pending);
     list_init(&c->listeners);
-    if (!id_index_init(&c->queues) || !id_index_init(&c->parts) || !id_index_init(&c->settings)) {
+    if (!id_index_init(&c->queues) || !id_index_init(&c->parts) || !id_index_init(&c->settings) ||
+        !id_index_init(&c->topics.ids)) {
         catalog_free(c);
         return NULL;
     }
@@ -242,10 +246,17 @@ void catalog_free(struct catalog *catalog)
     id_index_release(&catalog->queues);
     id_index_release(&catalog->parts);
     id_index_release(&catalog->settings);
+    id_index_release(&catalog->topics.ids);
+    free(catalog->topics.certificates);
     free(catalog);
 }
 
 /* ---- look-ups ---- */
+
+const struct topic_table *catalog_topics(const struct catalog *catalog)
+{
+    return &catalog->topics;
+}
 
 bool catalog_is_loaded(const struct catalog *catalog)
 {
@@ -377,11 +388,12 @@ enum status catalog_apply(struct catalog *catalog, const Weir__QueueRows *reply)
         catalog->position = 0;
         catalog->full_version = reply->newest;
     }
-    for (size_t i = 0; i < reply->n_rows; i++) {
-        enum status status = apply_row(catalog, reply->rows[i]);
-        if (status != STATUS_OK) {
-            return status;
-        }
+    enum status status = topic_table_apply(&catalog->topics, reply, catalog->generation);
+    for (size_t i = 0; i < reply->n_rows && status == STATUS_OK; i++) {
+        status = apply_row(catalog, reply->rows[i]);
+    }
+    if (status != STATUS_OK) {
+        return status;
     }
     catalog->position = reply->version;
     /* Until the last page a queue may be missing that is old, but has changed lately. */

@@ -1,4 +1,4 @@
-/* A broker's copy of the rows of queues (proto/schema/queue_rows.proto).
+/* A broker's copy of the rows of queues and topics (proto/schema/queue_rows.proto).
  *
  * It follows the active controller, and stays as it is while there is none. Rows are borrowed until
  * the catalog changes, which it does only between callbacks of the loop: keep a queue's id, not its
@@ -51,11 +51,20 @@ struct catalog_part {
 bool catalog_part(const struct catalog *catalog, uint64_t id, struct catalog_part *out);
 
 /* Visits the parts of a ledger (0: of all) for which a leader has work without a request: those that
- * are dropped, and all of a queue with a closed layout or a task under way. Other queues cost
- * nothing here. */
+ * are dropped, and all of a queue with a closed layout, a task under way or a topic. Other
+ * queues cost nothing here. */
 void catalog_each_pending(const struct catalog *catalog, uint64_t ledger,
                           void (*visit)(void *context, const struct catalog_part *part),
                           void *context);
+
+/* ---- topics, as queues above. Each has settings and a place. Listeners do not hear of them ---- */
+
+const Weir__TopicRow *catalog_topic_get(const struct catalog *catalog, uint64_t id);
+const Weir__TopicRow *catalog_topic_find(const struct catalog *catalog, struct bytes name);
+const Weir__TopicRow *catalog_topic_seek(const struct catalog *catalog, struct bytes name);
+const Weir__TopicRow *catalog_topic_next(const struct catalog *catalog, const Weir__TopicRow *row);
+/* The PEM text of a certificate of signatures, or NULL. */
+const char *catalog_certificate(const struct catalog *catalog, struct bytes id);
 
 /* ---- changes ---- */
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/stream_name.h"
 #include "client/admin/admin.h"
 
 uint32_t admin_left_ms(const struct admin_job *job)
@@ -96,8 +97,10 @@ NODISCARD static enum status job_new(struct weir_client *client,
                                      const struct admin_way *way, struct admin_job **out,
                                      struct error *error)
 {
-    enum status status =
-        question->stream == NULL ? STATUS_OK : check_stream_name(question->stream, error);
+    /* Operators inspect and recover ledgers. */
+    enum status status = question->stream == NULL || stream_is_ledger(question->stream)
+                             ? STATUS_OK
+                             : check_stream_name(question->stream, error);
     if (status != STATUS_OK) {
         return status;
     }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/stream_name.h"
 #include "client/consumer/consumer.h"
 
 enum {
@@ -25,7 +26,7 @@ NODISCARD static enum status check_name(const char *name, const char *what, cons
         return error_set(error, STATUS_INVALID, "the name of %s has 1 to %zu characters", what,
                          most);
     }
-    if (strspn(name, allowed) != length) {
+    if (strspn(name, allowed) != length && !stream_is_of_topics(name)) {
         return error_set(error, STATUS_INVALID,
                          "'%.60s' is not a name of %s: only letters, digits and _.-%s may be in it",
                          name, what, more);

@@ -15,7 +15,7 @@ enum status check_stream_name(const char *name, struct error *error)
                          STREAM_NAME_MAX);
     }
     size_t good = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-");
-    if (good != length && !stream_is_ledger(name)) { /* operators inspect and recover those */
+    if (good != length && !stream_is_of_topics(name)) { /* workers read those */
         return error_set(error, STATUS_INVALID,
                          "'%s' is not a stream name: only letters, digits, '_', '.' and '-' may be "
                          "in it",

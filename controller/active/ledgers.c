@@ -251,7 +251,7 @@ static uint64_t tick(struct controller *c)
         return 0;
     }
     for (size_t i = 0; i < count; i++) {
-        if (stream_is_ledger(streams[i].name) && lacks_data_key(c, streams[i].id)) {
+        if (stream_is_hidden(streams[i].name) && lacks_data_key(c, streams[i].id)) {
             ring_first_data_key(c, streams[i].id);
         }
     }

@@ -1,5 +1,5 @@
 /* The key ring: for administrators, and what brokers get out of it. Keys are in clear only here,
- * while they are made, wrap a data key, or unwrap it (docs/operating/security.md). */
+ * while they are made, wrap a data key, or unwrap it (docs/operating/encryption.md). */
 #include <stdio.h>
 #include <stdlib.h>
 

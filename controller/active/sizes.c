@@ -94,7 +94,7 @@ static void write_streams(const struct controller *c, struct metrics *m)
                            : f == 1 ? (double)size.records
                            : f == 2 ? (double)size.written_ms / 1000
                                     : (double)streams[i].retention_hours * 3600;
-            if ((f == 3 || !size.is_unknown) && !stream_is_ledger(streams[i].name)) {
+            if ((f == 3 || !size.is_unknown) && !stream_is_hidden(streams[i].name)) {
                 metrics_put(m, value, "stream", streams[i].name, NULL);
             }
         }

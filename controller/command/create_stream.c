@@ -76,7 +76,7 @@ static bool stream_id_is_good(const char *id)
 
 static void count_creating(const struct db_stream *stream, void *context)
 {
-    *(uint32_t *)context += stream->state == DB_STREAM_CREATING && !stream_is_ledger(stream->name);
+    *(uint32_t *)context += stream->state == DB_STREAM_CREATING && !stream_is_hidden(stream->name);
 }
 
 /* The limits of the account, and its texts. */

@@ -117,7 +117,7 @@ static void fsm_changed(void *data, bool active, uint64_t term, uint32_t leader)
         c->active = true;
         c->counts.activations++;
         duties_begin(c);
-        command_note(c, "controller-%u is the active one", c->options.id);
+        command_note(c, "controller-%u became the active controller", c->options.id);
     } else if (!active && c->active) {
         c->active = false;
         duties_end(c);

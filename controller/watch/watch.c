@@ -313,7 +313,7 @@ size_t watch_stream_count(const struct watch *watch)
     size_t all = 0, count = 0;
     const struct db_stream *streams = watch_streams(watch, &all);
     for (size_t i = 0; i < all; i++) {
-        count += !stream_is_ledger(streams[i].name);
+        count += !stream_is_hidden(streams[i].name);
     }
     return count;
 }

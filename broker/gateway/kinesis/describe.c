@@ -230,7 +230,7 @@ static void answer_limits(struct gateway_request *r)
     int64_t shards = 0, on_demand = 0;
     for (uint32_t i = 0; i < route_stream_count(route); i++) {
         const struct route_stream *s = route_stream_at(route, i);
-        if (s->state == WEIR__STREAM_STATE__STREAM_DELETING || stream_is_ledger(s->name)) {
+        if (s->state == WEIR__STREAM_STATE__STREAM_DELETING || stream_is_hidden(s->name)) {
             continue;
         }
         if (s->attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND) {

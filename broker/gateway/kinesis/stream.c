@@ -146,7 +146,7 @@ static const struct route_stream *by_name(const struct gateway_request *r, struc
     }
     memcpy(text, name.data, name.size);
     text[name.size] = '\0';
-    return stream_is_ledger(text) ? NULL : route_stream_by_name(r->options->route, text);
+    return stream_is_hidden(text) ? NULL : route_stream_by_name(r->options->route, text);
 }
 
 /* By either form of the id; NULL as from find(). */

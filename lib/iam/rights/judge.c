@@ -169,7 +169,7 @@ static bool is_usual_key(const char *key)
 {
     static const char usual[] = "alias/aws/kinesis";
     size_t size = strlen(key);
-    return strcmp(key, "alias/aws/sqs") == 0 ||
+    return strcmp(key, "alias/aws/sqs") == 0 || strcmp(key, "alias/aws/sns") == 0 ||
            (size >= sizeof(usual) - 1 && strcmp(key + size - (sizeof(usual) - 1), usual) == 0);
 }
 
