@@ -40,15 +40,15 @@ class Night:
         self.cluster.run("weirctl", "key", "create", "--name", "ann")
         self.kinesis("AddTagsToStream", {"StreamName": "orders", "Tags": {"team": "blue"}})
         told = [(event["by"], event["topic"], event["what"]) for event in self.events("--stream", "orders")]
-        expect(told == [("admin", "stream", "was made with 4 shards"), ("admin", "stream", "keeps records for 2 days"),
+        expect(told == [("admin", "stream", "was created with 4 shards"), ("admin", "stream", "keeps records for 2 days"),
                         ("admin", "limits", "limits: write-bytes 10000000"), ("admin", "stream", "tags: 1 set, 0 removed")],
                f"of orders: {told}")
         every = self.events()
-        expect(any(event["topic"] == "key" and " of ann was made" in event["what"] for event in every), f"no key: {every}")
+        expect(any(event["topic"] == "key" and " of ann was created" in event["what"] for event in every), f"no key: {every}")
         expect([event["time_ms"] for event in every] == sorted(event["time_ms"] for event in every), "not by time")
         expect(self.events("--since", "1ms") == [] and len(self.events("--count", "2")) == 2, "--since or --count")
         text = self.cluster.run("weirctl", "events", "--since", "1h", "--stream", "orders").stdout.splitlines()
-        expect(len(text) == 4 and text[0].endswith("  admin          orders: was made with 4 shards"), f"for people: {text}")
+        expect(len(text) == 4 and text[0].endswith("  admin          orders: was created with 4 shards"), f"for people: {text}")
         refused = self.cluster.run("weirctl", "events", "--since", "trim-horizon", check=False)
         expect(refused.returncode == 2 and "--since is a time" in refused.stderr, f"trim-horizon: {refused.stderr}")
 
