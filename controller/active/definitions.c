@@ -247,8 +247,8 @@ static void get(struct controller *c, struct session_call *call, const Weir__Def
     AUTO(reply_release) struct reply reply = {.message = WEIR__DEFINITION_REPLY__INIT};
     Weir__Definition *row = db_definition_find(c->db, in->definition->kind, in->definition->name);
     if (row == NULL) {
-        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no %s %s", in->definition->kind,
-                            in->definition->name);
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no %s definition named %s",
+                            in->definition->kind, in->definition->name);
         return;
     }
     enum status status = STATUS_OK;

@@ -206,7 +206,8 @@ static void change(struct db *db, const Weir__DefinitionControl *in, struct db_r
     const Weir__Definition *wanted = in->definition;
     AUTO(free_row) Weir__Definition *row = db_definition_find(db, wanted->kind, wanted->name);
     if (row == NULL) {
-        command_refuse(result, STATUS_NOT_FOUND, "there is no %s %s", wanted->kind, wanted->name);
+        command_refuse(result, STATUS_NOT_FOUND, "there is no %s definition named %s", wanted->kind,
+                       wanted->name);
         return;
     }
     if (in->expected_version != 0 && in->expected_version != row->version) {
