@@ -1,6 +1,6 @@
 weir_require(ZLIB zlib)
 weir_library(broker_gateway
-    SOURCES authorize.c controller_call.c dispatch.c forward.c front_call.c gateway.c invocation.c leader_call.c metrics.c request.c
+    SOURCES authorize.c controller_call.c dispatch.c forward.c front_call.c gateway.c invocation.c leader_call.c messaging.c metrics.c permission.c request.c
             response.c verify.c
     LINK broker_api broker_catalog broker_front broker_route proto_route iam iam_rights http aws proto_net proto_schema proto_rpc PkgConfig::OPENSSL PkgConfig::ZLIB)
 

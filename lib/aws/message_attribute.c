@@ -131,6 +131,24 @@ enum status message_attribute_check(struct bytes name, struct bytes type, struct
 
 /* ---- all attributes of a message ---- */
 
+enum status message_attribute_read(const struct value *entry, struct message_attribute *out,
+                                   struct error *error)
+{
+    struct bytes type = value_bytes(entry, "DataType");
+    struct bytes text = value_bytes(entry, "StringValue"), blob = value_bytes(entry, "BinaryValue");
+    bool has_two = text.size > 0 && blob.size > 0;
+    for (const struct value *later = entry->next; later != NULL; later = later->next) {
+        has_two = has_two || bytes_equal(later->name, entry->name);
+    }
+    *out = (struct message_attribute){entry->name, type,
+                                      message_attribute_is_binary(type) ? blob : text};
+    enum status status = message_attribute_check(out->name, type, out->value, error);
+    return status == STATUS_OK && has_two
+               ? error_set(error, STATUS_INVALID, "message attribute '%.*s' has two values",
+                           (int)utf8_cut(out->name, 100).size, out->name.data)
+               : status;
+}
+
 static bool is_before(struct bytes a, struct bytes b)
 {
     int order = memcmp(a.data, b.data, min_u64(a.size, b.size));
@@ -162,19 +180,12 @@ enum status message_attributes_read(const struct value *map, struct message_attr
     }
     VALUE_FOR_EACH(item, map)
     {
-        struct bytes type = value_bytes(item, "DataType");
-        struct bytes text = value_bytes(item, "StringValue"),
-                     blob = value_bytes(item, "BinaryValue");
-        const struct message_attribute one = {item->name, type,
-                                              message_attribute_is_binary(type) ? blob : text};
-        enum status status = message_attribute_check(one.name, type, one.value, error);
+        struct message_attribute one;
+        enum status status = message_attribute_read(item, &one, error);
         if (status != STATUS_OK) {
             return status;
         }
-        if ((text.size > 0 && blob.size > 0) || !message_attributes_insert(out, &one)) {
-            return error_set(error, STATUS_INVALID, "message attribute '%.*s' has two values",
-                             (int)utf8_cut(one.name, 100).size, one.name.data);
-        }
+        (void)message_attributes_insert(out, &one);
     }
     return STATUS_OK;
 }

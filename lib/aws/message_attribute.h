@@ -25,6 +25,11 @@ struct message_attribute {
     struct bytes name, type, value; /* borrowed */
 };
 
+/* Reads and checks an entry of a map of {DataType, StringValue, BinaryValue}. INVALID, also if a
+ * later entry has its name. */
+NODISCARD enum status message_attribute_read(const struct value *entry,
+                                             struct message_attribute *out, struct error *error);
+
 /* In the byte order of their names. There is room for one that the service adds. */
 struct message_attributes {
     uint32_t count;
@@ -34,7 +39,7 @@ struct message_attributes {
 /* False: there is one of this name already, or no room. */
 bool message_attributes_insert(struct message_attributes *all, const struct message_attribute *one);
 
-/* Reads and checks a map of {DataType, StringValue, BinaryValue}, which may be NULL. INVALID. */
+/* Reads and checks a whole map, which may be NULL. INVALID. */
 NODISCARD enum status message_attributes_read(const struct value *map,
                                               struct message_attributes *out, struct error *error);
 /* Adds them as such a map, unless there are none. */

@@ -1,8 +1,8 @@
 /* Forms of the query protocol, decoded as each request of SQS, and the names and attributes in them. */
-#include "broker/gateway/sqs/names.h"
 #include "broker/gateway/sqs/shapes.h"
 #include "lib/aws/body.h"
 #include "lib/aws/message_attribute.h"
+#include "lib/aws/message_names.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct shape *const inputs[] = {

@@ -78,7 +78,7 @@ static void visit_scope(struct walk *w, enum history_scope scope, uint64_t detai
 static void visit_stream(struct walk *w, const struct route_stream *stream)
 {
     const Weir__StreamAttributes *attributes = stream->attributes;
-    if (stream_is_ledger(stream->name) || !set_dimension(w, 0, "StreamName", stream->name)) {
+    if (stream_is_hidden(stream->name) || !set_dimension(w, 0, "StreamName", stream->name)) {
         return;
     }
     w->metric.name_space = kinesis_namespace;

@@ -1,6 +1,5 @@
 /* The attributes of a queue: its settings and counts as SQS names and writes them. Only their syntax
  * is checked here; the controller checks ranges, policies and dead-letter queues. */
-#include <ctype.h>
 #include <stddef.h>
 #include <strings.h>
 
@@ -11,7 +10,7 @@
 #include "lib/aws/tree.h"
 #include "proto/schema/queue_settings.h"
 
-enum { DEFAULT_KEY_REUSE_S = 300, MAX_RECEIVES = 1000, DIGITS_MAX = 9, NAME_SHOWN_MAX = 100 };
+enum { DEFAULT_KEY_REUSE_S = 300, MAX_RECEIVES = 1000, NAME_SHOWN_MAX = 100 };
 
 enum kind {
     NUMBER,
@@ -86,7 +85,7 @@ static const struct attribute *find(struct sqs_request *q, struct bytes name)
         }
     }
     sqs_reject(q, SQS_ATTRIBUTE_NAME, "Unknown Attribute %s.",
-               sqs_text(q, utf8_cut(name, NAME_SHOWN_MAX)));
+               messaging_text(q->r, utf8_cut(name, NAME_SHOWN_MAX)));
     return NULL;
 }
 
@@ -96,38 +95,6 @@ static void *field_of(const void *message, const struct attribute *a)
 }
 
 /* ---- reading them from a request ---- */
-
-static bool to_number(struct bytes text, uint32_t *out)
-{
-    *out = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (i == DIGITS_MAX || !isdigit(text.data[i])) {
-            return false;
-        }
-        *out = *out * 10 + (uint32_t)(text.data[i] - '0');
-    }
-    return text.size > 0;
-}
-
-/* Removes the white space of valid JSON, so that the controller can compare documents as text. */
-static char *compact(char *json)
-{
-    size_t size = 0;
-    bool is_in_string = false;
-    for (const char *at = json; *at != '\0'; at++) {
-        is_in_string = is_in_string != (*at == '"');
-        if (*at == '\\') {
-            json[size++] = *at++;
-        }
-        if (is_in_string || !isspace((unsigned char)*at)) {
-            json[size++] = *at;
-        }
-    }
-    if (size > 0) {
-        json[size] = '\0';
-    }
-    return json;
-}
 
 static bool read_redrive_policy(struct sqs_request *q, struct bytes text)
 {
@@ -139,7 +106,7 @@ static bool read_redrive_policy(struct sqs_request *q, struct bytes text)
     if (text.size == 0 || (is_json && value_count(policy) == 0)) {
         return true;
     }
-    int64_t count = to_number(value_bytes(policy, "maxReceiveCount"), &quoted)
+    int64_t count = messaging_number(value_bytes(policy, "maxReceiveCount"), &quoted)
                         ? quoted
                         : value_int(policy, "maxReceiveCount", 0);
     struct bytes name = sqs_read_arn(q, value_bytes(policy, "deadLetterTargetArn"));
@@ -150,7 +117,7 @@ static bool read_redrive_policy(struct sqs_request *q, struct bytes text)
     } else if (name.size == 0) {
         wrong = "deadLetterTargetArn must be the ARN of a queue in this account and region";
     }
-    settings->dead_letter_queue = sqs_text(q, name);
+    settings->dead_letter_queue = messaging_text(q->r, name);
     settings->max_receives = (uint32_t)count;
     if (wrong != NULL) {
         sqs_reject(q, SQS_INVALID_VALUE, "Invalid RedrivePolicy: %s.", wrong);
@@ -163,17 +130,16 @@ static const char *read_value(struct sqs_request *q, const struct attribute *a, 
                               bool *out_is_fifo)
 {
     void *field = field_of(q->control->settings, a);
-    char *text = sqs_text(q, value);
-    const struct value *tree;
+    char *text =
+        a->kind == DOCUMENT ? messaging_document(q->r, value) : messaging_text(q->r, value);
     if (a->kind == NUMBER) {
-        return to_number(value, field) ? NULL : "a whole number in its range";
+        return messaging_number(value, field) ? NULL : "a whole number in its range";
     }
-    if (a->kind == DOCUMENT && value.size > 0 &&
-        tree_read(q->arena, bytes_of_string(text), &tree) != STATUS_OK) {
+    if (text == NULL) {
         return "a JSON object, or empty";
     }
     if (a->kind == DOCUMENT || a->kind == TEXT) {
-        *(char **)field = a->kind == DOCUMENT ? compact(text) : text;
+        *(char **)field = text;
         return message_text_valid(value) == value.size ? NULL : "text";
     }
     bool is_on = strcasecmp(text, a->words[1]) == 0;
@@ -184,7 +150,7 @@ static const char *read_value(struct sqs_request *q, const struct attribute *a, 
     }
     return is_on || strcasecmp(text, a->words[0]) == 0
                ? NULL
-               : sqs_text(q, arena_format(q->arena, "%s or %s", a->words[0], a->words[1]));
+               : messaging_text(q->r, arena_format(q->arena, "%s or %s", a->words[0], a->words[1]));
 }
 
 static bool read_attribute(struct sqs_request *q, const struct value *item, bool is_new,

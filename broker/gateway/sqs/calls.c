@@ -1,34 +1,8 @@
 /* Calls to the front and to the active controller, on behalf of a request. */
-#include "base/sha256.h"
 #include "broker/gateway/controller_call.h"
 #include "broker/gateway/front_call.h"
 #include "broker/gateway/sqs/private.h"
 #include "proto/schema/in_arena.h"
-#include "proto/wire/call_token.h"
-
-ProtobufCBinaryData sqs_token(struct sqs_request *q, bool with_attempt)
-{
-    const struct gateway_request *r = q->r;
-    const struct invocation invocation = gateway_put_invocation(r);
-    uint8_t *token = invocation.id.size == 0 ? NULL : arena_take_bytes(q->arena, CALL_TOKEN_BYTES);
-    if (token == NULL) {
-        return (ProtobufCBinaryData){0};
-    }
-    uint8_t digest[SHA256_BYTES];
-    struct sha256 hash = sha256_begin();
-    sha256_add(&hash, bytes_of(r->body_hash, sizeof(r->body_hash)));
-    sha256_add(&hash, bytes_of(r->caller.access_key, strlen(r->caller.access_key) + 1));
-    sha256_add(&hash, invocation.id);
-    sha256_add(&hash, r->http->query);
-    sha256_end(&hash, digest);
-    memcpy(token, digest, CALL_TOKEN_BYTES);
-    if (with_attempt) {
-        const struct call_attempt attempt = {invocation.attempt, r->caller.signed_ms / 1000,
-                                             r->caller.signature};
-        call_token_make(digest, &attempt, token);
-    }
-    return (ProtobufCBinaryData){.len = CALL_TOKEN_BYTES, .data = token};
-}
 
 /* ---- the front ---- */
 

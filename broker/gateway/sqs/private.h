@@ -7,8 +7,9 @@
 
 #include "broker/catalog/catalog.h"
 #include "broker/front/front.h"
+#include "broker/gateway/messaging.h"
 #include "broker/gateway/service.h"
-#include "broker/gateway/sqs/names.h"
+#include "lib/aws/message_names.h"
 
 enum { SQS_BATCH_MAX = 10, SQS_VISIBILITY_MAX_S = FRONT_VISIBILITY_MS_MAX / 1000 };
 
@@ -35,11 +36,6 @@ struct sqs_request {
     void (*on_control_reply)(struct sqs_request *q, const Weir__QueueControlReply *reply);
 };
 
-static inline ProtobufCBinaryData sqs_binary(struct bytes bytes)
-{
-    return (ProtobufCBinaryData){.len = bytes.size, .data = (uint8_t *)(uintptr_t)bytes.data};
-}
-
 /* The handlers. The caller has permission, and the input has its required members. `row` is the
  * request's queue, borrowed for the call; only ListQueues and CreateQueue may get NULL. */
 #define OPERATION(name, handler, ...) \
@@ -57,9 +53,6 @@ void sqs_retry(struct sqs_request *q);
 void sqs_respond(struct sqs_request *q, const struct value *output);
 /* Zeroed memory in the request's arena. */
 void *sqs_take(struct sqs_request *q, size_t size);
-/* A copy for a field of a message. It never fails: a zero byte becomes 0x01, which is invalid
- * wherever a zero is, and a failed arena is noticed before anything is sent. */
-char *sqs_text(struct sqs_request *q, struct bytes text);
 /* These never reject: as sqs_name_in_arn(), and its inverse. */
 struct bytes sqs_read_arn(const struct sqs_request *q, struct bytes arn);
 const char *sqs_arn(struct sqs_request *q, const char *name);
@@ -103,9 +96,6 @@ bool sqs_begin_control(struct sqs_request *q, Weir__QueueControl__Action action)
 void sqs_call_control(struct sqs_request *q,
                       void (*on_reply)(struct sqs_request *q,
                                        const Weir__QueueControlReply *reply));
-/* What all attempts of an SDK's call have in common, as a token for the front; empty if the client
- * does not identify its calls. `with_attempt`: in the form of proto/wire/call_token.h. */
-ProtobufCBinaryData sqs_token(struct sqs_request *q, bool with_attempt);
 
 /* ---- attributes.c ---- */
 

@@ -9,19 +9,13 @@ enum { PAGE_QUEUES = 1000 };
  * the one by which this client has reached us. NULL: the request has been rejected. */
 static const char *url_prefix(struct sqs_request *q)
 {
-    const char *base = q->r->options->sqs_url_base, *account = gateway_account(q->r->gateway);
-    if (base != NULL && base[0] != '\0') {
-        const char *slash = base[strlen(base) - 1] == '/' ? "" : "/";
-        return sqs_text(q, arena_format(q->arena, "%s%s%s/", base, slash, account));
-    }
-    struct bytes host = gateway_header(q->r, "host");
-    host = host.size > 0 ? host : gateway_header(q->r, ":authority");
-    if (!sqs_is_host(host)) {
+    const char *base = messaging_base_url(q->r);
+    if (base == NULL) {
         sqs_reject(q, SQS_INVALID_ADDRESS, "The Host header is not a host name or an IP address.");
         return NULL;
     }
-    return sqs_text(q, arena_format(q->arena, "%s://%.*s/%s/", q->r->http->tls ? "https" : "http",
-                                    PRINT_BYTES(host), account));
+    return messaging_text(q->r,
+                          arena_format(q->arena, "%s/%s/", base, gateway_account(q->r->gateway)));
 }
 
 void sqs_get_url(struct sqs_request *q, const Weir__QueueRow *row)
@@ -66,7 +60,7 @@ void sqs_purge_queue(struct sqs_request *q, const Weir__QueueRow *row)
     if (order != NULL) {
         weir__queue_order__init(order);
         order->action = WEIR__QUEUE_ORDER__ACTION__PURGE;
-        order->token = sqs_token(q, false);
+        order->token = messaging_token(q->r, false);
         sqs_call_front(q, RPC_QUEUE_ORDER, &order->base, NULL);
     }
 }
@@ -87,7 +81,8 @@ static bool has_prefix(struct bytes name, struct bytes prefix)
 static void list(struct sqs_request *q, bool only_sources)
 {
     const struct catalog *catalog = q->r->options->catalog;
-    struct bytes prefix = bytes_of_string(sqs_text(q, value_bytes(q->input, "QueueNamePrefix")));
+    struct bytes prefix =
+        bytes_of_string(messaging_text(q->r, value_bytes(q->input, "QueueNamePrefix")));
     struct bytes token = value_bytes(q->input, "NextToken");
     const char *url = url_prefix(q);
     if (url == NULL || !sqs_check_range(q, "MaxResults", 1, PAGE_QUEUES)) {
@@ -153,7 +148,7 @@ void sqs_untag_queue(struct sqs_request *q, const Weir__QueueRow *row)
     q->control->untag = untag;
     VALUE_FOR_EACH(key, keys)
     {
-        untag[q->control->n_untag++] = sqs_text(q, value_own_bytes(key));
+        untag[q->control->n_untag++] = messaging_text(q->r, value_own_bytes(key));
     }
     sqs_call_control(q, NULL);
 }

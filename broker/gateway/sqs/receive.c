@@ -191,7 +191,7 @@ void sqs_receive(struct sqs_request *q, const Weir__QueueRow *row)
     request->has_visibility = value_has(q->input, "VisibilityTimeout");
     request->visibility_ms = (uint32_t)value_int(q->input, "VisibilityTimeout", 0) * 1000;
     if (row->kind == WEIR__QUEUE_ROW__KIND__FIFO) {
-        request->attempt = sqs_binary(value_bytes(q->input, "ReceiveRequestAttemptId"));
+        request->attempt = messaging_binary(value_bytes(q->input, "ReceiveRequestAttemptId"));
     }
     sqs_call_front(q, RPC_QUEUE_RECEIVE, &request->base, on_receive_reply);
 }

@@ -102,18 +102,18 @@ static ProtobufCBinaryData pack_metadata(struct sqs_request *q, const struct dra
     message_add_md5(q->arena, d->entry->output, "MD5OfMessageBody", md5);
     for (uint32_t i = 0; i < d->attributes.count; i++) {
         weir__queue_attribute__init(&attributes[i]);
-        attributes[i].name = sqs_text(q, d->attributes.items[i].name);
-        attributes[i].type = sqs_text(q, d->attributes.items[i].type);
-        attributes[i].value = sqs_binary(d->attributes.items[i].value);
+        attributes[i].name = messaging_text(q->r, d->attributes.items[i].name);
+        attributes[i].type = messaging_text(q->r, d->attributes.items[i].type);
+        attributes[i].value = messaging_binary(d->attributes.items[i].value);
         pointers[i] = &attributes[i];
     }
     metadata.attributes = pointers;
     metadata.n_attributes = d->attributes.count;
     metadata.sender = send->sender;
-    metadata.trace_header = sqs_text(q, d->trace_header);
-    metadata.body_md5 = sqs_binary(bytes_of(md5, sizeof(md5)));
+    metadata.trace_header = messaging_text(q->r, d->trace_header);
+    metadata.body_md5 = messaging_binary(bytes_of(md5, sizeof(md5)));
     uint8_t *packed = arena_take_bytes(q->arena, weir__queue_metadata__get_packed_size(&metadata));
-    return sqs_binary(
+    return messaging_binary(
         bytes_of(packed, packed == NULL ? 0 : weir__queue_metadata__pack(&metadata, packed)));
 }
 
@@ -131,10 +131,11 @@ static void add_entry(struct sqs_request *q, const Weir__QueueRow *row, struct s
         return;
     }
     weir__queue_send__entry__init(out);
-    out->body = sqs_binary(d.body);
+    out->body = messaging_binary(d.body);
     out->metadata = pack_metadata(q, &d);
-    out->group = sqs_text(q, value_bytes(entry->input, "MessageGroupId"));
-    out->deduplication_id = sqs_text(q, value_bytes(entry->input, "MessageDeduplicationId"));
+    out->group = messaging_text(q->r, value_bytes(entry->input, "MessageGroupId"));
+    out->deduplication_id =
+        messaging_text(q->r, value_bytes(entry->input, "MessageDeduplicationId"));
     out->has_delay = value_has(entry->input, "DelaySeconds");
     out->delay_ms = (uint64_t)value_int(entry->input, "DelaySeconds", 0) * 1000;
     send->entries[send->request.n_entries++] = out;
@@ -193,10 +194,10 @@ static void read_sender(struct sqs_request *q, struct send *send)
     if (trace.size <= TRACE_HEADER_MAX && message_text_valid(trace) == trace.size) {
         send->trace_header = trace;
     }
-    send->sender =
-        sqs_text(q, q->caller.kind == RIGHTS_SESSION
-                        ? arena_format(q->arena, "%s:%s", q->caller.name, q->caller.session)
-                        : bytes_of_string(q->caller.name));
+    send->sender = messaging_text(
+        q->r, q->caller.kind == RIGHTS_SESSION
+                  ? arena_format(q->arena, "%s:%s", q->caller.name, q->caller.session)
+                  : bytes_of_string(q->caller.name));
 }
 
 static void send_messages(struct sqs_request *q, const Weir__QueueRow *row, bool is_single)
@@ -210,7 +211,7 @@ static void send_messages(struct sqs_request *q, const Weir__QueueRow *row, bool
     read_sender(q, send);
     weir__queue_send__init(&send->request);
     send->request.entries = send->entries;
-    send->request.token = sqs_token(q, true);
+    send->request.token = messaging_token(q->r, true);
     if (is_single) {
         send->batch.entries[0].output = value_new(q->arena, VALUE_STRUCT);
     }

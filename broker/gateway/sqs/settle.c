@@ -55,7 +55,7 @@ static void settle(struct sqs_request *q, Weir__QueueSettle__Action action, bool
         int64_t timeout_s = value_int(input, "VisibilityTimeout", 0); /* some SDKs omit a 0 */
         bool is_in_range = timeout_s >= 0 && timeout_s <= SQS_VISIBILITY_MAX_S;
         weir__queue_settle__entry__init(&s->entries[i]);
-        s->entries[i].handle = sqs_text(q, value_bytes(input, "ReceiptHandle"));
+        s->entries[i].handle = messaging_text(q->r, value_bytes(input, "ReceiptHandle"));
         s->entries[i].visibility_ms = is_in_range ? (uint32_t)timeout_s * 1000 : UINT32_MAX;
         s->pointers[i] = &s->entries[i];
     }

@@ -1,7 +1,6 @@
 /* The life of an SQS request: decode it, find its queue, check permission, run its handler. */
 #include <stdlib.h>
 
-#include "base/dev_cluster.h"
 #include "broker/gateway/sqs/private.h"
 #include "broker/gateway/sqs/shapes.h"
 #include "lib/aws/body.h"
@@ -54,25 +53,9 @@ void *sqs_take(struct sqs_request *q, size_t size)
     return memory;
 }
 
-char *sqs_text(struct sqs_request *q, struct bytes text)
-{
-    uint8_t *copy = text.size == 0 ? NULL : arena_take_bytes(q->arena, text.size + 1);
-    if (copy == NULL) {
-        return (char *)(uintptr_t)protobuf_c_empty_string;
-    }
-    memcpy(copy, text.data, text.size);
-    copy[text.size] = 0;
-    for (size_t at = 0; (at += strlen((char *)copy + at)) < text.size;) {
-        copy[at] = 1;
-    }
-    return (char *)copy;
-}
-
 struct bytes sqs_read_arn(const struct sqs_request *q, struct bytes arn)
 {
-    bool is_dev = is_dev_cluster(route_cluster(q->r->options->route));
-    return sqs_name_in_arn(arn, is_dev ? NULL : q->r->caller.region,
-                           gateway_account(q->r->gateway));
+    return sqs_name_in_arn(arn, messaging_region(q->r), gateway_account(q->r->gateway));
 }
 
 const char *sqs_arn(struct sqs_request *q, const char *name)
@@ -181,38 +164,20 @@ static void read_tags(struct sqs_request *q)
     VALUE_FOR_EACH(item, q->arena->failed ? NULL : map)
     {
         weir__tag__init(tag);
-        tag->key = sqs_text(q, item->name);
-        tag->value = sqs_text(q, value_own_bytes(item));
+        tag->key = messaging_text(q->r, item->name);
+        tag->value = messaging_text(q->r, value_own_bytes(item));
         q->tags[q->tag_count++] = tag++;
     }
 }
 
-static bool has_too_many_fields(struct bytes form)
-{
-    size_t count = 1;
-    for (const uint8_t *at; form.size > 0 && (at = memchr(form.data, '&', form.size)) != NULL;
-         count++) {
-        form = bytes_of(at + 1, form.size - (size_t)(at + 1 - form.data));
-    }
-    return count > FORM_FIELDS;
-}
-
 static bool decode(struct sqs_request *q, const struct shape *shape)
 {
-    const struct http_request *http = q->r->http;
-    bool is_form = q->r->protocol == AWS_QUERY;
-    struct bytes body = http->body.size > 0 ? http->body
-                        : is_form           ? http->query
-                                            : bytes_of_string("{}");
     struct api_error error;
-    if (is_form && has_too_many_fields(body)) {
-        sqs_reject(q, SQS_INVALID_VALUE, "A request has at most %d parameters.", FORM_FIELDS);
-        return false;
-    }
-    if (body_decode(q->r->protocol, shape, body, true, q->arena, &q->input, &error) != STATUS_OK) {
+    if (!messaging_decode(q->r, shape, FORM_FIELDS, &error)) {
         sqs_reject(q, SQS_INVALID_VALUE, "%.*s", PRINT_BYTES(error.text));
         return false;
     }
+    q->input = q->r->input;
     const char *missing = body_missing_member(shape, q->input);
     if (missing != NULL) {
         sqs_reject_missing(q, missing);

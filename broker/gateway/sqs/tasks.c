@@ -52,7 +52,7 @@ static bool check_destinations(struct sqs_request *q, Weir__QueueTask *task)
         }
         return true;
     }
-    task->destination = sqs_text(q, sqs_read_arn(q, arn));
+    task->destination = messaging_text(q->r, sqs_read_arn(q, arn));
     const Weir__QueueRow *row = catalog_find(catalog, bytes_of_string(task->destination));
     if (!allows_sending(q, task->destination, row)) {
         return false;
@@ -113,7 +113,7 @@ void sqs_cancel_task(struct sqs_request *q, const Weir__QueueRow *row)
     Weir__QueueTask *task = begin_task(q, WEIR__QUEUE_CONTROL__ACTION__CANCEL_TASK);
     (void)row;
     if (task != NULL) {
-        task->id = strtoull(sqs_text(q, value_bytes(q->input, "TaskHandle")), NULL, 16);
+        task->id = strtoull(messaging_text(q->r, value_bytes(q->input, "TaskHandle")), NULL, 16);
         sqs_call_control(q, on_cancelled);
     }
 }

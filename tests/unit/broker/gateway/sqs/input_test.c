@@ -1,11 +1,11 @@
 /* What the SQS API reads from a request: forms, names and message attributes. */
 #include "tests/support/test.h"
 
-#include "broker/gateway/sqs/names.h"
 #include "broker/gateway/sqs/shapes.h"
 #include "lib/aws/body.h"
 #include "lib/aws/json.h"
 #include "lib/aws/message_attribute.h"
+#include "lib/aws/message_names.h"
 
 static void assert_text(struct bytes got, const char *wanted)
 {

@@ -385,7 +385,7 @@ IN(policies_are_checked_for_what_is_hardly_meant)
     struct world *w = *state;
     (void)ask(w, "Action=CreateUser&UserName=ann");
     const char *before = ask(w, "Action=CheckPolicies");
-    assert_non_null(strstr(before, "<Where>" ORDERS "</Where><Finding>this policy is from before"));
+    assert_non_null(strstr(before, "<Where>" ORDERS "</Where><Finding>this policy predates"));
     assert_non_null(strstr(before, "<FindingCount>1</FindingCount>"));
     (void)ask(w, "Action=PutUserPolicy&UserName=ann&PolicyName=p&PolicyDocument={\"Statement\":{"
                  "\"Effect\":\"Allow\",\"Action\":\"kinesis:PutRecrod\",\"Resource\":\"*\"}}");

@@ -1,4 +1,4 @@
-#include "broker/gateway/sqs/names.h"
+#include "lib/aws/message_names.h"
 
 #include <ctype.h>
 
@@ -28,10 +28,20 @@ bool sqs_is_fifo_name(struct bytes name)
     return name.size >= size && memcmp(name.data + name.size - size, fifo_suffix, size) == 0;
 }
 
-bool sqs_is_queue_name(struct bytes name)
+static bool is_name(struct bytes name, size_t most)
 {
     size_t suffix = sqs_is_fifo_name(name) ? strlen(fifo_suffix) : 0;
-    return name.size <= SQS_NAME_MAX && sqs_is_id(bytes_of(name.data, name.size - suffix));
+    return is_made_of(bytes_of(name.data, name.size - suffix), "_-", most - suffix);
+}
+
+bool sqs_is_queue_name(struct bytes name)
+{
+    return is_name(name, SQS_NAME_MAX);
+}
+
+bool sns_is_topic_name(struct bytes name)
+{
+    return is_name(name, SNS_NAME_MAX);
 }
 
 bool sqs_is_host(struct bytes host)
@@ -58,11 +68,22 @@ struct bytes sqs_name_in_url(struct bytes url, const char *account)
 
 struct bytes sqs_name_in_arn(struct bytes arn, const char *region, const char *account)
 {
-    struct bytes name = take_last(&arn, ':');
-    struct bytes its_account = take_last(&arn, ':');
-    struct bytes its_region = take_last(&arn, ':');
-    bool is_ours = bytes_equal(arn, bytes_of_string("arn:aws:sqs")) &&
-                   bytes_equal(its_account, bytes_of_string(account)) &&
-                   (region == NULL || bytes_equal(its_region, bytes_of_string(region)));
-    return is_ours && sqs_is_queue_name(name) ? name : no_name;
+    struct bytes name = arn_resource(arn, "sqs", region, account);
+    return sqs_is_queue_name(name) ? name : no_name;
+}
+
+struct bytes arn_resource(struct bytes arn, const char *service, const char *region,
+                          const char *account)
+{
+    const char *const fields[] = {"arn", "aws", service, region, account};
+    for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++) {
+        const uint8_t *colon = arn.size == 0 ? NULL : memchr(arn.data, ':', arn.size);
+        struct bytes field = bytes_of(arn.data, colon == NULL ? 0 : (size_t)(colon - arn.data));
+        if (colon == NULL ||
+            (fields[i] != NULL && !bytes_equal(field, bytes_of_string(fields[i])))) {
+            return no_name;
+        }
+        arn = bytes_of(colon + 1, arn.size - field.size - 1);
+    }
+    return arn;
 }
