@@ -2,57 +2,57 @@
 
 #include "base/trace.h"
 #include "tests/support/test.h"
-#include "tests/unit/broker/gateway/kinesis/front.h"
+#include "tests/unit/broker/gateway/kinesis/fixture.h"
 
-static void put(struct front *f, const char *data)
+static void put(struct fixture *f, const char *data)
 {
-    assert_int_equal(front_call(f, "PutRecord",
-                                "{\"StreamName\":\"s\",\"PartitionKey\":\"k\",\"Data\":\"%s\"}",
-                                data),
+    assert_int_equal(fixture_call(f, "PutRecord",
+                                  "{\"StreamName\":\"s\",\"PartitionKey\":\"k\",\"Data\":\"%s\"}",
+                                  data),
                      200);
 }
 
-static void get_from_horizon(struct front *f, uint32_t limit)
+static void get_from_horizon(struct fixture *f, uint32_t limit)
 {
-    assert_int_equal(front_call(f, "GetShardIterator",
-                                "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","
-                                "\"ShardIteratorType\":\"TRIM_HORIZON\"}"),
+    assert_int_equal(fixture_call(f, "GetShardIterator",
+                                  "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","
+                                  "\"ShardIteratorType\":\"TRIM_HORIZON\"}"),
                      200);
-    assert_int_equal(front_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
-                                front_text(f, "ShardIterator"), limit),
+    assert_int_equal(fixture_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
+                                  fixture_text(f, "ShardIterator"), limit),
                      200);
 }
 
 /* Files are dropped as a whole, so what is over its time may lie before what is not. */
 TEST(the_trim_horizon_is_the_oldest_record_within_retention)
 {
-    struct front f;
-    front_open(&f);
+    struct fixture f;
+    fixture_open(&f);
     for (int i = 0; i < 30; i++) {
         put(&f, "b2xk");
     }
     get_from_horizon(&f, 1);
-    assert_string_equal(front_text(&f, "Data"), "b2xk");
+    assert_string_equal(fixture_text(&f, "Data"), "b2xk");
     f.world.wall_ms += 25 * FRONT_HOUR_MS;
     get_from_horizon(&f, 1);
-    assert_int_equal(front_count(&f, "\"Data\""), 0);
-    assert_int_equal(front_count(&f, "\"MillisBehindLatest\":0"), 1);
+    assert_int_equal(fixture_count(&f, "\"Data\""), 0);
+    assert_int_equal(fixture_count(&f, "\"MillisBehindLatest\":0"), 1);
     put(&f, "bmV3");
     get_from_horizon(&f, 1);
-    assert_string_equal(front_text(&f, "Data"), "bmV3");
-    front_close(&f);
+    assert_string_equal(fixture_text(&f, "Data"), "bmV3");
+    fixture_close(&f);
 }
 
 /* It stays as long as its last moment is within retention. */
 TEST(a_closed_shard_ends_though_its_records_have_expired)
 {
-    const struct front_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
-    const struct front_shard closed = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_SEALED};
-    struct front_shard child = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE};
+    const struct fixture_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
+    const struct fixture_shard closed = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_SEALED};
+    struct fixture_shard child = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE};
     child.parent_count = 1;
     child.parents[0] = 2;
-    struct front f;
-    front_open(&f);
+    struct fixture f;
+    fixture_open(&f);
     for (int i = 0; i < 30; i++) {
         put(&f, "b2xk");
     }
@@ -60,27 +60,27 @@ TEST(a_closed_shard_ends_though_its_records_have_expired)
     assert_int_equal(shard_seal(world_shard(&f.world, 1)), STATUS_OK);
     world_settle(&f.world);
     f.world.wall_ms += 5 * FRONT_HOUR_MS;
-    front_shards(&f, (const struct front_shard[]){gone, gone, closed, child}, 4);
+    fixture_shards(&f, (const struct fixture_shard[]){gone, gone, closed, child}, 4);
     get_from_horizon(&f, 1);
-    assert_int_equal(front_count(&f, "\"Data\""), 0);
-    assert_string_equal(front_text(&f, "NextShardIterator"), "");
-    assert_int_equal(front_count(&f, "\"ChildShards\""), 1);
-    front_close(&f);
+    assert_int_equal(fixture_count(&f, "\"Data\""), 0);
+    assert_string_equal(fixture_text(&f, "NextShardIterator"), "");
+    assert_int_equal(fixture_count(&f, "\"ChildShards\""), 1);
+    fixture_close(&f);
 }
 
-static uint16_t get_next(struct front *f, uint32_t limit)
+static uint16_t get_next(struct fixture *f, uint32_t limit)
 {
-    return front_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
-                      front_text(f, "NextShardIterator"), limit);
+    return fixture_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
+                        fixture_text(f, "NextShardIterator"), limit);
 }
 
 /* One more is read, to know whether there is more. */
 TEST(a_page_pays_for_the_records_that_are_in_it)
 {
     char data[2001] = {0}; /* 1500 bytes in Base64 */
-    struct front f;
+    struct fixture f;
     memset(data, 'A', sizeof(data) - 1);
-    front_open_limited(&f, (struct api_limits){.read_bytes = 3500});
+    fixture_open_limited(&f, (struct api_limits){.read_bytes = 3500});
     for (int i = 0; i < 5; i++) {
         put(&f, data);
     }
@@ -88,8 +88,8 @@ TEST(a_page_pays_for_the_records_that_are_in_it)
     assert_int_equal(get_next(&f, 1), 200);
     assert_int_equal(get_next(&f, 1), 200);
     assert_int_equal(get_next(&f, 1), 400);
-    assert_string_equal(front_text(&f, "__type"), "ProvisionedThroughputExceededException");
-    front_close(&f);
+    assert_string_equal(fixture_text(&f, "__type"), "ProvisionedThroughputExceededException");
+    fixture_close(&f);
 }
 
 BEFORE_TESTS
