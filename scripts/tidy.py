@@ -51,6 +51,7 @@ LAYERS = {
     "broker/queue": "proto/wire proto/schema",
     "broker/catalog": "lib/iam lib/iam/rights proto/schema",
     "broker/ledgers": "proto/* broker/api broker/catalog broker/crypt broker/history broker/log broker/queue broker/route broker/shard",
+    "broker/relay": "proto/schema proto/wire broker/catalog broker/front",
     "broker/front": "lib/aws proto/net proto/route proto/schema broker/catalog broker/queue broker/route",
     "broker/keys": "lib/aws proto/schema",
     "broker/gateway": "lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
@@ -64,7 +65,7 @@ LAYERS = {
     "broker/repair": "proto/net proto/schema broker/peers proto/route broker/shard",
     "broker/server": "lib/aws lib/iam/rights lib/process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
                      "broker/gateway broker/gateway/* broker/peers broker/repair proto/route broker/shard broker/tip "
-                     "broker/catalog broker/front broker/history broker/ledgers broker/route",
+                     "broker/catalog broker/front broker/history broker/ledgers broker/relay broker/route",
     "controller/election": "",
     "controller/fitness": "",
     "controller/lag": "",
@@ -115,6 +116,7 @@ LAYERS = {
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
     "apps/analytics": "lib/http lib/process",
+    "apps/delivery/enqueue": "client/cluster proto/schema",
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
     "apps/cli": "lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
                 "apps/analytics/tables apps/analytics/task",

@@ -60,6 +60,8 @@ struct front_call {
     /* The name of a native client, whose metadata and token come unchecked: the front validates the
      * former, sets their sender, and hashes the latter. NULL: the caller has built them. */
     char *native_sender;
+    /* A send with a source of 16 bytes, and numbers (M11). If a part fails, all of it does. */
+    bool is_transfer;
     /* Comes exactly once, perhaps before front_start() returns. Either `reply` is the method's
      * reply, in the arena, or it is NULL and `error` says why:
      *

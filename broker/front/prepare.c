@@ -1,5 +1,6 @@
 /* Checks a message that is to be sent, and fills in what its queue's settings say. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/hex.h"
 #include "base/sha256.h"
@@ -103,6 +104,20 @@ NODISCARD static enum status check_size(struct front_job *job, const Weir__Queue
                      size, settings->max_message_bytes);
 }
 
+NODISCARD static enum status deduplicate_by(struct front_job *job, struct bytes content,
+                                            Weir__QueueSend__Entry *in, struct error *error)
+{
+    uint8_t hash[SHA256_BYTES];
+    char *text = job_take(job, 2 * SHA256_BYTES + 1);
+    if (text == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    sha256_of(content, hash);
+    hex_write(hash, sizeof(hash), text);
+    in->deduplication_id = text;
+    return STATUS_OK;
+}
+
 NODISCARD static enum status prepare_fifo(struct front_job *job,
                                           const Weir__QueueSettings *settings,
                                           Weir__QueueSend__Entry *in, struct error *error)
@@ -122,15 +137,20 @@ NODISCARD static enum status prepare_fifo(struct front_job *job,
             error, STATUS_INVALID,
             "the message needs a deduplication id, since the queue has no content-based deduplication");
     }
-    uint8_t hash[SHA256_BYTES];
-    char *text = job_take(job, 2 * SHA256_BYTES + 1);
-    if (text == NULL) {
-        return error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    sha256_of(bytes_of(in->body.data, in->body.len), hash);
-    hex_write(hash, sizeof(hash), text);
-    in->deduplication_id = text;
-    return STATUS_OK;
+    return deduplicate_by(job, bytes_of(in->body.data, in->body.len), in, error);
+}
+
+/* A topic's entrance keeps all of its messages in one order, so they are of one group there. */
+NODISCARD static enum status prepare_for_entrance(struct front_job *job,
+                                                  const Weir__QueueSettings *settings,
+                                                  Weir__QueueSend__Entry *in, struct error *error)
+{
+    static char group[] = "topic";
+    char both[2 * GROUP_BYTES_MAX + 2];
+    (void)snprintf(both, sizeof(both), "%s %s", in->group, in->deduplication_id);
+    in->group = group;
+    return settings->deduplicate_by_group ? deduplicate_by(job, bytes_of_string(both), in, error)
+                                          : STATUS_OK;
 }
 
 enum status prepare_entry(struct front_job *job, const Weir__QueueRow *row,
@@ -159,7 +179,10 @@ enum status prepare_entry(struct front_job *job, const Weir__QueueRow *row,
     if (!in->has_delay) {
         in->delay_ms = (uint64_t)settings->delay_s * 1000;
     }
-    in->number = 0; /* only ledgers make transfers */
+    if (status == STATUS_OK && row->topic != 0) {
+        status = prepare_for_entrance(job, settings, in, error);
+    }
+    in->number = job->call->is_transfer ? in->number : 0;
     in->origin = NULL;
     return status;
 }

@@ -2,10 +2,16 @@
  *
  * A standard queue's request goes whole to one part of the newest layout. A FIFO message visits its
  * group's part in each layout, the oldest first, until one stores it or knows it as a duplicate
- * (M13). The messages of one group make these visits together, so they keep their order. */
+ * (M13). The messages of one group make these visits together, so they keep their order.
+ *
+ * A transfer may be repeated much later and cut differently, so each of its messages visits all
+ * layouts, and its part in each follows from the message alone. All parts of a layout reply before
+ * the rest goes on: else a part into which two others merge would see the numbers fall. */
 #include "broker/front/ids.h"
 #include "broker/front/internal.h"
 #include "broker/queue/queue.h"
+
+enum { TRANSFER_RUN = 1024 }; /* numbers that go to the same part of a standard queue */
 
 struct entry {
     Weir__QueueSendReply__Result result;
@@ -31,6 +37,26 @@ static void fail_entry(struct send *s, struct entry *entry, const struct error *
     }
     entry->result.status = error->status;
     entry->is_done = true;
+}
+
+static bool choose_transfer_part(struct send *s, const Weir__QueueRow *row, size_t index,
+                                 struct part_address *out)
+{
+    struct entry *entry = &s->entries[index];
+    const Weir__QueueSend__Entry *in = s->request->entries[index];
+    uint64_t hash = row->kind == WEIR__QUEUE_ROW__KIND__FIFO
+                        ? queue_group_hash(bytes_of_string(in->group))
+                        : get_u64(s->request->source.data) + in->number / TRANSFER_RUN;
+    for (size_t i = 0; i < row->n_layouts; i++) {
+        const Weir__QueueLayout *layout = row->layouts[i];
+        if (layout->number >= entry->layout + entry->asked) {
+            entry->layout = layout->number;
+            entry->asked = 0;
+            *out = part_of_layout(layout, hash % layout->n_parts);
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The next part that entry `index` has to visit. False: it is in a layout that we do not know yet. */
@@ -75,7 +101,11 @@ static struct part_call *add_call(struct send *s, const Weir__QueueRow *row,
     if (call != NULL) {
         weir__queue_send__init(&call->request.send);
         call->request.send.target = &call->target;
-        call->request.send.token = s->request->token;
+        if (s->job.call->is_transfer) {
+            call->request.send.source = s->request->source;
+        } else {
+            call->request.send.token = s->request->token;
+        }
         call->request.send.entries = entries;
         call->entries = places;
     }
@@ -131,12 +161,16 @@ static void advance(struct front_job *job, const Weir__QueueRow *row)
     struct send *s = CONTAINER_OF(job, struct send, job);
     bool is_behind = false;
     take_replies(s, row);
+    if (job->call->is_transfer && s->failure != NULL) {
+        job_fail(job, s->failure->status, "%s", s->failure->text);
+        return;
+    }
     for (uint32_t i = 0; i < s->request->n_entries; i++) {
         struct part_address part;
         if (s->entries[i].is_done) {
             continue;
         }
-        if (!choose_part(s, row, i, &part)) {
+        if (!(job->call->is_transfer ? choose_transfer_part : choose_part)(s, row, i, &part)) {
             is_behind = true;
             continue;
         }

@@ -83,5 +83,8 @@ enum status server_open_ledgers(struct server *s, struct error *error)
         return error_set(error, STATUS_IO, "the system gives no random bytes");
     }
     s->ledgers = ledgers_new(&options);
-    return s->ledgers == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory") : STATUS_OK;
+    s->relays = relays_new(&s->router, s->catalog, s->front);
+    return s->ledgers == NULL || s->relays == NULL
+               ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+               : STATUS_OK;
 }

@@ -1,7 +1,8 @@
-/* The ledgers within the broker: what they need of the rest. Private to the folder. */
+/* Ledgers, and the relays of FIFO topics, within the broker. Private to the folder. */
 #pragma once
 
 #include "broker/ledgers/ledgers.h"
+#include "broker/relay/relay.h"
 
 struct server;
 

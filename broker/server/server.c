@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/repair/retention.h"
+#include "broker/server/queue_transfers.h"
 #include "broker/server/server_internal.h"
 
 enum { HOUSEKEEPING_MS = 1000 };
@@ -153,6 +154,7 @@ static void route_changed(void *context)
         set_floors(s);
     }
     ledgers_on_route_changed(s->ledgers);
+    relays_on_route_changed(s->relays);
     front_on_route_changed(s->front);
     if (s->gateway != NULL) {
         gateway_on_route_changed(s->gateway);
@@ -211,7 +213,8 @@ void server_serve(struct server *s, struct session_call *call)
 {
     if (!process_called(&s->process, call) && !repairs_called(s->mend.repairs, call) &&
         !tips_called(s->tips, call) && !api_called(s->api, call) &&
-        !ledgers_called(s->ledgers, call) && !queue_calls_called(&s->queue_calls, call)) {
+        !ledgers_called(s->ledgers, call) && !queue_transfers_called(&s->queue_calls, call) &&
+        !queue_calls_called(&s->queue_calls, call)) {
         session_reply_error(call, STATUS_UNSUPPORTED, NULL, "brokers do not answer this method");
     }
 }
@@ -491,6 +494,7 @@ static void close_traffic(struct server *s)
 {
     s->closing = true;
     server_close_pages(s);
+    relays_close(s->relays);
     front_close(s->front);
     router_close(&s->router);
     ledgers_close(s->ledgers);
@@ -547,6 +551,7 @@ void server_close(struct server *s)
     mend_free(&s->mend);
     peers_free(s->peers);
     controllers_free(s->controllers);
+    relays_free(s->relays);
     front_free(s->front);
     ledgers_free(s->ledgers);
     catalog_free(s->catalog);

@@ -48,6 +48,7 @@ struct server {
     struct entrances entrances; /* besides, with names */
     struct router router;
     struct ledgers *ledgers;
+    struct relays *relays;
     struct catalog *catalog; /* the rows of queues */
     struct front *front;
     struct catalog_listener front_rows;

@@ -114,6 +114,7 @@ struct rig_client *rig_start(enum rpc_method method, ProtobufCMessage *request)
                                            request->descriptor, IN_ARENA(&rig.arena), size, packed),
                                        .arena = &rig.arena,
                                        .native_sender = sender,
+                                       .is_transfer = rig.sends_transfers,
                                        .done = on_done};
     front_start(rig.front, &client->call);
     rig_turn();

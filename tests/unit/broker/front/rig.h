@@ -27,6 +27,7 @@ extern struct rig {
     Weir__QueueRow row;
     Weir__QueueSettings settings;
     bool is_deleted;
+    bool sends_transfers;
     struct rig_call calls[RIG_CALLS];
     size_t call_count;
 } rig;

@@ -109,3 +109,56 @@ TEST_IN(rig_setup, rig_teardown, a_native_client_cannot_choose_its_sender_or_pas
     value[0] = 'x';
     assert_int_equal(result_of(send_with(&metadata, 1))->status, STATUS_INVALID);
 }
+
+/* One message, or two for different parts. */
+static struct rig_client *transfer(size_t count)
+{
+    uint8_t source[16] = {0};
+    Weir__QueueSend__Entry entries[2], *list[] = {&entries[0], &entries[1]};
+    Weir__QueueSend request = WEIR__QUEUE_SEND__INIT;
+    for (size_t i = 0; i < count; i++) {
+        weir__queue_send__entry__init(&entries[i]);
+        entries[i].body = (ProtobufCBinaryData){1, source};
+        entries[i].number = 1023 + i;
+    }
+    request.source = (ProtobufCBinaryData){sizeof(source), source};
+    request.entries = list;
+    request.n_entries = count;
+    return rig_start(RPC_QUEUE_SEND, &request.base);
+}
+
+TEST_IN(rig_setup, rig_teardown, a_transfer_always_begins_with_the_oldest_layout)
+{
+    rig.sends_transfers = true;
+    rig_add_layout(1);
+    for (int i = 0; i < 2; i++) {
+        const struct rig_client *client = transfer(1);
+        reply_from(1, STATUS_SEALED, true);
+        const Weir__QueueSend *sent = rig_expect(RPC_LEDGER_SEND, 11);
+        assert_true(sent->source.len == 16 && sent->entries[0]->number == 1023);
+        reply_from(11, STATUS_OK, false);
+        assert_int_equal(result_of(client)->status, STATUS_OK);
+    }
+}
+
+TEST_IN(rig_setup, rig_teardown, no_message_of_a_transfer_overtakes_one_whose_part_has_failed)
+{
+    rig.sends_transfers = true;
+    rig_add_layout(2);
+    rig_add_layout(1);
+    const struct rig_client *client = transfer(2);
+    (void)rig_expect(RPC_LEDGER_SEND, 1);
+    rig_reject(STATUS_EXPIRED);
+    (void)rig_expect(RPC_LEDGER_SEND, 11);
+    rig_reject(STATUS_DISK_FULL);
+    reply_from(12, STATUS_SEALED, false);
+    assert_int_equal(client->status, STATUS_DISK_FULL);
+    assert_int_equal(rig.call_count, 0);
+}
+
+TEST_IN(rig_setup, rig_teardown, a_client_cannot_name_a_source)
+{
+    (void)transfer(1);
+    const Weir__QueueSend *sent = rig_expect(RPC_LEDGER_SEND, 1);
+    assert_true(sent->source.len == 0 && sent->entries[0]->number == 0);
+}

@@ -1,0 +1,1 @@
+weir_library(delivery_enqueue SOURCES enqueue.c LINK weir_client)
