@@ -112,11 +112,11 @@ LAYERS = {
     "client/consumer": "proto/schema client/handle client/reader",
     "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
+    "apps/delivery/enqueue": "client/cluster proto/schema",
 }
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
     "apps/analytics": "lib/http lib/process",
-    "apps/delivery/enqueue": "client/cluster proto/schema",
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
     "apps/cli": "lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
                 "apps/analytics/tables apps/analytics/task",
