@@ -22,7 +22,7 @@ void fail_corrupt(struct ledger *ledger, uint64_t offset)
 
 static struct bytes take_rest(struct entry *e)
 {
-    return reader_take(&e->from, e->from.rest.size);
+    return take_bytes(&e->from, e->from.rest.size);
 }
 
 /* Removes a message from where it is. */

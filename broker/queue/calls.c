@@ -207,7 +207,9 @@ bool harvest_has_room(const struct harvest *harvest, const struct content *conte
 static void copy_content(struct arena *arena, const struct content *content, Weir__QueueMessage *to)
 {
     to->body = arena_binary_of(arena, content->body);
-    to->metadata = arena_binary_of(arena, content->metadata);
+    if (content->metadata.size > 0) {
+        to->metadata = arena_binary_of(arena, content->metadata);
+    }
     if (content->group.size > 0) {
         to->group = arena_text_of(arena, content->group);
     }

@@ -160,7 +160,9 @@ static void back_changed(struct line *line, uint32_t before)
 
 bool line_push(struct line *line, const struct ref *ref)
 {
-    if (!allocated(line->part->ledger, RING_ROOM(&line->back_ring, line->back, 1, 1))) {
+    /* Many lines have one message for a long time; of the others most get a call's worth. */
+    uint32_t room = line->place == PLACE_MAIN && line->back_ring.capacity == 1 ? 10 : 1;
+    if (!allocated(line->part->ledger, RING_ROOM(&line->back_ring, line->back, room, 1))) {
         return false;
     }
     line->back[ring_push(&line->back_ring)] = *ref;

@@ -43,7 +43,7 @@ static void load_part_record(struct ledger *ledger, uint64_t offset, enum kind k
         return;
     }
     ledger->bytes_since_snapshot += RECORD_OVERHEAD_BYTES + from->rest.size;
-    struct bytes head = reader_take(from, head_bytes);
+    struct bytes head = take_bytes(from, head_bytes);
     struct part *part = part_find(ledger, id);
     if (part == NULL && kind == KIND_OPEN && id != 0) {
         part = part_create(ledger, id);

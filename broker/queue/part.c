@@ -150,7 +150,7 @@ bool part_describe(struct part *part, struct reader *from)
     uint64_t kind = take(from, U8);
     part->layout = (uint32_t)take(from, U32);
     uint32_t retention_s = (uint32_t)take(from, U32);
-    struct bytes name = reader_take(from, take(from, U8));
+    struct bytes name = take_bytes(from, take(from, U8));
     if (from->failed || kind > WEIR__QUEUE_ROW__KIND__STREAM ||
         (kind != (uint64_t)part->kind && !part_is_blank(part))) {
         return false;

@@ -26,13 +26,16 @@ bool header_matches(struct reader *from, uint64_t part, enum kind *kind)
 
 void ref_encode(struct fields *to, const struct ref *ref)
 {
-    add(to, ref->id, U64);
-    add(to, ref->group, U64);
-    add(to, ref->location, U48);
-    add(to, ref->sent_ms, U48);
-    add(to, ref->due_ms, U48);
-    add(to, ref->size, U32);
-    add(to, ref->receives, U16);
+    CHECK(to->size <= FIELDS_BYTES_MAX - REF_BYTES);
+    uint8_t *at = to->data + to->size;
+    put_u64(at, ref->id);
+    put_u64(at + 8, ref->group);
+    put_u64(at + 16, ref->location); /* the next field overwrites its last two bytes */
+    put_u64(at + 22, ref->sent_ms);
+    put_u64(at + 28, ref->due_ms);
+    put_u32(at + 34, ref->size);
+    put_u16(at + 38, ref->receives);
+    to->size += REF_BYTES;
 }
 
 void ref_at(const uint8_t at[REF_BYTES], struct ref *out)
@@ -50,7 +53,7 @@ void ref_at(const uint8_t at[REF_BYTES], struct ref *out)
 void ref_decode(struct reader *from, struct ref *out)
 {
     static const uint8_t zeros[REF_BYTES];
-    struct bytes bytes = reader_take(from, REF_BYTES);
+    struct bytes bytes = take_bytes(from, REF_BYTES);
     ref_at(bytes.size == REF_BYTES ? bytes.data : zeros, out);
 }
 
@@ -97,10 +100,10 @@ void send_head_decode(struct reader *from, struct send_head *out)
     out->ref.sent_ms = take(from, U48);
     out->ref.due_ms = take(from, U48);
     if ((flags & SEND_HAS_DEDUP) != 0) {
-        out->dedup = reader_take(from, DEDUP_HASH_BYTES).data;
+        out->dedup = take_bytes(from, DEDUP_HASH_BYTES).data;
     }
     if ((flags & SEND_IS_TRANSFER) != 0) {
-        out->from = reader_take(from, SOURCE_NAME_BYTES).data;
+        out->from = take_bytes(from, SOURCE_NAME_BYTES).data;
         out->number = take(from, U64);
         out->arrived_ms = take(from, U48);
         out->ref.receives = (uint16_t)take(from, U16);
@@ -171,21 +174,11 @@ bool content_encode(struct buf *to, const Weir__QueueSend__Entry *entry)
     add(&sizes, dedup.size, U8);
     add(&sizes, origin.size + name.size, U16);
     add(&sizes, entry->metadata.len, U32);
-    const struct bytes pieces[] = {
-        fields_bytes(&sizes),
-        group,
-        dedup,
-        fields_bytes(&origin),
-        name,
-        bytes_of(entry->metadata.data, entry->metadata.len),
-        bytes_of(entry->body.data, entry->body.len),
-    };
-    for (size_t i = 0; i < sizeof(pieces) / sizeof(*pieces); i++) {
-        if (pieces[i].size > 0 && buf_append(to, pieces[i].data, pieces[i].size) != STATUS_OK) {
-            return false;
-        }
-    }
-    return true;
+    return append_bytes(to, fields_bytes(&sizes)) && append_bytes(to, group) &&
+           append_bytes(to, dedup) && append_bytes(to, fields_bytes(&origin)) &&
+           append_bytes(to, name) &&
+           append_bytes(to, bytes_of(entry->metadata.data, entry->metadata.len)) &&
+           append_bytes(to, bytes_of(entry->body.data, entry->body.len));
 }
 
 void content_decode(struct reader *from, struct content *out)
@@ -195,11 +188,11 @@ void content_decode(struct reader *from, struct content *out)
     size_t dedup = take(from, U8);
     size_t origin = take(from, U16);
     size_t metadata = take(from, U32);
-    out->group = reader_take(from, group);
-    out->deduplication_id = reader_take(from, dedup);
-    out->origin = reader_take(from, origin);
-    out->metadata = reader_take(from, metadata);
-    out->body = reader_take(from, from->rest.size);
+    out->group = take_bytes(from, group);
+    out->deduplication_id = take_bytes(from, dedup);
+    out->origin = take_bytes(from, origin);
+    out->metadata = take_bytes(from, metadata);
+    out->body = take_bytes(from, from->rest.size);
 }
 
 void origin_decode(struct bytes origin, Weir__QueueOrigin *out, struct bytes *source_name)

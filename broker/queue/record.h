@@ -137,10 +137,11 @@ struct fields {
 
 static inline void add(struct fields *to, uint64_t value, size_t bytes)
 {
-    CHECK(to->size + bytes <= FIELDS_BYTES_MAX);
+    size_t size = to->size;
+    CHECK(size <= FIELDS_BYTES_MAX - bytes);
     const uint64_t little = htole64(value);
-    memcpy(to->data + to->size, &little, sizeof(little));
-    to->size += bytes;
+    memcpy(to->data + size, &little, sizeof(little));
+    to->size = size + bytes;
 }
 
 static inline void add_bytes(struct fields *to, const uint8_t *data, size_t bytes)
@@ -157,20 +158,42 @@ static inline struct bytes fields_bytes(const struct fields *fields)
 
 static inline uint64_t number_at(const uint8_t *at, size_t bytes)
 {
-    uint64_t little = 0;
-    memcpy(&little, at, bytes);
-    return le64toh(little);
+    return bytes == U8    ? *at
+           : bytes == U16 ? get_u16(at)
+           : bytes == U32 ? get_u32(at)
+           : bytes == U48 ? get_u32(at) | (uint64_t)get_u16(at + U32) << 32
+                          : get_u64(at);
+}
+
+/* reader_take(), inlined: a message passes it some forty times. */
+static inline struct bytes take_bytes(struct reader *from, size_t size)
+{
+    const struct bytes rest = from->rest;
+    if (rest.size < size || rest.size == 0) {
+        from->failed |= size > 0;
+        return bytes_of(NULL, 0);
+    }
+    from->rest = bytes_of(rest.data + size, rest.size - size);
+    return bytes_of(rest.data, size);
 }
 
 static inline uint64_t take(struct reader *from, size_t bytes)
 {
-    if (from->rest.size < bytes) {
-        from->failed = true;
-        return 0;
+    const struct bytes taken = take_bytes(from, bytes);
+    return taken.size > 0 ? number_at(taken.data, bytes) : 0;
+}
+
+/* buf_append(), with its usual case inlined. */
+static inline bool append_bytes(struct buf *to, struct bytes bytes)
+{
+    if (bytes.size > to->capacity - to->size && buf_reserve(to, bytes.size) != STATUS_OK) {
+        return false;
     }
-    const uint8_t *at = from->rest.data;
-    from->rest = bytes_of(at + bytes, from->rest.size - bytes);
-    return number_at(at, bytes);
+    if (bytes.size > 0) {
+        memcpy(to->data + to->size, bytes.data, bytes.size);
+        to->size += bytes.size;
+    }
+    return true;
 }
 
 /* Whether the header is of this version and part; if so *kind is set. */

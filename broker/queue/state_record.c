@@ -264,7 +264,7 @@ static bool decode_dedup_page(struct part *part, struct reader *from)
 
 static bool decode_mark(struct part *part, struct reader *from)
 {
-    struct bytes source = reader_take(from, SOURCE_NAME_BYTES);
+    struct bytes source = take_bytes(from, SOURCE_NAME_BYTES);
     uint64_t number = take(from, U64);
     return !from->failed && part_set_mark(part, source.data, number, take(from, U48));
 }
@@ -324,7 +324,7 @@ static bool decode_entry(struct part *part, struct reader *from)
         return decode_dedup_page(part, from);
     case TAG_DEDUP:
         return from->rest.size >= DEDUP_BYTES &&
-               dedup_add(part, reader_take(from, DEDUP_BYTES).data);
+               dedup_add(part, take_bytes(from, DEDUP_BYTES).data);
     case TAG_MARK:
         return decode_mark(part, from);
     case TAG_CURSOR:

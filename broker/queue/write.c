@@ -18,7 +18,7 @@ void emit_flush(struct ledger *ledger)
 
 void emit_bytes(struct ledger *ledger, struct bytes bytes)
 {
-    (void)allocated(ledger, buf_append(&ledger->record, bytes.data, bytes.size) == STATUS_OK);
+    (void)allocated(ledger, append_bytes(&ledger->record, bytes));
 }
 
 void emit_header(struct ledger *ledger, enum kind kind, uint64_t part)
