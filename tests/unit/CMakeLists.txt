@@ -43,6 +43,9 @@ weir_test_needs(broker/ledgers LINK broker_ledgers broker_api SOURCES ${broker_w
 weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world} unit/broker/gateway/fake_server.c)
 weir_test_needs(broker/gateway LINK broker_gateway_services SOURCES unit/broker/api/fake_net.c)
 weir_test_needs(broker/server/judge ALONE LINK broker_catalog iam_rights proto_net proto_route SOURCES broker/server/judge.c)
+weir_test_needs(broker/queue/stored WRAP malloc calloc realloc strndup)
+set_source_files_properties(broker/queue/stored_test.c PROPERTIES
+    COMPILE_DEFINITIONS CORPUS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus/ledger/")
 weir_test_needs(broker/replica/durable WRAP realloc calloc)
 # The other brokers are the tests' own.
 weir_test_needs(broker/repair LINK broker_shard proto_route proto_net PkgConfig::UV PkgConfig::OPENSSL
@@ -79,6 +82,7 @@ foreach(folder IN ITEMS cluster common data)
 endforeach()
 weir_test_needs(apps/delivery/format LINK delivery_format z)
 weir_test_needs(apps/delivery/parquet LINK delivery_record)
+weir_test_needs(apps/delivery/push LINK delivery_push http SOURCES ${certificates})
 weir_test_needs(apps/delivery/server/keeper WRAP weir_define weir_definitions_free)
 # The core once more, with the rules that the search takes out.
 weir_test_needs(apps/delivery/window/search ALONE LINK base SOURCES apps/delivery/window/window.c unit/apps/delivery/window/search.c)
@@ -103,10 +107,11 @@ endfunction()
 set(threaded
     apps/cli/.* client/.* lib/http/.* lib/process/.* proto/net/.* broker/api/.* broker/journal/.* broker/log/.*
     broker/shard/shard.* controller/backup/.* controller/raft/node.* controller/raft/store.* controller/rpc/.*
-    controller/server/.*)
+    controller/server/.* apps/delivery/push/.*)
 # One at a time: a link that redials a port which its test has given back would disturb whoever was
 # given that port next.
-set(listening lib/http/server.* lib/process/.* proto/net/.* controller/raft/node.* controller/rpc/.* client/handle/.*)
+set(listening lib/http/server.* lib/process/.* proto/net/.* controller/raft/node.* controller/rpc/.* client/handle/.*
+    apps/delivery/push/.*)
 
 function(weir_unit_test path)
     get_filename_component(folder ${path} DIRECTORY)
