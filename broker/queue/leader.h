@@ -218,6 +218,24 @@ NODISCARD enum status handle_queue_groups(struct run *run);
 /* `row` may be NULL. Other than OK: pages could not be read, and their share is estimated. */
 enum status part_count(struct part *part, const Weir__QueueRow *row, Weir__QueueCounts *out);
 
+/* ---- stage.c: all stage_add(), then stage_read() until it is complete, then stage_find() ---- */
+
+/* Zeroed at first. */
+struct stage {
+    struct staged *bodies;
+    uint32_t count, capacity, read;
+    uint64_t bytes; /* that it will take */
+    bool is_sorted;
+    struct buf contents;
+};
+
+bool stage_add(struct stage *stage, const struct ref *ref);
+/* Reads a turn's worth. Statuses are those of fetch_content(). */
+NODISCARD enum status stage_read(struct stage *stage, struct part *part, bool *is_complete);
+/* The encoded content; empty if it is not there. */
+struct bytes stage_find(const struct stage *stage, uint64_t location);
+void stage_release(struct stage *stage);
+
 /* ---- upkeep.c, snapshot.c, carry.c ---- */
 
 uint64_t upkeep_attend(struct part *part);

@@ -120,6 +120,7 @@ enum status ledger_start(struct ledger *ledger, uint64_t now_ms, uint64_t end)
         if (part_is_blank(part) && list_empty(&part->waits)) {
             part_destroy(part); /* a load from a later snapshot would not know it */
         } else {
+            ledger->has_new_runs |= part->extras->runs.count > 0;
             part->used_ms = now_ms;
             part_mark_dirty(part);
         }

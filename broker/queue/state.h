@@ -247,6 +247,7 @@ struct ledger {
     struct snapshot writing;
     struct carry *carry;
     bool wants_snapshot;
+    bool has_new_runs;       /* whose bodies may be scattered */
     uint64_t floor, trimmed; /* that of the newest committed snapshot; the last trim */
     uint64_t snapshot_ms, maintained_ms, snapshots, carried_bytes;
 };

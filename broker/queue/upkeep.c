@@ -48,6 +48,7 @@ static void write_run(struct part *part)
     struct fields fields = {0};
     add(&fields, key, U48);
     emit_record(part, KIND_RUN, &fields);
+    ledger->has_new_runs = true;
     struct line *run = line_find(part, PLACE_RUN, key);
     while (run != NULL && run->back_ring.count > 0 && !has_failed(ledger)) {
         write_page(run);

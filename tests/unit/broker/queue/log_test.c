@@ -83,6 +83,27 @@ RIG_TEST(a_quiet_ledger_is_trimmed_after_the_commit_of_a_snapshot_and_then_rests
     assert_int_equal(rig.end, end);
 }
 
+RIG_TEST(the_scattered_bodies_of_a_run_are_carried_once_unless_the_disk_is_low)
+{
+    rig.segment_records = UINT32_MAX;
+    rig.conditions.disk_low = rig.is_cold = true;
+    uint64_t id = 0;
+    for (const char *digit = "3142"; *digit != '\0'; digit++) {
+        const char word[] = {*digit, '\0'};
+        id = SEND(JOBS, word, .delay_ms = (uint64_t)(*digit - '0') * MINUTE)->send->results[0]->id;
+        rig_churn(1);
+    }
+    assert_int_equal(rig_stats().carried_bytes, 0);
+    rig.conditions.disk_low = false;
+    for (int leader = 0; leader < 2; leader++) {
+        rig_fail_over(rig.end);
+        rig_pass(HOUR);
+        assert_true((rig_stats().carried_bytes > 0) == (leader == 0));
+    }
+    rig.damaged = id;
+    assert_string_equal(rig_drain(JOBS), "1 2 3 4");
+}
+
 RIG_TEST(nothing_is_carried_onto_a_full_disk)
 {
     rig.conditions.disk_low = rig.conditions.disk_full = true;
