@@ -6,7 +6,12 @@
 
 #include "broker/ledgers/internal.h"
 
-enum { BATCH_BYTES = 256 * 1024 }; /* unless one call or one record is larger */
+enum {
+    /* Unless one call or one record is larger. The cache holds two batches for each run that is
+     * being received from: one of pages, one of bodies. */
+    BATCH_BYTES = 32 * 1024,
+    SPARE_BYTES = 256 * 1024,
+};
 
 struct outgoing_batch {
     struct list node;
@@ -73,7 +78,7 @@ NODISCARD static enum status put(struct leadership *l, struct outgoing_batch *ba
     CHECK(!batch->put.duplicate);
     l->references++;
     list_remove(&batch->node);
-    if (l->outbox.spare.data == NULL && batch->builder.buf.capacity <= BATCH_BYTES) {
+    if (l->outbox.spare.data == NULL && batch->builder.buf.capacity <= SPARE_BYTES) {
         l->outbox.spare = batch->builder.buf;
         batch->builder.buf = (struct buf){0};
     }
