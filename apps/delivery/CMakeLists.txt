@@ -14,6 +14,7 @@ endif()
 weir_library(delivery_window SOURCES window/window.c LINK base)
 weir_library(delivery_format SOURCES format/format.c format/deflate.c format/blocks.c
     LINK delivery_spec base PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::SNAPPY)
+add_subdirectory(enqueue)
 add_subdirectory(parquet)
 add_subdirectory(push)
 weir_protobuf_c(delivery_orc_layout orc/layout.proto)
