@@ -1,4 +1,6 @@
 /* From an HTTP request to its service. The caller is authenticated before the body is decoded. */
+#include <stdio.h>
+
 #include "base/dev_cluster.h"
 #include "broker/gateway/private.h"
 
@@ -48,6 +50,14 @@ static bool is_federation(const struct http_request *http)
     return action.size >= sizeof(start) && memcmp(action.data, start, sizeof(start) - 1) == 0;
 }
 
+static bool is_anonymous(const struct service_entry *entry, const struct http_request *http)
+{
+    return entry->is_open && entry->service->is_public != NULL && http->body.size == 0 &&
+           bytes_equal(http->method, bytes_of_string("GET")) &&
+           http_header_find(http, "authorization", NULL) == NULL &&
+           entry->service->is_public(http->path, form_action(http->query));
+}
+
 static struct service_entry *find_service(struct gateway *g, const struct http_request *http)
 {
     const struct http_header *header = http_header_find(http, "authorization", NULL);
@@ -55,14 +65,15 @@ static struct service_entry *find_service(struct gateway *g, const struct http_r
     scope = header == NULL && is_federation(http) ? bytes_of_string("sts") : scope;
     for (uint32_t i = 0; i < GATEWAY_ENTRIES; i++) {
         struct service_entry *entry = &g->entries[i];
-        if (entry->service != NULL && bytes_equal(scope, bytes_of_string(entry->scope))) {
+        if (entry->service != NULL &&
+            (bytes_equal(scope, bytes_of_string(entry->scope)) || is_anonymous(entry, http))) {
             return entry;
         }
     }
     return &g->entries[0];
 }
 
-uint32_t gateway_find_operation(const struct gateway_request *r, struct bytes body)
+struct bytes gateway_operation_name(const struct gateway_request *r, struct bytes body)
 {
     /* A target counts with a form, too: curl calls JSON a form, unless it is told otherwise. */
     struct bytes name = gateway_target(r);
@@ -70,12 +81,22 @@ uint32_t gateway_find_operation(const struct gateway_request *r, struct bytes bo
         name = form_action(r->http->query);
         name = name.size > 0 ? name : form_action(body);
     }
+    return name;
+}
+
+static uint32_t number_of(const struct gateway_request *r, struct bytes name)
+{
     for (uint32_t i = 0; i < r->entry->operation_count; i++) {
         if (bytes_equal(name, bytes_of_string(r->entry->service->operation_name(i)))) {
             return i;
         }
     }
     return GATEWAY_NO_OPERATION;
+}
+
+uint32_t gateway_find_operation(const struct gateway_request *r, struct bytes body)
+{
+    return number_of(r, gateway_operation_name(r, body));
 }
 
 /* Finds protocol and operation. False: the request has been rejected. */
@@ -171,11 +192,31 @@ static void begin(struct gateway_request *r)
     }
 }
 
+/* The operation is the Action that was found public, whatever the headers name. */
+static void begin_anonymous(struct gateway_request *r)
+{
+    r->is_anonymous = true;
+    r->protocol = AWS_QUERY;
+    r->content_type = aws_protocol_type(AWS_QUERY);
+    r->operation = number_of(r, form_action(r->http->query));
+    (void)snprintf(r->caller.region, sizeof(r->caller.region), "%s", gateway_region(r->gateway));
+    if (r->gateway->closing ||
+        !r->options->signatures.knows_metadata(r->options->signatures.context)) {
+        gateway_reject_status(r, STATUS_UNAVAILABLE, NULL);
+    } else {
+        r->entry->service->on_request(r);
+    }
+}
+
 static void dispatch(struct gateway_request *r)
 {
     const struct gateway_service *service = r->entry->service;
     if (is_method(r, "OPTIONS")) {
         respond_to_preflight(r);
+        return;
+    }
+    if (is_anonymous(r->entry, r->http)) {
+        begin_anonymous(r);
         return;
     }
     if (!(service->on_head != NULL ? service->on_head(r) : read_head(r))) {

@@ -39,6 +39,7 @@ struct gateway_request {
     uint32_t operation;
     uint8_t body_hash[32];      /* SHA-256 */
     struct sigv4_result caller; /* verified */
+    bool is_anonymous;          /* only with the service's is_public: `caller` has just a region */
     char id[REQUEST_ID_BYTES];  /* x-amzn-RequestId */
     uint64_t came_us;           /* on net_clock_us() */
     uint64_t deadline_ms;       /* on gateway_now_ms(); the service may bring it forward */
@@ -68,7 +69,8 @@ struct gateway_request {
 struct bytes gateway_header(const struct gateway_request *r, const char *name);
 /* The name of the operation, from X-Amz-Target or the path of rpc-v2-cbor; or {NULL, 0}. */
 struct bytes gateway_target(const struct gateway_request *r);
-/* The number of the operation that the head names, or else `body` as a form; GATEWAY_NO_OPERATION. */
+/* The operation that the head names, or else `body` as a form; its number or GATEWAY_NO_OPERATION. */
+struct bytes gateway_operation_name(const struct gateway_request *r, struct bytes body);
 uint32_t gateway_find_operation(const struct gateway_request *r, struct bytes body);
 /* Which call of its client the request is, and which attempt. */
 struct invocation gateway_invocation(const struct gateway_request *r);

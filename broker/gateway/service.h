@@ -27,6 +27,9 @@ struct gateway_service {
     /* Its errors have the codes and statuses of the query protocol in every protocol, and a form
      * may come as the query string. */
     bool is_query_compatible;
+    /* Whether a GET of this path, with this Action in its query string (or none), needs no
+     * signature. If it has none, on_request gets it with r->is_anonymous. */
+    bool (*is_public)(struct bytes path, struct bytes action);
     /* Runs before the signature is verified, in place of the gateway's own look at method, content
      * type and target: sets r->protocol, r->content_type and r->operation. False: it has responded. */
     bool (*on_head)(struct gateway_request *r);

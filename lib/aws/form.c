@@ -51,8 +51,7 @@ static bool to_integer(struct bytes text, int64_t *out)
     return !is_negative || number > 0;
 }
 
-/* ISO 8601; without a zone it is UTC. */
-static bool to_time(struct bytes text, int64_t *out)
+bool form_time(struct bytes text, int64_t *out)
 {
     const size_t date_size = strlen("2026-12-23");
     char copy[NUMBER_TEXT_MAX + 2] = {0};
@@ -108,7 +107,7 @@ static bool put_scalar(const struct cursor *c, enum shape_type type, struct valu
     }
     if (type == SHAPE_TIMESTAMP) {
         into->kind = VALUE_TIME;
-        return to_time(c->text, &into->number);
+        return form_time(c->text, &into->number);
     }
     if (type == SHAPE_BOOLEAN) {
         into->kind = VALUE_BOOL;

@@ -55,6 +55,8 @@ enum { FORM_FIELDS_MAX = 400000 }; /* of the largest PutMetricData */
 NODISCARD enum status form_parse(struct bytes body, struct arena *arena, struct form *out);
 /* {NULL, 0} when it is not there. */
 struct bytes form_get(const struct form *form, const char *name);
+/* ISO 8601 as Unix milliseconds; without a zone it is UTC. */
+bool form_time(struct bytes text, int64_t *out);
 
 /* The fields as a structure of `shape`:
  *

@@ -66,7 +66,8 @@ int actions_about(const struct template *pattern)
             }
             matches_new = matches_new || matches;
         }
-        about = has_star(pattern) ? ACTIONS_NONE : ACTIONS_TYPO;
+        bool is_complete = strcmp(service->name, "lambda:") != 0; /* it lists one of many */
+        about = has_star(pattern) || !is_complete ? ACTIONS_NONE : ACTIONS_TYPO;
     }
     return matches_new ? ACTIONS_NEW : about;
 }

@@ -35,14 +35,16 @@ const struct rights_builtin rights_builtins[] = {
     INERT("/service-role/", "AWSLambdaDynamoDBExecutionRole", "logs:PutLogEvents"),
     INERT("/service-role/", "AWSLambdaENIManagementAccess", "ec2:CreateNetworkInterface"),
     INERT("/", "AWSLambdaExecute", "logs:*"),
-    INERT("/", "AWSLambdaInvocation-DynamoDB", "lambda:InvokeFunction"),
+    {"/", "AWSLambdaInvocation-DynamoDB", "Naming any function as a subscriber.",
+     ALLOW("\"lambda:InvokeFunction\""), false},
     {"/service-role/", "AWSLambdaKinesisExecutionRole", "Reading all streams.",
      ALLOW("\"kinesis:ListStreams\", \"kinesis:DescribeStream\", "
            "\"kinesis:DescribeStreamSummary\", \"kinesis:GetRecords\", "
            "\"kinesis:GetShardIterator\", \"kinesis:ListShards\", "
            "\"kinesis:SubscribeToShard\""),
      false},
-    INERT("/service-role/", "AWSLambdaRole", "lambda:InvokeFunction"),
+    {"/service-role/", "AWSLambdaRole", "Naming any function as a subscriber.",
+     ALLOW("\"lambda:InvokeFunction\""), false},
     {"/service-role/", "AWSLambdaSQSQueueExecutionRole", "Consuming from all queues.",
      ALLOW("\"sqs:ReceiveMessage\", \"sqs:DeleteMessage\", \"sqs:GetQueueAttributes\""), false},
     INERT("/service-role/", "AWSLambdaVPCAccessExecutionRole", "ec2:CreateNetworkInterface"),
@@ -109,7 +111,9 @@ const struct rights_builtin rights_builtins[] = {
     INERT("/", "AmazonOpenSearchServiceFullAccess", "es:*"),
     INERT("/", "AmazonS3FullAccess", "s3:*"),
     INERT("/", "AmazonS3ReadOnlyAccess", "s3:Get*"),
-    INERT("/", "AmazonSNSFullAccess", "sns:*"),
+    {"/", "AmazonSNSFullAccess", "All topics.", ALLOW("\"sns:*\""), false},
+    {"/", "AmazonSNSReadOnlyAccess", "Describing all topics.", ALLOW("\"sns:Get*\", \"sns:List*\""),
+     false},
     {"/", "AmazonSQSFullAccess", "All queues.", ALLOW("\"sqs:*\""), false},
     {"/", "AmazonSQSReadOnlyAccess", "Describing all queues.", ALLOW("\"sqs:Get*\", \"sqs:List*\""),
      false},
@@ -147,7 +151,7 @@ const struct rights_builtin rights_builtins[] = {
            "\"iam:Simulate*\", \"kinesis:Describe*\", \"kinesis:Get*\", \"kinesis:List*\", "
            "\"kinesisanalytics:Describe*\", \"kinesisanalytics:Discover*\", "
            "\"kinesisanalytics:List*\", \"kms:Describe*\", \"kms:Get*\", \"kms:List*\", "
-           "\"sqs:Get*\", \"sqs:List*\", \"sqs:Receive*\""),
+           "\"sqs:Get*\", \"sqs:List*\", \"sqs:Receive*\", \"sns:Get*\", \"sns:List*\""),
      false},
     {"/", "SecretsManagerReadWrite", "Listing keys.",
      ALLOW("\"kms:DescribeKey\", \"kms:ListAliases\", \"kms:ListKeys\""), false},
@@ -155,7 +159,8 @@ const struct rights_builtin rights_builtins[] = {
      "What every access key and certificate could do before there were rights.",
      ALLOW("\"kinesis:*\", \"firehose:*\", \"kinesisanalytics:*\", \"dynamodb:*\", "
            "\"cloudwatch:*\", \"kms:GenerateDataKey\", \"kms:Decrypt\", \"kms:DescribeKey\", "
-           "\"iam:PassRole\", \"weir:*Application\", \"weir:DescribeCluster\", \"sqs:*\""),
+           "\"iam:PassRole\", \"weir:*Application\", \"weir:DescribeCluster\", \"sqs:*\", "
+           "\"sns:*\", \"lambda:InvokeFunction\""),
      false},
 };
 

@@ -1,0 +1,159 @@
+/* A request's records go to one shard of their topic's stream as one batch, with a call token. So
+ * they are stored all or none, and once even if an SDK repeats the request. */
+#include "base/formats.h"
+#include "broker/gateway/controller_call.h"
+#include "broker/gateway/leader_call.h"
+#include "broker/gateway/sns/private.h"
+#include "proto/schema/in_arena.h"
+#include "proto/wire/batch.h"
+#include "proto/wire/call_token.h"
+
+enum {
+    NEW_ROUTE_MS = 100,        /* between two looks at the metadata, if they do not change */
+    RETRY_MS = 10 * 60 * 1000, /* as long as shards remember tokens */
+};
+
+struct append {
+    Weir__TopicRecord *records;
+    uint32_t count;
+    void (*on_stored)(struct sns_request *q, uint64_t shard, uint64_t first_offset);
+    const uint8_t *token;
+    uint32_t next_closed; /* the first shard that may have an earlier attempt and was not asked */
+    struct batch_builder batch;
+    Weir__Put put;
+    struct leader_call call;
+};
+
+struct bytes sns_pack(struct sns_request *q, const Weir__TopicRecord *record)
+{
+    uint8_t *data = arena_take_bytes(q->arena, 1 + weir__topic_record__get_packed_size(record));
+    if (data == NULL) {
+        return bytes_of(NULL, 0);
+    }
+    data[0] = FORMAT_TOPIC;
+    return bytes_of(data, 1 + weir__topic_record__pack(record, data + 1));
+}
+
+static void route_batch(struct gateway_request *r);
+
+static void await_route(struct sns_request *q, const char *why)
+{
+    if (gateway_now_ms(q->r->gateway) + NEW_ROUTE_MS >= q->r->deadline_ms) {
+        sns_reject_status(q, STATUS_UNAVAILABLE, why);
+    } else {
+        gateway_wait(q->r, route_version(q->r->options->route) + 1, NEW_ROUTE_MS, route_batch);
+    }
+}
+
+static void on_put_reply(struct leader_call *call, const struct leader_reply *reply)
+{
+    struct sns_request *q = call->owner;
+    const Weir__PutReply *stored =
+        reply->status == STATUS_OK
+            ? weir__put_reply__unpack(IN_ARENA(q->arena), reply->body.size, reply->body.data)
+            : NULL;
+    if (stored != NULL) {
+        q->append->on_stored(q, call->shard, stored->base_offset);
+    } else if (reply->status == STATUS_SEALED || reply->status == STATUS_NOT_FOUND ||
+               reply->status == STATUS_KEY_UNAVAILABLE) {
+        await_route(q, reply->text);
+    } else {
+        sns_reject_status(q, reply->status, reply->text);
+    }
+}
+
+/* Messages get the revision of the row that has chosen their stream. Empty: out of memory. */
+static struct bytes build_batch(struct sns_request *q, struct hash_key hash)
+{
+    struct append *a = q->append;
+    struct record records[SNS_BATCH_MAX];
+    struct batch_header header;
+    size_t size = 0;
+    for (uint32_t i = 0; i < a->count; i++) {
+        if (a->records[i].kind == WEIR__TOPIC_RECORD__KIND__MESSAGE) {
+            a->records[i].revision = catalog_version(q->r->options->catalog);
+        }
+        records[i] = (struct record){record_no_key, sns_pack(q, &a->records[i]), hash, true};
+        size += batch_record_bytes(&records[i]);
+    }
+    batch_builder_release(&a->batch);
+    bool good = !q->arena->failed && batch_builder_reserve(&a->batch, size) == STATUS_OK;
+    for (uint32_t i = 0; good && i < a->count; i++) {
+        good = batch_builder_add(&a->batch, &records[i]) == STATUS_OK;
+    }
+    struct bytes batch = good ? batch_builder_finish(&a->batch, 0, 0, 0) : bytes_of(NULL, 0);
+    if (!good || batch_header_decode(batch, &header) != STATUS_OK) {
+        return bytes_of(NULL, 0);
+    }
+    memcpy(header.dedup_token, a->token, CALL_TOKEN_BYTES);
+    batch_header_encode(&header, (uint8_t *)(uintptr_t)batch.data);
+    return batch;
+}
+
+/* A retry first asks the shards that were closed lately: they know a duplicate, and store nothing. */
+static const struct route_shard *choose_shard(struct sns_request *q,
+                                              const struct route_stream *stream,
+                                              struct hash_key hash)
+{
+    while (q->append->next_closed < stream->shard_count) {
+        const struct route_shard *shard = &stream->shards[q->append->next_closed++];
+        if (route_is_closed(shard) && hash_range_has(shard->range, hash) &&
+            shard->closed_ms + RETRY_MS >= gateway_wall_ms(q->r->gateway)) {
+            return shard;
+        }
+    }
+    return route_find(stream, hash);
+}
+
+static void route_batch(struct gateway_request *r)
+{
+    struct sns_request *q = r->state;
+    struct append *a = q->append;
+    const Weir__TopicRow *row = catalog_topic_get(r->options->catalog, q->topic);
+    if (row == NULL) {
+        sns_respond_missing(q);
+        return;
+    }
+    const Weir__TopicPlace *place = row->places[row->n_places - 1];
+    const struct hash_key hash = {.high = place->spread ? get_u64(a->token) : row->id};
+    const struct route_stream *stream = route_stream(r->options->route, place->stream);
+    const struct route_shard *shard = stream == NULL ? NULL : choose_shard(q, stream, hash);
+    if (shard == NULL) {
+        await_route(q, "The topic has no shard that takes messages yet.");
+        return;
+    }
+    struct bytes batch = build_batch(q, hash);
+    if (batch.size == 0) {
+        sns_reject_status(q, STATUS_NO_MEMORY, NULL);
+        return;
+    }
+    weir__put__init(&a->put);
+    a->put.shard = shard->shard;
+    a->put.encrypt = stream->attributes->encrypted;
+    a->call = (struct leader_call){
+        .r = r, .shard = shard->shard, .method = RPC_PUT, .done = on_put_reply, .owner = q};
+    gateway_call_leader(&a->call, &a->put.base, batch);
+}
+
+static void release_batch(struct gateway_request *r)
+{
+    struct sns_request *q = r->state;
+    batch_builder_release(&q->append->batch);
+}
+
+void sns_append(struct sns_request *q, Weir__TopicRecord *records, uint32_t count,
+                void (*on_stored)(struct sns_request *q, uint64_t shard, uint64_t first_offset))
+{
+    const uint8_t *token = messaging_token(q->r, true).data;
+    token = token != NULL ? token : gateway_retry_id(q->r).data; /* for our own attempts */
+    q->append = arena_take(q->arena, sizeof(*q->append));
+    if (q->append == NULL || token == NULL) {
+        sns_reject_status(q, STATUS_NO_MEMORY, NULL);
+        return;
+    }
+    *q->append =
+        (struct append){records, count, on_stored, token,
+                        .next_closed = gateway_put_invocation(q->r).is_retry ? 0 : UINT32_MAX};
+    q->r->on_free = release_batch;
+    route_batch(q->r);
+}

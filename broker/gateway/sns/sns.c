@@ -1,0 +1,270 @@
+/* The life of an SNS request: decode it, find its topic, check permission, run its handler.
+ *
+ * Subscribers have no access key, so three requests come unsigned: the GET of a signing certificate,
+ * ConfirmSubscription with its token, and Unsubscribe, whose random ARN is the secret. */
+#include <stdlib.h>
+
+#include "broker/gateway/sns/private.h"
+#include "broker/gateway/sns/shapes.h"
+#include "lib/aws/body.h"
+
+enum {
+    FORM_FIELDS = 5000, /* the largest batch has about 3,100 */
+    ANONYMOUS_CALLS_MAX =
+        20 /* to the controllers in a second, for clients that have proved nothing */
+};
+
+struct sns {
+    uint64_t second;
+    uint32_t anonymous_calls; /* in that second */
+};
+
+enum naming { BY_TOPIC, BY_RESOURCE, BY_SUBSCRIPTION, BY_NEW_NAME, BY_NOTHING };
+
+static const struct operation {
+    const char *name, *action;
+    sns_handler *run;
+    const struct shape *input;
+    enum naming naming;
+    enum sns_error if_missing;
+} operations[] = {
+#define OPERATION(name, handler, input, naming, missing, action) \
+    {#name, "sns:" #action, sns_##handler, &sns_shape_##input, BY_##naming, SNS_##missing},
+#include "broker/gateway/sns/api.def"
+};
+
+static bool contains(struct bytes text, const char *part)
+{
+    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+}
+
+/* ---- unsigned requests ---- */
+
+/* Empty if the path is not a certificate's. */
+static struct bytes certificate_id(struct bytes path)
+{
+    static const char head[] = "/SimpleNotificationService-", tail[] = ".pem";
+    size_t size = path.size - strlen(head) - strlen(tail);
+    bool good = path.size > strlen(head) + strlen(tail) &&
+                memcmp(path.data, head, strlen(head)) == 0 &&
+                memcmp(path.data + strlen(head) + size, tail, strlen(tail)) == 0;
+    return good ? bytes_of(path.data + strlen(head), size) : bytes_of(NULL, 0);
+}
+
+static bool is_public(struct bytes path, struct bytes action)
+{
+    return action.size == 0 ? certificate_id(path).size > 0
+                            : bytes_equal(action, bytes_of_string("ConfirmSubscription")) ||
+                                  bytes_equal(action, bytes_of_string("Unsubscribe"));
+}
+
+static bool may_call_anonymously(struct sns_request *q)
+{
+    struct sns *sns = q->r->service_state;
+    uint64_t second = gateway_now_ms(q->r->gateway) / 1000;
+    if (second != sns->second) {
+        *sns = (struct sns){.second = second};
+    }
+    if (sns->anonymous_calls++ < ANONYMOUS_CALLS_MAX) {
+        return true;
+    }
+    sns_reject_status(q, STATUS_THROTTLED, "Too many unsigned requests.");
+    return false;
+}
+
+static void serve_certificate(struct sns_request *q)
+{
+    const char *pem = catalog_certificate(q->r->options->catalog, certificate_id(q->r->http->path));
+    struct buf body = {0};
+    if (pem != NULL && buf_append(&body, pem, strlen(pem)) == STATUS_OK) {
+        q->r->content_type = "text/plain";
+        gateway_respond(q->r, 200, &body);
+    } else if (q->has_synced) {
+        gateway_reject_code(q->r, 404, "NotFound", "Certificate does not exist");
+    } else if (may_call_anonymously(q)) {
+        sns_retry(q);
+    }
+}
+
+/* ---- the topic ---- */
+
+void sns_respond_missing(struct sns_request *q)
+{
+    const struct operation *operation = &operations[q->r->operation];
+    bool is_subscription = operation->naming == BY_SUBSCRIPTION || operation->run == sns_confirm;
+    if (operation->if_missing == SNS_OK) {
+        sns_respond(q, NULL);
+    } else {
+        gateway_reject_code(
+            q->r, 404, operation->if_missing == SNS_NOT_FOUND ? "NotFound" : "ResourceNotFound",
+            "%s does not exist", is_subscription ? "Subscription" : "Topic");
+    }
+}
+
+static void run(struct sns_request *q)
+{
+    const struct operation *operation = &operations[q->r->operation];
+    const struct catalog *catalog = q->r->options->catalog;
+    const Weir__TopicRow *row = catalog_topic_find(catalog, bytes_of_string(q->name));
+    bool is_missing = row == NULL && operation->naming < BY_NEW_NAME;
+    q->topic = row == NULL ? 0 : row->id;
+    if (!q->has_synced && (is_missing || !catalog_is_loaded(catalog))) {
+        sns_retry(q);
+    } else if (!q->r->is_anonymous && !sns_allows(q, operation->action, row)) {
+        return;
+    } else if (is_missing) {
+        sns_respond_missing(q);
+    } else {
+        operation->run(q, row);
+    }
+}
+
+static void on_synced(struct catalog_sync *sync, bool is_current)
+{
+    struct sns_request *q = CONTAINER_OF(sync, struct sns_request, sync);
+    q->has_synced = true;
+    if (q->r->operation == GATEWAY_NO_OPERATION) {
+        serve_certificate(q);
+    } else if (is_current || operations[q->r->operation].naming == BY_NEW_NAME) {
+        run(q); /* a controller that cannot create topics yet explains that itself */
+    } else {
+        sns_reject_status(q, STATUS_UNAVAILABLE, "No controller has confirmed which topics exist.");
+    }
+}
+
+void sns_retry(struct sns_request *q)
+{
+    if (gateway_is_closing(q->r->gateway) || gateway_now_ms(q->r->gateway) >= q->r->deadline_ms) {
+        sns_reject_status(q, STATUS_UNAVAILABLE, NULL);
+        return;
+    }
+    q->sync.on_synced = on_synced;
+    catalog_sync(q->r->options->catalog, &q->sync);
+}
+
+/* Takes ":UUID" off the end of a subscription's ARN. */
+static bool take_uuid(struct bytes *arn, uint8_t out[UUID_BYTES])
+{
+    char again[UUID_TEXT_BYTES];
+    if (arn->size <= UUID_TEXT_BYTES) {
+        return false;
+    }
+    arn->size -= UUID_TEXT_BYTES;
+    const char *text = (const char *)arn->data + arn->size + 1, *at = text;
+    for (size_t i = 0; i < UUID_BYTES; i++, at += 2) {
+        at += i == 4 || i == 6 || i == 8 || i == 10;
+        out[i] = (uint8_t)strtoul((char[]){at[0], at[1], '\0'}, NULL, 16);
+    }
+    uuid_write(out, again);
+    return text[-1] == ':' && memcmp(text, again, UUID_TEXT_BYTES - 1) == 0;
+}
+
+static bool read_topic(struct sns_request *q, enum naming naming)
+{
+    static const char *const members[] = {[BY_TOPIC] = "TopicArn",
+                                          [BY_RESOURCE] = "ResourceArn",
+                                          [BY_SUBSCRIPTION] = "SubscriptionArn"};
+    if (naming >= BY_NEW_NAME) {
+        q->name = messaging_text(q->r, value_bytes(q->input, "Name"));
+        q->arn = sns_arn(q, "sns", naming == BY_NOTHING ? "*" : q->name);
+        return naming == BY_NOTHING || sns_is_topic_name(bytes_of_string(q->name)) ||
+               sns_invalid(q,
+                           "Topic Name: it has 1 to 256 letters, digits, hyphens and underscores");
+    }
+    bool is_target = value_bytes(q->input, "TargetArn").size > 0;
+    const char *member = is_target ? "TargetArn" : members[naming],
+               *account = gateway_account(q->r->gateway);
+    struct bytes arn = value_bytes(q->input, member);
+    if (value_bytes(q->input, "PhoneNumber").size > 0 ||
+        (is_target && contains(arn, ":endpoint/"))) {
+        return sns_invalid(q, "%s",
+                           is_target ? "TargetArn: " SNS_NO_PUSH : "PhoneNumber: " SNS_NO_SMS);
+    }
+    if (is_target && value_bytes(q->input, "TopicArn").size > 0) {
+        return sns_invalid(q, "give either TopicArn or TargetArn");
+    }
+    bool has_id = naming != BY_SUBSCRIPTION || take_uuid(&arn, q->subscription);
+    struct bytes name = arn_resource(arn, "sns", messaging_region(q->r), account);
+    q->name = messaging_text(q->r, name);
+    q->arn = messaging_text(q->r, arn);
+    return (has_id && sns_is_topic_name(name)) ||
+           sns_invalid(q, "%s: expected %s", member,
+                       sns_arn(q, "sns", naming == BY_SUBSCRIPTION ? "TOPIC:UUID" : "TOPIC"));
+}
+
+/* ---- the request ---- */
+
+static void reject_operation(struct sns_request *q)
+{
+    struct bytes name = gateway_operation_name(q->r, q->r->http->body);
+    if (contains(name, "SMS") || contains(name, "PhoneNumber") ||
+        contains(name, "OriginationNumbers")) {
+        (void)sns_invalid(q, "Action: " SNS_NO_SMS);
+    } else if (contains(name, "Platform") || contains(name, "Endpoint")) {
+        (void)sns_invalid(q, "Action: " SNS_NO_PUSH);
+    } else if (contains(name, "DataProtection")) {
+        (void)sns_invalid(q, "Action: " SNS_NO_INSPECTION);
+    } else {
+        gateway_reject(q->r, EXCEPTION_UNKNOWN_OPERATION, "The request names no operation of SNS.");
+    }
+}
+
+static bool read_input(struct sns_request *q, const struct operation *operation)
+{
+    struct api_error error;
+    if (!messaging_decode(q->r, operation->input, FORM_FIELDS, &error)) {
+        return sns_invalid(q, "%.*s", PRINT_BYTES(error.text));
+    }
+    q->input = q->r->input;
+    const char *missing = body_missing_member(operation->input, q->input);
+    if (missing != NULL) {
+        return sns_invalid(q, "%s is required", missing);
+    }
+    if (!read_topic(q, operation->naming)) {
+        return false;
+    }
+    if (operation->run == sns_confirm) {
+        return sns_read_token(q);
+    }
+    if (q->r->is_anonymous) {
+        return may_call_anonymously(q);
+    }
+    return operation->run != sns_subscribe || sns_read_subscriber(q);
+}
+
+static void on_request(struct gateway_request *r)
+{
+    struct sns_request *q = r->state = arena_take(&r->arena, sizeof(*q));
+    if (q == NULL) {
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
+        return;
+    }
+    *q = (struct sns_request){.r = r, .arena = &r->arena};
+    if (r->operation == GATEWAY_NO_OPERATION) {
+        (r->is_anonymous ? serve_certificate : reject_operation)(q);
+    } else if (read_input(q, &operations[r->operation])) {
+        run(q);
+    }
+}
+
+static const char *operation_name(uint32_t operation)
+{
+    return operation < sizeof(operations) / sizeof(*operations) ? operations[operation].name : NULL;
+}
+
+static enum status sns_open(struct gateway *gateway, void **out_state, struct error *error)
+{
+    (void)gateway;
+    *out_state = calloc(1, sizeof(struct sns));
+    return *out_state != NULL ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "out of memory");
+}
+
+const struct gateway_service sns_service = {
+    .name = "sns",
+    .operation_name = operation_name,
+    .on_request = on_request,
+    .is_query_compatible = true,
+    .is_public = is_public,
+    .open = sns_open,
+    .free = free,
+};
