@@ -8,11 +8,11 @@
 
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
-#include "tests/unit/broker/gateway/kinesis/front.h"
+#include "tests/unit/broker/gateway/kinesis/fixture.h"
 
 enum { CALLS = 30, RECORDS = 100, RECORD_BYTES = 1024, SHARDS = 12 };
 
-static struct front front;
+static struct fixture front;
 
 static void *make(size_t bytes)
 {
@@ -67,24 +67,24 @@ static void give_rights(void)
 static void calls(void)
 {
     char *body = put_records_body();
-    front_open(&front);
+    fixture_open(&front);
     give_rights();
     char iterator[512];
-    assert_int_equal(front_call(&front, "GetShardIterator",
-                                "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","
-                                "\"ShardIteratorType\":\"LATEST\"}"),
+    assert_int_equal(fixture_call(&front, "GetShardIterator",
+                                  "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","
+                                  "\"ShardIteratorType\":\"LATEST\"}"),
                      200);
-    (void)snprintf(iterator, sizeof(iterator), "%s", front_text(&front, "ShardIterator"));
+    (void)snprintf(iterator, sizeof(iterator), "%s", fixture_text(&front, "ShardIterator"));
     for (int i = 0; i < CALLS; i++) {
-        assert_int_equal(front_call(&front, "PutRecords", "%s", body), 200);
-        assert_int_equal(front_count(&front, "\"SequenceNumber\""), RECORDS);
-        assert_int_equal(
-            front_call(&front, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":1000}", iterator),
-            200);
-        assert_int_equal(front_count(&front, "\"Data\""), RECORDS);
-        (void)snprintf(iterator, sizeof(iterator), "%s", front_text(&front, "NextShardIterator"));
+        assert_int_equal(fixture_call(&front, "PutRecords", "%s", body), 200);
+        assert_int_equal(fixture_count(&front, "\"SequenceNumber\""), RECORDS);
+        assert_int_equal(fixture_call(&front, "GetRecords",
+                                      "{\"ShardIterator\":\"%s\",\"Limit\":1000}", iterator),
+                         200);
+        assert_int_equal(fixture_count(&front, "\"Data\""), RECORDS);
+        (void)snprintf(iterator, sizeof(iterator), "%s", fixture_text(&front, "NextShardIterator"));
     }
-    front_close(&front);
+    fixture_close(&front);
     free(body);
 }
 
