@@ -229,12 +229,14 @@ static void take_day(uint64_t now_ms, int ago, struct typed *out)
 }
 
 /* False: no date and no clock time begins here. */
-static bool take_typed(const char **text, uint64_t now_ms, struct typed *out)
+static bool take_typed(const char **text, uint64_t now_ms, bool is_future, struct typed *out)
 {
     const char *at = *text;
     *out = (struct typed){.zone = LOCAL};
     if (take_word(&at, "today") || take_word(&at, "yesterday")) {
         take_day(now_ms, strncasecmp(*text, "y", 1) == 0 ? 1 : 0, out);
+    } else if (is_future && take_word(&at, "tomorrow")) {
+        take_day(now_ms, -1, out);
     } else if (take_clock(&at, out)) {
         take_day(now_ms, 0, out);
         out->has_no_date = true;
@@ -270,7 +272,8 @@ static bool take_ago(const char *text, uint64_t now_ms, uint64_t *out_ms)
     return *at == '\0' || strcasecmp(at, "ago") == 0;
 }
 
-enum status moment_read(const char *text, uint64_t now_ms, uint64_t *out_ms, struct error *error)
+static enum status read_moment(const char *text, uint64_t now_ms, bool is_future, uint64_t *out_ms,
+                               struct error *error)
 {
     const char *at = text + strspn(text, " ");
     struct typed typed;
@@ -284,18 +287,32 @@ enum status moment_read(const char *text, uint64_t now_ms, uint64_t *out_ms, str
         return read_number(at, out_ms, error);
     }
     const char *end = at;
-    if (take_typed(&end, now_ms, &typed)) {
+    if (take_typed(&end, now_ms, is_future, &typed)) {
         uint64_t ms = 0;
         enum status status = to_ms(&typed, text, &ms, error);
-        if (status == STATUS_OK && typed.has_no_date && ms > now_ms) {
+        if (status == STATUS_OK && !is_future && typed.has_no_date && ms > now_ms) {
             return refuse(error, text,
                           "it is still to come today: 'yesterday HH:MM', or with a date");
         }
         *out_ms = status == STATUS_OK ? ms : *out_ms;
         return status;
     }
-    return refuse(error, text,
-                  has_other_order(at) ? "day and month may be either: write 2026-12-23"
-                                      : "write 2026-12-23 14:00, 2026-12-23T14:00:00Z, 1h (ago), "
-                                        "yesterday or seconds since 1970");
+    return refuse(
+        error, text,
+        has_other_order(at) ? "day and month may be either: write 2026-12-23"
+        : is_future
+            ? "write 2026-12-23 14:00, 2026-12-23T14:00:00Z, 14:00, tomorrow 14:00 or seconds since 1970"
+            : "write 2026-12-23 14:00, 2026-12-23T14:00:00Z, 1h (ago), "
+              "yesterday or seconds since 1970");
+}
+
+enum status moment_read(const char *text, uint64_t now_ms, uint64_t *out_ms, struct error *error)
+{
+    return read_moment(text, now_ms, false, out_ms, error);
+}
+
+enum status moment_read_future(const char *text, uint64_t now_ms, uint64_t *out_ms,
+                               struct error *error)
+{
+    return read_moment(text, now_ms, true, out_ms, error);
 }

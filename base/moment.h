@@ -16,3 +16,7 @@
  * it has. Reads the zone's rules: any thread, but none while another one changes the environment. */
 NODISCARD enum status moment_read(const char *text, uint64_t now_ms, uint64_t *out_ms,
                                   struct error *error);
+/* The same for a schedule: it also reads "tomorrow", "tomorrow 14:00", and a time later today. The
+ * result may still be in the past. */
+NODISCARD enum status moment_read_future(const char *text, uint64_t now_ms, uint64_t *out_ms,
+                                         struct error *error);

@@ -1,4 +1,5 @@
 /* weir queue send: every line of standard input becomes a message. */
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -14,6 +15,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/minmax.h"
+#include "base/moment.h"
 
 enum { ERRORS_SHOWN = 5, ID_PREFIX_MAX = 100, ATTRIBUTE_NAME_MAX = 256 };
 
@@ -68,6 +70,69 @@ static void on_sent(const struct weir_queue_result *result, void *line, void *co
     }
 }
 
+static struct bytes trim(struct bytes text)
+{
+    while (text.size > 0 && isspace(text.data[0])) {
+        text = bytes_of(text.data + 1, text.size - 1);
+    }
+    while (text.size > 0 && isspace(text.data[text.size - 1])) {
+        text.size--;
+    }
+    return text;
+}
+
+/* Removes and returns the first field. As in CSV, one that starts with a quote may contain the
+ * delimiter. Spaces and quotes around it are dropped, so that its spelling does not split a group. */
+static struct bytes take_field(struct bytes *line, uint8_t delimiter)
+{
+    size_t end = 0;
+    while (end < line->size && line->data[end] == ' ' && delimiter != ' ') {
+        end++;
+    }
+    bool is_quoted = end < line->size && line->data[end] == '"', is_inside = false;
+    for (; end < line->size && (is_inside || line->data[end] != delimiter); end++) {
+        is_inside ^= is_quoted && line->data[end] == '"';
+    }
+    struct bytes field = trim(bytes_of(line->data, end));
+    end += end < line->size;
+    *line = bytes_of(line->data + end, line->size - end);
+    return is_quoted && field.size >= 2 && field.data[field.size - 1] == '"'
+               ? trim(bytes_of(field.data + 1, field.size - 2))
+               : field;
+}
+
+static struct bytes group_of(const struct send *send, struct bytes line)
+{
+    if (send->delimiter == '\0') {
+        return lines_field(line, send->group_field, '\0');
+    }
+    for (uint64_t i = 1; i < send->group_field && line.size > 0; i++) {
+        (void)take_field(&line, (uint8_t)send->delimiter);
+    }
+    return take_field(&line, (uint8_t)send->delimiter);
+}
+
+/* Why an input with this first line does not consist of lines, or NULL. */
+static const char *wrong_format(struct bytes line, bool has_line_feed)
+{
+    static const struct {
+        const char *magic, *text;
+    } formats[] = {
+        {"\x1f\x8b\x08", "is compressed: pipe it through zcat"},
+        {"\x28\xb5\x2f\xfd", "is compressed: pipe it through zstdcat"},
+        {"PK\x03\x04", "is a ZIP file or a workbook: unpack it, or save it as CSV"},
+    };
+    for (size_t i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
+        size_t size = strlen(formats[i].magic);
+        if (line.size >= size && memcmp(line.data, formats[i].magic, size) == 0) {
+            return formats[i].text;
+        }
+    }
+    return !has_line_feed && line.size > 1 && memchr(line.data, '\r', line.size - 1) != NULL
+               ? "has lines that end with CR alone: pipe it through tr '\\r' '\\n'"
+               : NULL;
+}
+
 /* Returns false if the sender has failed. */
 static bool send_line(struct send *send, uint64_t number, struct bytes line)
 {
@@ -77,7 +142,7 @@ static bool send_line(struct send *send, uint64_t number, struct bytes line)
     entry.body = line.data;
     entry.body_size = line.size;
     if (send->group_field > 0) {
-        struct bytes field = lines_field(line, send->group_field, send->delimiter);
+        struct bytes field = group_of(send, line);
         if (field.size == 0) {
             fail_line(send, number, WEIR_INVALID, "the group's field is missing");
             return true;
@@ -110,7 +175,11 @@ static int send_lines(struct send *send)
     }
     for (uint64_t number = 1; code == EXIT_CODE_OK && signals_received() == 0; number++) {
         enum lines_got got = lines_next(&lines, &line);
-        if (got == LINES_TOO_LONG) {
+        const char *wrong =
+            got == LINES_ONE && number == 1 ? wrong_format(line, !lines.over) : NULL;
+        if (wrong != NULL) {
+            code = program_fail(send->program, WEIR_INVALID, "standard input %s", wrong);
+        } else if (got == LINES_TOO_LONG) {
             fail_line(send, number, WEIR_TOO_LARGE, "a message has at most 1 MiB");
         } else if (got == LINES_FAILED) {
             code = program_fail(send->program, WEIR_IO, "standard input cannot be read: %s",
@@ -119,7 +188,7 @@ static int send_lines(struct send *send)
             code = program_fail(
                 send->program, WEIR_INVALID,
                 "standard input is UTF-16: convert it first (iconv -f UTF-16 -t UTF-8)");
-        } else if (got != LINES_ONE || (line.size > 0 && !send_line(send, number, line))) {
+        } else if (got != LINES_ONE || (trim(line).size > 0 && !send_line(send, number, line))) {
             break;
         }
     }
@@ -158,7 +227,11 @@ static int read_options(struct send *send, enum weir_queue_kind kind)
     send->entry.delay_ms = values_duration(&values, "--delay", QUEUE_DELAY_MS_MAX, 0);
     send->entry.no_delay = values_text(&values, "--delay") != NULL || program->at != NULL;
     send->entry.group = values_text(&values, "--group");
-    send->due_ms = values_time(&values, "--at", 0);
+    struct error why;
+    if (program->at != NULL &&
+        moment_read_future(program->at, clock_unix_ms(), &send->due_ms, &why) != STATUS_OK) {
+        values_require(&values, false, "--at: %s", why.text);
+    }
     values_require(&values, program->at == NULL || send->due_ms > clock_unix_ms(),
                    "--at is in the past; for a duration from now, use --delay");
     send->group_field = values_number(&values, "--group-field", 1, 100000, 0);

@@ -91,3 +91,15 @@ TEST(what_is_no_time_or_has_two_readings_is_refused)
     refuse("soon", "write 2026-12-23 14:00");
     refuse("23:59", "still to come");
 }
+
+TEST(a_schedule_may_name_later_today_and_tomorrow)
+{
+    struct error error;
+    uint64_t ms = 0;
+    in_zone("UTC");
+    assert_int_equal(moment_read_future("15:00", now_ms, &ms, &error), STATUS_OK);
+    assert_int_equal(ms, now_ms - 1234 + 3600000);
+    assert_int_equal(moment_read_future("tomorrow 09:00", now_ms, &ms, &error), STATUS_OK);
+    assert_int_equal(ms, now_ms - 1234 + 19 * 3600000);
+    refuse("tomorrow", "not a time");
+}
