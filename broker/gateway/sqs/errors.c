@@ -53,6 +53,8 @@ void sqs_reject_status(struct sqs_request *q, enum status status, const char *te
 {
     if (status == STATUS_NOT_FOUND) {
         text = "The specified queue does not exist."; /* AWS's words, which programs match */
+    } else if (status == STATUS_KEY_DISABLED) {
+        text = "The KMS key that encrypts the queue's messages is disabled.";
     }
     sqs_reject(q, sqs_error_of(status), "%s",
                text == NULL || *text == '\0' ? status_text(status) : text);

@@ -89,6 +89,11 @@ static void run(struct sqs_request *q)
         sqs_reject(q, SQS_NO_RESOURCE, "The queue in the parameter SourceArn does not exist.");
     } else if (operation->naming == BY_TASK_HANDLE) {
         sqs_reject(q, SQS_NO_RESOURCE, "The task in the parameter TaskHandle does not exist.");
+    } else if (is_nameless) {
+        sqs_reject(
+            q, SQS_NO_QUEUE,
+            "The specified queue does not exist. The queues of this cluster have URLs that end with /%s/NAME.",
+            gateway_account(q->r->gateway));
     } else {
         sqs_reject_status(q, STATUS_NOT_FOUND, NULL);
     }
