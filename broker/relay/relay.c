@@ -20,6 +20,8 @@ enum {
     TOKEN_ENDED = 2,
 };
 
+static const uint8_t format = FORMAT_TOPIC;
+
 struct relays {
     struct router *router;
     struct catalog *catalog;
@@ -39,6 +41,7 @@ struct position {
     bool is_read;   /* that shard's mark has been read, and `sequence` is set */
     uint32_t sequence;
     uint64_t mark;
+    uint64_t end_shard, end_offset; /* of the END before this place, until that has a record */
 };
 
 struct relay {
@@ -158,28 +161,41 @@ static uint64_t producer_of(const struct relay *r)
     return (r->topic + r->at.place * UINT64_C(0x9e3779b97f4a7c15)) | UINT64_C(1) << 63;
 }
 
-/* Returns whether the place has ended. */
-static bool take_token(struct relay *r, const uint8_t *token)
+/* Of the batch before `end` in the shard that has replied. Returns whether the place has ended. */
+static bool take_token(struct relay *r, const uint8_t *token, uint64_t end)
 {
+    r->at.end_shard = 0;
     r->at.mark = max_u64(r->at.mark, get_u64(token));
     if (token[8] == TOKEN_ENDED) {
-        r->at = (struct position){.place = r->at.place + 1, .mark = r->at.mark};
+        r->at = (struct position){.place = r->at.place + 1,
+                                  .mark = r->at.mark,
+                                  .end_shard = r->routed.shard,
+                                  .end_offset = end - 1};
     }
     return token[8] == TOKEN_ENDED;
+}
+
+/* NULL: the round has failed. */
+static const void *unpack(struct relay *r, const struct leader_reply *reply,
+                          const ProtobufCMessageDescriptor *descriptor)
+{
+    const void *message =
+        reply->status == STATUS_OK ? leader_reply_unpack(reply, descriptor, &r->arena) : NULL;
+    if (message == NULL) {
+        fail(r, reply->status != STATUS_OK ? reply->text : status_text(STATUS_NO_MEMORY));
+    }
+    return message;
 }
 
 static void on_mark_reply(struct routed_call *call, const struct leader_reply *reply)
 {
     struct relay *r = CONTAINER_OF(call, struct relay, routed);
-    const Weir__ProducerMarkReply *mark =
-        reply->status != STATUS_OK
-            ? NULL
-            : leader_reply_unpack(reply, &weir__producer_mark_reply__descriptor, &r->arena);
+    const Weir__ProducerMarkReply *mark = unpack(r, reply, &weir__producer_mark_reply__descriptor);
     if (mark == NULL) {
-        fail(r, reply->status != STATUS_OK ? reply->text : status_text(STATUS_NO_MEMORY));
         return;
     }
-    if (mark->mark.len != BATCH_TOKEN_BYTES || !take_token(r, mark->mark.data)) {
+    if (!mark->known || mark->mark.len != BATCH_TOKEN_BYTES ||
+        !take_token(r, mark->mark.data, mark->end)) {
         r->at.shard += mark->sealed ? 1 : 0;
         r->at.is_read = !mark->sealed;
         r->at.sequence = mark->next_sequence;
@@ -190,12 +206,12 @@ static void on_mark_reply(struct routed_call *call, const struct leader_reply *r
 static void on_put_reply(struct routed_call *call, const struct leader_reply *reply)
 {
     struct relay *r = CONTAINER_OF(call, struct relay, routed);
-    if (reply->status != STATUS_OK) {
-        fail(r, reply->text);
+    const Weir__PutReply *stored = unpack(r, reply, &weir__put_reply__descriptor);
+    if (stored == NULL) {
         return;
     }
     r->at.sequence += r->batch.count;
-    (void)take_token(r, r->token);
+    (void)take_token(r, r->token, stored->base_offset + r->batch.count);
     advance(r);
 }
 
@@ -216,9 +232,19 @@ NODISCARD static enum status add_record(struct relay *r, struct bytes start,
                                                          .has_hash_key = true});
 }
 
+NODISCARD static enum status add_begin(struct relay *r)
+{
+    Weir__TopicRecord record = WEIR__TOPIC_RECORD__INIT;
+    record.topic = r->topic;
+    record.revision = catalog_version(r->set->catalog);
+    record.kind = WEIR__TOPIC_RECORD__KIND__BEGIN;
+    record.end_shard = r->at.end_shard;
+    record.end_offset = r->at.end_offset;
+    return add_record(r, bytes_of(&format, 1), &record);
+}
+
 NODISCARD static enum status add_end(struct relay *r, const Weir__TopicPlace *next)
 {
-    static const uint8_t format = FORMAT_TOPIC;
     Weir__TopicRecord record = WEIR__TOPIC_RECORD__INIT;
     record.topic = r->topic;
     record.revision = next->since;
@@ -250,7 +276,10 @@ static void put(struct relay *r, uint64_t shard, const Weir__TopicPlace *next)
 {
     batch_builder_reset(&r->batch);
     struct batch_header h;
-    enum status status = next != NULL ? add_end(r, next) : add_messages(r);
+    enum status status = r->at.end_shard != 0 ? add_begin(r) : STATUS_OK;
+    if (status == STATUS_OK) {
+        status = next != NULL ? add_end(r, next) : add_messages(r);
+    }
     if (status == STATUS_OK) {
         status = batch_header_decode(
             batch_builder_finish(&r->batch, producer_of(r), 0, r->at.sequence), &h);
@@ -273,7 +302,9 @@ static uint64_t find_shard(struct relay *r, const Weir__TopicPlace *place)
 {
     const struct route_stream *stream = route_stream(r->set->router->options.route, place->stream);
     if (place->since != r->at.place) {
-        r->at = (struct position){.place = place->since, .mark = r->at.mark};
+        r->at.place = place->since;
+        r->at.shard = 0;
+        r->at.is_read = false;
     }
     for (uint32_t n = r->at.shard; stream != NULL && n < stream->shard_count; n++) {
         const struct route_shard *shard = &stream->shards[n];
