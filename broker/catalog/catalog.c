@@ -197,6 +197,9 @@ static void replace(struct catalog *c, struct entry *before, struct entry *after
             listener->on_change(listener, live_row(before), live_row(after));
         }
     }
+    if (before != NULL && before->row.topic != 0 && live_row(after) == NULL) {
+        topic_table_remove(&c->topics, before->row.topic);
+    }
     if (before != NULL && before->row.settings != NULL) {
         settings_unshare(c, before->row.settings);
     }

@@ -59,6 +59,7 @@ void catalog_each_pending(const struct catalog *catalog, uint64_t ledger,
 
 /* ---- topics, as queues above. Each has settings and a place. Listeners do not hear of them ---- */
 
+/* Also a deleted FIFO topic, as long as its entrance exists. */
 const Weir__TopicRow *catalog_topic_get(const struct catalog *catalog, uint64_t id);
 const Weir__TopicRow *catalog_topic_find(const struct catalog *catalog, struct bytes name);
 const Weir__TopicRow *catalog_topic_seek(const struct catalog *catalog, struct bytes name);

@@ -37,7 +37,9 @@ static void remove_topic(struct topic_table *table, struct topic_entry *e)
 {
     if (e != NULL) {
         id_index_remove(&table->ids, &e->by_id);
-        name_index_remove(&table->names, &e->by_name);
+        if (e->row.deleted_ms == 0) {
+            name_index_remove(&table->names, &e->by_name);
+        }
         free(e);
     }
 }
@@ -56,9 +58,11 @@ static enum status put_topic(struct topic_table *table, const Weir__TopicRow *ro
     (void)copy_members(&e->row.base, (uint8_t *)(e + 1));
     e->by_name.name = e->row.name;
     remove_topic(table, with_id(table, row->id));
-    remove_topic(table, with_name(table, bytes_of_string(row->name)));
     id_index_add(&table->ids, &e->by_id);
-    name_index_add(&table->names, &e->by_name);
+    if (row->deleted_ms == 0) {
+        remove_topic(table, with_name(table, bytes_of_string(row->name)));
+        name_index_add(&table->names, &e->by_name);
+    }
     return STATUS_OK;
 }
 
@@ -83,7 +87,7 @@ enum status topic_table_apply(struct topic_table *table, const Weir__QueueRows *
 {
     enum status status = reply->n_certificates > 0 ? put_certificates(table, reply) : STATUS_OK;
     for (size_t i = 0; i < reply->n_topics && status == STATUS_OK; i++) {
-        if (reply->topics[i]->deleted_ms != 0) {
+        if (reply->topics[i]->deleted_ms != 0 && reply->topics[i]->entrance == 0) {
             remove_topic(table, with_id(table, reply->topics[i]->id));
         } else {
             status = put_topic(table, reply->topics[i], generation);
@@ -94,12 +98,18 @@ enum status topic_table_apply(struct topic_table *table, const Weir__QueueRows *
 
 void topic_table_sweep(struct topic_table *table, uint32_t generation)
 {
-    for (struct topic_entry *e = seek(table, (struct bytes){0}, true), *next; e != NULL; e = next) {
-        next = seek(table, bytes_of_string(e->row.name), false);
-        if (e->generation != generation) {
-            remove_topic(table, e);
+    for (size_t i = 0; i < table->ids.bucket_count; i++) {
+        for (struct id_node *node = table->ids.buckets[i], *next; node != NULL; node = next) {
+            struct topic_entry *e = CONTAINER_OF(node, struct topic_entry, by_id);
+            next = node->next;
+            remove_topic(table, e->generation != generation ? e : NULL);
         }
     }
+}
+
+void topic_table_remove(struct topic_table *table, uint64_t id)
+{
+    remove_topic(table, with_id(table, id));
 }
 
 /* ---- look-ups ---- */

@@ -17,3 +17,4 @@ NODISCARD enum status topic_table_apply(struct topic_table *table, const Weir__Q
                                         uint32_t generation);
 /* Removes the topics of other generations. */
 void topic_table_sweep(struct topic_table *table, uint32_t generation);
+void topic_table_remove(struct topic_table *table, uint64_t id);

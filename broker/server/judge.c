@@ -108,7 +108,7 @@ static bool is_judged(const struct session_call *call)
 static bool sees(const struct judge *j, const struct rights_request *by,
                  const struct route_stream *stream)
 {
-    return stream == NULL || stream_is_ledger(stream->name) ||
+    return stream == NULL || stream_is_hidden(stream->name) ||
            rights_see_stream(j->rights, by, stream->name, stream->attributes);
 }
 
@@ -172,6 +172,13 @@ static bool allows_unlisted(const struct judge *j, struct session_call *call, ui
     return false;
 }
 
+/* Brokers write the streams of topics, and workers read them. */
+static bool may_use_topics(const struct session_call *call)
+{
+    return call->caller.role == RPC_ROLE_BROKER ||
+           (call->caller.role == RPC_ROLE_WORKER && call->method != RPC_PUT);
+}
+
 bool judge_call(const struct judge *j, struct session_call *call)
 {
     size_t i = 0, count = sizeof(actions) / sizeof(actions[0]);
@@ -187,9 +194,11 @@ bool judge_call(const struct judge *j, struct session_call *call)
     }
     const struct route_stream *stream =
         actions[i].request != NULL ? route_stream(j->route, (uint32_t)(shard >> 32)) : NULL;
-    if (stream != NULL && stream_is_ledger(stream->name)) {
+    if (stream != NULL && (stream_is_ledger(stream->name) ||
+                           (stream_is_of_topics(stream->name) && !may_use_topics(call)))) {
         session_reply_error(call, STATUS_DENIED, NULL,
-                            "%s stores queues, and cannot be used as a stream", stream->name);
+                            "%s stores queues or topics, and cannot be used as a stream",
+                            stream->name);
         return false;
     }
     if (!is_judged(call)) {

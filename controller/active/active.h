@@ -54,6 +54,9 @@ void balance_metrics(const struct controller *c, struct metrics *m);
 
 /* Of streams and applications. */
 void sizes_metrics(const struct controller *c, struct metrics *m);
+/* A shard's records from `offset` on, and the age of the first; 0 until its leader has reported. */
+uint64_t sizes_behind(const struct controller *c, uint64_t shard, uint64_t offset,
+                      uint64_t *out_ms);
 
 /* ---- secrets ---- */
 
@@ -79,18 +82,22 @@ NODISCARD enum status ring_data_key(struct controller *c, uint32_t stream,
 NODISCARD enum status ring_unwrap(struct controller *c, const Weir__RingKey *key, uint32_t stream,
                                   const Weir__DataKey *from, uint8_t *out, size_t *out_size);
 
-/* ---- queues ---- */
-
-enum { QUEUES_ADOPTED_MAX = 1000 }; /* parts, by one command */
+/* ---- queues and topics ---- */
 
 /* Fills in the seed and what the configuration says. Errors as secret_random(). */
 NODISCARD enum status queues_prepare(const struct controller *c, Weir__CmdQueue *command);
-/* A command_answer: replies to a change when all live brokers have it, or after a second. */
-void queues_acknowledge(struct controller *c, struct session_call *call, struct bytes body);
+/* Has a change replied to when all live brokers have it, or after a second. `body` is its result. */
+typedef void queues_change_reply(struct controller *c, struct session_call *call,
+                                 const Weir__QueueResult *result);
+void queues_await_brokers(struct controller *c, struct session_call *call, struct bytes body,
+                          queues_change_reply *reply);
+/* Has a poll replied to, with these two numbers, when the version rises or after some seconds. */
+typedef void queues_poll_reply(struct controller *c, struct session_call *call, uint64_t position,
+                               uint64_t extra);
+void queues_await_change(struct controller *c, struct session_call *call, uint64_t position,
+                         uint64_t extra, queues_poll_reply *reply);
 /* As reply_message(), unless the database has failed: then a missing row would mislead. */
 void queues_reply(struct controller *c, struct session_call *call, const ProtobufCMessage *reply);
-/* Takes tags and policies out of a row that is in an arena. */
-void queues_abridge(Weir__QueueRow *row);
 /* NULL: its leader has not reported lately. Borrowed for this turn of the loop. */
 const Weir__QueueLoads__Ledger *ledgers_last_report(const struct controller *c, uint64_t ledger);
 

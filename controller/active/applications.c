@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/stream_name.h"
 #include "controller/active/kcl.h"
 #include "controller/active/leases.h"
 #include "proto/net/net.h"
@@ -95,7 +96,7 @@ struct listing {
 static void add_application(const struct db_application *application, void *context)
 {
     struct listing *listing = context;
-    if (listing->count < listing->capacity) {
+    if (!stream_is_of_topics(application->name) && listing->count < listing->capacity) {
         listing->row[listing->count++] = *application;
     }
 }

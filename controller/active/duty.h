@@ -65,8 +65,11 @@ void replicas_reported(struct controller *c, uint64_t shard, struct db_replica r
 /* Nothing is deleted on the word of one clock: half of the brokers that are here must agree. */
 bool expiry_clock_is_confirmed(const struct controller *c, uint64_t wall_ms);
 
-/* Proposes the first data key of a ledger, or before that the cluster's key for queues. */
+/* Proposes the first data key of a hidden stream, or before that the cluster's key for it. */
 void ring_first_data_key(struct controller *c, uint32_t stream);
+
+/* command_of_ours(), after queues_prepare(). */
+void queues_propose(struct controller *c, Weir__CmdQueue *command, size_t weight);
 
 /* Sends DROP_SHARDS for what the brokers here owe; again later until they have confirmed. */
 void drops_send(struct controller *c);

@@ -1,15 +1,11 @@
 /* The ledgers of queues: what their leaders report (QUEUE_LOADS), and the commands that follow from
- * that and from time. A command that is lost is proposed again after the next report or tick. */
+ * that. A command that is lost is proposed again after the next report. */
 #include <stdlib.h>
 
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "base/minmax.h"
-#include "base/stream_name.h"
 #include "controller/active/duty.h"
 #include "controller/layout/layout.h"
-#include "controller/ring/ring.h"
-#include "controller/secret/secret.h"
 
 enum {
     EVERY_MS = 2000,
@@ -23,31 +19,11 @@ struct ledgers {
         Weir__QueueLoads__Ledger *report;
     } * last; /* by ledger */
     size_t count, capacity;
-
-    /* A pass over the queues that wait for a key begins when the ring changes, and is repeated until
-     * it finds nothing to do. */
-    uint64_t ring_version, key_position;
-    bool is_in_key_pass, needs_key_pass;
 };
 
 static struct ledgers *own(const struct controller *c)
 {
     return duty_state(c, DUTY_LEDGERS);
-}
-
-enum status queues_prepare(const struct controller *c, Weir__CmdQueue *command)
-{
-    command->encrypt = c->options.secrets != NULL;
-    command->queues_max = c->options.queues_max;
-    command->bytes_max = c->options.queues_bytes;
-    return secret_random((uint8_t *)&command->seed, sizeof(command->seed));
-}
-
-static void propose(struct controller *c, Weir__CmdQueue *command, size_t weight)
-{
-    if (queues_prepare(c, command) == STATUS_OK) {
-        command_of_ours(c, &COMMAND(QUEUE, queue, command), (uint32_t)weight);
-    }
 }
 
 /* ---- the last reports ---- */
@@ -141,7 +117,7 @@ static void review_layout(struct controller *c, const Weir__QueueRow *row, uint6
     if (layout.parts != report.parts || load->needs_layout) {
         Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
         command.layout = &layout;
-        propose(c, &command, layout.parts + 1);
+        queues_propose(c, &command, layout.parts + 1);
     }
 }
 
@@ -166,7 +142,7 @@ static void review_report(struct controller *c, const struct db_ledger *ledger,
         arena_reuse(&arena);
     }
     if (command.n_reports > 0) {
-        propose(c, &command, command.n_reports);
+        queues_propose(c, &command, command.n_reports);
     }
     const Weir__QueueRow *owner = db_queue_find(c->db, ledger->queue, "", &arena);
     if (owner != NULL && in->n_parts == 0 && in->error[0] == '\0') {
@@ -190,86 +166,13 @@ void handle_queue_loads(struct controller *c, struct session_call *call, Weir__Q
     reply_empty(call);
 }
 
-/* ---- what follows from time, and from the key ring ---- */
-
-/* Returns whether the pass goes on. */
-static bool retry_keys(struct controller *c)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    struct ledgers *all = own(c);
-    uint64_t queues[AT_ONCE_MAX], ring_version = watch_settings(c->watch)->ring_version;
-    Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
-    command.retry_keys = queues;
-    if (!all->is_in_key_pass) {
-        all->is_in_key_pass = all->needs_key_pass || all->ring_version != ring_version;
-        all->needs_key_pass = false;
-        all->ring_version = ring_version;
-        all->key_position = 0;
-    }
-    for (size_t i = 0; all->is_in_key_pass && i < AT_ONCE_MAX / 10; i++) {
-        char key[DB_RING_ID_BYTES];
-        const Weir__QueueRow *row =
-            db_queue_since(c->db, DB_QUEUES_WITHOUT_KEY, all->key_position, &arena);
-        all->is_in_key_pass = row != NULL;
-        all->key_position = row == NULL ? 0 : row->version;
-        if (row != NULL && ring_queue_key(c->db, row->settings->key, key) != row->key_status) {
-            queues[command.n_retry_keys++] = row->id;
-        }
-    }
-    if (command.n_retry_keys > 0) {
-        all->needs_key_pass = true;
-        propose(c, &command, command.n_retry_keys);
-    }
-    return all->is_in_key_pass;
-}
-
-static void drop_unused(struct controller *c)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    uint64_t clock_ms = controller_clock_ms(c);
-    Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
-    command.drop_due = db_queue_due(c->db, clock_ms, &arena) != NULL;
-    command.unused_ledger =
-        db_ledger_unused(c->db, clock_ms - min_u64(clock_ms, c->options.scaling.idle_ms));
-    if ((command.drop_due || command.unused_ledger != 0) &&
-        expiry_clock_is_confirmed(c, clock_ms)) {
-        propose(c, &command, AT_ONCE_MAX);
-    }
-}
-
-static bool lacks_data_key(const struct controller *c, uint32_t stream)
-{
-    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream);
-    return attributes != NULL && attributes->encrypted && attributes->data_key_version == 0;
-}
+/* ---- the duty ---- */
 
 static uint64_t tick(struct controller *c)
 {
-    size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
-    if (!watch_settings(c->watch)->has_queues) {
-        return 0;
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (stream_is_hidden(streams[i].name) && lacks_data_key(c, streams[i].id)) {
-            ring_first_data_key(c, streams[i].id);
-        }
-    }
-    drop_unused(c);
     prune_reports(own(c), controller_now(c));
     layouts_prune(&own(c)->layouts, controller_now(c));
-    return controller_now(c) + (retry_keys(c) ? EVERY_MS / 20 : EVERY_MS);
-}
-
-static void on_applied(struct controller *c, const struct db_changes *changes)
-{
-    bool is_due = changes->settings; /* the first queue, or the ring */
-    for (size_t i = 0; i < changes->streams.count && !is_due; i++) {
-        is_due = lacks_data_key(c, (uint32_t)changes->streams.id[i]);
-    }
-    if (is_due) {
-        duty_at(c, DUTY_LEDGERS, controller_now(c));
-    }
+    return controller_now(c) + EVERY_MS;
 }
 
 static uint64_t begin(struct controller *c)
@@ -292,6 +195,5 @@ const struct duty ledgers_duty = {
     .release = clear,
     .begin = begin,
     .tick = tick,
-    .applied = on_applied,
     .end = clear,
 };

@@ -1,4 +1,5 @@
-/* The rows of queues reach brokers (GET_QUEUES), and a change is acknowledged when they have it. */
+/* The rows of queues and topics reach brokers (GET_QUEUES), and a change is acknowledged when they
+ * have it. */
 #include <stdlib.h>
 
 #include "base/cleanup.h"
@@ -20,6 +21,9 @@ struct held {
     uint64_t until_ms;
     uint64_t not_before_ms;    /* of a change */
     Weir__QueueResult *result; /* ditto */
+    queues_change_reply *reply_change;
+    queues_poll_reply *reply_poll;
+    uint64_t position, extra; /* for reply_poll */
 };
 
 struct queue_feed {
@@ -63,25 +67,67 @@ static bool needs_all(const struct controller *c, uint64_t version)
     return version < totals->forgotten || version > totals->version;
 }
 
+static void read_page(struct db *db, Weir__QueueRows *reply, struct arena *arena)
+{
+    Weir__QueueRow *queue = db_queue_since(db, DB_QUEUES_ALL, reply->version, arena);
+    Weir__TopicRow *topic = db_topic_since(db, false, reply->version, arena);
+    do {
+        if (queue != NULL && (topic == NULL || queue->version < topic->version)) {
+            reply->version = queue->version;
+            reply->rows[reply->n_rows++] = queue;
+            queue = db_queue_since(db, DB_QUEUES_ALL, reply->version, arena);
+        } else if (topic != NULL) {
+            reply->version = topic->version;
+            reply->topics[reply->n_topics++] = topic;
+            topic = db_topic_since(db, false, reply->version, arena);
+        } else {
+            reply->version = reply->newest;
+        }
+    } while (reply->version < reply->newest && reply->n_rows + reply->n_topics < PAGE_ROWS &&
+             arena->taken < PAGE_BYTES);
+}
+
 static void reply_page(struct controller *c, struct session_call *call, uint64_t version, bool full)
 {
     AUTO(arena_release) struct arena arena = {0};
     Weir__QueueRow *rows[PAGE_ROWS];
+    Weir__TopicRow *topics[PAGE_ROWS];
+    Weir__TopicCertificate *certificates[DB_TOPIC_KEYS_MAX];
+    const Weir__TopicSigningKey *key;
     Weir__QueueRows reply = WEIR__QUEUE_ROWS__INIT;
     reply.rows = rows;
+    reply.topics = topics;
+    reply.certificates = certificates;
     reply.full = full;
     reply.version = full ? 0 : version;
     reply.newest = db_queue_totals(c->db)->version;
     db_reads_begin(c->db);
-    while (reply.version < reply.newest && reply.n_rows < PAGE_ROWS && arena.taken < PAGE_BYTES) {
-        Weir__QueueRow *row = db_queue_since(c->db, DB_QUEUES_ALL, reply.version, &arena);
-        reply.version = row == NULL ? reply.newest : row->version;
-        if (row != NULL) {
-            rows[reply.n_rows++] = row;
-        }
+    while (reply.version < db_topic_totals(c->db)->setup_version &&
+           reply.n_certificates < DB_TOPIC_KEYS_MAX &&
+           (key = db_topic_key(c->db, (uint32_t)reply.n_certificates, &arena)) != NULL) {
+        certificates[reply.n_certificates++] = key->certificate;
     }
+    read_page(c->db, &reply, &arena);
     db_reads_end(c->db);
     queues_reply(c, call, &reply.base);
+}
+
+static void reply_rows(struct controller *c, struct session_call *call, uint64_t version,
+                       uint64_t extra)
+{
+    (void)extra;
+    reply_page(c, call, version, needs_all(c, version));
+}
+
+void queues_await_change(struct controller *c, struct session_call *call, uint64_t position,
+                         uint64_t extra, queues_poll_reply *reply)
+{
+    struct held *poll = hold(c, &own(c)->polls, call, POLL_MS);
+    if (poll != NULL) {
+        poll->reply_poll = reply;
+        poll->position = position;
+        poll->extra = extra;
+    }
 }
 
 void handle_get_queues(struct controller *c, struct session_call *call, Weir__GetQueues *in)
@@ -94,7 +140,7 @@ void handle_get_queues(struct controller *c, struct session_call *call, Weir__Ge
     }
     ((struct client *)session_data(call->session))->queues_version = full ? 0 : in->version;
     if (in->wait && !full && in->version == newest) {
-        (void)hold(c, &own(c)->polls, call, POLL_MS);
+        queues_await_change(c, call, in->version, 0, reply_rows);
     } else {
         reply_page(c, call, in->version, full);
         controller_wake(c);
@@ -110,7 +156,7 @@ static uint64_t serve_polls(struct controller *c)
             reply_not_active(c, poll->call);
         } else if (poll->version != db_queue_totals(c->db)->version ||
                    controller_now(c) >= poll->until_ms) {
-            reply_page(c, poll->call, poll->version, needs_all(c, poll->version));
+            poll->reply_poll(c, poll->call, poll->position, poll->extra);
         } else {
             return poll->until_ms;
         }
@@ -127,38 +173,6 @@ void queues_reply(struct controller *c, struct session_call *call, const Protobu
         session_reply_error(call, STATUS_UNAVAILABLE, NULL, "the controller cannot read its state");
     } else {
         reply_message(call, reply);
-    }
-}
-
-void queues_abridge(Weir__QueueRow *row)
-{
-    static char none[] = "";
-    row->n_tags = 0;
-    row->settings->policy = row->settings->redrive_allow_policy = none;
-}
-
-static void reply_change(struct controller *c, const struct held *change)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    const Weir__QueueResult *result = change->result;
-    Weir__QueueRow *rows[QUEUES_ADOPTED_MAX];
-    Weir__QueueControlReply reply = WEIR__QUEUE_CONTROL_REPLY__INIT;
-    reply.existed = result->existed;
-    reply.task = result->task;
-    reply.rows = rows;
-    reply.row = db_queue_find(c->db, result->queue, "", &arena);
-    if (reply.row != NULL && change->call->caller.role == RPC_ROLE_USER) {
-        queues_abridge(reply.row); /* reading the rest needs another permission */
-    }
-    for (size_t i = 0; i < result->n_adopted && i < QUEUES_ADOPTED_MAX; i++) {
-        if ((rows[reply.n_rows] = db_queue_find(c->db, result->adopted[i], "", &arena)) != NULL) {
-            queues_abridge(rows[reply.n_rows++]);
-        }
-    }
-    if (result->queue != 0 && reply.row == NULL) {
-        session_reply_error(change->call, STATUS_NOT_FOUND, NULL, COMMAND_NO_QUEUE);
-    } else {
-        queues_reply(c, change->call, &reply.base);
     }
 }
 
@@ -188,7 +202,7 @@ static uint64_t serve_changes(struct controller *c)
         if (!c->active) {
             reply_not_active(c, change->call); /* a retry waits at the next one */
         } else if (controller_now(c) >= due_ms) {
-            reply_change(c, change);
+            change->reply_change(c, change->call, change->result);
         } else {
             next_ms = min_u64(next_ms, due_ms);
             continue;
@@ -198,7 +212,8 @@ static uint64_t serve_changes(struct controller *c)
     return next_ms;
 }
 
-void queues_acknowledge(struct controller *c, struct session_call *call, struct bytes body)
+void queues_await_brokers(struct controller *c, struct session_call *call, struct bytes body,
+                          queues_change_reply *reply)
 {
     Weir__QueueResult *result = weir__queue_result__unpack(NULL, body.size, body.data);
     struct held *change = NULL;
@@ -214,6 +229,7 @@ void queues_acknowledge(struct controller *c, struct session_call *call, struct 
         return;
     }
     change->result = result;
+    change->reply_change = reply;
     /* No broker's clock may stamp a record that is put after the reply with a time before the start. */
     change->not_before_ms = result->starts_now ? controller_now(c) + COMMAND_QUEUE_CLOCK_MS : 0;
 }

@@ -193,12 +193,12 @@ static void submit_ring(struct controller *c, Weir__CmdRing *ring)
     command_of_ours(c, &COMMAND(RING, ring, ring), 1);
 }
 
-static void make_default(struct controller *c, bool of_queues)
+static void make_default(struct controller *c, const char *name, const char *users)
 {
     char id[DB_RING_ID_BYTES], alias[NAME_BYTES], description[NAME_BYTES];
-    (void)snprintf(alias, sizeof(alias), "%s", of_queues ? RING_QUEUES_ALIAS : RING_DEFAULT_ALIAS);
+    (void)snprintf(alias, sizeof(alias), "%s", name);
     (void)snprintf(description, sizeof(description), "made by the cluster, for %s without another",
-                   of_queues ? "queues" : "streams");
+                   users);
     uint8_t sealed[SECRET_SEALED_MAX];
     Weir__CmdRing ring = WEIR__CMD_RING__INIT;
     ring.action = WEIR__RING_CONTROL__ACTION__CREATE;
@@ -209,8 +209,8 @@ static void make_default(struct controller *c, bool of_queues)
     }
     ring.alias = alias;
     ring.description = description;
-    ring.first = !of_queues;
-    ring.managed = of_queues;
+    ring.first = strcmp(name, RING_DEFAULT_ALIAS) == 0;
+    ring.managed = !ring.first;
     submit_ring(c, &ring);
 }
 
@@ -276,7 +276,9 @@ void ring_first_data_key(struct controller *c, uint32_t stream)
         return;
     }
     if (key == NULL && strcmp(name, RING_QUEUES_ALIAS) == 0) {
-        make_default(c, true);
+        make_default(c, name, "queues");
+    } else if (key == NULL && strcmp(name, RING_TOPICS_ALIAS) == 0) {
+        make_default(c, name, "topics");
     } else if (key != NULL && ring_key_usable(key) == STATUS_OK) {
         propose_data_key(c, key, stream, 1);
     }
@@ -341,7 +343,7 @@ static uint64_t begin(struct controller *c)
     }
     db_ring_each(c->db, look_at_key, &look);
     if (look.keys == 0 && sealing_closed(c) == 0) {
-        make_default(c, false);
+        make_default(c, RING_DEFAULT_ALIAS, "streams");
     }
     return tick(c);
 }

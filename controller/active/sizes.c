@@ -48,6 +48,15 @@ static bool is_unreported(const struct controller *c, uint64_t shard)
            controller_clock_ms(c) / 1000 > row->created_s + FIRST_REPORT_S;
 }
 
+uint64_t sizes_behind(const struct controller *c, uint64_t shard, uint64_t offset, uint64_t *out_ms)
+{
+    const struct lag_shard *size = lag_find(lag_of(c), shard);
+    uint64_t next = size != NULL && size->start > offset ? size->start : offset;
+    uint64_t records = size == NULL ? 0 : lag_behind_records(size, next);
+    *out_ms = records == 0 ? 0 : lag_behind_ms(lag_of(c), shard, next, controller_clock_ms(c));
+    return records;
+}
+
 /* ---- streams ---- */
 
 struct stream_size {

@@ -44,11 +44,16 @@ enum {
     COMMAND_APPLICATION_STREAMS_MAX = 200,
     COMMAND_CHECKPOINT_ITEMS_MAX = 1000,
 
-    COMMAND_QUEUE_PARTS_MAX = 32, /* of a layout */
-    COMMAND_QUEUE_CLOCK_MS = 500, /* by how much a broker's clock may differ from cluster time */
+    COMMAND_TOPIC_SLICES_MAX = 64,
+    COMMAND_TOPIC_SHARDS_MAX = 64, /* of a new stream */
+    COMMAND_QUEUE_PARTS_MAX = 32,  /* of a layout */
+    COMMAND_QUEUE_CLOCK_MS = 500,  /* by how much a broker's clock may differ from cluster time */
 };
 
-#define COMMAND_NO_QUEUE "The specified queue does not exist." /* AWS's words */
+#define COMMAND_NO_QUEUE        "The specified queue does not exist." /* AWS's words */
+#define COMMAND_NO_TOPIC        "Topic does not exist"
+#define COMMAND_NO_SUBSCRIPTION "Subscription does not exist"
+#define COMMAND_LEASE_LOST      "the lease has another owner"
 
 /* When bootstrapping does not say. */
 #define COMMAND_ACCOUNT "000000000000"
@@ -90,3 +95,13 @@ uint32_t command_queue_parts(const Weir__QueueRow *row);
 bool command_queue_may_split(const Weir__QueueRow *row);
 /* Changes a row that is in an arena as a leader's report says. False: it has nothing new. */
 bool command_queue_report(Weir__QueueRow *row, const Weir__QueueLoads__Part *report);
+
+/* ---- the same for topics ---- */
+
+/* The application that reads a slice of a stream of topics. */
+void command_topic_application(uint32_t stream, uint32_t slice, char out[DB_LEASE_NAME_BYTES]);
+uint32_t command_topic_slice(const Weir__SubscriptionRow *row, const Weir__TopicStream *stream);
+/* Whether a shard of the place's stream may have messages of the topic. */
+bool command_topic_is_in(uint64_t topic, const Weir__TopicPlace *place,
+                         const struct db_shard *shard);
+bool command_topic_lease_holds(struct db *db, const Weir__TopicCursors *in);

@@ -21,6 +21,7 @@ void command_drop_shard(struct db *db, const struct db_shard *shard)
     uint32_t led_by = 0;
     uint64_t ms = 0;
     (void)db_leaderless_take(db, shard->id, &led_by, &ms); /* it needs no other one */
+    db_cursors_drop_shard(db, shard->id);
     drop_replicas(db, shard->id, &shard->cfg);
     drop_replicas(db, shard->id, &shard->prev_cfg);
     if (shard->move.state != 0) {

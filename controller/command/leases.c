@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/stream_name.h"
 #include "controller/lease/mutant.h"
 
 bool lease_name_is_good(const char *what, const char *name, const char *more,
@@ -145,7 +146,9 @@ static bool streams_are_good(struct db *db, const Weir__CmdLeaseJoin *in, struct
         return false;
     }
     for (size_t i = 0; i < in->n_streams; i++) {
-        if (!command_name_is_good(in->streams[i]->name, result) ||
+        bool is_slice =
+            stream_is_of_topics(in->application) && stream_is_of_topics(in->streams[i]->name);
+        if ((!is_slice && !command_name_is_good(in->streams[i]->name, result)) ||
             !lease_initial_is_good(in->streams[i]->initial, &initial, result)) {
             return false;
         }
@@ -234,7 +237,8 @@ void command_lease_join(struct db *db, const Weir__Command *command, struct db_r
     const Weir__CmdLeaseJoin *in = command->lease_join;
     struct db_application application = {0};
     bool joins = in->worker[0] != '\0';
-    if (!lease_name_is_good("an application", in->application, "", result) ||
+    bool is_slice = stream_is_of_topics(in->application) && db_topic_totals(db)->setup_version != 0;
+    if (!lease_name_is_good("an application", in->application, is_slice ? "@" : "", result) ||
         (joins && !lease_name_is_good("a worker", in->worker, ":/@", result))) {
         return;
     }

@@ -1,5 +1,6 @@
 #include "controller/command/place.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -93,5 +94,54 @@ void place_loads(struct db *db, const struct place *place)
         if (replicas != 0 || preferred != 0) {
             db_broker_load_add(db, place->row[i].id, replicas, preferred);
         }
+    }
+}
+
+/* ---- hidden streams ---- */
+
+struct zones {
+    char name[REPLICAS_PER_SHARD][ZONE_BYTES];
+    size_t count;
+};
+
+static void count_zone(const struct db_broker *broker, void *context)
+{
+    struct zones *zones = context;
+    size_t at = 0;
+    while (at < zones->count && strcmp(zones->name[at], broker->zone) != 0) {
+        at++;
+    }
+    if (at == zones->count && at < REPLICAS_PER_SHARD && broker->mode != DB_BROKER_REMOVED) {
+        memcpy(zones->name[zones->count++], broker->zone, ZONE_BYTES);
+    }
+}
+
+enum status place_hidden(struct db *db, struct place *place, uint32_t shards,
+                         struct placement_choice *out, struct error *error)
+{
+    struct zones zones = {0};
+    if (place->failed) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    db_broker_each(db, count_zone, &zones);
+    return placement_choose(place->broker, place->count, shards, zones.count < REPLICAS_PER_SHARD,
+                            out, error);
+}
+
+void place_hidden_stream(struct db *db, const struct place *place,
+                         const struct placement_choice *choices, const char *prefix,
+                         struct db_stream *stream)
+{
+    stream->id = db_stream_id_take(db);
+    stream->state = DB_STREAM_CREATING;
+    stream->created_ms = db_meta(db)->time_ms;
+    stream->waiting = stream->shard_count;
+    (void)snprintf(stream->name, sizeof(stream->name), "%s%u", prefix, stream->id);
+    db_stream_put(db, stream);
+    for (uint32_t i = 0; i < stream->shard_count; i++) {
+        struct db_shard shard = {.id = db_shard_id(stream->id, i),
+                                 .range = hash_range_of(i, stream->shard_count),
+                                 .created_s = stream->created_ms / 1000};
+        place_shard(db, place, &choices[i], &shard);
     }
 }

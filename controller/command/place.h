@@ -24,3 +24,12 @@ void place_beside(struct db *db, const struct db_shard *other, struct db_shard *
 
 /* Adds what the choices have added to the counts of brokers: once, at the end. */
 void place_loads(struct db *db, const struct place *place);
+
+/* placement_choose() for ledgers and streams of topics. Their replicas share a zone only in a cluster
+ * that has too few, not because one is down. */
+NODISCARD enum status place_hidden(struct db *db, struct place *place, uint32_t shards,
+                                   struct placement_choice *out, struct error *error);
+/* Puts such a stream, without attributes. The caller has filled in its shards and retention. */
+void place_hidden_stream(struct db *db, const struct place *place,
+                         const struct placement_choice *choices, const char *prefix,
+                         struct db_stream *stream);

@@ -1,8 +1,6 @@
 /* The layouts of a queue, and the ledgers that hold their parts. A ledger is a stream of one shard
  * that never expires. It is created here without a data key, and takes no records until the active
  * controller has given it one. */
-#include <stdio.h>
-
 #include "base/cleanup.h"
 #include "base/stream_name.h"
 #include "controller/command/attributes.h"
@@ -20,57 +18,27 @@ enum {
 
 /* ---- ledgers ---- */
 
-struct zones {
-    char name[REPLICAS_PER_SHARD][ZONE_BYTES];
-    size_t count;
-};
-
-static void count_zone(const struct db_broker *broker, void *context)
-{
-    struct zones *zones = context;
-    size_t at = 0;
-    while (at < zones->count && strcmp(zones->name[at], broker->zone) != 0) {
-        at++;
-    }
-    if (at == zones->count && at < REPLICAS_PER_SHARD && broker->mode != DB_BROKER_REMOVED) {
-        memcpy(zones->name[zones->count++], broker->zone, ZONE_BYTES);
-    }
-}
-
-/* Replicas share a zone only in a cluster that has too few, not because one is down. */
 static enum status place_ledgers(struct db *db, struct place *alive, uint32_t count,
                                  struct placement_choice *out, struct error *error)
 {
-    struct zones zones = {0};
     if (db_ledger_count(db) + count > LEDGERS_MAX) {
         return error_set(error, STATUS_LIMIT, "the cluster has its limit of %d", LEDGERS_MAX);
     }
-    db_broker_each(db, count_zone, &zones);
-    return placement_choose(alive->broker, alive->count, count, zones.count < REPLICAS_PER_SHARD,
-                            out, error);
+    return place_hidden(db, alive, count, out, error);
 }
 
 static void create_stream(struct queue_change *c, const struct place *alive,
                           const struct placement_choice *choice, struct db_ledger *ledger)
 {
-    struct db_stream stream = {.id = db_stream_id_take(c->db),
-                               .state = DB_STREAM_CREATING,
-                               .created_ms = c->now_ms,
-                               .shard_count = 1,
-                               .waiting = 1};
-    struct db_shard shard = {.id = db_shard_id(stream.id, 0),
-                             .range = hash_range_of(0, 1),
-                             .created_s = c->now_ms / 1000};
+    struct db_stream stream = {.shard_count = 1};
     Weir__StreamAttributes attributes = WEIR__STREAM_ATTRIBUTES__INIT;
-    (void)snprintf(stream.name, sizeof(stream.name), LEDGER_NAME_PREFIX "%u", stream.id);
     attributes.ledger_keep_s = ledger->keep_s;
     attributes.encrypted = ledger->is_encrypted;
     if (ledger->is_encrypted) {
         attributes.key_id = queue_text(c, ledger->key[0] != '\0' ? ledger->key : RING_QUEUES_ALIAS);
     }
-    db_stream_put(c->db, &stream);
+    place_hidden_stream(c->db, alive, choice, LEDGER_NAME_PREFIX, &stream);
     db_attributes_put(c->db, stream.id, &attributes);
-    place_shard(c->db, alive, choice, &shard);
     ledger->stream = stream.id;
 }
 
@@ -139,7 +107,8 @@ uint32_t command_queue_parts(const Weir__QueueRow *row)
 
 bool command_queue_may_split(const Weir__QueueRow *row)
 {
-    return row->kind != WEIR__QUEUE_ROW__KIND__FIFO || row->settings->deduplicate_by_group;
+    return row->kind != WEIR__QUEUE_ROW__KIND__FIFO ||
+           (row->settings->deduplicate_by_group && row->topic == 0);
 }
 
 static struct db_ledger newest_ledger(struct queue_change *c, const Weir__QueueRow *row)
@@ -157,7 +126,8 @@ static struct db_ledger wanted_ledger(struct queue_change *c, Weir__QueueRow *ro
 {
     struct db_ledger now = newest_ledger(c, row), kind = {.keep_s = row->settings->keep_s};
     memcpy(kind.key, now.key, sizeof(kind.key));
-    row->key_status = (uint32_t)ring_queue_key(c->db, row->settings->key, kind.key);
+    row->key_status =
+        (uint32_t)ring_named_key(c->db, RING_QUEUES_ALIAS, row->settings->key, kind.key);
     kind.is_encrypted = c->command->encrypt || now.is_encrypted || kind.key[0] != '\0';
     return kind;
 }

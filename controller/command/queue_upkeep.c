@@ -108,8 +108,7 @@ static void delete_unused_ledger(struct queue_change *c, uint32_t stream)
     }
 }
 
-/* One step's rejection is not the command's. */
-static void forget_rejection(struct queue_change *c)
+void queue_forget_rejection(struct queue_change *c)
 {
     if (c->result->status == STATUS_NO_MEMORY) {
         db_abort(c->db, STATUS_NO_MEMORY, "out of memory");
@@ -131,7 +130,7 @@ void queue_upkeep(struct queue_change *c)
         if (row != NULL && row->key_status != 0 && queue_layout_fit(c, row, true)) {
             queue_store(c, row);
         }
-        forget_rejection(c);
+        queue_forget_rejection(c);
     }
     if (in->drop_due) {
         drop_due_layouts(c);
@@ -215,6 +214,6 @@ void queue_adopt(struct queue_change *c, Weir__QueueResult *out)
         if (adopt(c, c->command->orphans[i])) {
             out->adopted[out->n_adopted++] = c->command->orphans[i]->queue;
         }
-        forget_rejection(c);
+        queue_forget_rejection(c);
     }
 }

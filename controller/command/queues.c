@@ -12,8 +12,6 @@
 
 enum { SQS_NAME_MAX = 80 };
 
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
-
 /* ---- rows in the arena ---- */
 
 static void *allocate(struct queue_change *c, size_t size)
@@ -83,9 +81,9 @@ void queue_event(struct queue_change *c, const Weir__QueueRow *row, const char *
 
 static bool take_stream(struct queue_change *c, Weir__QueueRow *row)
 {
-    size_t stream_size = strspn(row->name, NAME_CHARACTERS ".");
+    size_t stream_size = strspn(row->name, QUEUE_NAME_CHARACTERS ".");
     const char *own = row->name + stream_size + 1;
-    size_t own_size = strspn(own, NAME_CHARACTERS ".");
+    size_t own_size = strspn(own, QUEUE_NAME_CHARACTERS ".");
     if (own[-1] != '/' || own[own_size] != '\0' || own_size == 0 || own_size > STREAM_NAME_MAX ||
         stream_size == 0 || stream_size > STREAM_NAME_MAX) {
         return QUEUE_REJECT(c, STATUS_INVALID,
@@ -106,7 +104,7 @@ static bool take_stream(struct queue_change *c, Weir__QueueRow *row)
 
 static bool take_kind(struct queue_change *c, Weir__QueueRow *row)
 {
-    size_t size = strspn(row->name, NAME_CHARACTERS);
+    size_t size = strspn(row->name, QUEUE_NAME_CHARACTERS);
     bool is_fifo = strcmp(row->name + size, ".fifo") == 0;
     if (strchr(row->name, '/') != NULL) {
         return take_stream(c, row);
@@ -146,21 +144,22 @@ static bool is_tag_text(const char *text, int64_t max)
     return utf8_is_valid(bytes_of_string(text)) && utf8_length(bytes_of_string(text)) <= max;
 }
 
-/* Returns the place of this key. */
-static size_t remove_tag(Weir__QueueRow *row, const char *key)
+size_t queue_tag_remove(Weir__Tag **tags, size_t *count, const char *key, const char **out_value)
 {
-    ARRAY_SEARCH(size_t, at, row->n_tags, strcmp(row->tags[at]->key, key) < 0);
-    if (at < row->n_tags && strcmp(row->tags[at]->key, key) == 0) {
-        queue_list_remove(row->tags, &row->n_tags, at);
+    ARRAY_SEARCH(size_t, at, *count, strcmp(tags[at]->key, key) < 0);
+    if (at < *count && strcmp(tags[at]->key, key) == 0) {
+        *out_value = tags[at]->value;
+        queue_list_remove(tags, count, at);
     }
     return at;
 }
 
-static bool change_tags(struct queue_change *c, Weir__QueueRow *row)
+bool queue_change_tags(struct queue_change *c, Weir__Tag ***tags, size_t *count,
+                       const struct queue_tags *in)
 {
-    const Weir__QueueControl *in = c->command->control;
+    const char *old;
     for (size_t i = 0; i < in->n_untag; i++) {
-        (void)remove_tag(row, in->untag[i]);
+        (void)queue_tag_remove(*tags, count, in->untag[i], &old);
     }
     for (size_t i = 0; i < in->n_tags; i++) {
         Weir__Tag *tag = in->tags[i];
@@ -171,12 +170,20 @@ static bool change_tags(struct queue_change *c, Weir__QueueRow *row)
                                 "with aws:, and its value has up to %d.",
                                 TAG_KEY_MAX, TAG_VALUE_MAX);
         }
-        queue_list_insert(c, &row->tags, &row->n_tags, remove_tag(row, tag->key), tag);
-        if (row->n_tags > TAGS_MAX || in->n_tags > TAGS_MAX) {
-            return QUEUE_REJECT(c, STATUS_INVALID, "A queue has at most %d tags.", TAGS_MAX);
+        queue_list_insert(c, tags, count, queue_tag_remove(*tags, count, tag->key, &old), tag);
+        if (*count > TAGS_MAX || in->n_tags > TAGS_MAX) {
+            return QUEUE_REJECT(c, STATUS_INVALID, "A %s has at most %d tags.",
+                                c->command->topic != NULL ? "topic" : "queue", TAGS_MAX);
         }
     }
     return true;
+}
+
+static bool change_tags(struct queue_change *c, Weir__QueueRow *row)
+{
+    const Weir__QueueControl *in = c->command->control;
+    const struct queue_tags tags = {in->tags, in->n_tags, in->untag, in->n_untag};
+    return queue_change_tags(c, &row->tags, &row->n_tags, &tags);
 }
 
 /* ---- actions ---- */
@@ -238,9 +245,6 @@ static void create(struct queue_change *c, Weir__QueueResult *out)
     } else if ((row = queue_new_row(c, in->name)) != NULL && take_start(c, row) &&
                queue_settings_set(c, row) && change_tags(c, row) && has_room(c, row, 0) &&
                queue_layout_add(c, row, 0)) {
-        if (db_queue_totals(c->db)->version == 0) {
-            record_first_queue(c->db);
-        }
         queue_store(c, row);
         queue_event(c, row, "was created");
         out->starts_now = row->stream != 0 && row->start == WEIR__QUEUE_ROW__START__LATEST;
@@ -287,9 +291,8 @@ static bool set_parts(struct queue_change *c, Weir__QueueRow *row)
     return true;
 }
 
-static void delete_queue(struct queue_change *c, Weir__QueueRow *row)
+void queue_delete(struct queue_change *c, Weir__QueueRow *row)
 {
-    queue_event(c, row, "was deleted");
     while (row->n_layouts > 0) {
         queue_layout_drop(c, row, 0);
     }
@@ -319,7 +322,8 @@ static bool change(struct queue_change *c, Weir__QueueRow *row)
     case WEIR__QUEUE_CONTROL__ACTION__CANCEL_TASK:
         return queue_task_cancel(c, row);
     case WEIR__QUEUE_CONTROL__ACTION__DELETE:
-        delete_queue(c, row);
+        queue_event(c, row, "was deleted");
+        queue_delete(c, row);
         return true;
     default:
         return QUEUE_REJECT(c, STATUS_INVALID, "This is no change of a queue.");
@@ -335,7 +339,8 @@ static void control(struct queue_change *c)
         create(c, &out);
     } else if (in->action == WEIR__QUEUE_CONTROL__ACTION__ADOPT) {
         queue_adopt(c, &out);
-    } else if ((row = db_queue_find(c->db, in->queue, in->name, &c->arena)) == NULL) {
+    } else if ((row = db_queue_find(c->db, in->queue, in->name, &c->arena)) == NULL ||
+               row->topic != 0) {
         command_refuse(c->result, STATUS_NOT_FOUND, COMMAND_NO_QUEUE);
     } else if (change(c, row)) {
         queue_store(c, row);
@@ -352,10 +357,16 @@ void command_queue(struct db *db, const Weir__Command *command, struct db_result
     struct queue_change c = {
         .db = db, .command = command->queue, .result = result, .now_ms = db_meta(db)->time_ms};
     rng_init(&c.rng, c.command->seed);
-    if (c.command->control != NULL) {
+    bool had_none = db_queue_totals(db)->version == 0;
+    if (c.command->topic != NULL) {
+        topic_command(&c);
+    } else if (c.command->control != NULL) {
         control(&c);
     } else {
         queue_upkeep(&c);
+    }
+    if (had_none && db_queue_totals(db)->version != 0) {
+        record_first_queue(db);
     }
     arena_release(&c.arena);
 }

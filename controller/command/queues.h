@@ -24,6 +24,8 @@ struct queue_change {
     struct rng rng;
 };
 
+#define QUEUE_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+
 #define QUEUE_REJECT(c, ...) (command_refuse((c)->result, __VA_ARGS__), false)
 
 /* ---- queues.c ---- */
@@ -40,6 +42,20 @@ Weir__QueueRow *queue_new_row(struct queue_change *c, const char *name);
 void queue_store(struct queue_change *c, Weir__QueueRow *row);
 void queue_event(struct queue_change *c, const Weir__QueueRow *row, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* The row has to be stored afterwards. */
+void queue_delete(struct queue_change *c, Weir__QueueRow *row);
+
+struct queue_tags {
+    Weir__Tag **tags;
+    size_t n_tags;
+    char **untag;
+    size_t n_untag;
+};
+bool queue_change_tags(struct queue_change *c, Weir__Tag ***tags, size_t *count,
+                       const struct queue_tags *in);
+/* Returns the key's place. Sets *out_value if it was there. */
+size_t queue_tag_remove(Weir__Tag **tags, size_t *count, const char *key, const char **out_value);
 
 /* ---- queue_settings.c ---- */
 
@@ -80,3 +96,9 @@ bool queue_task_report(Weir__QueueRow *row, const Weir__QueueLoads__Part *report
 
 void queue_upkeep(struct queue_change *c);
 void queue_adopt(struct queue_change *c, Weir__QueueResult *out);
+/* After a step whose rejection is not the command's. */
+void queue_forget_rejection(struct queue_change *c);
+
+/* ---- topics.c ---- */
+
+void topic_command(struct queue_change *c);

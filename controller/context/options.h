@@ -63,7 +63,13 @@ struct controller_options {
     } tables;                          /* 0: the defaults */
     uint32_t queues_max;               /* ditto */
     uint64_t queues_bytes;             /* of their rows; ditto */
-    const char *metrics_listen;        /* as pages_open(); NULL or empty: none */
+    struct topic_options {
+        uint32_t shards, retention_hours; /* of a new stream */
+        uint32_t topics_max, subscriptions_max;
+        uint64_t bytes;
+        const char *public_url; /* borrowed; may be NULL */
+    } topics;                   /* shards 0: the defaults */
+    const char *metrics_listen; /* as pages_open(); NULL or empty: none */
     const struct config_spec *spec;
     const void *config;            /* and the values: what is told of them to operators; or NULL */
     struct scaling_config scaling; /* window_ms 0: the defaults above */

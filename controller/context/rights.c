@@ -63,8 +63,8 @@ bool rights_see(struct controller *c, const struct session_call *call, const cha
 {
     char source[NET_SOURCE_BYTES];
     struct rights_request by = {0};
-    if (stream_is_ledger(stream)) {
-        return false;
+    if (stream_is_hidden(stream)) {
+        return stream_is_of_topics(stream) && call->caller.role == RPC_ROLE_WORKER;
     }
     if (call->caller.role != RPC_ROLE_USER) {
         return true;

@@ -120,6 +120,7 @@ static void meta_read(struct db *db)
                  m.next_producer, m.next_stream, m.has_cluster, m.cluster);
     db->meta = m;
     db_queue_totals_read(db);
+    db_topic_totals_read(db);
     uint64_t version = 0;
     db->recalls = db_restored_waits(db, 0, &version);
     db->is_to_be_renewed = db->recalls && version == 0;
@@ -277,11 +278,20 @@ enum status db_upgrade(struct db *db, struct error *error)
     char sql[128];
     (void)snprintf(sql, sizeof(sql), "PRAGMA application_id = %d; PRAGMA user_version = %d;",
                    DB_APPLICATION_ID, DB_FORMAT);
-    const char *const steps[] = {
-        "BEGIN",          db_schema,        db_schema_account, db_schema_lineage,
-        db_schema_leases, db_schema_moves,  db_schema_balance, db_schema_definitions,
-        db_schema_tables, db_schema_events, db_schema_queues,  sql,
-        "COMMIT"};
+    const char *const steps[] = {"BEGIN",
+                                 db_schema,
+                                 db_schema_account,
+                                 db_schema_lineage,
+                                 db_schema_leases,
+                                 db_schema_moves,
+                                 db_schema_balance,
+                                 db_schema_definitions,
+                                 db_schema_tables,
+                                 db_schema_events,
+                                 db_schema_queues,
+                                 db_schema_topics,
+                                 sql,
+                                 "COMMIT"};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         if (sqlite3_exec(db->sql, steps[i], NULL, NULL, NULL) != SQLITE_OK) {
             return error_set(error, STATUS_IO, "%s: cannot create the tables: %s", db->path,

@@ -27,6 +27,7 @@
 #include "controller/db/file.h"
 #include "controller/db/queues.h"
 #include "controller/db/rights.h"
+#include "controller/db/topics.h"
 #include "lib/dynamodb/key.h"
 #include "proto/schema/balance.pb-c.h"
 #include "proto/schema/definition.pb-c.h"
@@ -340,7 +341,7 @@ void db_replica_made(struct db *db, uint64_t shard, uint32_t broker, uint32_t di
 void db_shard_each(struct db *db, uint32_t stream,
                    void (*visit)(const struct db_shard *shard, void *context), void *context);
 
-/* Shards that take records, or will: neither sealed nor deleted, nor those of ledgers. */
+/* Shards that take records, or will: neither sealed nor deleted, nor of hidden streams. */
 uint64_t db_shards_open(struct db *db);
 
 /* Messages as rows. A get gives an empty message when there is no row; it is the caller's to free,

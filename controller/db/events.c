@@ -10,7 +10,7 @@
 const char *const db_schema_events =
     "CREATE TABLE IF NOT EXISTS events (\n"
     "  number  INTEGER PRIMARY KEY,\n"
-    "  often   INTEGER NOT NULL,    -- 1: leaders and moves; 2: queues. Each has its own bound\n"
+    "  often   INTEGER NOT NULL,    -- 1: leaders, moves; 2: queues, topics. Each has a bound\n"
     "  time_ms INTEGER NOT NULL,    -- cluster time\n"
     "  stream  TEXT NOT NULL,\n"
     "  event   BLOB NOT NULL        -- an Event (proto/schema/event.proto) without its number\n"
@@ -52,7 +52,7 @@ static const char *const topics[] = {
     [DB_TOPIC_RIGHTS] = "rights",   [DB_TOPIC_APPLICATION] = "application",
     [DB_TOPIC_SETTING] = "setting", [DB_TOPIC_MEMBER] = "member",
     [DB_TOPIC_LEADER] = "leader",   [DB_TOPIC_MOVE] = "move",
-    [DB_TOPIC_QUEUE] = "queue",
+    [DB_TOPIC_QUEUE] = "queue",     [DB_TOPIC_TOPIC] = "topic",
 };
 
 void db_events_begin(struct db *db, const char *by)
@@ -78,7 +78,7 @@ void db_events_end(struct db *db)
     event.shards = told->shard;
     event.n_shards = told->shard_count;
     event.without_leader_ms = told->without_leader_ms;
-    int often = told->topic == DB_TOPIC_QUEUE
+    int often = told->topic >= DB_TOPIC_QUEUE
                     ? 2
                     : told->topic == DB_TOPIC_LEADER || told->topic == DB_TOPIC_MOVE;
     DB_RUN(db, DB_EVENT_PUT, often, event.time_ms, told->stream, &event.base);

@@ -11,8 +11,8 @@ struct db;
 
 enum { DB_EVENT_BY_BYTES = 256 };
 
-/* The newest 5,000 each of leaders and moves, of queues, and of all else are kept, for 30 days of
- * cluster time. */
+/* The newest 5,000 each of leaders and moves, of queues and topics, and of all else are kept, for
+ * 30 days of cluster time. */
 enum db_topic {
     DB_TOPIC_STREAM,
     DB_TOPIC_LIMITS,
@@ -25,6 +25,7 @@ enum db_topic {
     DB_TOPIC_LEADER,
     DB_TOPIC_MOVE,
     DB_TOPIC_QUEUE,
+    DB_TOPIC_TOPIC,
 };
 
 /* Around a command; `by` wants it, "" when that is not known. */

@@ -34,6 +34,7 @@ extern const char *const db_schema_definitions;
 extern const char *const db_schema_tables;
 extern const char *const db_schema_events;
 extern const char *const db_schema_queues;
+extern const char *const db_schema_topics;
 extern const char *const db_statements[DB_STATEMENT_COUNT];
 
 struct db {
@@ -43,6 +44,7 @@ struct db {
     struct db_meta meta;
     struct db_changes changes;
     struct db_queue_totals queues;
+    struct db_topic_totals topics;
     struct db_table *tables; /* that were asked for */
     uint64_t tables_bytes;   /* of all items, once has_tables_bytes */
     bool has_tables_bytes;
@@ -79,8 +81,15 @@ NODISCARD enum status db_upgrade(struct db *db, struct error *error);
 /* tables.c: what is kept in memory of them. */
 void db_tables_forget(struct db *db);
 
-/* queues.c: into db->queues. */
+/* db->queues and db->topics. */
 void db_queue_totals_read(struct db *db);
+void db_queue_totals_write(struct db *db);
+void db_topic_totals_read(struct db *db);
+/* The next version; the caller writes the totals. */
+uint64_t db_queue_version_take(struct db *db);
+/* As db_message(), in an arena. */
+void *db_message_in(struct db *db, sqlite3_stmt *statement,
+                    const ProtobufCMessageDescriptor *descriptor, struct arena *arena);
 
 /* events.c. NULL: out of memory. */
 struct db_told *db_told_new(void);

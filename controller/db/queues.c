@@ -62,7 +62,7 @@ void db_queue_totals_read(struct db *db)
     db->queues = t;
 }
 
-static void totals_write(struct db *db)
+void db_queue_totals_write(struct db *db)
 {
     const struct db_queue_totals *t = &db->queues;
     DB_RUN(db, DB_QUEUE_TOTALS_PUT, t->version, t->forgotten, t->count, t->bytes, t->tombstones);
@@ -76,29 +76,43 @@ static void restart_versions(struct db *db)
     db->queues.forgotten = db->queues.version;
 }
 
+uint64_t db_queue_version_take(struct db *db)
+{
+    if (db->queues.version == 0) {
+        restart_versions(db);
+    }
+    return ++db->queues.version;
+}
+
 void db_queues_renew(struct db *db)
 {
     if (db->queues.version != 0) { /* else an older release may apply this entry too */
         restart_versions(db);
-        totals_write(db);
+        db_queue_totals_write(db);
         DB_RUN(db, DB_LEDGERS_RESTORED);
     }
 }
 
 /* ---- queues ---- */
 
-static Weir__QueueRow *read_row(struct db *db, sqlite3_stmt *statement, struct arena *arena)
+void *db_message_in(struct db *db, sqlite3_stmt *statement,
+                    const ProtobufCMessageDescriptor *descriptor, struct arena *arena)
 {
     struct bytes packed = {0};
     if (!DB_NEXT(db, statement, packed)) {
         return NULL;
     }
-    Weir__QueueRow *row = weir__queue_row__unpack(IN_ARENA(arena), packed.size, packed.data);
+    void *row = protobuf_c_message_unpack(descriptor, IN_ARENA(arena), packed.size, packed.data);
     (void)sqlite3_reset(statement);
     if (row == NULL && !(arena->failed && arena->limit != 0)) { /* a request's limit is no fault */
-        db_abort(db, STATUS_NO_MEMORY, "the row of a queue is damaged, or out of memory");
+        db_abort(db, STATUS_NO_MEMORY, "a row is damaged, or out of memory");
     }
     return row;
+}
+
+static Weir__QueueRow *read_row(struct db *db, sqlite3_stmt *statement, struct arena *arena)
+{
+    return db_message_in(db, statement, &weir__queue_row__descriptor, arena);
 }
 
 Weir__QueueRow *db_queue_get(struct db *db, uint64_t id, struct arena *arena)
@@ -110,7 +124,7 @@ Weir__QueueRow *db_queue_find(struct db *db, uint64_t id, const char *name, stru
 {
     Weir__QueueRow *row = id != 0 ? db_queue_get(db, id, arena)
                                   : read_row(db, DB_USE(db, DB_QUEUE_FIND, name), arena);
-    return row == NULL || row->deleted ? NULL : row;
+    return row == NULL || row->deleted || (id == 0 && row->topic != 0) ? NULL : row;
 }
 
 Weir__QueueRow *db_queue_next(struct db *db, const char *from, const char *after,
@@ -156,15 +170,12 @@ void db_queue_put(struct db *db, Weir__QueueRow *row, uint64_t due_ms)
     struct db_queue_totals *t = &db->queues;
     bool was_live = false, was_tombstone = false;
     uint64_t old_bytes = 0;
-    if (t->version == 0) {
-        restart_versions(db);
-    }
     (void)DB_ONE(db, DB_USE(db, DB_QUEUE_COUNTED, row->id), was_live, was_tombstone, old_bytes);
     t->count -= was_live;
     t->bytes -= was_live ? old_bytes : 0;
     t->tombstones -= was_tombstone;
 
-    row->version = ++t->version;
+    row->version = db_queue_version_take(db);
     DB_RUN(db, DB_QUEUE_PUT, row->version, row->id, row->name, row->stream,
            row->deleted ? "" : row->settings->dead_letter_queue, row->n_dropped, row->key_status,
            due_ms, &row->base);
@@ -178,7 +189,7 @@ void db_queue_put(struct db *db, Weir__QueueRow *row, uint64_t due_ms)
         t->forgotten = max_u64(t->forgotten, oldest);
         t->tombstones--;
     }
-    totals_write(db);
+    db_queue_totals_write(db);
 }
 
 /* ---- ledgers ---- */

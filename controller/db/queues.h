@@ -24,7 +24,7 @@ const struct db_queue_totals *db_queue_totals(const struct db *db);
 
 /* Also one that is deleted. */
 Weir__QueueRow *db_queue_get(struct db *db, uint64_t id, struct arena *arena);
-/* By its id, or by its name if that is 0. Never a deleted one. */
+/* By its id, or by its name if that is 0. Never a deleted one, nor a topic's entrance by name. */
 Weir__QueueRow *db_queue_find(struct db *db, uint64_t id, const char *name, struct arena *arena);
 /* By name, the first that is after `after` and not before `from`. */
 Weir__QueueRow *db_queue_next(struct db *db, const char *from, const char *after,

@@ -52,10 +52,12 @@ static bool is_sending(const struct raft_core *core)
 
 void raft_core_snapshot_maybe_take(struct raft_core *core)
 {
+    uint64_t stretch =
+        1 + core->snapshot.bytes / (64 << 20); /* a large state is copied less often */
     if (core->taking || core->saving || core->raft.snapshot.installing || core->install_waits ||
         core->cursor < core->retry_snapshot_at || core->cursor > raft_commit_index(&core->raft) ||
-        (core->cursor - core->snapshot.index < core->options.snapshot_entries &&
-         core->bytes_since_snapshot < core->options.snapshot_bytes) ||
+        (core->cursor - core->snapshot.index < stretch * core->options.snapshot_entries &&
+         core->bytes_since_snapshot < stretch * core->options.snapshot_bytes) ||
         core->applied <= core->snapshot.index || is_sending(core)) {
         return;
     }

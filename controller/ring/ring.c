@@ -77,17 +77,18 @@ enum status ring_key_usable(const Weir__RingKey *key)
                                                            : STATUS_KEY_STATE;
 }
 
-enum status ring_queue_key(struct db *db, const char *name, char out[DB_RING_ID_BYTES])
+enum status ring_named_key(struct db *db, const char *managed, const char *name,
+                           char out[DB_RING_ID_BYTES])
 {
     const char *bare = without_arn(db, name);
-    if (name[0] == '\0' || (bare != NULL && strcmp(bare, RING_QUEUES_ALIAS) == 0)) {
+    if (name[0] == '\0' || (bare != NULL && strcmp(bare, managed) == 0)) {
         out[0] = '\0';
         return STATUS_OK;
     }
     AUTO(ring_key_free) Weir__RingKey *key = ring_find(db, name);
     enum status status = key == NULL ? STATUS_KEY_NOT_FOUND : ring_key_usable(key);
     if (status == STATUS_OK) {
-        bool is_managed = key->n_aliases == 1 && strcmp(key->aliases[0], RING_QUEUES_ALIAS) == 0;
+        bool is_managed = key->n_aliases == 1 && strcmp(key->aliases[0], managed) == 0;
         (void)snprintf(out, DB_RING_ID_BYTES, "%s", is_managed ? "" : key->id);
     }
     return status;

@@ -9,6 +9,7 @@
 
 #define RING_DEFAULT_ALIAS "alias/aws/kinesis"
 #define RING_QUEUES_ALIAS  "alias/aws/sqs" /* created with the first ledger that needs it */
+#define RING_TOPICS_ALIAS  "alias/aws/sns" /* the same for topics */
 
 enum {
     RING_KEYS_MAX = 1000,
@@ -29,9 +30,10 @@ void ring_key_free(Weir__RingKey **key); /* for AUTO() */
 /* OK, KEY_DISABLED or KEY_STATE: whether data keys may be wrapped and unwrapped with it. */
 NODISCARD enum status ring_key_usable(const Weir__RingKey *key);
 
-/* The id of the key that a queue names; "" for RING_QUEUES_ALIAS and for no name. KEY_NOT_FOUND, or as
- * ring_key_usable(). */
-NODISCARD enum status ring_queue_key(struct db *db, const char *name, char out[DB_RING_ID_BYTES]);
+/* The id of the key that a queue or topic names; "" for the alias `managed` and for no name.
+ * KEY_NOT_FOUND, or as ring_key_usable(). */
+NODISCARD enum status ring_named_key(struct db *db, const char *managed, const char *name,
+                                     char out[DB_RING_ID_BYTES]);
 
 /* The version that wraps. NULL: a damaged row. */
 const Weir__RingKeyVersion *ring_key_newest(const Weir__RingKey *key);

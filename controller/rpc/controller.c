@@ -227,6 +227,13 @@ static void set_defaults(struct controller_options *options)
     if (options->queues_bytes == 0) {
         options->queues_bytes = CONTROLLER_QUEUES_BYTES;
     }
+    if (options->topics.shards == 0) {
+        options->topics = (struct topic_options){.shards = 4,
+                                                 .retention_hours = 24,
+                                                 .topics_max = 100000,
+                                                 .subscriptions_max = 1000000,
+                                                 .bytes = 512 << 20};
+    }
     if (options->replace_after_ms == 0) {
         options->replace_after_ms = CONTROLLER_REPLACE_AFTER_MS;
     }
@@ -391,7 +398,8 @@ bool controller_is_active(const struct controller *c)
 
 void controller_close(struct controller *c)
 {
-    while (c->node->checkpoint != NULL || c->node->hash_job != NULL || backup_under_way(c)) {
+    while (c->node->checkpoint != NULL || c->node->hash_job != NULL ||
+           c->node->signing_key_job != NULL || backup_under_way(c)) {
         (void)uv_run(net_loop_uv(c->options.loop), UV_RUN_ONCE);
     }
     c->engine->closing = true;
@@ -424,6 +432,7 @@ void controller_free(struct controller *c)
     rights_free(c->engine->rights);
     if (c->node != NULL) {
         rights_journal_free(c->node->journal);
+        free(c->node->topic_troubles);
     }
     duties_close(c);
     liveness_release(&c->liveness);

@@ -169,8 +169,9 @@ static void job_start(struct controller *c)
 
 void hashes_applied(struct controller *c, uint64_t before)
 {
-    /* A digest reads all items and queues. Their size is the same for all who have applied this entry. */
-    uint64_t bytes = db_tables_bytes(c->db) + db_queue_totals(c->db)->bytes;
+    /* A digest reads all rows. Their size is the same for all who have applied this entry. */
+    uint64_t bytes =
+        db_tables_bytes(c->db) + db_queue_totals(c->db)->bytes + db_topic_totals(c->db)->bytes;
     uint64_t every = c->options.compare_entries * (1 + bytes / STRETCH_BYTES);
     if (c->node->hash_job == NULL && db_meta(c->db)->applied_index / every != before / every) {
         job_start(c);

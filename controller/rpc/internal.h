@@ -33,6 +33,9 @@ struct node {
         uint64_t writes, throttled;
     } tables;
 
+    struct signing_key_job *signing_key_job; /* under way on another thread, or NULL */
+    struct topic_trouble *topic_troubles;    /* NULL until one is reported */
+
     struct agreement agreement; /* on what the state is */
     struct hash_job *hash_job;  /* under way on another thread, or NULL */
     struct net_timer hashes_timer;
@@ -92,6 +95,10 @@ void members_disown(struct session *session);
 NODISCARD enum status hashes_open(struct controller *c, struct error *error);
 /* An entry has been applied; `before` is the index that was applied before it. */
 void hashes_applied(struct controller *c, uint64_t before);
+
+/* queues.c: the first queue or topic (`what`) waits for all brokers to know them. */
+NODISCARD enum status queues_check_brokers(const struct controller *c, const char *what,
+                                           struct error *error);
 
 /* tables.c */
 void tables_metrics(const struct controller *c, struct metrics *m);

@@ -2,6 +2,7 @@
  * API. Brokers are not judged, whom they ask for was. */
 #include <stdio.h>
 
+#include "base/stream_name.h"
 #include "controller/context/rights.h"
 #include "controller/lease/lease.h"
 #include "controller/rpc/internal.h"
@@ -248,6 +249,19 @@ static bool allows_deregistering(const struct asking *a, struct rights_request r
     return allows(a, request, probe.action, is_unnamed ? stream_arn : arn);
 }
 
+/* Whatever policies say, workers read the streams of topics and administrators reshard them. */
+static bool may_touch_topics(const struct session_call *call, const struct judged *judged)
+{
+    enum rpc_role role = call->caller.role;
+    if (call->method == RPC_LEASE_SYNC || call->method == RPC_LEASE_CHECKPOINT) {
+        return role == RPC_ROLE_WORKER;
+    }
+    bool describes =
+        judged->action != NULL && strcmp(judged->action, "weir:DescribeApplication") == 0;
+    return describes ? role != RPC_ROLE_USER
+                     : role == RPC_ROLE_ADMIN && call->method == RPC_RESHARD;
+}
+
 bool judge_call(struct controller *c, struct session_call *call, const ProtobufCMessage *in)
 {
     char arn[RIGHTS_ARN_BYTES];
@@ -255,9 +269,14 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
     if (call->caller.role == RPC_ROLE_USER && call->method == RPC_QUEUE_CONTROL) {
         return judge_queue_control(c, call, body);
     }
-    struct judged judged =
-        call->caller.role == RPC_ROLE_USER ? judged_as(c, call->method, in) : (struct judged){0};
-    if (judged.action == NULL) {
+    struct judged judged = judged_as(c, call->method, in);
+    if (judged.name != NULL && stream_is_of_topics(judged.name) &&
+        !may_touch_topics(call, &judged)) {
+        session_reply_error(call, STATUS_DENIED, NULL, "%.128s belongs to the cluster's topics",
+                            judged.name);
+        return false;
+    }
+    if (judged.action == NULL || call->caller.role != RPC_ROLE_USER) {
         return true;
     }
     struct asking a = {.c = c, .call = call};

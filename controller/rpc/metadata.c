@@ -40,7 +40,7 @@ static enum status emit_image(void *context, const Weir__MetadataUpdate *update)
 static void reply_image(struct controller *c, struct session_call *call, const char *stream,
                         bool wants_ledgers)
 {
-    bool inspects_ledger = stream_is_ledger(stream) && (call->caller.role == RPC_ROLE_ADMIN ||
+    bool inspects_ledger = stream_is_hidden(stream) && (call->caller.role == RPC_ROLE_ADMIN ||
                                                         call->caller.role == RPC_ROLE_BROKER);
     struct image image = {c, call, wants_ledgers || inspects_ledger};
     struct watch_request request = {.stream = stream[0] == '\0' ? NULL : stream,

@@ -75,6 +75,9 @@ static void write_shards(const struct controller *c, struct metrics *m)
     }
     metrics_one(m, "weir_streams", METRIC_GAUGE, "Streams.", (double)streams);
     metrics_one(m, "weir_queues", METRIC_GAUGE, "Queues.", (double)db_queue_totals(c->db)->count);
+    metrics_one(m, "weir_topics", METRIC_GAUGE, "Topics.", (double)db_topic_totals(c->db)->topics);
+    metrics_one(m, "weir_topic_subscriptions", METRIC_GAUGE, "Subscriptions of all topics.",
+                (double)db_topic_totals(c->db)->subscriptions);
     metrics_family(m, "weir_shards", METRIC_GAUGE, "Shards, by what the metadata say of them.");
     for (uint32_t i = 0; i < PHASES; i++) {
         metrics_put(m, count[i], "phase", phases[i], NULL);

@@ -4,9 +4,17 @@
 #include "lib/iam/iam.h"
 #include "proto/schema/queue_settings.h"
 
+enum { ADOPTED_MAX = 1000 }; /* parts, by one command */
 enum { LIST_ROWS = 1000, LIST_BYTES = 2 * 1024 * 1024 };
 
 /* ---- reads ---- */
+
+static void abridge(Weir__QueueRow *row)
+{
+    static char none[] = "";
+    row->n_tags = 0;
+    row->settings->policy = row->settings->redrive_allow_policy = none;
+}
 
 static void get(struct controller *c, struct session_call *call, const Weir__QueueControl *in)
 {
@@ -37,8 +45,8 @@ static void list(struct controller *c, struct session_call *call, const Weir__Qu
             break;
         }
         reply.next = row->name;
-        if (may_list[row->kind == WEIR__QUEUE_ROW__KIND__STREAM]) {
-            queues_abridge(row);
+        if (may_list[row->kind == WEIR__QUEUE_ROW__KIND__STREAM] && row->topic == 0) {
+            abridge(row);
             rows[reply.n_rows++] = row;
         }
     }
@@ -99,8 +107,37 @@ static void list_ledgers(struct controller *c, struct session_call *call)
 
 /* ---- changes ---- */
 
-/* The first queue waits for all brokers, since any of them may come to lead a ledger. */
-static enum status check_brokers(const struct controller *c, struct error *error)
+static void reply_change(struct controller *c, struct session_call *call,
+                         const Weir__QueueResult *result)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__QueueRow *rows[ADOPTED_MAX];
+    Weir__QueueControlReply reply = WEIR__QUEUE_CONTROL_REPLY__INIT;
+    reply.existed = result->existed;
+    reply.task = result->task;
+    reply.rows = rows;
+    reply.row = db_queue_find(c->db, result->queue, "", &arena);
+    if (reply.row != NULL && call->caller.role == RPC_ROLE_USER) {
+        abridge(reply.row); /* reading the rest needs another permission */
+    }
+    for (size_t i = 0; i < result->n_adopted && i < ADOPTED_MAX; i++) {
+        if ((rows[reply.n_rows] = db_queue_find(c->db, result->adopted[i], "", &arena)) != NULL) {
+            abridge(rows[reply.n_rows++]);
+        }
+    }
+    if (result->queue != 0 && reply.row == NULL) {
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, COMMAND_NO_QUEUE);
+    } else {
+        queues_reply(c, call, &reply.base);
+    }
+}
+
+static void acknowledge(struct controller *c, struct session_call *call, struct bytes body)
+{
+    queues_await_brokers(c, call, body, reply_change);
+}
+
+enum status queues_check_brokers(const struct controller *c, const char *what, struct error *error)
 {
     size_t count = 0;
     const struct db_broker *brokers = watch_brokers(c->watch, &count);
@@ -108,16 +145,16 @@ static enum status check_brokers(const struct controller *c, struct error *error
         const struct client *client = brokers_client(c, brokers[i].id);
         if (client != NULL && !client->knows_queues) {
             return error_set(error, STATUS_UNSUPPORTED,
-                             "broker-%u runs an older version, which does not know queues: upgrade "
+                             "broker-%u runs an older version, which does not know %s: upgrade "
                              "it first",
-                             brokers[i].id);
+                             brokers[i].id, what);
         }
         if (client == NULL && !brokers_is_gone(c, &brokers[i])) {
             /* One that counts as alive is about to register. */
             return error_set(error, brokers[i].alive ? STATUS_UNAVAILABLE : STATUS_UNSUPPORTED,
                              "broker-%u is away and may run an older version, which does not know "
-                             "queues: start it, or remove it",
-                             brokers[i].id);
+                             "%s: start it, or remove it",
+                             brokers[i].id, what);
         }
     }
     return STATUS_OK;
@@ -151,7 +188,7 @@ static enum status check_change(const struct controller *c, const struct session
     }
     enum status status = check_policy(in, error);
     return status == STATUS_OK && in->action == WEIR__QUEUE_CONTROL__ACTION__CREATE
-               ? check_brokers(c, error)
+               ? queues_check_brokers(c, "queues", error)
                : status;
 }
 
@@ -161,8 +198,7 @@ static void gather_orphans(struct controller *c, Weir__CmdQueue *command)
         const Weir__QueueLoads__Ledger *report =
             ledgers_last_report(c, db_shard_id(ledger.stream, 0));
         for (size_t i = 0;
-             report != NULL && i < report->n_orphans && command->n_orphans < QUEUES_ADOPTED_MAX;
-             i++) {
+             report != NULL && i < report->n_orphans && command->n_orphans < ADOPTED_MAX; i++) {
             command->orphans[command->n_orphans++] = report->orphans[i];
         }
     }
@@ -171,7 +207,7 @@ static void gather_orphans(struct controller *c, Weir__CmdQueue *command)
 static void change(struct controller *c, struct session_call *call, Weir__QueueControl *in)
 {
     struct error error = {.text = "the controller has no random numbers"};
-    Weir__QueueLoads__Orphan *orphans[QUEUES_ADOPTED_MAX];
+    Weir__QueueLoads__Orphan *orphans[ADOPTED_MAX];
     Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
     enum status status = check_change(c, call, in, &error);
     status = status == STATUS_OK ? queues_prepare(c, &queue) : status;
@@ -186,7 +222,7 @@ static void change(struct controller *c, struct session_call *call, Weir__QueueC
     }
     Weir__Command command = COMMAND(QUEUE, queue, &queue);
     command.request = in->request;
-    command_for_call(c, call, &command, 1 + (uint32_t)queue.n_orphans, queues_acknowledge);
+    command_for_call(c, call, &command, 1 + (uint32_t)queue.n_orphans, acknowledge);
 }
 
 void handle_queue_control(struct controller *c, struct session_call *call, Weir__QueueControl *in)

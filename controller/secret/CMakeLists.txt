@@ -1,1 +1,1 @@
-weir_library(controller_secret SOURCES secret.c LINK base PkgConfig::OPENSSL)
+weir_library(controller_secret SOURCES secret.c signing_key.c LINK base PkgConfig::OPENSSL)

@@ -61,4 +61,12 @@ NODISCARD enum status secret_random(void *out, size_t size);
 NODISCARD enum status secret_derive(const struct secret_ring *ring, size_t at, const char *use,
                                     uint32_t *out_id, uint8_t out[SECRET_KEY_BYTES]);
 
+/* A new RSA key with its self-signed certificate. It takes up to seconds. NO_MEMORY. */
+enum { SECRET_PEM_BYTES = 2 * SECRET_PLAIN_MAX };
+struct secret_signing_key {
+    char id[33];                                               /* a digest of the certificate */
+    char certificate[SECRET_PEM_BYTES], key[SECRET_PEM_BYTES]; /* PEM, padded with zeros */
+};
+NODISCARD enum status secret_signing_key(struct secret_signing_key *out);
+
 void secret_wipe(void *data, size_t size);

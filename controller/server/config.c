@@ -87,6 +87,17 @@ static const struct config_key keys[] = {
     KEY("queues-max", CONFIG_U32, queues_max, "250000", "maximum number of queues"),
     KEY("queues-bytes", CONFIG_BYTES, queues_bytes, "256MiB",
         "maximum total size of the attributes, policies and tags of all queues"),
+    KEY("topics-max", CONFIG_U32, topics_max, "100000", "maximum number of topics"),
+    KEY("subscriptions-max", CONFIG_U32, subscriptions_max, "1000000",
+        "maximum number of subscriptions of all topics"),
+    KEY("topics-bytes", CONFIG_BYTES, topics_bytes, "512MiB",
+        "maximum total size of the attributes of all topics and subscriptions"),
+    KEY("topic-shards", CONFIG_U32, topic_shards, "4",
+        "shards of a new stream of topics, up to 64"),
+    KEY("topic-retention", CONFIG_DURATION, topic_retention_ms, "24h",
+        "how long a new topic without an archive keeps its messages, in whole hours"),
+    KEY("public-url", CONFIG_STRING, public_url, "",
+        "scheme and host of the links in topics' messages; default: those of each Subscribe"),
     KEY("compare-entries", CONFIG_U32, compare_entries, "1024",
         "log entries after which the controllers compare their states; the same on all of them"),
     KEY("lease-term", CONFIG_DURATION, lease_term_ms, "10s",
@@ -124,7 +135,27 @@ NODISCARD static enum status check_names(const struct server_config *c, struct e
     return STATUS_OK;
 }
 
-NODISCARD static enum status check(const void *config, struct error *error)
+NODISCARD static enum status check_topics(const struct server_config *c, struct error *error)
+{
+    const uint64_t hour_ms = 3600000;
+    const char *url = c->public_url;
+    if (c->topic_shards == 0 || c->topic_shards > 64) {
+        return error_set(error, STATUS_INVALID, "topic-shards: must be between 1 and 64");
+    }
+    if (c->topic_retention_ms == 0 || c->topic_retention_ms % hour_ms != 0 ||
+        c->topic_retention_ms > hour_ms * 24 * 365) {
+        return error_set(error, STATUS_INVALID,
+                         "topic-retention: must be whole hours, from 1h to 365 days");
+    }
+    if (url[0] != '\0' && ((strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) ||
+                           url[strlen(url) - 1] == '/')) {
+        return error_set(error, STATUS_INVALID,
+                         "public-url: must be like https://HOST:PORT, without a slash at the end");
+    }
+    return STATUS_OK;
+}
+
+static enum status check(const void *config, struct error *error)
 {
     const struct server_config *c = config;
     const struct {
@@ -154,6 +185,7 @@ NODISCARD static enum status check(const void *config, struct error *error)
         return error_set(error, STATUS_INVALID, "id: controllers count from 1");
     }
     enum status named = check_names(c, error);
+    named = named == STATUS_OK ? check_topics(c, error) : named;
     if (named != STATUS_OK) {
         return named;
     }

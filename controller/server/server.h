@@ -30,7 +30,9 @@ struct server_config {
     uint64_t replace_after_ms;
     uint32_t moves_at_once;
     uint64_t tables_bytes, queues_bytes;
-    uint32_t queues_max;
+    uint32_t queues_max, topics_max, subscriptions_max, topic_shards;
+    uint64_t topics_bytes, topic_retention_ms;
+    char *public_url;
     uint32_t table_items_max, table_writes, tables_writes;
     uint64_t scaling_window_ms, scaling_idle_ms, scaling_cooldown_ms;
     uint32_t scaling_shards_max;
