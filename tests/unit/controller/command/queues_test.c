@@ -4,6 +4,7 @@
 
 #include "proto/schema/queue_settings.h"
 #include "tests/support/test.h"
+#include "tests/unit/controller/command/messages.h"
 #include "tests/unit/controller/command/rows.h"
 
 enum { DAY_MS = 24 * 3600 * 1000 };
@@ -23,10 +24,6 @@ static int tear_down(void **state)
     return rows_tear_down(state);
 }
 
-#define TEXT(literal) ((char[]){literal})
-/* protobuf-c packs a NULL string as an empty one. */
-#define MESSAGE(Type, type, ...) \
-    (&(Weir__##Type){.base = PROTOBUF_C_MESSAGE_INIT(&weir__##type##__descriptor), __VA_ARGS__})
 #define SETTINGS(...) .settings = MESSAGE(QueueSettings, queue_settings, __VA_ARGS__)
 #define UPKEEP(...)   apply(MESSAGE(CmdQueue, cmd_queue, __VA_ARGS__))
 #define CONTROL(ACTION, ...)                                                              \
