@@ -214,6 +214,56 @@ static void read_cursors(struct controller *c, struct session_call *call,
     queues_reply(c, call, &reply.base);
 }
 
+struct passing {
+    const Weir__TopicCursor *point;
+    bool has_passed;
+};
+
+static void compare_cursor(const Weir__TopicCursor *cursor, uint32_t slice, void *context)
+{
+    struct passing *p = context;
+    (void)slice;
+    if (cursor->replay == 0 && cursor->shard >> 32 == p->point->shard >> 32 &&
+        (cursor->shard < p->point->shard ||
+         (cursor->shard == p->point->shard && cursor->offset < p->point->offset))) {
+        p->has_passed = false;
+    }
+}
+
+/* Whether the slice has checkpointed all records of the shard below `offset`, or the shard is gone. */
+static bool is_read(struct controller *c, uint64_t application, uint64_t shard, uint64_t offset)
+{
+    const struct db_shard *row = watch_shard(c->watch, shard);
+    struct db_lease lease;
+    return row == NULL || row->phase == DB_SHARD_DELETED ||
+           (db_lease_get(c->db, application, shard, &lease) &&
+            (lease.checkpoint.type == DB_SHARD_END || lease.checkpoint.offset >= offset));
+}
+
+/* Whether a subscription of a FIFO topic has all that lies before a point in a stream. */
+static bool has_passed(struct controller *c, const Weir__TopicCursor *point)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const Weir__TopicStream *stream =
+        db_topic_stream_get(c->db, (uint32_t)(point->shard >> 32), &arena);
+    const struct db_shard *shard = watch_shard(c->watch, point->shard);
+    const Weir__SubscriptionRow row = {.id = point->subscription};
+    char name[DB_LEASE_NAME_BYTES];
+    struct db_application application = {0};
+    if (stream == NULL || shard == NULL || row.id.len != DB_SUBSCRIPTION_ID_BYTES) {
+        return stream == NULL;
+    }
+    command_topic_application(stream->stream, command_topic_slice(&row, stream), name);
+    (void)db_application_find(c->db, name, &application);
+    struct passing p = {point, is_read(c, application.id, shard->id, point->offset)};
+    for (uint32_t i = 0; point->offset == 0 && i < shard->lineage.parent_count; i++) {
+        p.has_passed &= is_read(c, application.id,
+                                db_shard_id(stream->stream, shard->lineage.parent[i]), UINT64_MAX);
+    }
+    db_cursors_each(c->db, point->topic, bytes_of(row.id.data, row.id.len), compare_cursor, &p);
+    return p.has_passed;
+}
+
 static void on_cursors_written(struct controller *c, struct session_call *call, struct bytes body)
 {
     (void)c;
@@ -229,7 +279,11 @@ void handle_topic_cursors(struct controller *c, struct session_call *call, Weir_
     topic.cursors = in;
     queue.topic = &topic;
     command.request = in->request;
-    if (in->n_writes > 0) {
+    if (in->has_passed != NULL) {
+        Weir__TopicCursorsReply reply = WEIR__TOPIC_CURSORS_REPLY__INIT;
+        reply.has_passed = has_passed(c, in->has_passed);
+        queues_reply(c, call, &reply.base);
+    } else if (in->n_writes > 0) {
         command_for_call(c, call, &command, 4 * (uint32_t)in->n_writes, on_cursors_written);
     } else if (command_topic_lease_holds(c->db,
                                          in)) { /* so we have all that earlier owners wrote */
