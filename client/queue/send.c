@@ -19,10 +19,12 @@ static enum status decode(struct queue_call *call, struct bytes packed, void *re
     if (reply == NULL || all == NULL || reply->n_results != call->request.send.n_entries) {
         return STATUS_CORRUPT;
     }
+    /* In other queues only our own retry is a duplicate. */
+    bool is_fifo = weir_queue_kind_of(call->target.name) == WEIR_QUEUE_FIFO;
     for (size_t i = 0; i < reply->n_results; i++) {
         const Weir__QueueSendReply__Result *from = reply->results[i];
         all[i] = (struct weir_queue_result){.status = (enum weir_status)from->status,
-                                            .duplicate = from->duplicate,
+                                            .duplicate = from->duplicate && is_fifo,
                                             .error = from->error,
                                             .message_id = from->message_id,
                                             .sequence_number = from->sequence_number};
