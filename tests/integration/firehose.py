@@ -214,9 +214,21 @@ def bulk(seen):
     return answer
 
 
+def allow(cluster, addresses):
+    """Restarts the worker with this in place of the loopback addresses that weir-local allows."""
+    with open(os.path.join(cluster.dir, "delivery-1", "config"), "r+", encoding="utf-8") as file:
+        lines = [line for line in file if not line.startswith("allow")]
+        file.seek(0)
+        file.writelines(lines + [f"allow = {addresses}\n"] * bool(addresses))
+        file.truncate()
+    cluster.local("term", "delivery-1")
+    cluster.local("start", "delivery-1")
+
+
 def endpoints(rig):
     """HTTP, Splunk and search by the interface alone. Workers connect where no administrator has said so only when they may."""
     f, got, seen, splunk = rig.firehose, [], {}, Splunk()
+    allow(rig.cluster, "")
 
     def take(_path, headers, body):
         asked = json.loads(gzip.decompress(body))
@@ -240,10 +252,7 @@ def endpoints(rig):
     wait_until(lambda: "may not connect" in rig.cluster.json("weirctl", "delivery", "describe", "http")["report"].get("trouble", ""), 20,
                "the worker connects to its own machine for somebody who is no administrator")
     expect(not got and not seen and not splunk.events, "a worker has connected where it may not")
-    with open(os.path.join(rig.cluster.dir, "delivery-1", "config"), "a", encoding="utf-8") as file:
-        file.write("allow = 127.0.0.1\n")
-    rig.cluster.local("term", "delivery-1")
-    rig.cluster.local("start", "delivery-1")
+    allow(rig.cluster, "127.0.0.1")
     records = [b'{"n": %d}' % n for n in range(3)]
     wait_until(lambda: got and len(seen) == 3 and max(splunk.asked.values(), default=0) > 1, 40,
                lambda: f"{got} {seen} {splunk.events}: {rig.cluster.run('weirctl', 'delivery', 'list').stdout}")
