@@ -118,7 +118,7 @@ LAYERS = {
 PARTS = {
     "apps/analytics": "lib/http lib/process",
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
-    "apps/cli": "lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
+    "apps/cli": "lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
                 "apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.

@@ -77,7 +77,9 @@ static void show(struct holder *holder)
                                              .definitions = holder->definitions,
                                              .count = from->n_definitions,
                                              .reports = holder->reports,
-                                             .report_count = from->n_reports};
+                                             .report_count = from->n_reports,
+                                             .account = from->account,
+                                             .region = from->region};
 }
 
 static void *take(struct bytes body)

@@ -211,6 +211,8 @@ static bool add_reports(struct controller *c, struct reply *reply, uint64_t of)
 static void send(const struct controller *c, struct session_call *call, struct reply *reply)
 {
     reply->message.revision = watch_settings(c->watch)->definitions_revision;
+    reply->message.account = (char *)(uintptr_t)watch_settings(c->watch)->account_id;
+    reply->message.region = (char *)(uintptr_t)watch_settings(c->watch)->region;
     reply->message.definitions = reply->rows;
     reply->message.n_definitions = reply->count;
     reply_message(call, &reply->message.base);

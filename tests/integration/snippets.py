@@ -90,6 +90,7 @@ TYPED = [
     Typed("docs/operating/iam.md", "weirctl iam attach admin", "assumed-role/loader/job1"),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
     Typed("docs/operating/encryption.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
+    Typed("docs/using/functions.md", "weirctl delivery target create resize", "20 at a time"),
     Typed("docs/using/queues.md", "weir queue create jobs", "resize b.png"),
     Typed("docs/using/queues.md", "echo 'resize c.png'", "done: resize c.png"),
     Typed("docs/using/queues.md", "weir queue create reminders", "1 delayed"),

@@ -464,6 +464,30 @@ void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
     }
 }
 
+void judge_topics(struct judge *judge, const struct weir_topic_stream *stream)
+{
+    enum { LATE_MS = 5 * 60 * 1000 };
+    uint64_t at_risk_ms = (uint64_t)stream->retention_hours * 3600 * 1000 / 4 * 3;
+    char lag[DURATION_BYTES];
+    duration_text(stream->behind_ms, lag);
+    if (stream->unowned_leases > 0 && stream->behind_messages > 0) {
+        find(judge, PROBLEM,
+             "start a weir-delivery; if one has just failed, another takes over within seconds",
+             "topics in %s are not delivered: shards have no worker", stream->name);
+    } else if (stream->behind_ms >= LATE_MS) {
+        find(judge, stream->behind_ms >= at_risk_ms ? PROBLEM : WARNING,
+             "see the log of weir-delivery; add workers, or use weirctl topic isolate",
+             "topics in %s are delivered %s late", stream->name, lag);
+    }
+    duration_text(stream->cursor_behind_ms, lag);
+    if (stream->cursor_behind_ms >= LATE_MS) {
+        find(judge, stream->cursor_behind_ms >= at_risk_ms ? PROBLEM : WARNING,
+             "fix or unsubscribe it: weirctl topic describe TOPIC --behind",
+             "a subscriber of a topic in %s is %s behind; messages are kept for %u hours",
+             stream->name, lag, stream->retention_hours);
+    }
+}
+
 void judge_limit(struct judge *judge, const char *where, const char *limit, double used)
 {
     if (used < limit_near) {

@@ -44,6 +44,8 @@ void judge_backlog(struct judge *judge, const struct judge_backlog *backlog);
 /* What keeps the queues of a ledger from working. */
 void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
                   const struct weir_queue_ledger *ledger);
+/* Published messages that no worker delivers, or that are late or about to expire. */
+void judge_topics(struct judge *judge, const struct weir_topic_stream *stream);
 /* A certificate that ends at `end_ms`; nothing when that is far. */
 void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, uint64_t now_ms);
 

@@ -252,10 +252,14 @@ static int find_target(struct program *program, const char *name, struct target 
 /* What the target's kind needs, and what would do nothing with it. NULL: all is well. */
 static const char *misfit(const struct spec *spec, enum target_type type)
 {
+    if (spec->invokes) {
+        return type == TARGET_FUNCTION ? NULL
+                                       : "--invoke needs a target that was created with --function";
+    }
     bool named = type == TARGET_SEARCH || target_is_database(type);
     bool plain = type == TARGET_HTTP || type == TARGET_SEARCH || type == TARGET_SPLUNK;
     return type == TARGET_FUNCTION
-               ? "a function cannot be the target: use --through to transform records with it"
+               ? "a function cannot be the target: use --invoke, or --through to transform records"
            : named && spec->table[0] == '\0' ? "the target needs --index or --table"
            : !target_has_objects(type) && spec->key_count > 0
                ? "--partition applies only to targets that store objects"
@@ -320,7 +324,7 @@ static int check_names(struct program *program, struct spec *spec)
             return program_fail(program, WEIR_INVALID, "%s is not a function", spec->function);
         }
     }
-    if (code != EXIT_CODE_OK) {
+    if (code != EXIT_CODE_OK || spec->from_queue) {
         return code;
     }
     struct weir_stream *stream = NULL;
@@ -336,10 +340,14 @@ static int define(struct program *program, const char *name, struct spec *spec,
                   enum weir_define what, uint32_t version)
 {
     struct error why = {0};
+    int code = delivery_take_invoke(program, what == WEIR_DEFINE_CREATE, spec);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
     if (take_options(program, spec, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
-    int code = check_names(program, spec);
+    code = check_names(program, spec);
     if (code != EXIT_CODE_OK) {
         return code;
     }
@@ -434,12 +442,31 @@ int run_delivery_resume(struct program *program, const char *const *words)
     return switch_delivery(program, words[0], false);
 }
 
+bool delivery_reads_queue(const struct program *program, const char *name)
+{
+    static struct spec spec; /* too large for the stack */
+    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                            .definition = {.kind = SPEC_KIND, .name = name}};
+    struct weir_definitions *list = NULL;
+    struct error why;
+    bool reads = weir_define(program->client, &get, program->timeout_ms, &list, NULL) == WEIR_OK &&
+                 spec_parse(bytes_of(list->definitions[0].body, list->definitions[0].body_size),
+                            &spec, &why) == STATUS_OK &&
+                 spec.from_queue;
+    weir_definitions_free(list);
+    return reads;
+}
+
 int run_delivery_rewind(struct program *program, const char *const *words)
 {
     static const enum weir_from from[] = {WEIR_TRIM_HORIZON, WEIR_LATEST, WEIR_AT_TIMESTAMP};
     char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
     struct spec where;
     struct error why = {0};
+    if (delivery_reads_queue(program, words[0])) {
+        return program_fail(program, WEIR_INVALID, "%s reads a queue: use 'weir queue replay'",
+                            words[0]);
+    }
     spec_init(&where);
     if (program->from == NULL || take_from(program, &where, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s",

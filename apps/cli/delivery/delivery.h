@@ -9,3 +9,8 @@
 
 /* Makes a change, and tells programs (--json) what the definition is now. The exit code. */
 int delivery_change(struct program *program, const struct weir_define_options *options);
+
+/* Applies --invoke and its options, and rejects those that do not go with them. The exit code. */
+int delivery_take_invoke(const struct program *program, bool is_new, struct spec *spec);
+/* False, too, if the delivery cannot be fetched. */
+bool delivery_reads_queue(const struct program *program, const char *name);

@@ -108,7 +108,7 @@ static void view_of(const struct program *program, const struct weir_definitions
     }
     unmatched_sort(&out->unmatched);
     out->behind_known = !row->paused && out->workers > 0;
-    if (outage != NULL) {
+    if (outage != NULL && !out->spec.from_queue) {
         look_at_source(program, outage, out);
     }
     out->state = row->paused                   ? "paused"
@@ -138,7 +138,7 @@ static void write_view(const struct weir_definition *row, const struct view *vie
 
 static int print_list(const struct program *program, const struct weir_definitions *list)
 {
-    static const char *const headings[] = {"NAME",     "STREAM",   "TARGET",  "STATE",
+    static const char *const headings[] = {"NAME",     "SOURCE",   "TARGET",  "STATE",
                                            ">RECORDS", ">OBJECTS", ">BEHIND", "PROBLEM"};
     struct json json = {0};
     struct table table;
@@ -202,15 +202,13 @@ static void print_unmatched(const struct unmatched *unmatched)
     }
 }
 
-static void print_view(const struct weir_definition *row, const struct view *view)
+static void print_objects(const struct weir_definition *row, const struct view *view)
 {
     const struct spec *spec = &view->spec;
     const struct report *sum = &view->sum;
-    char size[TEXT_SIZE_BYTES], behind[TEXT_SIZE_BYTES], mean[TEXT_SIZE_BYTES];
+    char size[TEXT_SIZE_BYTES], mean[TEXT_SIZE_BYTES];
     text_size(spec->size, size);
-    text_size(sum->behind_bytes, behind);
     text_size(sum->objects == 0 ? 0 : sum->object_bytes / sum->objects, mean);
-    (void)printf("%s: %s\n", row->name, view->state);
     (void)printf("  stream      %s\n  target      %s%s%s\n  prefix      %s\n", spec->source,
                  spec->target, spec->bucket[0] != '\0' ? ", bucket " : "", spec->bucket,
                  spec->prefix);
@@ -220,6 +218,35 @@ static void print_view(const struct weir_definition *row, const struct view *vie
                  row->run, view->workers, (unsigned long long)sum->shards);
     (void)printf("  delivered   %llu records in %llu objects of %s on average\n",
                  (unsigned long long)sum->records, (unsigned long long)sum->objects, mean);
+}
+
+static void print_invocations(const struct weir_definition *row, const struct view *view)
+{
+    const struct spec *spec = &view->spec;
+    char time[TEXT_DURATION_BYTES];
+    text_duration(spec->from_queue ? spec->retry_delay_ms : spec->interval_ms, time);
+    (void)printf("  %-10s  %s\n  function    %s\n", spec->from_queue ? "queue" : "stream",
+                 spec->source, spec->target);
+    if (spec->from_queue) {
+        (void)printf("  batches     of up to %u, %u at a time; retried after %s\n",
+                     (unsigned)spec->batch, (unsigned)spec->concurrency, time);
+    } else {
+        (void)printf("  batches     of %u, or after %s\n", (unsigned)spec->batch, time);
+    }
+    if (spec->filter[0] != '\0') {
+        (void)printf("  filter      %s\n", spec->filter);
+    }
+    (void)printf("  version     %u\n  workers     %zu\n  consumed    %llu records\n", row->version,
+                 view->workers, (unsigned long long)view->sum.records);
+}
+
+static void print_view(const struct weir_definition *row, const struct view *view)
+{
+    const struct report *sum = &view->sum;
+    char behind[TEXT_SIZE_BYTES];
+    text_size(sum->behind_bytes, behind);
+    (void)printf("%s: %s\n", row->name, view->state);
+    (view->spec.invokes ? print_invocations : print_objects)(row, view);
     if (view->behind_known) {
         (void)printf("  behind      %llu records, %s\n", (unsigned long long)sum->behind_records,
                      behind);
@@ -230,7 +257,7 @@ static void print_view(const struct weir_definition *row, const struct view *vie
     if (sum->trouble[0] != '\0') {
         (void)printf("  problem     %s\n", sum->trouble);
     }
-    if (sum->objects > 0 && sum->object_bytes / sum->objects < 1024 * 1024) {
+    if (!view->spec.invokes && sum->objects > 0 && sum->object_bytes / sum->objects < 1024 * 1024) {
         (void)printf("Small objects are slow to read: a longer --interval makes larger ones.\n");
     }
 }

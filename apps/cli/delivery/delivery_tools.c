@@ -278,6 +278,10 @@ static int redrive_once(struct program *program, const char *name, struct redriv
 
 int run_delivery_redrive(struct program *program, const char *const *words)
 {
+    if (delivery_reads_queue(program, words[0])) {
+        return program_fail(program, WEIR_INVALID, "%s reads a queue: use 'weir queue redrive'",
+                            words[0]);
+    }
     struct redrive_order order = {0};
     if (program->since != NULL) {
         struct read_place place;

@@ -144,11 +144,36 @@ static void print_findings(const struct judge *judge, bool is_problem, const cha
     }
 }
 
-/* `cluster` is NULL if no controller gave its status. `of_apps` and `of_queues` say whether those
- * were checked, or why not. */
+static enum weir_status check_topics(const struct program *program, struct judge *judge,
+                                     uint32_t timeout_ms)
+{
+    const struct weir_topic_request request = {.action = WEIR_TOPIC_STREAMS};
+    struct weir_topics *all = NULL;
+    enum weir_status status = weir_topic_admin(program->client, &request, timeout_ms, &all, NULL);
+    for (size_t i = 0; status == WEIR_OK && i < all->stream_count; i++) {
+        judge_topics(judge, &all->streams[i]);
+    }
+    weir_topics_free(all);
+    return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without topics */
+}
+
+/* OK, or why they could not be checked. */
+struct checked {
+    enum weir_status apps, queues, topics;
+};
+
+static void print_unchecked(const char *what, enum weir_status status, const char *permission)
+{
+    if (status == WEIR_DENIED) {
+        (void)printf("%s were not checked: that needs %s\n", what, permission);
+    } else if (status != WEIR_OK) {
+        (void)printf("%s were not checked: no active controller listed them in time\n", what);
+    }
+}
+
+/* `cluster` is NULL if no controller gave its status. */
 static int print(const struct program *program, const struct judge *judge,
-                 const struct weir_cluster *cluster, enum weir_status of_apps,
-                 enum weir_status of_queues)
+                 const struct weir_cluster *cluster, struct checked checked)
 {
     if (program->json) {
         struct json json = {0};
@@ -159,8 +184,9 @@ static int print(const struct program *program, const struct judge *judge,
         } else {
             json_bool(&json, "takes_records", !judge_stops(judge));
         }
-        json_bool(&json, "applications_checked", of_apps == WEIR_OK);
-        json_bool(&json, "queues_checked", of_queues == WEIR_OK);
+        json_bool(&json, "applications_checked", checked.apps == WEIR_OK);
+        json_bool(&json, "queues_checked", checked.queues == WEIR_OK);
+        json_bool(&json, "topics_checked", checked.topics == WEIR_OK);
         json_array_begin(&json, "findings");
         for (size_t i = 0; i < judge->count; i++) {
             json_object_begin(&json, NULL);
@@ -183,16 +209,9 @@ static int print(const struct program *program, const struct judge *judge,
     if (judge->left_out > 0) {
         (void)printf("and %zu more\n", judge->left_out);
     }
-    if (of_queues != WEIR_OK) {
-        (void)printf("queues were not checked: %s\n",
-                     of_queues == WEIR_DENIED ? "permission denied"
-                                              : "no active controller listed them in time");
-    }
-    if (of_apps != WEIR_OK) {
-        (void)printf("applications were not checked: %s\n",
-                     of_apps == WEIR_DENIED ? "that needs weir:DescribeApplication on *"
-                                            : "no active controller listed them in time");
-    }
+    print_unchecked("queues", checked.queues, "weir:DescribeCluster");
+    print_unchecked("topics", checked.topics, "an admin certificate");
+    print_unchecked("applications", checked.apps, "weir:DescribeApplication on *");
     return EXIT_CODE_OK;
 }
 
@@ -272,7 +291,7 @@ int run_health(struct program *program, const char *const *words)
     struct weir_error error = {0};
     struct weir_cluster *cluster = NULL;
     struct processes processes = {0};
-    enum weir_status of_apps = WEIR_UNAVAILABLE, of_queues = WEIR_UNAVAILABLE;
+    struct checked checked = {WEIR_UNAVAILABLE, WEIR_UNAVAILABLE, WEIR_UNAVAILABLE};
     judge = (struct judge){0};
     if (get_status(program, &budget, &judge, &cluster, &error) == WEIR_OK) {
         if (processes_ask_of(program, cluster, WEIR_PROCESS_METRICS, NULL, NULL,
@@ -284,15 +303,17 @@ int run_health(struct program *program, const char *const *words)
         look_at_processes(&judge, &processes);
         program->until_ms = budget.begin_ms + budget.total_ms;
         if (cluster->active_controller != 0) { /* else nobody could answer */
-            of_queues =
+            checked.queues =
                 check_queues(program, cluster, &judge, time_for_step(&budget, PROCESSES_PERCENT));
-            of_apps = backlogs_judge(program, &judge);
+            checked.topics =
+                check_topics(program, &judge, time_for_step(&budget, PROCESSES_PERCENT));
+            checked.apps = backlogs_judge(program, &judge);
         }
     } else if (judge.count == 0) {
         return program_error(program, &error);
     }
     look_at_certificate(&judge, program);
-    int code = print(program, &judge, processes.cluster, of_apps, of_queues);
+    int code = print(program, &judge, processes.cluster, checked);
     processes_release(&processes);
     return code != EXIT_CODE_OK ? code : judge.count == 0 ? EXIT_CODE_OK : EXIT_CODE_FAILED;
 }

@@ -14,6 +14,7 @@ static const struct verb {
     const char *name, *asked; /* the action by which it is explained */
     const char *stream, *consumer, *application, *cluster;
     const char *queue, *stream_queue, *asked_of_stream_queue; /* of the verbs for queues */
+    const char *topic;
 } verbs[] = {
     {"put", "kinesis:PutRecords",
      "\"kinesis:PutRecord\", \"kinesis:PutRecords\", \"kinesis:DescribeStream\", "
@@ -41,6 +42,14 @@ static const struct verb {
          "\"sqs:ListQueues\", \"kinesis:ListQueues\", \"kms:GenerateDataKey\", \"kms:Decrypt\"",
      .queue = "\"sqs:*\"", .stream_queue = "\"kinesis:*\"",
      .asked_of_stream_queue = "kinesis:UpdateQueue"},
+    {"publish", "sns:Publish", .cluster = "\"kms:GenerateDataKey\", \"kms:Decrypt\"",
+     .topic = "\"sns:Publish\", \"sns:GetTopicAttributes\""},
+    {"subscribe", "sns:Subscribe", .cluster = "\"kms:Decrypt\"",
+     .topic = "\"sns:Subscribe\", \"sns:ConfirmSubscription\", \"sns:GetTopicAttributes\", "
+              "\"sns:GetSubscriptionAttributes\""},
+    {"manage-topic", "sns:SetTopicAttributes",
+     .cluster = "\"sns:ListTopics\", \"kms:GenerateDataKey\", \"kms:Decrypt\"",
+     .topic = "\"sns:*\""},
 };
 
 static const struct verb *find_verb(const char *name)
@@ -62,7 +71,8 @@ static int no_verb(const struct program *program, const char *word)
 {
     return program_fail(
         program, WEIR_INVALID,
-        "'%s' is none of put, read and manage (streams), or send, receive and manage-queue (queues)",
+        "'%s' is none of put, read and manage (streams), send, receive and manage-queue "
+        "(queues), or publish, subscribe and manage-topic (topics)",
         word);
 }
 
@@ -143,6 +153,8 @@ static const char *write_policy(const struct program *program, const struct verb
         add_statement(
             &s, verb->stream_queue,
             arena_format(arena, "\"arn:aws:kinesis:*:*:queue/%016" PRIx64 "\"", queue_id));
+    } else if (verb->topic != NULL) {
+        add_statement(&s, verb->topic, arena_format(arena, "\"arn:aws:sns:*:*:%s\"", stream));
     } else if (verb->queue != NULL) {
         add_statement(&s, verb->queue, arena_format(arena, "\"arn:aws:sqs:*:*:%s\"", stream));
     } else {
@@ -164,12 +176,12 @@ static const char *write_policy(const struct program *program, const struct verb
         arena_format(arena, "{\"Version\": \"2012-10-17\", \"Statement\": [%s]}", s.text));
 }
 
-/* One policy for each verb and stream, so that the same again changes nothing. Queues have
+/* One policy for each verb and stream, so that the same again changes nothing. Others have
  * another separator, or "manage queue-a" and "manage-queue a" would share a name. */
 static void write_policy_name(const struct verb *verb, const char *stream,
                               char out[POLICY_NAME_BYTES])
 {
-    (void)snprintf(out, POLICY_NAME_BYTES, "%s%c%s", verb->name, verb->queue != NULL ? '=' : '-',
+    (void)snprintf(out, POLICY_NAME_BYTES, "%s%c%s", verb->name, verb->stream == NULL ? '=' : '-',
                    stream);
     for (char *c = out; *c != '\0'; c++) {
         *c = *c == '*' || *c == '?' ? '+' : *c == '/' ? '@' : *c;
@@ -194,12 +206,20 @@ static void warn_of_missing_stream(const struct program *program, const char *pa
     weir_stream_list_free(list);
 }
 
-static void warn_of_missing_queue(const struct program *program, const char *name)
+static void warn_of_missing(const struct program *program, const struct verb *verb,
+                            const char *name)
 {
-    const struct weir_queue_request get = {.action = WEIR_QUEUE_GET, .name = name};
-    if (strpbrk(name, "*?") == NULL && weir_queue_admin(program->client, &get, program->timeout_ms,
-                                                        NULL, NULL) == WEIR_NOT_FOUND) {
-        (void)fprintf(stderr, "%s: warning: there is no queue %s yet\n", program->name, name);
+    const struct weir_queue_request queue = {.action = WEIR_QUEUE_GET, .name = name};
+    const struct weir_topic_request topic = {.action = WEIR_TOPIC_GET, .name = name};
+    if (verb->stream != NULL) {
+        warn_of_missing_stream(program, name);
+    } else if (strpbrk(name, "*?") == NULL &&
+               (verb->topic != NULL
+                    ? weir_topic_admin(program->client, &topic, program->timeout_ms, NULL, NULL)
+                    : weir_queue_admin(program->client, &queue, program->timeout_ms, NULL, NULL)) ==
+                   WEIR_NOT_FOUND) {
+        (void)fprintf(stderr, "%s: warning: there is no %s %s yet\n", program->name,
+                      verb->topic != NULL ? "topic" : "queue", name);
     }
 }
 
@@ -284,7 +304,7 @@ int run_iam_allow(struct program *program, const char *const *words)
         (tables != NULL && !is_name(tables, true))) {
         return program_fail(
             program, WEIR_INVALID,
-            "a stream, queue, application or table is named by letters, digits, '_', '.', "
+            "a stream, queue, topic, application or table is named by letters, digits, '_', '.', "
             "'-', and * for any text");
     }
     if (verb->application == NULL && (program->app != NULL || tables != NULL)) {
@@ -301,7 +321,7 @@ int run_iam_allow(struct program *program, const char *const *words)
     int code = iam_ask(program, &form, &arena, &root);
     if (code == EXIT_CODE_OK) {
         warn_of_dropped(program, name, before, document, &arena);
-        (verb->queue != NULL ? warn_of_missing_queue : warn_of_missing_stream)(program, words[2]);
+        warn_of_missing(program, verb, words[2]);
     }
     arena_release(&arena);
     return code;

@@ -35,7 +35,7 @@ struct group {
     struct item *items;
     size_t records, capacity;
     uint64_t first_ms;
-    struct buf partition_keys; /* of GROUP_PASSING: each record's, behind its size as u32 */
+    struct buf partition_keys; /* for a function: each record's, behind its size as u32 */
 };
 
 /* A zeroed struct is empty. */

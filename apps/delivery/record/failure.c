@@ -27,7 +27,10 @@ static void write_delivery(const struct failure *f, struct json *json)
     json_string(json, converts ? "lastErrorCode" : "errorCode", f->code);
     json_string(json, converts ? "lastErrorMessage" : "errorMessage", f->text);
     json_number(json, "attemptEndingTimestamp", f->ended_ms);
-    if (f->document != NULL) {
+    if (f->document != NULL && strcmp(f->type, FAILED_FUNCTION) == 0) {
+        json_string(json, "eventID", f->document);
+        json_text(json, "partitionKey", f->partition_key);
+    } else if (f->document != NULL) {
         json_string(json, "esDocumentId", f->document);
     }
     if (f->index != NULL) {
@@ -94,7 +97,10 @@ static bool read_member(struct json_reader *json, struct bytes name, struct fail
     if (is_named(name, "errorMessage") || is_named(name, "lastErrorMessage")) {
         return read_text(json, &out->text);
     }
-    if (is_named(name, "esDocumentId")) {
+    if (is_named(name, "partitionKey") && json_peek(json) == '"') {
+        return json_read_string(json, &out->partition_key) == STATUS_OK;
+    }
+    if (is_named(name, "esDocumentId") || is_named(name, "eventID")) {
         return read_text(json, &out->document);
     }
     if (!is_named(name, "arrivalTimestamp") || json_peek(json) == '"') {

@@ -10,14 +10,17 @@
 #define FAILED_SPLUNK     "splunk-failed"
 #define FAILED_ENDPOINT   "http-endpoint-failed"
 #define FAILED_DATABASE   "database-failed"
+#define FAILED_FUNCTION   "function-failed"
 
 struct failure {
     const char *type; /* one of those above: which members a line has, and their order */
     const char *code, *text;
     struct bytes record;
     uint64_t attempts, arrival_ms, ended_ms;
-    const char *document, *index; /* of FAILED_SEARCH */
-    const char *function;         /* of FAILED_PROCESSING; NULL: none was asked */
+    const char *document,
+        *index; /* of FAILED_SEARCH; of FAILED_FUNCTION, `document` is the eventID */
+    struct bytes partition_key; /* of FAILED_FUNCTION */
+    const char *function;       /* of FAILED_PROCESSING; NULL: none was asked */
 };
 
 /* Appends the line. NO_MEMORY. */

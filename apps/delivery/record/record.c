@@ -113,9 +113,12 @@ static enum status add_sorted(const struct arrival *a, struct bytes data)
     }
     struct group *group =
         bundle_group(a->bundle, NULL, values, spec->key_count, a->item->arrival_ms);
-    return group == NULL
-               ? STATUS_NO_MEMORY
-               : bundle_add(a->bundle, group, data, delimiter_behind(spec, data), a->item);
+    enum status status =
+        group == NULL ? STATUS_NO_MEMORY
+                      : bundle_add(a->bundle, group, data, delimiter_behind(spec, data), a->item);
+    return status == STATUS_OK && spec->invokes
+               ? bundle_add_partition_key(a->bundle, group, a->partition_key)
+               : status;
 }
 
 /* Each JSON value goes by its own keys, with the blanks behind it, so that no byte changes. */

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/trace.h"
+#include "lib/topics/filter.h"
 
 enum {
     CALL_MS = 5000,
@@ -30,9 +31,21 @@ void plan_drop(struct plan *plan)
 {
     if (plan != NULL && atomic_fetch_sub(&plan->references, 1) == 1) {
         zone_free(plan->zone);
+        filter_free(plan->filter);
         columns_release(&plan->columns);
         free(plan);
     }
+}
+
+bool plan_wants(const struct plan *plan, struct bytes data)
+{
+    bool matches = true;
+    if (plan->filter != NULL) {
+        enum status status =
+            filter_test(plan->filter, &(struct filter_message){.body = data}, &matches);
+        CHECK(status == STATUS_OK); /* out of memory: the next worker reads it again */
+    }
+    return matches;
 }
 
 struct place *place_keep(struct place *place)
@@ -119,6 +132,10 @@ static struct plan *plan_make(const struct weir_definition *from, struct error *
     if (status == STATUS_OK && plan->spec.columns[0] != '\0') {
         status = spec_columns(&plan->spec, &plan->columns, error);
     }
+    if (status == STATUS_OK) {
+        status = filter_compile(bytes_of_string(plan->spec.filter), FILTER_ON_BODY, &plan->filter,
+                                error);
+    }
     if (status == STATUS_OK && plan->spec.has_expressions) { /* else its records were all errors */
         struct evaluator *trial = NULL;
         status = evaluator_new(&plan->spec, &trial, error);
@@ -146,6 +163,13 @@ struct plan *plan_fetch(struct worker *worker, const char *name, uint32_t versio
     struct plan *plan = list->count == 1 ? plan_make(&list->definitions[0], error) : NULL;
     if (plan != NULL) {
         *out_run = list->definitions[0].run;
+    }
+    if (plan != NULL && plan->spec.invokes) {
+        struct spec *spec = &plan->spec;
+        spec->records = spec->batch; /* a checkpoint after each batch */
+        (void)snprintf(spec->arn, sizeof(spec->arn), "arn:aws:%s:%.64s:%.12s:%s%.128s",
+                       spec->from_queue ? "sqs" : "kinesis", list->region, list->account,
+                       spec->from_queue ? "" : "stream/", spec->source);
     }
     weir_definitions_free(list);
     return plan;
@@ -284,10 +308,19 @@ void delivery_open(struct delivery *delivery, uint64_t now_ms)
     static const enum weir_from from[] = {[SPEC_TRIM_HORIZON] = WEIR_TRIM_HORIZON,
                                           [SPEC_LATEST] = WEIR_LATEST,
                                           [SPEC_AT_TIMESTAMP] = WEIR_AT_TIMESTAMP};
-    if (delivery->consumer != NULL || now_ms < delivery->retry_ms || delivery->plan == NULL) {
+    if (delivery_is_open(delivery) || now_ms < delivery->retry_ms || delivery->plan == NULL) {
         return;
     }
     const struct spec *spec = &delivery->plan->spec;
+    if (spec->from_queue) {
+        delivery_block(delivery, "");
+        delivery->poller = poller_start(delivery);
+        delivery->retry_ms = now_ms + OPEN_AGAIN_MS;
+        if (delivery->poller == NULL) {
+            delivery_block(delivery, "cannot start its threads");
+        }
+        return;
+    }
     char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
     const char *streams[] = {spec->source};
     (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%s", delivery->name);
@@ -335,6 +368,7 @@ static void *end(void *context)
 {
     struct delivery *delivery = context;
     weir_consumer_close(delivery->consumer);
+    poller_close(delivery->poller);
     atomic_fetch_sub(&delivery->worker->deliveries, 1);
     plan_drop(delivery->plan);
     (void)pthread_mutex_destroy(&delivery->lock);
@@ -394,6 +428,8 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
                          .objects = atomic_load(&delivery->objects),
                          .object_bytes = atomic_load(&delivery->object_bytes)};
     (void)pthread_mutex_lock(&delivery->lock);
+    sum.behind_records = delivery->behind_records;
+    sum.behind_bytes = delivery->behind_bytes;
     memcpy(sum.trouble, delivery->trouble, sizeof(sum.trouble));
     LIST_FOR_EACH (node, &delivery->lanes) {
         add_lane(CONTAINER_OF(node, struct lane, node), &sum);

@@ -215,10 +215,11 @@ static void look_at(struct worker *worker, const struct weir_definition *row)
             return;
         }
         bool moved =
-            delivery->plan != NULL && strcmp(delivery->plan->spec.source, plan->spec.source) != 0;
+            delivery->plan != NULL && (delivery->poller != NULL || plan->spec.from_queue ||
+                                       strcmp(delivery->plan->spec.source, plan->spec.source) != 0);
         delivery_block(delivery, "");
         delivery_update(delivery, plan, run);
-        if (moved) { /* another stream needs another consumer: it is made at the next look */
+        if (moved) { /* it needs another consumer or poller, which the next look opens */
             delivery_end(delivery);
             worker->revision = 0;
         }
@@ -335,7 +336,7 @@ static void write_reports(struct worker *worker, uint64_t now_ms, struct reports
     }
     LIST_FOR_EACH (node, &worker->all) {
         struct delivery *delivery = CONTAINER_OF(node, struct delivery, node);
-        bool joined = delivery->consumer != NULL || delivery->trouble[0] != '\0';
+        bool joined = delivery_is_open(delivery) || delivery->trouble[0] != '\0';
         if (out->count == count) {
             break;
         }
@@ -391,16 +392,18 @@ static void join(struct worker *worker, uint64_t now_ms)
     unsigned counted = 0;
     LIST_FOR_EACH_SAFE (node, &worker->all) {
         struct delivery *delivery = CONTAINER_OF(node, struct delivery, node);
-        bool many = worker->members.count >= WORKERS_MIN && delivery->plan != NULL;
+        /* One worker polls a queue, so that its concurrency limit holds for the cluster. */
+        bool polls = delivery->plan != NULL && delivery->plan->spec.from_queue;
+        bool many = worker->members.count >= WORKERS_MIN && delivery->plan != NULL && !polls;
         if (many && counted < COUNTED_AT_ONCE &&
             (delivery->shards == 0 || now_ms - delivery->shards_at_ms > COUNT_AGAIN_MS)) {
             count_shards(worker, delivery, now_ms);
             counted++;
         }
         if (members_join(&worker->members, worker->self, delivery->id,
-                         WORKERS_MIN + delivery->shards)) {
+                         polls ? 1 : WORKERS_MIN + delivery->shards)) {
             delivery_open(delivery, now_ms);
-        } else if (delivery->consumer != NULL) {
+        } else if (delivery_is_open(delivery)) {
             delivery_end(delivery); /* and is known anew at the next look */
             worker->revision = 0;
         }

@@ -65,7 +65,8 @@ static enum status enter_error(const struct entering *e, struct bytes line, cons
     if (!failure_read(line, &arena, &failure)) {
         return STATUS_NO_MEMORY; /* it is a line of our own, or has been read before */
     }
-    return enter(e, stage_of(e->from->spec, failure.code), failure.record, (struct bytes){0}, item);
+    return enter(e, stage_of(e->from->spec, failure.code), failure.record, failure.partition_key,
+                 item);
 }
 
 static enum status enter_source(const struct entering *e, struct bytes record,

@@ -11,6 +11,7 @@ static const char *failure_of(enum target_type type)
 {
     return type == TARGET_SEARCH      ? FAILED_SEARCH
            : type == TARGET_SPLUNK    ? FAILED_SPLUNK
+           : type == TARGET_FUNCTION  ? FAILED_FUNCTION
            : target_is_database(type) ? FAILED_DATABASE
                                       : FAILED_ENDPOINT;
 }
@@ -213,6 +214,38 @@ static enum status finish(const struct sending *s, const struct target *target, 
     return status;
 }
 
+/* Halves a function's batch, or gives up its only record, with all that a redrive needs. */
+static bool bisect(const struct sending *s, const char *why, struct progress *p)
+{
+    p->is_bisecting = p->receipt.tried > 1;
+    p->most = p->receipt.tried / 2;
+    if (p->is_bisecting) {
+        return true;
+    }
+    const struct parcel parcel = progress_parcel(s, p);
+    struct parcel_reader reader = parcel_reader_of(&parcel);
+    struct event_record record;
+    parcel_event_record(&parcel, &reader, &record);
+    const struct failure failure = {.type = FAILED_FUNCTION,
+                                    .code = "Function.Failed",
+                                    .text = why,
+                                    .record = record.data,
+                                    .attempts = parcel.attempts,
+                                    .arrival_ms = record.arrival_ms,
+                                    .ended_ms = record.arrival_ms,
+                                    .document = record.id,
+                                    .partition_key = record.partition_key};
+    if (p->receipt.tried == 0 || failure_write(&failure, &p->receipt.failed) != STATUS_OK) {
+        return false;
+    }
+    p->receipt.refused++;
+    receipt_settle(&p->receipt, p->first, 1, RECORD_REFUSED);
+    if (s->transfer->lane != NULL) {
+        lane_tell(s->transfer->lane, ""); /* the backup has the reason */
+    }
+    return true;
+}
+
 /* After a failure: fewer records at a time, or the backup for what the target will not take. False:
  * it is to be tried again as it is. */
 static bool give_way(const struct sending *s, enum status status, const char *why,
@@ -225,6 +258,13 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
     if (is_too_large && p->receipt.tried > 1) {
         p->most = p->receipt.tried / 2;
         return true;
+    }
+    if (p->type == TARGET_FUNCTION) {
+        /* A redrive does not wait, and must not stop at a record that still fails. */
+        bool is_due = is_too_large || is_too_late || p->is_bisecting ||
+                      (s->transfer->lane == NULL && p->retry.attempts > 1);
+        return is_due && spec->backup[0] != '\0' && !atomic_load(s->transfer->stop) &&
+               has_pending(p) && bisect(s, why, p);
     }
     if ((!is_too_large && !is_too_late) || spec->backup[0] == '\0' ||
         atomic_load(s->transfer->stop) || !has_pending(p) ||

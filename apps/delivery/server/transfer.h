@@ -110,9 +110,10 @@ struct object object_of(const struct sending *s, enum place_role role,
 /* A group on its way, request by request. */
 struct progress {
     const struct group *group;
-    size_t number; /* of the group in its bundle */
-    size_t first;  /* no record before it is pending */
-    size_t most;   /* records in a request; 0: the target's limit */
+    size_t number;     /* of the group in its bundle */
+    size_t first;      /* no record before it is pending */
+    size_t most;       /* records in a request; 0: the target's limit */
+    bool is_bisecting; /* a function's batch is halved until the record that fails is alone */
     struct receipt receipt;
     struct retry retry;
     enum target_type type;

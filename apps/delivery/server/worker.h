@@ -4,6 +4,7 @@
  *     delivery.c  one definition: its consumer, its plans      callbacks on libweir's threads
  *     lane.c      one shard of it: gathers, writes, commits    a thread each
  *     transfer.h  a window on its way to its target            the lane's thread, and helpers
+ *     poller.c    a definition that reads a queue               a thread for each invocation
  *
  * Locks are taken in the order delivery, lane, worker. */
 #pragma once
@@ -71,7 +72,10 @@ struct plan {
     uint8_t digest[SHA256_BYTES]; /* of all in `spec` but where windows begin and end */
     struct zone *zone;
     struct columns columns; /* when the definition has any */
+    struct filter *filter;  /* NULL: none */
 };
+/* Whether a record or message passes its filter. */
+bool plan_wants(const struct plan *plan, struct bytes data);
 struct plan *plan_keep(struct plan *plan);
 void plan_drop(struct plan *plan); /* NULL is fine */
 
@@ -105,8 +109,9 @@ struct delivery {
     char name[SPEC_NAME_BYTES];
     uint64_t id;
     struct weir_consumer
-        *consumer;     /* the keeper's; NULL: others deliver, or it could not be opened */
-    uint64_t retry_ms; /* then, when to try again */
+        *consumer;         /* the keeper's; NULL: others deliver, or it could not be opened */
+    struct poller *poller; /* instead, if its source is a queue */
+    uint64_t retry_ms;     /* then, when to try again */
     uint64_t shards, shards_at_ms; /* of its stream, as of then; 0: not known */
     struct report told;            /* and when, to the controllers */
     uint64_t told_ms;
@@ -123,8 +128,13 @@ struct delivery {
     atomic_ullong records, bytes, objects, object_bytes;
     char trouble[TROUBLE_BYTES]; /* what is wrong with the definition, or its source; "" */
     uint64_t blocked_ms; /* steady: since when that keeps it from delivering; 0: it does not */
-    uint64_t behind_records, behind_bytes;
+    uint64_t behind_records, behind_bytes; /* of a queue */
 };
+
+static inline bool delivery_is_open(const struct delivery *delivery)
+{
+    return delivery->consumer != NULL || delivery->poller != NULL;
+}
 
 static inline bool definitions_have(const struct weir_definitions *list, uint64_t id)
 {
@@ -155,6 +165,13 @@ uint64_t delivery_waiting_ms(struct delivery *delivery, uint64_t now_ms);
 bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *out);
 /* Hands its shards over, and frees it, on a thread of its own. */
 void delivery_end(struct delivery *delivery);
+
+/* poller.c */
+
+/* Runs the delivery's present plan. NULL: out of memory or threads. */
+struct poller *poller_start(struct delivery *delivery);
+/* Blocks for up to 20 s while invocations finish, then aborts them. NULL is fine. */
+void poller_close(struct poller *poller);
 
 /* memory.c: what windows hold, in bytes. Any thread. */
 

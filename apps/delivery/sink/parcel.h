@@ -2,6 +2,7 @@
 #pragma once
 
 #include "apps/delivery/record/bundle.h"
+#include "apps/delivery/record/event.h"
 #include "lib/delivery/name/name.h"
 #include "lib/delivery/spec/columns.h"
 #include "lib/delivery/spec/unmatched.h"
@@ -63,3 +64,14 @@ void parcel_channel(const struct parcel *parcel, char out[PARCEL_ID_BYTES]);
  * another; *part is UINT32_MAX at first. */
 void document_name(const struct parcel *parcel, size_t at, uint32_t *part,
                    char out[PARCEL_DOCUMENT_BYTES]);
+
+/* Reads the records from parcel->first on, as a function gets them. */
+struct parcel_reader {
+    struct group_reader records;
+    struct reader keys;
+    char id[PARCEL_DOCUMENT_BYTES + 32];
+};
+struct parcel_reader parcel_reader_of(const struct parcel *parcel);
+/* The next one, which must exist. `out` is valid until the next call. */
+void parcel_event_record(const struct parcel *parcel, struct parcel_reader *reader,
+                         struct event_record *out);

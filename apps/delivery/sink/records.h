@@ -33,3 +33,12 @@ NODISCARD enum status splunk_try(CURL *curl, const struct target *target, struct
 NODISCARD enum status function_ask(CURL *curl, const struct target *target,
                                    const struct parcel *parcel, struct verdicts *out,
                                    struct error *error);
+
+/* Invokes a function with a stream's records. Those before its first failure are delivered. */
+NODISCARD enum status invoke_send(CURL *curl, const struct target *target,
+                                  const struct parcel *parcel, struct receipt *receipt,
+                                  struct error *error);
+/* As sink_invoke(). */
+NODISCARD enum status invoke_post(CURL *curl, const struct target *target,
+                                  struct lambda_event *event, const char *const *ids, bool *failed,
+                                  struct error *error);

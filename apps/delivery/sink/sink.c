@@ -245,6 +245,10 @@ enum status sink_send(struct sink *sink, const struct target *target, const stru
     if (status != STATUS_OK) {
         return status;
     }
+    if (target->type == TARGET_FUNCTION && parcel->spec->invokes) {
+        return explain(sink, target, invoke_send(sink->curl, target, parcel, receipt, error),
+                       error);
+    }
     switch (target->type) {
     case TARGET_HTTP:
         status = endpoint_send(sink->curl, target, parcel, receipt, error);
@@ -276,6 +280,15 @@ void sink_rollback(struct sink *sink)
     if (sink->sql != NULL) {
         sql_rollback(sink->sql);
     }
+}
+
+enum status sink_invoke(struct sink *sink, const struct target *target, struct lambda_event *event,
+                        const char *const *ids, bool *failed, struct error *error)
+{
+    enum status status = prepare(sink, target, error);
+    status =
+        status == STATUS_OK ? invoke_post(sink->curl, target, event, ids, failed, error) : status;
+    return explain(sink, target, status, error);
 }
 
 enum status sink_ask(struct sink *sink, const struct target *target, const struct parcel *parcel,

@@ -56,6 +56,7 @@ struct weir_definitions {
     size_t count;
     const struct weir_report *reports;
     size_t report_count;
+    const char *account, *region; /* of the cluster; "" from controllers of an older version */
 };
 /* Wipes the secrets. NULL is fine. */
 void weir_definitions_free(struct weir_definitions *list);

@@ -21,3 +21,4 @@
 #include <weir/reader.h>
 #include <weir/rights.h>
 #include <weir/status.h>
+#include <weir/topic.h>

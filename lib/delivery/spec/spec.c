@@ -88,6 +88,12 @@ static const struct field fields[] = {
     CHOICE("backup_compression", backup_format, format_words),
     FLAG(backup_all),
     CHOICE("unpack", unpack, unpack_words),
+    FLAG(invokes),
+    FLAG(from_queue),
+    NUMBER(batch),
+    NUMBER(concurrency),
+    NUMBER(retry_delay_ms),
+    TEXT(filter),
     TEXT(function),
     NUMBER(function_tries),
     NUMBER(function_bytes),
@@ -131,6 +137,32 @@ enum status spec_columns(const struct spec *spec, struct columns *out, struct er
                                            .is_case_sensitive = spec->case_sensitive,
                                            .converts_dots = spec->convert_dots};
     return columns_parse_with(spec->columns, &options, out, error);
+}
+
+static enum status check_invoking(const struct spec *spec, struct error *error)
+{
+    if (!spec->invokes) {
+        return !spec->from_queue && spec->filter[0] == '\0'
+                   ? STATUS_OK
+                   : error_set(
+                         error, STATUS_INVALID,
+                         "only a delivery that invokes a function can have a queue or a filter");
+    }
+    if (spec->batch < 1 ||
+        spec->batch > (spec->from_queue ? SPEC_QUEUE_BATCH_MAX : SPEC_BATCH_MAX) ||
+        spec->concurrency > SPEC_CONCURRENCY_MAX || (spec->from_queue && spec->concurrency < 1) ||
+        spec->retry_delay_ms > SPEC_RETRY_DELAY_MAX_MS) {
+        return error_set(error, STATUS_INVALID,
+                         "the batch size, concurrency or retry delay is out of range");
+    }
+    if (spec->function[0] != '\0' || spec->key_count > 0 || spec->columns[0] != '\0' ||
+        spec->split != SPEC_SPLIT_NONE || spec->unpack != SPEC_UNPACK_NOTHING) {
+        return error_set(error, STATUS_INVALID, "a function is invoked with unprocessed records");
+    }
+    return spec->retry_ms == 0 || spec->backup[0] != '\0'
+               ? STATUS_OK
+               : error_set(error, STATUS_INVALID,
+                           "a retry limit needs a backup for the records that fail");
 }
 
 enum status spec_check(const struct spec *spec, struct error *error)
@@ -178,7 +210,8 @@ enum status spec_check(const struct spec *spec, struct error *error)
             return status;
         }
     }
-    return check_prefixes(spec, error);
+    enum status status = check_invoking(spec, error);
+    return status == STATUS_OK ? check_prefixes(spec, error) : status;
 }
 
 /* ---- the body ---- */

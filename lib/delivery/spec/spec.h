@@ -31,6 +31,10 @@ enum {
     SPEC_SIZE_MAX = 1024 * 1024 * 1024,
     SPEC_INTERVAL_DEFAULT_MS = 60 * 1000,
     SPEC_INTERVAL_MAX_MS = 24 * 60 * 60 * 1000,
+    SPEC_BATCH_MAX = 10000,
+    SPEC_QUEUE_BATCH_MAX = 1000,
+    SPEC_CONCURRENCY_MAX = 256,
+    SPEC_RETRY_DELAY_MAX_MS = 11 * 60 * 60 * 1000, /* a queue hides a message for up to 12 hours */
 };
 
 enum spec_from { SPEC_TRIM_HORIZON, SPEC_LATEST, SPEC_AT_TIMESTAMP };
@@ -120,6 +124,13 @@ struct spec {
     char backup_kms_key[SPEC_KMS_KEY_BYTES];
     enum format_kind backup_format;
     bool backup_all;
+
+    /* The target is a function that is invoked with batches, as by Lambda. */
+    bool invokes;
+    bool from_queue; /* `source` is a queue */
+    uint64_t batch;
+    uint64_t concurrency, retry_delay_ms; /* from a queue */
+    char filter[SPEC_TEXT_BYTES];         /* an SNS filter policy for the data; "": none */
 
     enum spec_unpack unpack;
     char function[SPEC_NAME_BYTES]; /* a target: the records pass through it */

@@ -328,3 +328,20 @@ TEST(ledgers_that_do_not_serve_are_reported)
     expect_text(judge.finding[0].what, "3 queues cannot be used: ledger L at broker-1: its key");
     expect_text(judge.finding[1].todo, "weirctl queue adopt");
 }
+
+TEST(late_topics_become_a_problem_before_they_expire)
+{
+    struct weir_topic_stream stream = {.name = "T", .retention_hours = 24, .unowned_leases = 4};
+    begin();
+    judge_topics(&judge, &stream); /* nothing waits */
+    assert_int_equal(judge.count, 0);
+    stream.cursor_behind_ms = 2 * HOUR_MS;
+    judge_topics(&judge, &stream);
+    expect_text(judge.finding[0].what, "is 2 hours behind");
+    assert_false(judge.finding[0].is_problem);
+    stream.cursor_behind_ms = 20 * HOUR_MS;
+    stream.behind_messages = 1;
+    judge_topics(&judge, &stream);
+    expect_text(judge.finding[1].what, "no worker");
+    assert_true(judge.finding[2].is_problem);
+}

@@ -1,0 +1,320 @@
+/* weirctl topic. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "apps/cli/common/place.h"
+#include "apps/cli/common/text.h"
+#include "apps/cli/common/values.h"
+#include "base/clock.h"
+#include "base/minmax.h"
+
+static int ask(const struct program *program, const struct weir_topic_request *request,
+               struct weir_topics **out)
+{
+    struct weir_error error;
+    if (weir_topic_admin(program->client, request, program->timeout_ms, out, &error) == WEIR_OK) {
+        return EXIT_CODE_OK;
+    }
+    return request->name == NULL
+               ? program_error(program, &error)
+               : program_fail(program, error.status, "%.256s: %s", request->name, error.text);
+}
+
+/* Accepts an ARN, too. */
+static const char *topic_name(const char *word)
+{
+    return strncmp(word, "arn:", 4) == 0 ? strrchr(word, ':') + 1 : word;
+}
+
+/* ---- lists, printed page by page ---- */
+
+struct listing {
+    const struct program *program;
+    struct json json; /* ends with an open array */
+    uint64_t left;
+    bool only_behind, has_heading;
+};
+
+static int print_pages(struct listing *listing, struct weir_topic_request request,
+                       void (*print_page)(struct listing *listing, const struct weir_topics *page))
+{
+    struct weir_topics *page = NULL;
+    int code;
+    do {
+        struct weir_topics *previous = page;
+        request.after = previous;
+        page = NULL;
+        code = ask(listing->program, &request, &page);
+        weir_topics_free(previous);
+        if (page != NULL) {
+            print_page(listing, page);
+            if (listing->program->json && !listing->json.failed) {
+                (void)fwrite(listing->json.out.data, 1, listing->json.out.size, stdout);
+            }
+            listing->json.out.size = 0;
+        }
+    } while (page != NULL && page->next_size > 0 && listing->left > 0 && ferror(stdout) == 0);
+    weir_topics_free(page);
+    json_array_end(&listing->json);
+    json_object_end(&listing->json);
+    if (code == EXIT_CODE_OK && listing->program->json) {
+        return program_print_json(listing->program, &listing->json);
+    }
+    json_release(&listing->json);
+    return code;
+}
+
+static void print_heading_once(struct listing *listing, const char *heading)
+{
+    (void)fputs(listing->has_heading ? "" : heading, stdout);
+    listing->has_heading = true;
+}
+
+static void add_topic_fields(struct json *json, const struct weir_topic *topic)
+{
+    json_string(json, "name", topic->name);
+    json_bool(json, "fifo", topic->fifo);
+    json_number(json, "created_ms", topic->created_ms);
+    json_number(json, "confirmed", topic->confirmed);
+    json_number(json, "pending", topic->pending);
+}
+
+static void print_topics(struct listing *listing, const struct weir_topics *page)
+{
+    print_heading_once(listing, listing->program->json ? "" : "SUBSCRIPTIONS  PENDING  TOPIC\n");
+    for (size_t i = 0; i < page->count; i++) {
+        const struct weir_topic *topic = &page->topics[i];
+        if (listing->program->json) {
+            json_object_begin(&listing->json, NULL);
+            add_topic_fields(&listing->json, topic);
+            json_object_end(&listing->json);
+        } else {
+            (void)printf("%13u  %7u  %s\n", topic->confirmed, topic->pending, topic->name);
+        }
+    }
+}
+
+int run_topic_list(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct listing listing = {.program = program, .left = UINT64_MAX};
+    const struct weir_topic_request request = {.action = WEIR_TOPIC_LIST,
+                                               .name = args_given(&program->args, "--prefix", 0)};
+    json_object_begin(&listing.json, NULL);
+    json_array_begin(&listing.json, "topics");
+    return print_pages(&listing, request, print_topics);
+}
+
+/* ---- streams ---- */
+
+static void add_streams(struct json *json, const struct weir_topics *from)
+{
+    json_array_begin(json, "streams");
+    for (size_t i = 0; i < from->stream_count; i++) {
+        const struct weir_topic_stream *stream = &from->streams[i];
+        json_object_begin(json, NULL);
+        json_string(json, "stream", stream->name);
+        json_bool(json, "dedicated", stream->dedicated);
+        json_number(json, "slices", stream->slices);
+        json_number(json, "retention_hours", stream->retention_hours);
+        json_number(json, "unowned_leases", stream->unowned_leases);
+        json_number(json, "behind_messages", stream->behind_messages);
+        json_number(json, "behind_ms", stream->behind_ms);
+        json_number(json, "cursors", stream->cursors);
+        json_number(json, "cursor_behind_ms", stream->cursor_behind_ms);
+        json_object_end(json);
+    }
+    json_array_end(json);
+}
+
+static int print_streams(const struct program *program, const struct weir_topics *from)
+{
+    static const char *const headings[] = {"STREAM",  "USE",  ">SLICES",      ">RETENTION",
+                                           ">BEHIND", ">LAG", ">CATCHING UP", "PROBLEM"};
+    struct table table;
+    table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
+    for (size_t i = 0; i < from->stream_count; i++) {
+        const struct weir_topic_stream *stream = &from->streams[i];
+        char retention[TEXT_DURATION_BYTES], lag[TEXT_DURATION_BYTES];
+        text_duration((uint64_t)stream->retention_hours * 3600 * 1000, retention);
+        text_duration(stream->behind_ms / 1000 * 1000, lag);
+        table_add(&table, TABLE_PLAIN, "%s", stream->name);
+        table_add(&table, TABLE_PLAIN, "%s", stream->dedicated ? "dedicated" : "shared");
+        table_add(&table, TABLE_PLAIN, "%u", stream->slices);
+        table_add(&table, TABLE_PLAIN, "%s", retention);
+        table_add(&table, TABLE_PLAIN, "%" PRIu64, stream->behind_messages);
+        table_add(&table, TABLE_PLAIN, "%s", lag);
+        table_add(&table, TABLE_PLAIN, "%u", stream->cursors);
+        table_add(&table, TABLE_BAD, "%s",
+                  stream->unowned_leases > 0 ? "shards without a worker" : "");
+    }
+    return program_print_table(program, &table);
+}
+
+int run_topic_streams(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct weir_topics *all = NULL;
+    int code = ask(program, &(struct weir_topic_request){.action = WEIR_TOPIC_STREAMS}, &all);
+    if (all != NULL && program->json) {
+        struct json json = {0};
+        json_object_begin(&json, NULL);
+        add_streams(&json, all);
+        json_object_end(&json);
+        code = program_print_json(program, &json);
+    } else if (all != NULL) {
+        code = print_streams(program, all);
+    }
+    weir_topics_free(all);
+    return code;
+}
+
+/* ---- describe ---- */
+
+static const char *state_of(const struct weir_topic_subscription *subscription)
+{
+    return subscription->pending ? "pending" : subscription->catching_up ? "behind" : "active";
+}
+
+static void add_subscription(struct json *json, const struct weir_topic_subscription *subscription)
+{
+    json_object_begin(json, NULL);
+    json_string(json, "id", subscription->id);
+    json_string(json, "protocol", subscription->protocol);
+    json_string(json, "endpoint", subscription->endpoint);
+    json_string(json, "state", state_of(subscription));
+    json_bool(json, "raw", subscription->raw);
+    json_number(json, "behind_messages", subscription->behind_messages);
+    json_number(json, "behind_ms", subscription->behind_ms);
+    json_string(json, "replay", subscription->replay);
+    json_string(json, "last_error", subscription->last_error);
+    json_number(json, "last_error_ms", subscription->last_error_ms);
+    json_object_end(json);
+}
+
+static void print_subscription(struct listing *listing,
+                               const struct weir_topic_subscription *subscription)
+{
+    char lag[TEXT_DURATION_BYTES], time[TEXT_TIME_BYTES];
+    text_duration(subscription->behind_ms / 1000 * 1000, lag);
+    text_time(subscription->last_error_ms, time);
+    print_heading_once(
+        listing, "\nSUBSCRIPTION                          STATE      BEHIND     LAG  ENDPOINT\n");
+    (void)printf("%s  %-7s  %8" PRIu64 "  %6s  %s\n", subscription->id, state_of(subscription),
+                 subscription->behind_messages, lag, subscription->endpoint);
+    if (subscription->replay[0] != '\0') {
+        (void)printf("  replay %s\n", subscription->replay);
+    }
+    if (subscription->last_error[0] != '\0') {
+        (void)printf("  last error at %s: %s\n", time, subscription->last_error);
+    }
+}
+
+static void print_subscriptions(struct listing *listing, const struct weir_topics *page)
+{
+    for (size_t i = 0; i < page->subscription_count && listing->left > 0; i++) {
+        const struct weir_topic_subscription *subscription = &page->subscriptions[i];
+        if (listing->only_behind && !subscription->catching_up) {
+            continue;
+        }
+        listing->left--;
+        if (listing->program->json) {
+            add_subscription(&listing->json, subscription);
+        } else {
+            print_subscription(listing, subscription);
+        }
+    }
+}
+
+int run_topic_describe(struct program *program, const char *const *words)
+{
+    struct values values = {.program = program};
+    struct listing listing = {.program = program,
+                              .left =
+                                  values_number(&values, "--count", 1, UINT64_MAX - 1, UINT64_MAX),
+                              .only_behind = values_text(&values, "--behind") != NULL};
+    struct weir_topic_request request = {.action = WEIR_TOPIC_GET, .name = topic_name(words[0])};
+    struct weir_topics *found = NULL;
+    int code = values_finish(&values);
+    code = code == EXIT_CODE_OK ? ask(program, &request, &found) : code;
+    if (found == NULL) {
+        return code;
+    }
+    const struct weir_topic *topic = &found->topics[0];
+    if (program->json) {
+        json_object_begin(&listing.json, NULL);
+        add_topic_fields(&listing.json, topic);
+        add_streams(&listing.json, found);
+        json_array_begin(&listing.json, "subscriptions");
+    } else {
+        (void)printf("%s: %u confirmed and %u pending subscriptions\n\n", topic->name,
+                     topic->confirmed, topic->pending);
+        code = print_streams(program, found);
+    }
+    weir_topics_free(found);
+    request.action = WEIR_TOPIC_SUBSCRIPTIONS;
+    return code == EXIT_CODE_OK ? print_pages(&listing, request, print_subscriptions) : code;
+}
+
+/* ---- changes ---- */
+
+static int change(const struct values *values, const struct weir_topic_request *request)
+{
+    const struct program *program = values->program;
+    struct weir_topics *reply = NULL;
+    int code = values_finish(values);
+    code = code == EXIT_CODE_OK ? ask(program, request, &reply) : code;
+    if (reply != NULL && program->json) {
+        struct json json = {0};
+        json_object_begin(&json, NULL);
+        json_string(&json, request->name != NULL ? "topic" : "certificate_id",
+                    request->name != NULL ? request->name : reply->certificate_id);
+        json_object_end(&json);
+        code = program_print_json(program, &json);
+    } else if (reply != NULL && request->name == NULL) {
+        (void)printf("the new certificate is /SimpleNotificationService-%s.pem\n",
+                     reply->certificate_id);
+    }
+    weir_topics_free(reply);
+    return code;
+}
+
+int run_topic_replay(struct program *program, const char *const *words)
+{
+    struct values values = {.program = program};
+    struct weir_topic_request request = {
+        .action = WEIR_TOPIC_REPLAY, .name = topic_name(words[0]), .subscription = words[1]};
+    if (program->from != NULL) {
+        struct read_place place;
+        values.error.status = place_read(program->from, program->from_what, &place, &values.error);
+        values_require(&values,
+                       place.from == WEIR_TRIM_HORIZON || (place.from == WEIR_AT_TIMESTAMP &&
+                                                           place.timestamp_ms <= clock_unix_ms()),
+                       "--from must be trim-horizon or a time in the past");
+        request.from_ms = max_u64(place.timestamp_ms, 1);
+    }
+    request.until_ms = values_time(&values, "--until", 0);
+    values_require(&values, (program->from == NULL) == (values_text(&values, "--cancel") != NULL),
+                   "give either --from or --cancel");
+    values_exclusive(&values, "--cancel", "--until");
+    values_require(&values, request.until_ms == 0 || request.until_ms > request.from_ms,
+                   "--until is not after --from");
+    return change(&values, &request);
+}
+
+int run_topic_isolate(struct program *program, const char *const *words)
+{
+    struct values values = {.program = program};
+    const struct weir_topic_request request = {
+        .action = WEIR_TOPIC_ISOLATE,
+        .name = topic_name(words[0]),
+        .slices = (uint32_t)values_number(&values, "--slices", 1, 64, 0)};
+    return change(&values, &request);
+}
+
+int run_topic_rotate_key(struct program *program, const char *const *words)
+{
+    (void)words;
+    return change(&(struct values){.program = program},
+                  &(struct weir_topic_request){.action = WEIR_TOPIC_ROTATE_KEY});
+}

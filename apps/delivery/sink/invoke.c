@@ -1,0 +1,103 @@
+/* A function as the destination: each batch is a POST of its Lambda event. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/delivery/sink/exchange.h"
+#include "apps/delivery/sink/records.h"
+#include "base/cleanup.h"
+
+enum { RESPONSE_MS = 15 * 60 * 1000 }; /* Lambda's longest timeout */
+
+enum status invoke_post(CURL *curl, const struct target *target, struct lambda_event *event,
+                        const char *const *ids, bool *failed, struct error *error)
+{
+    if (target->type != TARGET_FUNCTION) {
+        return error_set(error, STATUS_INVALID, "the target is not a function");
+    }
+    event_finish(event);
+    AUTO(exchange_release)
+    struct exchange x = {.method = "POST",
+                         .url = target->url,
+                         .body = buf_bytes(&event->json.out),
+                         .limit_ms = RESPONSE_MS,
+                         .answer_max = EVENT_BYTES_MAX};
+    enum status status = event->json.failed
+                             ? STATUS_NO_MEMORY
+                             : exchange_header(&x, "Content-Type", "application/json");
+    status = status == STATUS_OK ? exchange_login(&x, target) : status;
+    if (status != STATUS_OK) {
+        return exchange_not_made(status, target, error);
+    }
+    status = exchange_run(curl, target, &x, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    struct curl_header *header = NULL;
+    if (x.code / 100 != 2 ||
+        curl_easy_header(curl, "X-Amz-Function-Error", 0, CURLH_HEADER, -1, &header) == CURLHE_OK) {
+        return exchange_refused(&x, target, error);
+    }
+    return event_read_response(buf_bytes(&x.answer), ids, event->count, failed, error);
+}
+
+void parcel_event_record(const struct parcel *parcel, struct parcel_reader *reader,
+                         struct event_record *out)
+{
+    size_t at = reader->records.at;
+    const struct item *item = group_next(&reader->records, &out->data);
+    out->partition_key = reader_take(&reader->keys, reader_u32(&reader->keys));
+    out->arrival_ms = item->arrival_ms;
+    out->sub_sequence = item->sub_sequence;
+    out->id = parcel->documents != NULL ? parcel->documents[item->index] : NULL;
+    if (out->id == NULL) {
+        char name[PARCEL_DOCUMENT_BYTES];
+        uint32_t part = 0;
+        document_name(parcel, at, &part, name);
+        (void)snprintf(reader->id, sizeof(reader->id), "shardId-%012u:%.*s", parcel->shard,
+                       (int)strcspn(name, "."), name);
+        out->id = reader->id;
+    }
+}
+
+struct parcel_reader parcel_reader_of(const struct parcel *parcel)
+{
+    struct parcel_reader reader = {.records = group_reader_at(parcel->group, parcel->first),
+                                   .keys = reader_of(buf_bytes(&parcel->group->partition_keys))};
+    for (size_t i = 0; i < parcel->first; i++) {
+        (void)reader_take(&reader.keys, reader_u32(&reader.keys));
+    }
+    return reader;
+}
+
+enum status invoke_send(CURL *curl, const struct target *target, const struct parcel *parcel,
+                        struct receipt *receipt, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    AUTO(event_release) struct lambda_event event = {.source_arn = parcel->spec->arn};
+    size_t most = parcel_count(parcel, parcel->spec->batch, EVENT_BYTES_MAX);
+    const char **ids = arena_take(&arena, most * sizeof(*ids));
+    bool *failed = arena_take(&arena, most * sizeof(*failed));
+    struct parcel_reader reader = parcel_reader_of(parcel);
+    for (bool fits = true; fits && !arena.failed && event.count < most;) {
+        struct event_record record;
+        parcel_event_record(parcel, &reader, &record);
+        ids[event.count] =
+            (const char *)arena_copy(&arena, bytes_of_string(event_sequence_number(record.id)))
+                .data;
+        fits = event_add_record(&event, &record);
+    }
+    if (arena.failed) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    receipt->tried = event.count;
+    enum status status = invoke_post(curl, target, &event, ids, failed, error);
+    size_t done = 0;
+    while (status == STATUS_OK && done < event.count && !failed[done]) {
+        done++;
+    }
+    receipt_settle(receipt, parcel->first, done, RECORD_DELIVERED);
+    return status != STATUS_OK || done == event.count
+               ? status
+               : error_set(error, STATUS_INVALID, "the function failed at sequence number %s",
+                           ids[done]);
+}
