@@ -3,10 +3,12 @@
 set(SIM_SOURCES main.c minimise.c world.c faults.c nemesis.c network.c disk.c log.c broker.c effects.c put.c third.c life.c controller.c
     controllers.c controllers_disk.c controllers_log.c metadata.c
     moves.c client.c reader.c holes.c version.c tip.c dedup.c reshard.c checks.c ending.c)
+list(TRANSFORM SIM_SOURCES PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 
+# Further arguments are the sources of its workload (workload.h).
 function(weir_simulator target)
     weir_program(${target}
-        SOURCES ${SIM_SOURCES} ${BROKER_REPLICA_SOURCES} ${ELECTION_SOURCES} ${MOVES_SOURCES}
+        SOURCES ${ARGN} ${SIM_SOURCES} ${BROKER_REPLICA_SOURCES} ${ELECTION_SOURCES} ${MOVES_SOURCES}
             ${CMAKE_SOURCE_DIR}/broker/health/clock.c
             ${CMAKE_SOURCE_DIR}/broker/tip/tip.c
             ${CMAKE_SOURCE_DIR}/broker/shard/producer_table.c
@@ -15,10 +17,10 @@ function(weir_simulator target)
         LINK base proto_wire controller_raft_core)
 endfunction()
 
-weir_simulator(weir_sim)
+weir_simulator(weir_sim streams.c)
 set_target_properties(weir_sim PROPERTIES OUTPUT_NAME weir-sim)
 
-weir_simulator(weir_sim_mutants)
+weir_simulator(weir_sim_mutants streams.c)
 target_compile_definitions(weir_sim_mutants PRIVATE WEIR_MUTANTS)
 set_target_properties(weir_sim_mutants PROPERTIES
     OUTPUT_NAME weir-sim-mutants
@@ -34,3 +36,4 @@ endif()
 
 add_subdirectory(lease)
 add_subdirectory(delivery)
+add_subdirectory(queue)

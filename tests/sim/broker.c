@@ -78,6 +78,9 @@ enum status broker_step(struct world *w, struct broker *b, uint32_t shard, struc
     }
     journal_kick(w, b);
     plan_tick(w, b, shard);
+    if (workload.on_step != NULL) {
+        workload.on_step(w, b, shard);
+    }
     return status;
 }
 

@@ -367,6 +367,9 @@ static void extend_truth(struct world *w, struct broker *b, uint32_t shard, uint
         w->truth[shard].by_epoch = grow(w->truth[shard].by_epoch, &w->truth[shard].capacity,
                                         truth->count, sizeof *w->truth[shard].by_epoch);
         w->truth[shard].by_epoch[truth->count - 1] = epoch;
+        if (workload.on_first_commit != NULL) {
+            workload.on_first_commit(w, shard, &live->batch[i]);
+        }
     }
 }
 

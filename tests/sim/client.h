@@ -64,9 +64,9 @@ void reader_turn(struct world *w, struct client *c);
 /* What broker/shard/put.c asks: EXISTS with the original's offset, OK, or why not. */
 enum status dedup_check(struct world *w, struct broker *b, uint32_t shard, const struct message *m,
                         uint64_t *out_original);
-void dedup_add(struct replica_shell *r, const struct batch *batch);
+void dedup_on_write(struct replica_shell *r, const struct batch *batch);
 void dedup_truncate(struct replica_shell *r, uint64_t end);
-void dedup_forget(struct replica_shell *r);
+void dedup_release(struct replica_shell *r);
 
 /* reshard.c: splits and merges, as the controllers' rows order them */
 void reshard_init(struct world *w);

@@ -16,7 +16,7 @@ static struct batch_header header_of(const struct batch *b)
     return h;
 }
 
-void dedup_add(struct replica_shell *r, const struct batch *batch)
+void dedup_on_write(struct replica_shell *r, const struct batch *batch)
 {
     if (r->producers != NULL) {
         struct batch_header h = header_of(batch);
@@ -31,7 +31,7 @@ void dedup_truncate(struct replica_shell *r, uint64_t end)
     }
 }
 
-void dedup_forget(struct replica_shell *r)
+void dedup_release(struct replica_shell *r)
 {
     producer_table_free(r->producers);
     r->producers = NULL;
@@ -44,11 +44,11 @@ static void through_snapshot(struct world *w, struct replica_shell *r, uint32_t 
     uint64_t end = upto == 0 ? 0 : r->live.batch[upto - 1].core.base + 1;
     uint32_t ahead = upto < r->live.count ? (uint32_t)draw(w, upto, r->live.count - 1) : upto;
     for (uint32_t i = 0; i < upto; i++) {
-        dedup_add(r, &r->live.batch[i]);
+        dedup_on_write(r, &r->live.batch[i]);
         end = r->live.batch[i].core.base + r->live.batch[i].core.count;
     }
     for (uint32_t i = upto; i < ahead; i++) { /* above the snapshot: not in it */
-        dedup_add(r, &r->live.batch[i]);
+        dedup_on_write(r, &r->live.batch[i]);
     }
     CHECK(producer_table_encode(r->producers, end, &bytes) == STATUS_OK);
     CHECK(producer_table_decode(r->producers, buf_bytes(&bytes)) == STATUS_OK);
@@ -71,7 +71,7 @@ static void build(struct world *w, struct broker *b, uint32_t shard)
         through_snapshot(w, r, first);
     }
     for (uint32_t i = first; i < r->live.count; i++) {
-        dedup_add(r, &r->live.batch[i]);
+        dedup_on_write(r, &r->live.batch[i]);
     }
 }
 

@@ -25,7 +25,7 @@ static void carry_write(struct world *w, struct broker *b, uint32_t shard,
         const struct batch *batch = &batches[e->first + i];
         check_write(w, b, shard, batch);
         log_push(&r->live, batch);
-        dedup_add(r, batch);
+        dedup_on_write(r, batch);
         struct op op = {
             .type = OP_WRITE, .shard = shard, .seq = e->seq, .commit = r->commit, .batch = *batch};
         journal_append(w, b, &op);
@@ -164,7 +164,7 @@ static void carry_install(struct world *w, struct broker *b, uint32_t shard,
                  b->id, shard, (unsigned long long)e->end);
     }
     install_copy(&r->live, &w->truth[shard].log, e->end);
-    dedup_forget(r);
+    dedup_release(r);
     journal_op(w, b, shard, OP_INSTALL, e);
 }
 

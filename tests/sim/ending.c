@@ -120,7 +120,7 @@ static bool all_accept_writes(struct world *w)
     for (uint32_t s = 0; s < w->plan.shards; s++) {
         if (!w->ending.acked[s]) {
             all = false;
-            client_put(w, 0, s);
+            workload.probe(w, s);
         }
     }
     return all && reshard_is_done(w);
@@ -198,9 +198,10 @@ void ending_on_event(struct world *w)
         ending_of_writes(w);
         return;
     }
-    if (!clients_are_done(w)) {
+    const char *unfinished = workload.unfinished(w);
+    if (unfinished != NULL) {
         if (w->now_us > w->ending.deadline_us) {
-            violated(w, "I16: a client's operation is not answered 30 s after all faults");
+            violated(w, "%s 30 s after all faults", unfinished);
         }
         schedule(w, 100 * MS, (struct event){.type = EVENT_ENDING});
         return;

@@ -32,7 +32,7 @@ void broker_drop_replica(struct world *w, struct broker *b, uint32_t shard)
     check_drop(w, b, shard);
     w->metadata.drops[shard] &= ~(1u << b->id);
     r->was_here = true;
-    dedup_forget(r);
+    dedup_release(r);
     ghost_add(w, broker_rid(b), shard, &r->medium.log);
     for (uint32_t i = 0; i < b->journal.count; i++) {
         if (b->journal.op[i].shard == shard) {
@@ -53,7 +53,7 @@ void broker_recover(struct world *w, struct broker *b, uint32_t shard)
 {
     struct replica_shell *r = &b->replica[shard];
     check_recovered(w, b, shard);
-    dedup_forget(r);
+    dedup_release(r);
     log_copy(&r->live, &r->medium.log);
     holes_recovered(w, b, shard);
     struct epoch_pair *history = NULL;
@@ -187,7 +187,7 @@ void broker_crash(struct world *w, struct broker *b, enum crash_how how, uint64_
         replica_free(b->replica[s].core);
         b->replica[s].core = NULL;
         b->replica[s].puts = 0;
-        dedup_forget(&b->replica[s]);
+        dedup_release(&b->replica[s]);
     }
     journal_crash(w, b);
     for (uint32_t s = 0; s < w->plan.shards && how == CRASH_DAMAGED; s++) {
@@ -231,7 +231,7 @@ void broker_release(struct broker *b)
         log_release(&r->live);
         log_release(&r->medium.log);
         free(r->put);
-        dedup_forget(r);
+        dedup_release(r);
     }
     free(b->journal.op);
 }

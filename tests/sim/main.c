@@ -29,7 +29,8 @@ static void choose_mutant(uint64_t number)
 static void report(const char *what)
 {
     printf("seed %llu FAILED: %s\n", (unsigned long long)world.seed, what);
-    printf("  again: scripts/sim --from %llu --count 1 --trace\n", (unsigned long long)world.seed);
+    printf("  again: build/release/bin/%s --from %llu --count 1 --trace\n", workload.program,
+           (unsigned long long)world.seed);
     fflush(stdout);
 }
 
@@ -231,6 +232,7 @@ int main(int argc, char **argv)
     if (o.situations) {
         list_situations();
     }
+    bool is_covered = workload.summarize == NULL || workload.summarize(passed);
     summarize(&sum, passed, failed);
-    return failed == 0 ? 0 : 1;
+    return failed == 0 && is_covered ? 0 : 1;
 }

@@ -106,7 +106,7 @@ bool minimise(uint64_t seed, struct limits *out)
 
 void minimise_print(uint64_t seed, const struct limits *l)
 {
-    printf("again: weir-sim --from %llu --trace --limits %llx,%llx,%llu,%u,%u,%d\n",
+    printf("again: %s --from %llu --trace --limits %llx,%llx,%llu,%u,%u,%d\n", workload.program,
            (unsigned long long)seed, (unsigned long long)l->without_faults,
            (unsigned long long)l->without_knobs, (unsigned long long)l->end_us, l->shards,
            l->clients,

@@ -78,6 +78,7 @@ struct plan {
     uint64_t reshard_us; /* when the controllers begin to close the parents; 0: never */
     uint64_t keep_ms;    /* retention */
     bool raft;           /* the controllers' Raft is the real one */
+    bool one_version;    /* no process is of the version before */
     uint64_t raft_election_ms;
     uint32_t raft_snapshot; /* entries between two snapshots */
     uint32_t third_ms;      /* puts wait so long at most for their last copy */

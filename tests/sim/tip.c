@@ -41,6 +41,9 @@ static void answer(struct world *w, struct broker *b, struct tip_question *q)
                 b->id, view.epoch, q->shard, (unsigned long long)r->commit,
                 (unsigned long long)q->committed);
         }
+        if (workload.on_tip != NULL) {
+            workload.on_tip(w, b, q->shard, q->number);
+        }
     }
     q->number = 0;
 }

@@ -10,7 +10,7 @@ static bool coin(struct world *w, uint64_t one_in)
 void version_init(struct world *w)
 {
     rng_init(&w->version.rng, w->seed ^ 0x6d69786564000001u);
-    w->version.mixed = coin(w, MIXED_ONE_IN);
+    w->version.mixed = !w->plan.one_version && coin(w, MIXED_ONE_IN);
     /* Brokers are upgraded first; but nothing leans on it. */
     w->version.controllers_too = w->version.mixed && coin(w, 2);
     for (uint32_t i = 0; i < w->plan.controllers && w->version.controllers_too; i++) {

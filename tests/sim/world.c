@@ -138,6 +138,7 @@ static bool waits_for_resume(struct world *w, const struct event *e)
     case EVENT_REGISTERED:
     case EVENT_OPEN:
     case EVENT_REPAIR:
+    case EVENT_WORKLOAD:
         break;
     case EVENT_CONNECT:
     case EVENT_RESTART:
@@ -223,6 +224,15 @@ static void reshard_event(struct world *w, const struct event *e)
     }
 }
 
+static void placement_event(struct world *w, const struct event *e)
+{
+    if (e->type == EVENT_MOVE) {
+        moves_on_event(w, e->b);
+    } else {
+        status_ignore(metadata_repair(w, e->b) ? STATUS_OK : STATUS_BUSY, "tried again later");
+    }
+}
+
 /* What happens to a controller. */
 static void controller_event(struct world *w, struct event *e)
 {
@@ -291,6 +301,9 @@ static void happen(struct world *w, struct event *e)
     case EVENT_CLIENT:
         client_on_event(w, e->a);
         return;
+    case EVENT_WORKLOAD:
+        workload.on_timer(w, e->payload);
+        return;
     case EVENT_FAULT:
         fault_on_event(w, (enum fault)e->b);
         return;
@@ -298,10 +311,8 @@ static void happen(struct world *w, struct event *e)
         nemesis_on_event(w, e->a, e->b, e->c);
         return;
     case EVENT_REPLACE:
-        status_ignore(metadata_repair(w, e->b) ? STATUS_OK : STATUS_BUSY, "tried again later");
-        return;
     case EVENT_MOVE:
-        moves_on_event(w, e->b);
+        placement_event(w, e);
         return;
     case EVENT_RESHARD:
     case EVENT_SEALED:
@@ -321,6 +332,9 @@ static void happen(struct world *w, struct event *e)
 static void begin(struct world *w)
 {
     plan_draw(w);
+    if (workload.adjust_plan != NULL) {
+        workload.adjust_plan(w);
+    }
     check_init(w);
     reshard_init(w);
     for (uint32_t i = 0; i < w->plan.clients; i++) {
@@ -334,9 +348,7 @@ static void begin(struct world *w)
     for (uint32_t id = 1; id <= w->plan.brokers; id++) {
         broker_restart(w, &w->broker[id]);
     }
-    for (uint32_t i = 0; i < w->plan.clients; i++) {
-        schedule(w, draw(w, 1, 50 * MS), (struct event){.type = EVENT_CLIENT, .a = i});
-    }
+    workload.start(w);
     faults_start(w);
     for (uint32_t s = 0; s < w->plan.shards && w->plan.moves; s++) {
         schedule(w, 300 * MS, (struct event){.type = EVENT_MOVE, .b = s});
@@ -373,6 +385,9 @@ bool world_run(struct world *w, uint64_t seed, const struct limits *limits, bool
 
 void world_release(struct world *w)
 {
+    if (workload.release != NULL) {
+        workload.release(w);
+    }
     for (uint32_t id = 1; id <= BROKERS_MAX; id++) {
         broker_release(&w->broker[id]);
     }

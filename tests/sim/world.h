@@ -44,6 +44,7 @@
 #include "tests/sim/mutant.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/situations.h"
+#include "tests/sim/workload.h"
 
 enum {
     BROKERS_MAX = 5,
@@ -342,7 +343,8 @@ enum event_type {
     EVENT_UPGRADE,       /* a: broker, c: boot */
     EVENT_HEAL,
     EVENT_ENDING,
-    EVENT_RAFT, /* a: controller, b: enum raft_event_kind, c: which of its lives */
+    EVENT_RAFT,     /* a: controller, b: enum raft_event_kind, c: which of its lives */
+    EVENT_WORKLOAD, /* a: the broker whose pause delays it, or 0 */
 };
 
 struct event {
@@ -390,6 +392,7 @@ struct world {
     struct metadata metadata;
     struct controllers *raft; /* NULL: the stand-in */
     struct client client[CLIENTS_MAX];
+    void *workload; /* its own state */
     struct tip_question tip[BROKERS_MAX + 1][TIPS_MAX];
     uint64_t next_tip;
     struct op_record *operation; /* by id: I10, I11 */
