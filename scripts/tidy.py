@@ -113,6 +113,7 @@ LAYERS = {
     "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
     "apps/delivery/enqueue": "client/cluster proto/schema",
+    "apps/delivery/topics": "client/consumer client/handle client/reader lib/delivery/spec lib/topics proto/schema",
 }
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
@@ -126,7 +127,8 @@ OPEN = ("lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/proce
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/schema")
-PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/window/", "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
+PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
+        "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",
         "controller/placement/", "controller/rejoin/", "controller/reshard/", "controller/scaling/", "controller/zone/",

@@ -1,6 +1,7 @@
 #include "apps/delivery/server/config.h"
 
 #include <stddef.h>
+#include <unistd.h>
 
 #include "apps/delivery/sink/guard.h"
 #include "lib/process/daemon.h"
@@ -15,9 +16,13 @@ enum { MEMORY_MIN = 16 * 1024 * 1024 };
 static const struct config_key keys[] = {
     DAEMON_CONFIG_KEYS,
     KEY("memory", CONFIG_BYTES, memory, "512MiB",
-        "buffer memory for all deliveries; when it is full, objects are written early"),
+        "buffer memory for all deliveries; when it is full, objects are written early. Topics may use as much again"),
     KEY("allow", CONFIG_STRING, allow, "",
         "loopback, local or link-local addresses and networks that deliveries may connect to (others need no entry): 127.0.0.0/8,::1"),
+    KEY("topic-connections", CONFIG_U32, topic_connections, "4096",
+        "connections to the HTTP subscribers of topics"),
+    KEY("topic-ca-file", CONFIG_STRING, topic_ca_file, "",
+        "PEM file with the CAs of HTTPS subscribers; empty: the system's"),
     PROCESS_CONFIG_KEYS,
 };
 
@@ -35,6 +40,12 @@ static enum status check(const void *config, struct error *error)
     struct guard guard;
     if (c->memory < MEMORY_MIN) {
         return error_set(error, STATUS_INVALID, "memory must be at least 16MiB");
+    }
+    if (c->topic_connections == 0) {
+        return error_set(error, STATUS_INVALID, "topic-connections must be at least 1");
+    }
+    if (c->topic_ca_file[0] != '\0' && access(c->topic_ca_file, R_OK) != 0) {
+        return error_set(error, STATUS_INVALID, "cannot read topic-ca-file %s", c->topic_ca_file);
     }
     enum status status = guard_parse(c->allow, &guard, error);
     return status == STATUS_OK ? process_config_check(0, c->log_level, c->log_format, error)

@@ -6,6 +6,8 @@
 struct worker_config {
     char *name, *controllers, *ca_file, *cert_file, *key_file, *allow;
     uint64_t memory;
+    uint32_t topic_connections;
+    char *topic_ca_file;
     char *metrics_listen, *log_level, *log_format;
 };
 

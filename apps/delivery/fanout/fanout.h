@@ -1,0 +1,152 @@
+/* Decides what each subscriber of a shard is sent next, who is left behind, which cursors must be
+ * stored, and how far the checkpoint may move. The rules F1 to F6 are in docs/internals/topics.md.
+ *
+ * A pass reads the shard once and offers each message to the sources that it matches. A source is
+ * one subscription's progress in the shard, and exists only while something is owed to it. One that
+ * has no room is behind: the pass skips it, and it asks for the log by fanout_wanted().
+ *
+ * Pure; one thread. Times are milliseconds of any steady clock. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/list.h"
+
+#define FANOUT_NONE UINT64_MAX /* no offset, or no time */
+
+enum {
+    FANOUT_OPEN_MAX = 100,    /* messages of an unordered source */
+    FANOUT_STALL_MS = 5000,   /* a source that holds the checkpoint for longer gets a cursor */
+    FANOUT_REWRITE_MS = 10000 /* a cursor is updated at most so often */
+};
+
+/* Of one source. The caller may change them at any time. One message always fits. */
+struct fanout_limits {
+    uint32_t ordered_open, unordered_open; /* messages; the second at most FANOUT_OPEN_MAX */
+    uint32_t open_bytes;
+    uint32_t batch, batch_bytes; /* of an ordered source */
+    uint32_t requests;           /* under way for an unordered source that is healthy */
+};
+
+/* The fields of all structs may be read; only this module writes them. */
+struct fanout_pass {
+    const struct fanout_limits *limits;
+    struct list sources;
+    uint64_t next;       /* everything below was offered to all that it matches */
+    uint64_t checkpoint; /* the highest that the caller may have stored */
+    bool is_closing;
+};
+
+struct fanout_message {
+    uint64_t offset;
+    void *payload; /* the caller's; NULL in an item that has to be read again */
+    uint32_t bytes;
+    bool is_barrier; /* it is a batch of its own */
+};
+
+enum fanout_state { FANOUT_READY, FANOUT_SENDING, FANOUT_WAITING };
+
+/* An open message. */
+struct fanout_item {
+    struct fanout_message message;
+    uint64_t opened_ms, due_ms; /* due_ms: while it is waiting */
+    uint8_t state;              /* enum fanout_state */
+    uint8_t retries;
+    bool is_kept; /* its retries are used up, and it takes turns as the source's probe */
+};
+
+enum fanout_change { FANOUT_UNCHANGED, FANOUT_PUT, FANOUT_DELETE };
+
+struct fanout_source {
+    struct list node; /* pass.sources */
+    struct fanout_pass *pass;
+    struct fanout_item *items; /* by offset */
+    uint32_t count, capacity, sending, bytes;
+    uint64_t next, until; /* it has missed what the log has for it in [next, until) */
+    uint64_t behind_ms, failing_ms, written_ms; /* since when */
+    uint64_t probe_ms, probe_from;
+    uint8_t writing; /* enum fanout_change */
+    bool is_ordered; /* a queue or stream: one batch at a time, which cannot fail */
+    bool is_detached, is_failing, has_cursor, has_progressed;
+};
+
+/* Everything from `offset` on is owed, and the `open` ones below it. */
+struct fanout_cursor {
+    uint64_t offset;
+    const uint64_t *open; /* rising */
+    size_t open_count;
+};
+
+/* Whether the version [since, until) of a subscription gets a message. until 0: it is current. */
+bool fanout_version_covers(uint64_t since, uint64_t until, uint64_t revision);
+
+/* ---- the pass ---- */
+
+/* All stored cursors must be restored before the first offer. `limits` is borrowed. */
+void fanout_pass_init(struct fanout_pass *pass, const struct fanout_limits *limits,
+                      uint64_t checkpoint);
+/* By rising offset. True: the source holds the payload now. */
+bool fanout_offer(struct fanout_source *source, uint64_t now_ms, struct fanout_message message);
+void fanout_pass_advance(struct fanout_pass *pass, uint64_t next);
+/* Nothing more will be offered, so cursors are stored without waiting for a stall. */
+void fanout_pass_close(struct fanout_pass *pass);
+/* The offset at which the next owner may begin. Looks at every source. */
+uint64_t fanout_checkpoint(struct fanout_pass *pass);
+
+/* ---- sources ---- */
+
+void fanout_source_init(struct fanout_source *source, struct fanout_pass *pass, bool is_ordered);
+/* Right after fanout_source_init(). */
+void fanout_restore(struct fanout_source *source, uint64_t now_ms, struct fanout_cursor cursor);
+/* For a restored source that gets no offers: a replay, or one in a closed shard. It reads on until a
+ * skip to FANOUT_NONE. */
+void fanout_detach(struct fanout_source *source);
+/* Nothing is owed or stored, so it can be released. */
+bool fanout_is_idle(const struct fanout_source *source);
+/* The payloads of its items are the caller's to drop first. */
+void fanout_source_release(struct fanout_source *source);
+/* The lowest offset that is owed, or FANOUT_NONE. */
+uint64_t fanout_oldest(const struct fanout_source *source);
+
+/* ---- sending ---- */
+
+/* Returns how many items from *out on are to be sent now, as one batch; call it until that is 0.
+ * *out is valid until the next call about this source. */
+uint32_t fanout_send(struct fanout_source *source, uint64_t now_ms, const struct fanout_item **out);
+/* When fanout_send() has more without any other input, or FANOUT_NONE. */
+uint64_t fanout_due_ms(const struct fanout_source *source);
+/* The batch that begins at `offset` is delivered or given up. Its payloads are the caller's. */
+void fanout_done(struct fanout_source *source, uint64_t offset, uint32_t count, bool is_delivered);
+
+struct fanout_failure {
+    uint64_t retry_ms;      /* when the policy wants the next attempt; FANOUT_NONE: no more */
+    uint64_t keep_until_ms; /* 0: it is not kept after the last retry */
+    bool is_away;           /* the failure says nothing about this message */
+};
+/* An attempt of an unordered source has failed. False: the message is given up; the caller disposes
+ * of it and calls fanout_done(). */
+bool fanout_failed(struct fanout_source *source, uint64_t now_ms, uint64_t offset,
+                   struct fanout_failure failure);
+/* Gives back a payload that a failing source should not hold; NULL: there is no more. */
+void *fanout_shed(struct fanout_source *source);
+
+/* ---- catching up ---- */
+
+/* From where it needs the log and has room for it, or FANOUT_NONE. */
+uint64_t fanout_wanted(const struct fanout_source *source);
+/* It wants the log, and has so little left to send that a read is worth it. */
+bool fanout_needs_read(const struct fanout_source *source);
+/* The message at the wanted offset matches. True: the source holds the payload now. */
+bool fanout_load(struct fanout_source *source, uint64_t now_ms, struct fanout_message message);
+/* The log has nothing for it in [from, to). */
+void fanout_skip(struct fanout_source *source, uint64_t from, uint64_t to);
+
+/* ---- cursors ---- */
+
+/* What to write now. The caller repeats the write until it succeeds or the lease is lost. */
+enum fanout_change fanout_cursor_change(struct fanout_source *source, uint64_t now_ms);
+/* What a put stores. The result points into `open`. */
+struct fanout_cursor fanout_cursor(const struct fanout_source *source,
+                                   uint64_t open[FANOUT_OPEN_MAX]);
+void fanout_cursor_written(struct fanout_source *source, uint64_t now_ms);
