@@ -18,6 +18,7 @@
  *   next      command 4, directory 3, epochs 1 72b65b2
  *             ledger 1                         6fc3ba8
  *             state 7                          874479d
+ *             topic 1                          c508e93
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.

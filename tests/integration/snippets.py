@@ -81,6 +81,7 @@ TYPED = [
     Typed("docs/using/columns.md", "weirctl delivery create table"),
     Typed("docs/using/columns.md", "weirctl delivery schema infer", "user string", """echo '{"user": "ann"}' | weir put clicks"""),
     Typed("docs/using/firehose.md", "aws firehose", "DeliveryStreamARN"),
+    Typed("docs/using/stream-queues.md", "import boto3", "order 1", "weirctl stream create orders", run="python3 typed"),
     Typed("docs/using/kinesis.md", "import boto3", "hello from Python", run="python3 typed"),
     Typed("docs/using/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),
     Typed("docs/operating/operations.md", "weirctl health", "take records", run=TERMINAL, ready="weirctl app delete billing; weirctl health"),
