@@ -8,6 +8,11 @@
 #include "broker/catalog/index.h"
 #include "broker/catalog/topics.h"
 
+enum {
+    BEHIND_MS = 500,        /* half of what the controllers wait for a broker */
+    PEER_VERSION_MS = 6000, /* it counts for so long: after a restore, versions may begin again */
+};
+
 struct shared_settings {
     struct id_node by_hash;
     size_t users;
@@ -35,9 +40,10 @@ struct catalog {
     struct topic_table topics;
     struct list pending, listeners;
     struct catalog_source *source;
-    uint64_t version;                /* catalog_version() */
-    uint64_t position, full_version; /* as in GetQueues */
-    uint32_t generation;             /* rises when all rows come again */
+    uint64_t version;                                  /* catalog_version() */
+    uint64_t position, full_version;                   /* as in GetQueues */
+    uint32_t generation;                               /* rises when all rows come again */
+    uint64_t missing_version, missing_ms, repeated_ms; /* of peers: when first and last heard */
     bool is_loaded, is_reloading;
 };
 
@@ -338,6 +344,30 @@ void catalog_sync(struct catalog *catalog, struct catalog_sync *sync)
 {
     CHECK(catalog->source != NULL);
     catalog->source->on_sync(catalog->source, sync);
+}
+
+static bool lacks_peer_version(const struct catalog *c, uint64_t now_ms)
+{
+    return c->version < c->missing_version && now_ms < c->repeated_ms + PEER_VERSION_MS;
+}
+
+void catalog_on_peer_version(struct catalog *catalog, uint64_t version, uint64_t now_ms)
+{
+    if (version <= catalog->version) {
+        return;
+    }
+    /* Only the oldest counts: under steady changes there is always a newer one. */
+    if (!lacks_peer_version(catalog, now_ms)) {
+        catalog->missing_version = version;
+        catalog->missing_ms = now_ms;
+    }
+    catalog->repeated_ms = now_ms;
+}
+
+bool catalog_is_behind(const struct catalog *catalog, uint64_t now_ms)
+{
+    return !catalog->is_loaded ||
+           (lacks_peer_version(catalog, now_ms) && now_ms >= catalog->missing_ms + BEHIND_MS);
 }
 
 void catalog_set_source(struct catalog *catalog, struct catalog_source *source)

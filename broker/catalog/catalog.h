@@ -90,6 +90,12 @@ struct catalog_sync {
 };
 void catalog_sync(struct catalog *catalog, struct catalog_sync *sync);
 
+/* Another broker has this version. Times are milliseconds of a monotonic clock. */
+void catalog_on_peer_version(struct catalog *catalog, uint64_t version, uint64_t now_ms);
+/* Whether it has lacked a peer's version for so long that a change may have been acknowledged without
+ * it. Messages of topics must not get its version then. */
+bool catalog_is_behind(const struct catalog *catalog, uint64_t now_ms);
+
 /* ---- for the feed (broker/controllers) ---- */
 
 /* Embedded in the feed, which queues the syncs and completes them. */

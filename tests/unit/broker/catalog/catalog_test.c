@@ -39,7 +39,7 @@ static int tear_down(void **state)
 
 /* A page with one row, whose part has its id plus 100. Without a name it is deleted. */
 struct page {
-    uint64_t id, row_version;
+    uint64_t id, row_version, topic;
     char name[16], policy[16];
     bool has_drop, is_full, has_more, lacks_layout;
 };
@@ -61,6 +61,7 @@ static enum status try_page(struct page page)
     reply.full = page.is_full;
     reply.rows = &rows;
     row.id = page.id;
+    row.topic = page.topic;
     row.version = page.row_version != 0 ? page.row_version : version;
     row.name = page.name;
     row.deleted = page.name[0] == '\0';
@@ -166,4 +167,51 @@ TEST_IN(set_up, tear_down, names_stay_in_order_through_random_changes)
         row = exists[id] ? catalog_next(catalog, row) : row;
     }
     assert_null(row);
+}
+
+TEST_IN(set_up, tear_down, it_is_behind_only_when_one_version_stays_missing)
+{
+    uint64_t now_ms = 0;
+    assert_true(catalog_is_behind(catalog, now_ms));
+    for (; now_ms < 2000; now_ms += 100) {
+        APPLY(.id = 1, .name = "a");
+        catalog_on_peer_version(catalog, version + 2, now_ms);
+        assert_false(catalog_is_behind(catalog, now_ms));
+    }
+    assert_true(catalog_is_behind(catalog, now_ms + 500));
+    assert_false(catalog_is_behind(catalog, now_ms + 6000));
+}
+
+static void apply_topic(uint64_t id, uint64_t entrance, uint64_t deleted_ms)
+{
+    char name[] = "t";
+    Weir__TopicSettings settings = WEIR__TOPIC_SETTINGS__INIT;
+    Weir__TopicPlace place = WEIR__TOPIC_PLACE__INIT, *places = &place;
+    Weir__TopicRow row = WEIR__TOPIC_ROW__INIT, *rows = &row;
+    Weir__QueueRows reply = WEIR__QUEUE_ROWS__INIT;
+    row.id = id;
+    row.name = name;
+    row.entrance = entrance;
+    row.deleted_ms = deleted_ms;
+    row.settings = &settings;
+    row.places = &places;
+    reply.topics = &rows;
+    reply.n_topics = row.n_places = 1;
+    assert_int_equal(catalog_apply(catalog, &reply), STATUS_OK);
+}
+
+TEST_IN(set_up, tear_down, a_deleted_fifo_topic_stays_as_long_as_its_hidden_entrance)
+{
+    APPLY(.id = 9, .name = "entrance", .topic = 1);
+    assert_null(catalog_seek(catalog, (struct bytes){0}));
+    apply_topic(1, 9, 0);
+    apply_topic(1, 9, 1000);
+    assert_null(catalog_topic_find(catalog, bytes_of_string("t")));
+    apply_topic(2, 0, 0);
+    assert_non_null(catalog_topic_get(catalog, 1));
+    APPLY(.id = 9);
+    assert_null(catalog_topic_get(catalog, 1));
+    assert_int_equal(catalog_topic_find(catalog, bytes_of_string("t"))->id, 2);
+    apply_topic(2, 0, 1000);
+    assert_null(catalog_topic_get(catalog, 2));
 }
