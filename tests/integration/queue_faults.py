@@ -48,6 +48,19 @@ class Faults:
                       self.cut_broker_one_way, self.freeze_controller, self.kill_all_brokers, self.cut_broker_from_clients_too,
                       self.cut_controller, self.stop_broker, self.kill_broker_and_controller, self.kill_two_brokers]
 
+    def inflict(self, count, changes, change):
+        """Yields the name of each fault when it is over. Right before some of them, `changes` at most, it calls change(0, 1 ...)."""
+        changed = 0
+        for index, kind in zip(range(count), itertools.cycle(self.kinds)):
+            if index * changes >= changed * count:
+                change(changed)
+                changed += 1
+            victim = random.choice(BROKERS)
+            print(f"{time.strftime('%T')} {time.monotonic():.1f} fault {index + 1}: {kind.__name__} {victim}", flush=True)
+            for _ in kind(victim):
+                time.sleep(random.uniform(0, 1) if "kill" in kind.__name__ else random.uniform(0.5, 4))
+            yield kind.__name__
+
     def signal(self, how, undo, *names):
         for name in names:
             self.cluster.local(how, name)
@@ -123,6 +136,16 @@ class Faults:
         return self.cut(pair for pair in itertools.permutations(BROKERS, 2) if pair[side] == victim)
 
 
+def set_parts(cluster, queue, turn):
+    command = ["weirctl", "queue", "parts", queue, str((2, 1, 4, 1)[turn % 4])]
+    wait_for(" ".join(command), 60, lambda: cluster.run(*command, check=False).returncode == 0)
+
+
+def expect_no_violation(load):
+    found = violations(load.sends, load.receipts)
+    expect(not found, "\n".join(f"{len(cases)} messages {what}, such as {cases[0]}" for what, cases in found.items()))
+
+
 class Campaign:
     def __init__(self, cluster, network):
         self.cluster, self.faults = cluster, Faults(cluster, network)
@@ -159,10 +182,9 @@ class Campaign:
             load.repeat("consume", 0.1, load.consume_records, self.over_stream, forgets=0.03)
         load.repeat("consume", 1, self.redrive)
 
-    def change_layout(self):
-        turn, index = divmod(self.seen["layout changes"], len(CHANGING))
-        command = ["weirctl", "queue", "parts", CHANGING[index], str((2, 1, 4, 1)[turn % 4])]
-        wait_for(" ".join(command), 60, lambda: self.cluster.run(*command, check=False).returncode == 0)
+    def change_layout(self, change):
+        turn, index = divmod(change, len(CHANGING))
+        set_parts(self.cluster, CHANGING[index], turn)
         self.seen["layout changes"] += 1
         if index == 0:
             with contextlib.suppress(Rejected):  # the last change is still under way
@@ -183,22 +205,15 @@ class Campaign:
     def run(self, count):
         with self.load as load:
             self.start_clients()
-            for index, kind in zip(range(count), itertools.cycle(self.faults.kinds)):
-                if index * LAYOUTS_EACH * len(CHANGING) >= self.seen["layout changes"] * count:
-                    self.change_layout()
-                victim = random.choice(BROKERS)
-                print(f"{time.strftime('%T')} {time.monotonic():.1f} fault {index + 1}: {kind.__name__} {victim}", flush=True)
-                for _ in kind(victim):
-                    time.sleep(random.uniform(0, 1) if "kill" in kind.__name__ else random.uniform(0.5, 4))
-                self.wait_for_progress(kind.__name__)
+            for fault in self.faults.inflict(count, LAYOUTS_EACH * len(CHANGING), self.change_layout):
+                self.wait_for_progress(fault)
             wait_for("messages are carried", 60, lambda: sum(metric(self.cluster, "weir_ledger_carried_bytes_total")))
             load.repeat("consume", 0, load.consume, "parked")
             load.finish(QUEUES)
         return self.verdict()
 
     def verdict(self):
-        found = violations(self.load.sends, self.load.receipts)
-        expect(not found, "\n".join(f"{len(cases)} messages {what}, such as {cases[0]}" for what, cases in found.items()))
+        expect_no_violation(self.load)
         logs = "".join(self.cluster.log(f"broker-{b}") for b in BROKERS)
         expect("ALARM" not in logs, f"{re.findall('.*ALARM.*', logs)[:3]}")
         self.cluster.no_reports()
@@ -209,25 +224,26 @@ class Campaign:
         return ", ".join(f"{count} {what}" for what, count in self.seen.items())
 
 
-def campaign(bin_dir, count):
+def run_campaign(kind, bin_dir, count, **options):
     with tempfile.TemporaryDirectory(prefix="weir-queues-") as directory, contextlib.closing(Network(len(BROKERS))) as network:
         programs = os.path.join(directory, "bin")
         wrap_programs(programs, os.path.abspath(bin_dir), network)
-        with Cluster(programs, settings=SETTINGS, cleartext=True, deliveries=0, analysts=0) as cluster:
-            return Campaign(cluster, network).run(count)
+        with Cluster(programs, settings=SETTINGS, cleartext=True, analysts=0, **options) as cluster:
+            return kind(cluster, network).run(count)
 
 
-def main():
-    arguments = arguments_of(__doc__, "--faults")
+def main(text, kind, faults, **options):
+    """Runs this program again in a network namespace for the bridge, and there a campaign of this kind."""
+    arguments = arguments_of(text, "--faults")
     if os.environ.get("WEIR_TEST_HUB") != str(os.getppid()):
         if reason := skip_reason():
-            return skip_all("queues under faults", reason)
+            return skip_all("faults", reason)
         env = dict(os.environ, WEIR_TEST_HUB=str(os.getpid()))
         return subprocess.run(["unshare", "--net", sys.executable, *sys.argv], check=False, env=env).returncode
-    count = int(arguments.faults or 13)
+    count = int(arguments.faults or faults)
     return run_all([("the checker finds each kind of violation", lambda: expect(not unnoticed(), f"not found: {unnoticed()}")),
-                    (f"{count} faults", lambda: campaign(arguments.bin, count))])
+                    (f"{count} faults", lambda: run_campaign(kind, arguments.bin, count, **options))])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(__doc__, Campaign, 13, deliveries=0))

@@ -7,6 +7,7 @@ import random
 import re
 import threading
 import time
+import urllib.parse
 import uuid
 
 from botocore.auth import SigV4Auth
@@ -55,9 +56,12 @@ class Client:
         self.connection = http.client.HTTPConnection(self.front, timeout=patient(self.timeout))
 
     def once(self, operation, service="sqs", headers=None, **body):
-        target, version = PROTOCOLS[service]
-        request = AWSRequest("POST", f"http://{self.front}/", data=json.dumps(body).encode(), headers={
-            "x-amz-target": f"{target}.{operation}", "content-type": f"application/x-amz-json-{version}", **(headers or {})})
+        if service == "sns":
+            data, own = urllib.parse.urlencode({"Action": operation, **body}), {"content-type": "application/x-www-form-urlencoded"}
+        else:
+            target, version = PROTOCOLS[service]
+            data, own = json.dumps(body), {"x-amz-target": f"{target}.{operation}", "content-type": f"application/x-amz-json-{version}"}
+        request = AWSRequest("POST", f"http://{self.front}/", data=data.encode(), headers={**own, **(headers or {})})
         SigV4Auth(self.credentials, service, self.env["AWS_REGION"]).add_auth(request)
         self.began = time.monotonic()
         self.connection.request("POST", "/", request.data, dict(request.headers))
@@ -65,6 +69,9 @@ class Client:
         text = response.read().decode()
         if response.status != 200:
             raise Rejected(operation, response.status, text)
+        if service == "sns":  # the last text of each element
+            fields = dict(re.findall(r"<(\w+)>([^<]+)</", text))
+            return {**fields, "Failed": [{"SenderFault": fault == "true"} for fault in re.findall(r"<SenderFault>(\w+)", text)]}
         return json.loads(text or "{}")
 
     def call(self, operation, service="sqs", **body):
@@ -104,6 +111,7 @@ def body_of(key, size):
 
 
 def key_of(body):
+    body = json.loads(body)["Message"] if body.startswith("{") else body  # a topic's envelope
     key = body[:body.index(" ")]
     expect(body == body_of(key, len(body) - 1), f"the body of {key} has changed")
     return key
