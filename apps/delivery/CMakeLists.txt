@@ -17,6 +17,8 @@ weir_library(delivery_format SOURCES format/format.c format/deflate.c format/blo
 add_subdirectory(enqueue)
 add_subdirectory(parquet)
 add_subdirectory(push)
+weir_library(delivery_fanout SOURCES fanout/fanout.c LINK base)
+add_subdirectory(topics)
 weir_protobuf_c(delivery_orc_layout orc/layout.proto)
 weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.c orc/pack.c orc/runs.c
     LINK delivery_orc_layout delivery_parquet delivery_format base)
@@ -32,4 +34,4 @@ weir_library(delivery_server SOURCES server/config.c server/keeper.c server/deli
     server/correct.c server/trial.c server/poller.c
     LINK topics delivery_window delivery_record delivery_evaluate delivery_sink weir_client process)
 target_compile_definitions(delivery_server PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
-weir_program(weir-delivery SOURCES server/main.c LINK delivery_server PkgConfig::UV)
+weir_program(weir-delivery SOURCES server/main.c LINK delivery_server delivery_topics PkgConfig::UV)

@@ -10,6 +10,7 @@
 
 #include "apps/delivery/server/config.h"
 #include "apps/delivery/server/worker.h"
+#include "apps/delivery/topics/topics.h"
 #include "base/descriptors.h"
 #include "base/hex.h"
 #include "base/trace.h"
@@ -18,6 +19,7 @@
 struct program {
     struct worker_config config, scratch;
     struct worker worker;
+    struct topics *topics;
     struct daemon daemon;
 };
 
@@ -25,7 +27,8 @@ struct program {
 
 static void write_metrics(void *context, struct metrics *m)
 {
-    struct worker *w = context;
+    struct program *p = context;
+    struct worker *w = &p->worker;
     const struct {
         const char *name, *help;
         enum metric_type type;
@@ -64,6 +67,7 @@ static void write_metrics(void *context, struct metrics *m)
         metrics_put(m, (double)w->waiting[i].ms / 1000, "delivery", w->waiting[i].name, NULL);
     }
     (void)pthread_mutex_unlock(&w->lock);
+    topics_metrics(p->topics, m);
 }
 
 /* ---- its life ---- */
@@ -72,6 +76,17 @@ static void *keep(void *context)
 {
     keeper_run(context);
     return NULL;
+}
+
+static bool find_target(void *context, const char *name, struct target *out)
+{
+    struct place *place = place_find(context, false, name);
+    if (place == NULL) {
+        return false;
+    }
+    *out = place->target;
+    place_drop(place);
+    return true;
 }
 
 static enum status open_all(struct program *p, struct error *error)
@@ -93,9 +108,18 @@ static enum status open_all(struct program *p, struct error *error)
                                               config->name[0] != '\0' ? config->name : "delivery",
                                           .log_level = config->log_level,
                                           .metrics_listen = config->metrics_listen,
-                                          .context = &p->worker,
+                                          .context = p,
                                           .metrics = write_metrics};
-    return status == STATUS_OK ? daemon_open(&p->daemon, &daemon, error) : status;
+    const struct topics_options topics = {.client = options,
+                                          .name = p->worker.name,
+                                          .guard = &p->worker.guard,
+                                          .memory = config->memory,
+                                          .connections = config->topic_connections,
+                                          .ca_file = config->topic_ca_file,
+                                          .find_target = find_target,
+                                          .context = &p->worker};
+    status = status == STATUS_OK ? daemon_open(&p->daemon, &daemon, error) : status;
+    return status == STATUS_OK ? topics_start(&topics, &p->topics, error) : status;
 }
 
 static enum status run(struct program *p, struct error *error)
@@ -128,6 +152,7 @@ static enum status run(struct program *p, struct error *error)
     worker->quit = true;
     (void)pthread_cond_signal(&worker->wake);
     (void)pthread_mutex_unlock(&worker->lock);
+    topics_stop(p->topics);
     (void)pthread_join(keeper, NULL);
     weir_client_close(worker->client);
     return STATUS_OK;
