@@ -206,7 +206,7 @@ OTHERS = [a_bad_record_is_isolated_and_redriven, filters_pause_and_rewind, large
 def main():
     options = arguments_of(__doc__, "--only", main=MAIN)
     with Cluster(options.bin, controllers=1, deliveries=2) as cluster:
-        return run_all([(test.__name__.replace("_", " "), lambda test=test: test(cluster)) for test in MAIN + OTHERS], options.only)
+        return run_all([(test.__name__, lambda test=test: test(cluster)) for test in MAIN + OTHERS], options.only)
 
 
 if __name__ == "__main__":

@@ -110,6 +110,21 @@ def mistakes_are_explained(c):
     same(q("receive"), ["precious"])
 
 
+def input_as_people_save_and_type_it(c):
+    q = Queue(c, "saved.fifo")
+    lines = ["Ann,a1,1", '"Lee,Ann",a1', '"say ""a,b""","a1",3', 'Bob, "a1" ,4', '5" disk, a1 ', ",a1"]
+    q.send([*lines, " \t"], "--group-field", "2", "--delimiter", ",")
+    same([(message["group"], message["body"]) for message in q.json("receive")], [("a1", line) for line in lines])
+    q.fails(1, "field is missing", "send", "--group-field", "2", "--delimiter", ",", stdin='"a,b')
+    q = Queue(c, "typed", "--delay-max", "3d")
+    q.fails(2, "CR alone", "send", stdin="a\rb\r")
+    for text, script in (("zcat", "seq 999 | gzip | weir queue send typed"), ("not a URL", "weir queue send http://h/0/typed </dev/null")):
+        result = c.run("sh", "-c", script, check=False)
+        expect(result.returncode == 2 and text in result.stderr, str(result))
+    q.send(["later"], "--at", "tomorrow 09:00")
+    same(q.counts(), (0, 0, 1))
+
+
 def large_and_binary_bodies(c):
     q, lines = Queue(c, "large"), [letter * 2**20 for letter in "abcdefghijkl"]
     q.send(lines)
@@ -266,7 +281,7 @@ def an_outage_is_reported(c):
 
 
 MAIN = [messages_are_sent_inspected_and_received, settings_states_and_purge, mistakes_are_explained, fifo_sends_are_deduplicated,
-        workers_keep_groups_in_order_over_failures, deleted_messages_are_replayed]
+        workers_keep_groups_in_order_over_failures, deleted_messages_are_replayed, input_as_people_save_and_type_it]
 OTHERS = [large_and_binary_bodies, a_worker_renews_visibility_and_stops_cleanly, dead_letters_are_found_and_redriven,
           a_queue_over_a_stream, parts_and_the_benchmark, permissions_are_granted_by_verbs, the_example_program,
           clients_outlast_killed_and_frozen_leaders, an_outage_is_reported]
@@ -275,7 +290,7 @@ OTHERS = [large_and_binary_bodies, a_worker_renews_visibility_and_stops_cleanly,
 def main():
     options = arguments_of(__doc__, "--only", main=MAIN)
     with Cluster(options.bin, controllers=1) as cluster:
-        return run_all([(test.__name__.replace("_", " "), lambda test=test: test(cluster)) for test in MAIN + OTHERS], options.only)
+        return run_all([(test.__name__, lambda test=test: test(cluster)) for test in MAIN + OTHERS], options.only)
 
 
 if __name__ == "__main__":

@@ -424,6 +424,11 @@ static int run(struct program *program, const struct command *command)
 {
     size_t own = command_name_words(command);
     struct weir_error error = {0};
+    /* Not reduced to its name: it may be that of a queue in another cluster. */
+    if (strncmp(command->arguments, "QUEUE", 5) == 0 &&
+        strchr(program->args.words[own], ':') != NULL) {
+        return program_fail(program, WEIR_INVALID, "QUEUE must be a name, not a URL or an ARN");
+    }
     if (!command->offline && program_connect(program, &program->client, &error) != WEIR_OK) {
         return program_error(program, &error);
     }

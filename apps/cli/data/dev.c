@@ -1,6 +1,6 @@
 /* The command lines of weir dev. */
-#include "apps/cli/common/program.h"
 #include "apps/cli/dev/dev.h"
+#include "apps/cli/common/program.h"
 
 static size_t all_values(const struct args *args, const char *option, const char **out)
 {
@@ -21,13 +21,15 @@ int run_dev(struct program *program, const char *const *words)
 {
     (void)words;
     const struct args *args = &program->args;
-    const char *streams[ARGS_GIVEN_MAX], *settings[ARGS_GIVEN_MAX];
+    const char *streams[ARGS_GIVEN_MAX], *queues[ARGS_GIVEN_MAX], *settings[ARGS_GIVEN_MAX];
     const struct dev_options options = {
         .port = args_given(args, "--port", 0),
         .host = args_given(args, "--host", 0),
         .dir = args_given(args, "--dir", 0),
         .streams = streams,
         .stream_count = all_values(args, "--stream", streams),
+        .queues = queues,
+        .queue_count = all_values(args, "--queue", queues),
         .settings = settings,
         .setting_count = all_values(args, "--set", settings),
         .verbose = args_given(args, "--verbose", 0) != NULL,

@@ -12,6 +12,8 @@ struct dev_options {
     const char *port, *host, *dir;
     const char *const *streams; /* NAME or NAME:SHARDS */
     size_t stream_count;
+    const char *const *queues;
+    size_t queue_count;
     const char *const *settings; /* KEY=VALUE, for the brokers */
     size_t setting_count;
     bool verbose;

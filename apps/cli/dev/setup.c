@@ -1,4 +1,4 @@
-/* What weir dev does as a client of its cluster: waits for it, and creates streams and its user. */
+/* What weir dev does as a client of its cluster: waits, and creates streams, queues and its user. */
 #include <poll.h>
 #include <stdio.h>
 
@@ -104,6 +104,14 @@ static bool create_stream(struct weir_client *client, const char *text)
     return status == WEIR_OK || status == WEIR_EXISTS || fail(text, error.text);
 }
 
+static bool create_queue(struct weir_client *client, const char *name)
+{
+    struct weir_error error;
+    const struct weir_queue_request request = {.action = WEIR_QUEUE_CREATE, .name = name};
+    enum weir_status status = weir_queue_admin(client, &request, TIMEOUT_MS, NULL, &error);
+    return status == WEIR_OK || status == WEIR_EXISTS || fail(name, error.text);
+}
+
 bool dev_wait_for_controller(const struct dev *dev)
 {
     AUTO(close_client) struct weir_client *client = NULL;
@@ -116,6 +124,9 @@ bool dev_create_resources(const struct dev *dev)
     bool good = open_client(dev, &client) && wait_for_brokers(dev, client);
     for (size_t i = 0; good && i < dev->options->stream_count; i++) {
         good = create_stream(client, dev->options->streams[i]);
+    }
+    for (size_t i = 0; good && i < dev->options->queue_count; i++) {
+        good = create_queue(client, dev->options->queues[i]);
     }
     /* Last: the gateway holds requests back until the user has a policy. */
     return good && call_iam(client, "Action=AttachUserPolicy&UserName=" DEV_USER
