@@ -3,6 +3,7 @@
 
 #include "base/dev_cluster.h"
 #include "broker/gateway/private.h"
+#include "lib/aws/api_shapes.h"
 
 static bool is_method(const struct gateway_request *r, const char *method)
 {
@@ -122,6 +123,73 @@ static bool read_head(struct gateway_request *r)
     return true;
 }
 
+/* ---- weir dev, which gets the requests that a test suite made for LocalStack ---- */
+
+static bool is_dev_health_check(const struct gateway_request *r)
+{
+    return is_dev(r) && is_method(r, "GET") && r->http->query.size == 0 &&
+           (bytes_equal(r->http->path, bytes_of_string("/health")) ||
+            bytes_equal(r->http->path, bytes_of_string("/_localstack/health")));
+}
+
+static void respond_to_health_check(struct gateway_request *r)
+{
+    struct bytes list = bytes_of_string("");
+    for (uint32_t i = 0; i < GATEWAY_ENTRIES; i++) {
+        const struct service_entry *entry = &r->gateway->entries[i];
+        if (entry->service != NULL && entry->is_open) {
+            list = arena_format(&r->arena, "%.*s%s\"%s\": \"running\"", PRINT_BYTES(list),
+                                list.size > 0 ? ", " : "",
+                                entry->signing == SIGNING_SERVICES ? entry->scope
+                                                                   : entry->service->name);
+        }
+    }
+    struct bytes json = arena_format(&r->arena, "{\"services\": {%.*s}}\n", PRINT_BYTES(list));
+    struct buf body = {0};
+    if (r->arena.failed || buf_append(&body, json.data, json.size) != STATUS_OK) {
+        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
+        return;
+    }
+    r->content_type = "application/json";
+    gateway_respond(r, 200, &body);
+}
+
+/* What names no service falls to Kinesis, whose errors the clients of others cannot read. */
+static bool is_dev_stray(const struct gateway_request *r)
+{
+    return is_dev(r) && r->entry == &r->gateway->entries[0] &&
+           api_operation_find(gateway_header(r, "x-amz-target")) >= API_OPERATIONS &&
+           !bytes_equal(sigv4_service(gateway_header(r, "authorization")),
+                        bytes_of_string(r->entry->scope));
+}
+
+static void reject_stray(struct gateway_request *r)
+{
+    struct bytes service = sigv4_service(gateway_header(r, "authorization"));
+    if (!aws_protocol_of(gateway_header(r, "smithy-protocol"), gateway_header(r, "content-type"),
+                         &r->protocol)) {
+        r->protocol = bytes_equal(service, bytes_of_string("s3")) ? AWS_QUERY : AWS_JSON_1_1;
+    }
+    r->content_type = aws_protocol_type(r->protocol);
+    struct aws_fault fault = {
+        .code = "MissingAuthenticationToken",
+        .http = 403,
+        .text = bytes_of_string(
+            "weir dev accepts any access key, but needs one: the signature names the service.")};
+    if (service.size > 0) {
+        fault = (struct aws_fault){
+            .code = "UnknownOperationException",
+            .http = 400,
+            .text = arena_format(&r->arena, "Weir does not serve the AWS service '%.*s'.",
+                                 PRINT_BYTES(service))};
+    }
+    struct buf body = {0};
+    if (aws_fault_encode(r->protocol, NULL, &fault, r->id, &body) != STATUS_OK) {
+        buf_release(&body);
+    }
+    gateway_respond(r, fault.http, &body);
+}
+
 /* ---- the caller ---- */
 
 static void admit(struct gateway_request *r)
@@ -181,7 +249,10 @@ static bool is_dev_starting(const struct gateway_request *r)
 
 static void begin(struct gateway_request *r)
 {
-    if (!is_dev_starting(r)) {
+    bool is_ready = !is_dev_starting(r);
+    if (is_ready && is_dev_health_check(r)) {
+        respond_to_health_check(r);
+    } else if (is_ready) {
         (is_forwarded(r) ? r->entry->service->on_request : authenticate)(r);
     } else if (verify_may_wait(&r->patience)) {
         gateway_wait(r, GATEWAY_NO_VERSION, VERIFY_WAIT_MS, begin);
@@ -217,6 +288,14 @@ static void dispatch(struct gateway_request *r)
     }
     if (is_anonymous(r->entry, r->http)) {
         begin_anonymous(r);
+        return;
+    }
+    if (is_dev_health_check(r)) {
+        begin(r);
+        return;
+    }
+    if (is_dev_stray(r)) {
+        reject_stray(r);
         return;
     }
     if (!(service->on_head != NULL ? service->on_head(r) : read_head(r))) {

@@ -58,11 +58,34 @@ static struct bytes take_last(struct bytes *text, char separator)
     return at == NULL ? all : bytes_of(at + 1, all.size - text->size - 1);
 }
 
+/* Removes and returns the last segment that is not empty. */
+static struct bytes take_segment(struct bytes *path)
+{
+    struct bytes segment = no_name;
+    while (segment.size == 0 && path->size > 0) {
+        segment = take_last(path, '/');
+    }
+    return segment;
+}
+
+static struct bytes path_of(struct bytes url)
+{
+    const uint8_t *at = url.size == 0 ? NULL : memmem(url.data, url.size, "://", 3);
+    if (at == NULL) {
+        return url;
+    }
+    const uint8_t *host = at + 3, *end = url.data + url.size;
+    at = memchr(host, '/', (size_t)(end - host));
+    return at == NULL ? no_name : bytes_of(at, (size_t)(end - at));
+}
+
 struct bytes sqs_name_in_url(struct bytes url, const char *account)
 {
-    url.size -= url.size > 0 && url.data[url.size - 1] == '/';
-    struct bytes name = take_last(&url, '/');
-    bool is_ours = url.size == 0 || bytes_equal(take_last(&url, '/'), bytes_of_string(account));
+    struct bytes path = path_of(url);
+    struct bytes name = take_segment(&path);
+    struct bytes owner = take_segment(&path);
+    bool is_ours = owner.size == 0 || bytes_equal(owner, bytes_of_string(account)) ||
+                   (bytes_equal(owner, bytes_of_string("queue")) && take_segment(&path).size == 0);
     return is_ours && sqs_is_queue_name(name) ? name : no_name;
 }
 

@@ -16,7 +16,8 @@ bool sqs_is_host(struct bytes host);
 
 /* These return a part of their input: a valid name, or nothing if it names no queue of `account`. */
 
-/* SCHEME://HOST/ACCOUNT/NAME, its path alone, or NAME. The host is ignored. */
+/* SCHEME://HOST/ACCOUNT/NAME, its path alone, or NAME. The host is ignored. ACCOUNT may be left out,
+ * or be "queue" as in the URLs of ElasticMQ. */
 struct bytes sqs_name_in_url(struct bytes url, const char *account);
 /* `region` NULL: any. */
 struct bytes sqs_name_in_arn(struct bytes arn, const char *region, const char *account);

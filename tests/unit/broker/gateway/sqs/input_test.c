@@ -75,6 +75,13 @@ TEST(urls_and_arns_name_queues_of_this_account_only)
         {"/12/stream/a", ""},
         {"/12/a.b", ""},
         {"/12/.fifo", ""},
+        {"http://h:1/queue/a", "a"},
+        {"http://h/a", "a"},
+        {"http://h//12//a//", "a"},
+        {"http://h/13/queue/a", ""},
+        {"http://h/13//a", ""},
+        {"http://h", ""},
+        {"http://", ""},
         {"", ""},
     };
     static const char *const arns[][2] = {
