@@ -255,6 +255,11 @@ static void publish(struct sns_request *q, const Weir__TopicRow *row, const stru
     if (p == NULL || !sns_allows_key(q, "kms:GenerateDataKey", row)) {
         return;
     }
+    if (catalog_is_behind(q->r->options->catalog, gateway_now_ms(q->r->gateway))) {
+        gateway_reject_code(q->r, 503, "ServiceUnavailable",
+                            "This broker may have missed a change of subscriptions.");
+        return;
+    }
     q->state = p;
     p->is_single = is_single;
     p->output = value_new(q->arena, VALUE_STRUCT);
