@@ -118,6 +118,29 @@ def any_key_and_region():
         expect(caller["Arn"] == f"arn:aws:iam::{ACCOUNT}:user/dev", str(caller))
 
 
+def habits_from_other_emulators():
+    import boto3
+    import botocore.config
+    import pytest
+    with dev("--queue", "jobs", "--queue", "jobs.fifo") as weir:
+        for path in ("/health", "/_localstack/health"):
+            with urllib.request.urlopen(weir.endpoint + path, timeout=patient(20)) as response:
+                services = json.load(response)["services"]
+            expect({services[name] for name in ("kinesis", "sqs", "sts", "cloudwatch")} == {"running"}, str(services))
+        sqs = client(weir.endpoint, "sqs")
+        expect(len(sqs.list_queues()["QueueUrls"]) == 2, "--queue did not create both")
+        sqs.send_message(QueueUrl=f"{weir.endpoint}/queue/jobs", MessageBody="x")
+        unsigned = boto3.client("sqs", REGION, endpoint_url=weir.endpoint, config=botocore.config.Config(signature_version=botocore.UNSIGNED))
+        for text, call in ((f"/{ACCOUNT}/NAME", lambda: sqs.purge_queue(QueueUrl=f"{weir.endpoint}/123456789012/jobs")),
+                           ("any access key", unsigned.list_queues),
+                           ("service 's3'", lambda: client(weir.endpoint, "s3").create_bucket(Bucket="logs")),
+                           ("service 'cloudformation'", client(weir.endpoint, "cloudformation").list_stacks),
+                           ("service 'lambda'", client(weir.endpoint, "lambda").list_functions),
+                           ("service 'ssm'", client(weir.endpoint, "ssm").describe_parameters)):
+            with pytest.raises(botocore.exceptions.ClientError, match=text):
+                call()
+
+
 def issued_keys_have_their_policies():
     def policy(**statement):
         return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", **statement}]})
@@ -248,7 +271,7 @@ def bad_options():
     os.makedirs("mine/photos")
     for options, code, text in ((["--stream", "a:0"], 2, "shard count"), (["--stream", ":1"], 2, "name"), (["--stream", "a b"], 1, "name"),
                                 (["--host", "nowhere"], 2, "not an IP address"), (["--dir", "mine"], 2, "not empty"),
-                                (["--set", "colour"], 2, "KEY=VALUE"), (["--set", "colour=red"], 1, "colour")):
+                                (["--queue", "a b"], 1, "name"), (["--set", "colour"], 2, "KEY=VALUE"), (["--set", "colour=red"], 1, "colour")):
         output = run("weir", "dev", "--port", "0", *options, code=code)
         expect(text in output, f"{options}: {output}")
     expect("install the package weir-controller" in run(shutil.copy(shutil.which("weir"), "."), "dev", "--port", "0", code=1), "no servers")
@@ -271,7 +294,7 @@ def main():
         del os.environ[name]
     path = os.pathsep.join([os.path.abspath(options.bin), os.path.dirname(sys.executable), os.environ["PATH"]])
     tests = (any_key_and_region, issued_keys_have_their_policies, frozen_clocks_and_browsers, workers, largest_records, side_by_side,
-             default_port, leaves_nothing, keeps_its_directory, bad_options, documented_examples)
+             default_port, leaves_nothing, keeps_its_directory, bad_options, habits_from_other_emulators, documented_examples)
     with tempfile.TemporaryDirectory() as home, contextlib.chdir(home):
         os.environ.update(PATH=path, HOME=home, TMPDIR=home, AWS_EC2_METADATA_DISABLED="true")
         return run_all([(test.__name__.replace("_", " "), test) for test in tests], options.only)
