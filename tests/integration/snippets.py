@@ -59,6 +59,7 @@ echo 'ACME,Acme Incorporated' >companies.csv"""
 
 TYPED = [
     Typed("README.md", "export PATH=", r"(?m)^hello", run=ON_A_FREE_PORT),
+    Typed("README.md", 'eval "$(deploy/local/weir-local env', r'(?ms)^hello$.*"extra".*"extra"'),
     Typed("docs/start.md", 'eval "$(deploy/local/weir-local env'),
     Typed("docs/start.md", "weirctl stream create visits"),
     Typed("docs/start.md", "weir put visits"),
@@ -91,6 +92,9 @@ TYPED = [
     Typed("docs/operating/iam.md", "weirctl iam attach admin", "assumed-role/loader/job1"),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
     Typed("docs/operating/encryption.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
+    Typed("docs/using/topics.md", "sns() {", "order 7\norder 7"),
+    Typed("docs/using/topics.md", "weirctl topic list", "2 confirmed"),
+    Typed("docs/using/topics.md", "id=", "order 7"),
     Typed("docs/using/functions.md", "weirctl delivery target create resize", "20 at a time"),
     Typed("docs/using/queues.md", "weir queue create jobs", "resize b.png"),
     Typed("docs/using/queues.md", "echo 'resize c.png'", "done: resize c.png"),
