@@ -137,7 +137,7 @@ struct version {
     struct version *older;
     struct subscription *subscription;
     uint64_t since, until, replay;
-    uint32_t closed_s; /* when its end was learned, on the loop's clock */
+    uint32_t expires_s; /* of a closed one: Unix time from which no message needs it */
     bool is_pending : 1, is_unsubscribed : 1, is_raw : 1, filters_body : 1, drops_undelivered : 1;
     bool may_send : 1, may_send_dead_letters : 1;
     char texts[]; /* TEXT_COUNT strings */

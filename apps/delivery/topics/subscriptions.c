@@ -8,10 +8,9 @@
 
 enum {
     LOADS_MAX = 32,
-    IDLE_MS = 3600 * 1000,      /* an unused topic is forgotten after it, */
-    IDLE_TIGHT_MS = 60 * 1000,  /* or after this when subscriptions take half of the memory */
-    SUBSCRIPTION_BYTES = 256,   /* a typical one */
-    GRACE_MS = 2 * 3600 * 1000, /* beyond the retention: longer than the stream keeps records */
+    IDLE_MS = 3600 * 1000,     /* an unused topic is forgotten after it, */
+    IDLE_TIGHT_MS = 60 * 1000, /* or after this when subscriptions take half of the memory */
+    SUBSCRIPTION_BYTES = 256,  /* a typical one */
 };
 
 struct topic_load {
@@ -200,7 +199,7 @@ static bool take_subscription(struct topic *topic, const Weir__SubscriptionRow *
     if ((*link)->until == 0 && row->until != 0) {
         (*link)->until = row->until;
         (*link)->is_unsubscribed = row->unsubscribed;
-        (*link)->closed_s = (uint32_t)(net_now_ms(topic->slice->topics->loop) / 1000);
+        (*link)->expires_s = (uint32_t)(row->expires_ms / 1000);
         topic->closed_versions++;
     }
     return true;
@@ -393,14 +392,13 @@ void subscriptions_apply(struct slice *slice, const Weir__TopicChanges *changes)
     }
 }
 
-static void prune_versions(struct subscription *subscription, uint64_t now_ms)
+static void prune_versions(struct subscription *subscription, uint64_t wall_ms)
 {
     struct topic *topic = subscription->topic;
-    uint64_t keep_ms = topic->slice->retention_ms + GRACE_MS;
     struct version **link =
         subscription->sources == NULL ? &subscription->versions : &subscription->versions->older;
     while (*link != NULL) {
-        if ((*link)->until != 0 && now_ms > (uint64_t)(*link)->closed_s * 1000 + keep_ms) {
+        if ((*link)->expires_s != 0 && wall_ms / 1000 > (*link)->expires_s) {
             free_version(topic, link);
         } else {
             link = &(*link)->older;
@@ -414,7 +412,7 @@ static void prune_versions(struct subscription *subscription, uint64_t now_ms)
 void subscriptions_prune(struct slice *slice)
 {
     const struct topics *topics = slice->topics;
-    uint64_t now_ms = net_now_ms(topics->loop);
+    uint64_t now_ms = net_now_ms(topics->loop), wall_ms = net_wall_ms();
     IDMAP_FOR_EACH (node, &slice->loaded) {
         struct topic *topic = CONTAINER_OF(node, struct topic, node);
         bool is_tight =
@@ -423,7 +421,7 @@ void subscriptions_prune(struct slice *slice)
             free_topic(topic);
         } else if (topic->closed_versions > 0 && topic->offers == 0) {
             IDMAP_FOR_EACH (member, &topic->subscriptions) {
-                prune_versions(CONTAINER_OF(member, struct subscription, node), now_ms);
+                prune_versions(CONTAINER_OF(member, struct subscription, node), wall_ms);
             }
         }
     }

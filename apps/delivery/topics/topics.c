@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "apps/delivery/topics/internal.h"
+#include "base/trace.h"
 
 enum { TICK_MS = 200, LINES_PER_SECOND = 50, KIB = 1024 };
 
@@ -70,9 +71,11 @@ static void open_parts(struct topics *topics, struct weir_error *error)
                                       .connections = topics->options.connections,
                                       .ca_file = topics->options.ca_file};
     topics->options.client.loop = &topics->uv;
+    enum trace_level level = trace_get_level();
     if (weir_client_open(&topics->options.client, &topics->client, error) != WEIR_OK) {
         return;
     }
+    trace_set_level(level); /* opening a client lowers it */
     topics->loop = topics->client->loop;
     topics->enqueuer = enqueuer_open(topics->client->cluster);
     enum status status =
