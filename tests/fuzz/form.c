@@ -1,4 +1,6 @@
-/* Forms of the query protocol, decoded as each request of SQS, and the names and attributes in them. */
+/* Forms of the query protocol, decoded as each request of SQS and SNS, and the names and attributes in them. */
+#include "broker/gateway/sns/endpoint.h"
+#include "broker/gateway/sns/shapes.h"
 #include "broker/gateway/sqs/shapes.h"
 #include "lib/aws/body.h"
 #include "lib/aws/message_attribute.h"
@@ -8,6 +10,8 @@
 static const struct shape *const inputs[] = {
 #define OPERATION(name, handler, input, ...) &sqs_shape_##input,
 #include "broker/gateway/sqs/api.def"
+#define OPERATION(name, handler, input, ...) &sns_shape_##input,
+#include "broker/gateway/sns/api.def"
 };
 
 /* Attributes that are accepted can be written and read again. */
@@ -23,6 +27,16 @@ static void check_attributes(struct arena *arena, const struct value *message)
         message_attributes_add_md5(arena, out, "first", &first);
         message_attributes_add_md5(arena, out, "second", &second);
         CHECK(bytes_equal(value_bytes(out, "first"), value_bytes(out, "second")));
+    }
+}
+
+/* Without its password, an endpoint is still one. */
+static void check_endpoint(struct arena *arena, struct bytes url)
+{
+    struct endpoint first, second;
+    if (endpoint_parse(url, "http", arena, &first) == NULL) {
+        CHECK(endpoint_parse(first.bare, "http", arena, &second) == NULL);
+        CHECK(second.secret.size == 0);
     }
 }
 
@@ -43,6 +57,7 @@ static void check_request(const struct shape *shape, struct bytes body, struct a
     buf_release(&xml);
     CHECK(sqs_name_in_url(value_bytes(strict, "QueueUrl"), "1").size <= SQS_NAME_MAX);
     CHECK(sqs_name_in_arn(value_bytes(strict, "SourceArn"), "r", "1").size <= SQS_NAME_MAX);
+    check_endpoint(arena, value_bytes(strict, "Endpoint"));
     check_attributes(arena, strict);
     VALUE_FOR_EACH(entry, value_get(strict, "Entries"))
     {
