@@ -477,6 +477,7 @@ static void add_explained(const struct controller *c, const struct rights_ask *a
     if (is_explaining && name.data != NULL) {
         call->stream = rights_stream(c, (const char *)name.data);
         call->queue = db_queue_find(c->db, 0, (const char *)name.data, ask->arena);
+        call->topic = db_topic_find(c->db, 0, (const char *)name.data, ask->arena);
     }
 }
 

@@ -120,6 +120,17 @@ static enum status check_certificate(const struct server *server, struct error *
     return STATUS_OK;
 }
 
+static struct topic_options topic_options_of(const struct server_config *config)
+{
+    return (struct topic_options){.shards = config->topic_shards,
+                                  .retention_hours =
+                                      (uint32_t)(config->topic_retention_ms / 3600000),
+                                  .topics_max = config->topics_max,
+                                  .subscriptions_max = config->subscriptions_max,
+                                  .bytes = config->topics_bytes,
+                                  .public_url = config->public_url};
+}
+
 static enum status open_controller(struct server *server, struct error *error)
 {
     const struct server_config *config = &server->config;
@@ -166,12 +177,7 @@ static enum status open_controller(struct server *server, struct error *error)
                    .table_writes = config->table_writes},
         .queues_max = config->queues_max,
         .queues_bytes = config->queues_bytes,
-        .topics = {.shards = config->topic_shards,
-                   .retention_hours = (uint32_t)(config->topic_retention_ms / 3600000),
-                   .topics_max = config->topics_max,
-                   .subscriptions_max = config->subscriptions_max,
-                   .bytes = config->topics_bytes,
-                   .public_url = config->public_url},
+        .topics = topic_options_of(config),
         .metrics_listen = config->metrics_listen,
         .spec = server_config_spec(),
         .config = config,

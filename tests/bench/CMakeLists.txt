@@ -30,3 +30,7 @@ add_executable(weir_bench_ledger EXCLUDE_FROM_ALL ledger.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/queue/rig.c)
 target_include_directories(weir_bench_ledger PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_ledger PRIVATE broker_queue warnings)
+
+add_executable(weir_bench_subscribe EXCLUDE_FROM_ALL subscribe.c)
+target_include_directories(weir_bench_subscribe PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_libraries(weir_bench_subscribe PRIVATE client_cluster warnings)

@@ -43,6 +43,7 @@ struct iam_call {
     /* The stream that `weirctl iam explain` asks about; NULL: none. */
     const Weir__StreamAttributes *stream;
     const Weir__QueueRow *queue; /* the same of a queue */
+    const Weir__TopicRow *topic; /* and of a topic */
     uint8_t random[16];          /* of an id that is made */
 
     /* What comes of it. `http` 0: it is done once `rows` are committed. */

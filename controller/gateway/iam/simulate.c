@@ -185,6 +185,7 @@ static const char *resource_named(struct iam_call *call, const char *action, con
         {"kinesisanalytics:", "kinesisanalytics", "application/"},
         {"weir:", "weir", "application/"},
         {"kms:", "kms", "key/"},
+        {"sns:", "sns", ""},
         {"sqs:", "sqs", ""},
         {"sts:", "iam", "role/"},
         {"", "kinesis", "stream/"}};
@@ -271,6 +272,9 @@ static void evaluate(struct simulation *s, const char *action, const char *resou
         rights_queue_arn(queue, request.account, request.region, arn);
         rights_add_queue(&request, queue);
         s->request.resource = request.resource = arn;
+    }
+    if (s->call->topic != NULL && strncmp(request.action, "sns:", strlen("sns:")) == 0) {
+        rights_add_topic(&request, s->call->topic);
     }
     if (s->call->stream != NULL && strncmp(request.action, "kinesis:", strlen("kinesis:")) == 0) {
         rights_add_stream(&request, s->call->stream);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/stream_name.h"
 #include "lib/delivery/spec/columns.h"
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/fields.h"
@@ -170,6 +171,9 @@ enum status spec_check(const struct spec *spec, struct error *error)
     if (spec->source[0] == '\0' || spec->target[0] == '\0') {
         return error_set(error, STATUS_INVALID, "a delivery needs a %s",
                          spec->source[0] == '\0' ? "stream as its source" : "target");
+    }
+    if (stream_is_hidden(spec->source)) {
+        return error_set(error, STATUS_INVALID, "a stream of queues or topics cannot be a source");
     }
     if (spec->size < 1 || spec->size > SPEC_SIZE_MAX) {
         return error_set(error, STATUS_INVALID, "the object size must be between 1 byte and 1 GiB");

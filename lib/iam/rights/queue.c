@@ -20,3 +20,10 @@ void rights_add_queue(struct rights_request *request, const Weir__QueueRow *row)
     request->resource_tag_count = row->n_tags;
     rights_add_policy(request, 0, row->settings->policy, true);
 }
+
+void rights_add_topic(struct rights_request *request, const Weir__TopicRow *row)
+{
+    request->resource_tags = row->tags;
+    request->resource_tag_count = row->n_tags;
+    rights_add_policy(request, 0, row->settings->policy, true);
+}
