@@ -262,22 +262,24 @@ int rig_setup(void **state)
     of_firehose.for_firehose = true;
     add_stream(1, "s", NULL);
     add_stream(2, "firehose.d", &of_firehose);
-    rig.options = (struct gateway_options){.neighbours = true,
-                                           .broker = 1,
-                                           .route = rig.route,
-                                           .rights = rights_new(),
-                                           .signatures = {.wall_ms = wall_ms,
-                                                          .signing_key = signing_key,
-                                                          .knows_metadata = knows_metadata,
-                                                          .ask_keys = ask_keys,
-                                                          .skew_ms = SIGV4_SKEW_DEFAULT_MS},
-                                           .broker_session = broker_session,
-                                           .controller_session = controller_session,
-                                           .cut_off = cut_off,
-                                           .token_keys = token_keys,
-                                           .deduplicate = true,
-                                           .operation_limits = "off",
-                                           .client_metrics = 10};
+    rig.options =
+        (struct gateway_options){.neighbours = true,
+                                 .broker = 1,
+                                 .route = rig.route,
+                                 .api = api_new(&(struct api_options){.route = rig.route}),
+                                 .rights = rights_new(),
+                                 .signatures = {.wall_ms = wall_ms,
+                                                .signing_key = signing_key,
+                                                .knows_metadata = knows_metadata,
+                                                .ask_keys = ask_keys,
+                                                .skew_ms = SIGV4_SKEW_DEFAULT_MS},
+                                 .broker_session = broker_session,
+                                 .controller_session = controller_session,
+                                 .cut_off = cut_off,
+                                 .token_keys = token_keys,
+                                 .deduplicate = true,
+                                 .operation_limits = "off",
+                                 .client_metrics = 10};
 #define SERVICE(ID, folder, scope) rig.options.services[SIGNING_##ID] = &folder##_service;
 #include "lib/aws/services.def"
 #undef SERVICE
@@ -289,6 +291,7 @@ int rig_teardown(void **state)
 {
     (void)state;
     close_gateway();
+    api_free(rig.options.api);
     rights_free(rig.options.rights);
     route_free(rig.route);
     return 0;

@@ -26,7 +26,8 @@ TEST(records_can_be_shared_and_what_there_is)
 
 TEST(nobody_can_be_let_change_a_stream)
 {
-    const char *action = "an action is not allowed in the resource policy of a stream or consumer";
+    const char *action =
+        "an action is not allowed in the resource policy of a stream, consumer or queue";
     assert_string_equal(judge("\"Action\":\"kinesis:DeleteStream\""), action);
     assert_string_equal(judge("\"Action\":[\"kinesis:PutRecord\",\"kinesis:SplitShard\"]"), action);
     assert_string_equal(judge("\"Action\":\"kinesis:ListStreams\""), action);
