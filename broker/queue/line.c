@@ -78,6 +78,9 @@ static struct line *create(struct part *part, enum place place, uint64_t key)
 
 struct line *line_ensure(struct part *part, enum place place, uint64_t key)
 {
+    if (place == PLACE_MAIN) {
+        return &part->main;
+    }
     if (place == PLACE_DEAD) {
         return is_over_stream(part) && part_extend(part) ? &part->extras->dead : NULL;
     }

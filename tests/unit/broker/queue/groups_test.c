@@ -19,7 +19,8 @@ RIG_TEST(a_receive_takes_one_group_after_another_and_holds_them)
     assert_int_equal(counts->n_groups, 1);
     assert_string_equal(counts->groups[0]->name, "b");
     assert_settles(OK, DELETE, four, 3, ORDERS);
-    assert_receives("b2", ORDERS);
+    SEND(ORDERS, "b3");
+    assert_receives("b2 b3", ORDERS);
 }
 
 RIG_TEST(open_messages_come_again_up_to_the_first_in_flight)
