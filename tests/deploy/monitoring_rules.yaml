@@ -133,6 +133,39 @@ tests:
             exp_annotations:
               summary: delivery orders does not get on
               description: Its records wait in the stream, and are lost when they pass its retention.
+  - name: topics in trouble
+    interval: 1m
+    input_series:
+      - {series: 'weir_topic_subscriber_behind_seconds{instance="delivery-1"}', values: '600+60x20'}
+      - {series: 'weir_topic_stopped_leases{instance="delivery-1"}', values: '0x5 1x15'}
+      - {series: 'weir_topic_dropped_total{instance="delivery-1"}', values: '0x10 1x10'}
+      - {series: 'weir_topic_expired_total{instance="delivery-1"}', values: '0x20'}
+      - {series: 'weir_topic_gaps_total{instance="delivery-1"}', values: '0x20'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: WeirSubscriberBehind, exp_alerts: []}
+      - eval_time: 13m
+        alertname: WeirSubscriberBehind
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: a subscriber of a topic is more than 15 minutes behind
+              description: Its messages are lost when they pass the retention.
+      - {eval_time: 9m, alertname: WeirTopicsStopped, exp_alerts: []}
+      - eval_time: 13m
+        alertname: WeirTopicsStopped
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: workers do not keep up with a shard of topics
+              description: All subscribers of its topics wait.
+      - {eval_time: 9m, alertname: WeirTopicMessagesLost, exp_alerts: []}
+      - eval_time: 13m
+        alertname: WeirTopicMessagesLost
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: messages of topics were given up
+              description: Those within the retention can be replayed.
   - name: a ledger in trouble
     interval: 1m
     input_series:

@@ -177,6 +177,26 @@ groups:
         annotations:
           summary: 'delivery {{ $labels.delivery }} does not get on'
           description: 'Its records wait in the stream, and are lost when they pass its retention.'
+      - alert: WeirSubscriberBehind
+        expr: 'max(weir_topic_subscriber_behind_seconds) > 900'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'a subscriber of a topic is more than 15 minutes behind'
+          description: 'Its messages are lost when they pass the retention.'
+      - alert: WeirTopicsStopped
+        expr: 'max(weir_topic_stopped_leases) > 0 or max(weir_topic_read_behind_seconds) > 300'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'workers do not keep up with a shard of topics'
+          description: 'All subscribers of its topics wait.'
+      - alert: WeirTopicMessagesLost
+        expr: 'sum(increase(weir_topic_dropped_total[15m]) + increase(weir_topic_expired_total[15m]) + increase(weir_topic_gaps_total[15m])) > 0'
+        labels: {severity: warning}
+        annotations:
+          summary: 'messages of topics were given up'
+          description: 'Those within the retention can be replayed.'
       - alert: WeirLimitNear
         expr: 'weir_limit_used_ratio > 0.9'
         for: 15m
