@@ -110,6 +110,7 @@ OTHERS = {
     ("README.md", "./deploy/local/quickstart"): "installs packages and builds; tests/integration/local_cluster and tests/run are these commands",
     ("docs/using/dev.md", ""): "starts clusters of its own, or needs Docker: tests/integration/dev.py",
     ("docs/internals/architecture.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
+    ("docs/internals/queues.md", ""): "a diagram, the record format, and a benchmark",
     ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
     ("docs/using/delivery.md", "export AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
