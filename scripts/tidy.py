@@ -277,8 +277,10 @@ def findings(path: str, lines: list[str]) -> InFile:
 
 
 def long_lines(path: str, lines: list[str]) -> InFile:
+    is_fenced = False
     for number, line in enumerate(lines, 1):
-        if len(line) > COLUMNS_MAX and not line.startswith(("|", "    ")) and "](" not in line:
+        is_fenced ^= line.startswith("```")
+        if len(line) > COLUMNS_MAX and not is_fenced and not line.startswith(("|", "    ")) and "](" not in line:
             yield number, f"{len(line)} columns: wrap it at {COLUMNS_MAX}"
 
 
