@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "apps/cli/common/text.h"
@@ -62,10 +63,18 @@ bool pick_wants(const struct pick *pick, const struct weir_read_record *record)
                               memcmp(pick->key, record->key, record->key_size) != 0)) {
         return false;
     }
+    if (!pick->has_pattern) {
+        return true;
+    }
     regmatch_t all = {.rm_eo = (regoff_t)record->data_size}; /* data may have zero bytes */
-    return !pick->has_pattern ||
-           regexec(&pick->pattern, record->data == NULL ? "" : (const char *)record->data, 1, &all,
-                   REG_STARTEND) == 0;
+    const char *data = record->data == NULL ? "" : (const char *)record->data;
+    /* REG_STARTEND needs no terminator, but the sanitizers' regexec() reads up to one. */
+    char *copy = calloc(1, record->data_size + 1);
+    bool matches =
+        regexec(&pick->pattern, copy == NULL ? data : memcpy(copy, data, record->data_size), 1,
+                &all, REG_STARTEND) == 0;
+    free(copy);
+    return matches;
 }
 
 static enum status add_field(char field, const char *shard, const struct weir_read_record *record,
