@@ -61,16 +61,6 @@ char *messaging_document(struct gateway_request *r, struct bytes text)
     return json;
 }
 
-static size_t count_fields(struct bytes form)
-{
-    size_t count = 1;
-    for (const uint8_t *at; form.size > 0 && (at = memchr(form.data, '&', form.size)) != NULL;
-         count++) {
-        form = bytes_of(at + 1, form.size - (size_t)(at + 1 - form.data));
-    }
-    return count;
-}
-
 bool messaging_decode(struct gateway_request *r, const struct shape *shape, size_t fields_max,
                       struct api_error *error)
 {
@@ -80,7 +70,7 @@ bool messaging_decode(struct gateway_request *r, const struct shape *shape, size
         body = is_form ? r->http->query : bytes_of_string("{}");
     }
     enum status status =
-        is_form && count_fields(body) > fields_max
+        is_form && form_count(body) > fields_max
             ? api_error_set(error, &r->arena, EXCEPTION_SERIALIZATION,
                             "A request has at most %zu parameters.", fields_max)
             : body_decode(r->protocol, shape, body, true, &r->arena, &r->input, error);

@@ -151,16 +151,26 @@ static int hex_digit(uint8_t c)
                                   : -1;
 }
 
+/* The bytes before the first `mark`; all if there is none. */
+static size_t span(struct bytes text, uint8_t mark)
+{
+    const uint8_t *found = text.size == 0 ? NULL : memchr(text.data, mark, text.size);
+    return found == NULL ? text.size : (size_t)(found - text.data);
+}
+
 /* In place would change what was signed: a copy. False: a '%' without its two digits. */
 static bool decode(struct bytes text, struct arena *arena, struct bytes *out)
 {
     uint8_t *to = arena_take_bytes(arena, text.size + 1);
-    size_t size = 0;
+    size_t size = span(bytes_of(text.data, span(text, '%')), '+'); /* needs no decoding */
     if (to == NULL) {
         *out = (struct bytes){0};
         return true; /* the arena remembers */
     }
-    for (size_t at = 0; at < text.size; at++) {
+    if (size > 0) {
+        memcpy(to, text.data, size);
+    }
+    for (size_t at = size; at < text.size; at++) {
         uint8_t c = text.data[at];
         if (c == '%') {
             int high = text.size - at > 2 ? hex_digit(text.data[at + 1]) : -1;
@@ -182,18 +192,24 @@ static bool decode(struct bytes text, struct arena *arena, struct bytes *out)
 
 static struct bytes cut(struct bytes text, uint8_t at, struct bytes *rest)
 {
-    const uint8_t *found = text.size == 0 ? NULL : memchr(text.data, at, text.size);
-    size_t size = found == NULL ? text.size : (size_t)(found - text.data);
-    *rest = found == NULL ? (struct bytes){0} : bytes_of(found + 1, text.size - size - 1);
+    size_t size = span(text, at);
+    *rest = size == text.size ? (struct bytes){0}
+                              : bytes_of(text.data + size + 1, text.size - size - 1);
     return bytes_of(text.data, size);
+}
+
+size_t form_count(struct bytes body)
+{
+    size_t count = 1;
+    for (size_t size; (size = span(body, '&')) < body.size; count++) {
+        body = bytes_of(body.data + size + 1, body.size - size - 1);
+    }
+    return count;
 }
 
 enum status form_parse(struct bytes body, struct arena *arena, struct form *out)
 {
-    uint32_t count = 1;
-    for (size_t i = 0; i < body.size; i++) {
-        count += body.data[i] == '&';
-    }
+    size_t count = form_count(body);
     *out = (struct form){0};
     if (count > FORM_FIELDS_MAX) {
         return STATUS_INVALID;

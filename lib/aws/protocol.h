@@ -51,6 +51,8 @@ struct form {
 
 enum { FORM_FIELDS_MAX = 400000 }; /* of the largest PutMetricData */
 
+/* At least the number of its fields, and 1. */
+size_t form_count(struct bytes body);
 /* Takes "a=b&c=%20" apart. INVALID: not a form, or more than FORM_FIELDS_MAX fields; NO_MEMORY. */
 NODISCARD enum status form_parse(struct bytes body, struct arena *arena, struct form *out);
 /* {NULL, 0} when it is not there. */
