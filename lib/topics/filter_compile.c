@@ -61,6 +61,17 @@ static bool add_range(struct compiler *c, double low, double high)
     return append(c, &c->conditions, &condition, sizeof(condition));
 }
 
+/* From 2^53 on, several integers are the same double, so the digits are kept too. */
+static bool add_number(struct compiler *c, const struct filter_field *value)
+{
+    struct bytes digits = filter_integer_digits(value->text);
+    bool is_long = digits.size > 0 && fabs(value->number) >= 0x1p53;
+    const struct filter_condition condition = {
+        .kind = FILTER_RANGE, .operands = is_long, .range = {value->number, value->number}};
+    return append(c, &c->conditions, &condition, sizeof(condition)) &&
+           (!is_long || add_text(c, FILTER_STRING, digits));
+}
+
 static bool read_typed(struct compiler *c, unsigned type, struct filter_field *out)
 {
     return filter_read_scalar(&c->json, out) == STATUS_OK && out->type == type;
@@ -95,7 +106,7 @@ static bool read_operand(struct compiler *c, enum filter_operator kind)
             return reject(c, "Match value must be String, number, true, false, or null");
         }
         return value.type == FIELD_NUMBER
-                   ? add_range(c, value.number, value.number)
+                   ? add_number(c, &value)
                    : add_text(c, value.type == FIELD_WORD ? FILTER_WORD : FILTER_STRING,
                               value.text);
     }
@@ -158,7 +169,7 @@ static bool read_anything_but(struct compiler *c)
         }
     } while (is_list && json_take(&c->json, ','));
     struct filter_condition *conditions = (void *)c->conditions.data;
-    conditions[own].excluded = condition_count(c) - own - 1;
+    conditions[own].operands = condition_count(c) - own - 1;
     return (!is_list || json_take(&c->json, ']')) && (!has_operator || end_operator(c));
 }
 
@@ -179,7 +190,7 @@ static bool read_numeric(struct compiler *c)
         return reject(c, form);
     }
     if (is(sign.text, "=") && json_take(&c->json, ']')) {
-        return add_range(c, bound.number, bound.number);
+        return add_number(c, &bound);
     }
     if (is(sign.text, ">") || is(sign.text, ">=")) {
         double bottom = bound.number;

@@ -1,5 +1,8 @@
 /* Reads a message once into the list of its leaf values. */
+#include <ctype.h>
+
 #include "base/array.h"
+#include "base/text.h"
 #include "lib/topics/filter_internal.h"
 
 NODISCARD static enum status read_double(struct arena *arena, struct bytes text, double *out)
@@ -29,6 +32,19 @@ enum status filter_read_scalar(struct json_reader *json, struct filter_field *ou
     out->text = bytes_of(begin, (size_t)(json->at - begin));
     out->type = first >= 'a' ? FIELD_WORD : FIELD_NUMBER;
     return out->type == FIELD_WORD ? STATUS_OK : read_double(json->arena, out->text, &out->number);
+}
+
+struct bytes filter_integer_digits(struct bytes number)
+{
+    while (number.size > 0 && strchr("+-0", number.data[0]) != NULL) {
+        number = bytes_of(number.data + 1, number.size - 1);
+    }
+    for (size_t i = 0; i < number.size; i++) {
+        if (!isdigit(number.data[i])) {
+            return (struct bytes){0};
+        }
+    }
+    return number;
 }
 
 static bool is_wanted(const struct filter_fields *fields, uint64_t key)
@@ -92,8 +108,8 @@ static enum status read_value(struct filter_fields *fields, struct json_reader *
 }
 
 /* INVALID: the text is no JSON that begins with `first`, and has added nothing. */
-NODISCARD static enum status read_json(struct filter_fields *fields, struct bytes text,
-                                       uint8_t first, uint64_t key)
+NODISCARD static enum status read_strict_json(struct filter_fields *fields, struct bytes text,
+                                              uint8_t first, uint64_t key)
 {
     if (text.size == 0) {
         return STATUS_INVALID;
@@ -114,6 +130,57 @@ NODISCARD static enum status read_json(struct filter_fields *fields, struct byte
     return status;
 }
 
+enum { ESCAPE_BYTES = 6, HIGH_SURROGATES = 0xd800, LOW_SURROGATES = 0xdc00 };
+
+/* Whether a C string begins with the escape of a surrogate of that block. */
+static bool is_surrogate(const char *at, unsigned block)
+{
+    if (strncmp(at, "\\u", 2) != 0 || strnlen(at, ESCAPE_BYTES) < ESCAPE_BYTES) {
+        return false;
+    }
+    const char digits[] = {at[2], at[3], at[4], at[5], '\0'};
+    return strtoul(digits, NULL, 16) >> 10 == block >> 10;
+}
+
+/* With U+FFFD. False: there were none. */
+static bool replace_lone_surrogates(char *text)
+{
+    bool has_replaced = false;
+    for (char *at = strchr(text, '\\'); at != NULL && at[1] != '\0'; at = strchr(at + 2, '\\')) {
+        bool is_high = is_surrogate(at, HIGH_SURROGATES);
+        if (is_high && is_surrogate(at + ESCAPE_BYTES, LOW_SURROGATES)) {
+            at += ESCAPE_BYTES;
+        } else if (is_high || is_surrogate(at, LOW_SURROGATES)) {
+            at[2] = at[3] = at[4] = 'f';
+            at[5] = 'd';
+            has_replaced = true;
+        }
+    }
+    return has_replaced;
+}
+
+/* Also accepts a byte order mark, and half a surrogate pair, which JavaScript writes for a text that
+ * was cut inside an emoji. Such a message would otherwise silently match nothing. */
+NODISCARD static enum status read_json(struct filter_fields *fields, struct bytes text,
+                                       uint8_t first, uint64_t key)
+{
+    text = utf8_unmarked(text);
+    enum status status = read_strict_json(fields, text, first, key);
+    if (status != STATUS_INVALID || text.size == 0 ||
+        memmem(text.data, text.size, "\\u", 2) == NULL) {
+        return status;
+    }
+    char *copy = arena_take(&fields->arena, text.size + 1);
+    if (copy == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    return replace_lone_surrogates(copy)
+               ? read_strict_json(fields, bytes_of(copy, text.size), first, key)
+               : status;
+}
+
 static bool has_type(const struct filter_attribute *attribute, const char *base)
 {
     return attribute->type.size >= strlen(base) &&
@@ -126,7 +193,8 @@ NODISCARD static enum status read_attribute(struct filter_fields *fields,
     uint64_t key = filter_child_key(filter_root_key(FILTER_ON_ATTRIBUTES), attribute->name);
     struct filter_field field = {.type = FIELD_STRING, .text = attribute->value};
     enum status status = STATUS_OK;
-    if (bytes_equal(attribute->type, bytes_of_string("String.Array"))) {
+    if (bytes_equal(attribute->type, bytes_of_string("String.Array")) ||
+        bytes_equal(attribute->type, bytes_of_string("Number.Array"))) {
         return read_json(fields, attribute->value, '[', key);
     }
     if (has_type(attribute, "Binary") || !is_wanted(fields, key)) {

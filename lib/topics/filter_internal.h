@@ -49,6 +49,8 @@ NODISCARD enum status filter_fields_read(struct filter_fields *fields,
 void filter_fields_release(struct filter_fields *fields);
 /* All but its key. INVALID: the next value is an object, an array or no JSON. NO_MEMORY. */
 NODISCARD enum status filter_read_scalar(struct json_reader *json, struct filter_field *out);
+/* Without sign and leading zeros. Empty if the number is written with a point or an exponent. */
+struct bytes filter_integer_digits(struct bytes number);
 
 /* ---- filters: any alternative, all of its clauses, any condition of each ---- */
 
@@ -59,15 +61,15 @@ enum filter_operator {
     FILTER_PREFIX,
     FILTER_SUFFIX,
     FILTER_WILDCARD,
-    FILTER_RANGE, /* a number is a range of its own */
+    FILTER_RANGE, /* a number is a range of its own; a long integer has its digits as operand */
     FILTER_CIDR,
     FILTER_ABSENT,
-    FILTER_ANYTHING_BUT, /* the `excluded` conditions after it; with none, "exists" */
+    FILTER_ANYTHING_BUT, /* its operands; with none, "exists" */
 };
 
 struct filter_condition {
-    uint32_t kind; /* enum filter_operator */
-    uint32_t excluded;
+    uint32_t kind;     /* enum filter_operator */
+    uint32_t operands; /* how many of the conditions after it belong to it */
     union {
         struct {
             uint64_t at, size;
@@ -116,7 +118,7 @@ static inline struct bytes filter_text(const struct filter *filter,
 #define FILTER_FOR_EACH_CONDITION(filter, clause)                                                \
     for (const struct filter_condition *condition = filter_conditions(filter) + (clause)->first; \
          condition < filter_conditions(filter) + (clause)->end;                                  \
-         condition += 1 + condition->excluded)
+         condition += 1 + condition->operands)
 
 /* ---- filter_match.c ---- */
 

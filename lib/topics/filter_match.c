@@ -117,12 +117,18 @@ static bool string_matches(enum filter_operator kind, struct bytes operand,
     }
 }
 
+static bool digits_match(const struct filter_field *field, struct bytes operand)
+{
+    struct bytes digits = filter_integer_digits(field->text);
+    return digits.size == 0 || bytes_equal(digits, operand);
+}
+
 static bool field_matches(const struct filter *filter, const struct filter_condition *condition,
                           const struct filter_field *field)
 {
     switch (condition->kind) {
     case FILTER_ANYTHING_BUT:
-        for (uint32_t i = 1; i <= condition->excluded; i++) {
+        for (uint32_t i = 1; i <= condition->operands; i += 1 + condition[i].operands) {
             if (field_matches(filter, condition + i, field)) {
                 return false;
             }
@@ -130,7 +136,9 @@ static bool field_matches(const struct filter *filter, const struct filter_condi
         return true;
     case FILTER_RANGE:
         return field->type == FIELD_NUMBER && field->number >= condition->range.low &&
-               field->number <= condition->range.high;
+               field->number <= condition->range.high &&
+               (condition->operands == 0 ||
+                digits_match(field, filter_text(filter, condition + 1)));
     case FILTER_WORD:
         return field->type == FIELD_WORD &&
                bytes_equal(field->text, filter_text(filter, condition));

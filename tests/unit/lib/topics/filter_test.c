@@ -83,6 +83,24 @@ static const struct {
     {false, "{'a': {'$or': [{'b': [1]}, {'c': [2], '$or': [{'d': [3]}, {'e': [4]}]}]}}",
      .body = "{'a': {'d': 3, 'e': 4}}"},
     {true, "{}", .body = "no JSON"},
+    /* Neighbouring 64-bit IDs are the same double. */
+    {false, "{'id': [9007199254740993]}", .body = "{'id': 9007199254740992}"},
+    {true, "{'id': [9007199254740993, 9007199254740992]}", .body = "{'id': 9007199254740992}"},
+    {false, "{'id': [9007199254740993]}", .body = "{'id': '9007199254740993'}"},
+    {false, "{'id': [9007199254740993]}", .body = "{'id': -9007199254740993}"},
+    {false, "{'id': [{'numeric': ['=', -9007199254740992]}]}", .body = "{'id': -9007199254740993}"},
+    {true, "{'id': [{'anything-but': 9007199254740993}]}", .body = "{'id': 9007199254740992}"},
+    {true, "{'id': [{'anything-but': 9007199254740993}]}", .body = "{'id': '9007199254740993'}"},
+    {false, "{'id': [{'anything-but': [9007199254740993, 7]}]}", .body = "{'id': 7}"},
+    {true, "{'id': [1000000000000000000]}", .body = "{'id': 1e18}"},
+    {true, "{'id': [9007199254740993]}", .attributes = {{"id", "Number", "+09007199254740993"}}},
+    {true, "{'n': [{'anything-but': 100}]}", .attributes = {{"n", "Number.Array", "[100, 50]"}}},
+    /* Text that was cut inside an emoji, and a file with a byte order mark. */
+    {true, "{'a': [1]}", .body = "{'preview': 'hi \\ud83d', '\\uDE00': 0, 'a': 1}"},
+    {true, "{'a': ['\\ufffd😀\\\\ud83d']}", .body = "{'a': '\\ud83d\\ud83d\\ude00\\\\ud83d'}"},
+    {false, "{'a': [1]}", .body = "{'a': 1, 'b': '\\ud8zz'}"},
+    {false, "{'a': [1]}", .body = "{'a': 1, 'b': '\\ud83d\\"},
+    {true, "{'a': [1]}", .body = "\xef\xbb\xbf{'a': 1}"},
 };
 
 static const char *const invalid[] = {
