@@ -94,7 +94,7 @@ TYPED = [
     Typed("docs/operating/encryption.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
     Typed("docs/using/topics.md", "sns() {", "order 7\norder 7"),
     Typed("docs/using/topics.md", "weirctl topic list", "2 confirmed"),
-    Typed("docs/using/topics.md", "id=", "order 7"),
+    Typed("docs/using/topics.md", "weirctl topic replay", "order 7"),
     Typed("docs/using/functions.md", "weirctl delivery target create resize", "20 at a time"),
     Typed("docs/using/queues.md", "weir queue create jobs", "resize b.png"),
     Typed("docs/using/queues.md", "echo 'resize c.png'", "done: resize c.png"),

@@ -49,12 +49,13 @@ def messages_are_replayed(c):
     same(take(queue, 1), ["after"])
     shown, = topic("describe")["subscriptions"]
     same((shown["id"], shown["protocol"]), (arn.split(":")[-1], "sqs"))
-    topic("replay", arn, "--from", "trim-horizon")
+    topic("replay", queue.name, "--from", "trim-horizon")
     same(take(queue, 2), ["before", "after"])
     wait_for("the end of the replay", 60, lambda: "replay completed" in c.run("weirctl", "topic", "describe", topic.arn).stdout)
     same(json.loads(topic.sns.get_subscription_attributes(SubscriptionArn=arn)["Attributes"]["ReplayPolicy"])["PointType"], "Timestamp")
-    topic("replay", shown["id"], "--cancel")
-    for code, *words in ((3, "describe", "missing"), (2, "replay", "replayed", arn), (2, "replay", "replayed", "x" * 36, "--from", "1h"),
+    for name in (arn, shown["id"], shown["endpoint"]):
+        topic("replay", name, "--cancel")
+    for code, *words in ((3, "describe", "missing"), (2, "replay", "replayed", arn), (3, "replay", "replayed", "x" * 36, "--from", "1h"),
                          (3, "replay", "replayed", str(uuid.uuid4()), "--from", "1h"), (2, "replay", "replayed", arn, "--from", "latest")):
         same((words, c.run("weirctl", "topic", *words, check=False).returncode), (words, code))
 

@@ -6,6 +6,7 @@
 #include "apps/cli/common/text.h"
 #include "apps/cli/common/values.h"
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/minmax.h"
 
 static int ask(const struct program *program, const struct weir_topic_request *request,
@@ -20,8 +21,20 @@ static int ask(const struct program *program, const struct weir_topic_request *r
                : program_fail(program, error.status, "%.256s: %s", request->name, error.text);
 }
 
+/* Replaces *page by the next one, or by NULL after an error. */
+static int next_page(const struct program *program, struct weir_topic_request *request,
+                     struct weir_topics **page)
+{
+    struct weir_topics *previous = *page;
+    request->after = previous;
+    *page = NULL;
+    int code = ask(program, request, page);
+    weir_topics_free(previous);
+    return code;
+}
+
 /* Accepts an ARN, too. */
-static const char *topic_name(const char *word)
+static const char *name_of(const char *word)
 {
     return strncmp(word, "arn:", 4) == 0 ? strrchr(word, ':') + 1 : word;
 }
@@ -41,11 +54,7 @@ static int print_pages(struct listing *listing, struct weir_topic_request reques
     struct weir_topics *page = NULL;
     int code;
     do {
-        struct weir_topics *previous = page;
-        request.after = previous;
-        page = NULL;
-        code = ask(listing->program, &request, &page);
-        weir_topics_free(previous);
+        code = next_page(listing->program, &request, &page);
         if (page != NULL) {
             print_page(listing, page);
             if (listing->program->json && !listing->json.failed) {
@@ -233,7 +242,7 @@ int run_topic_describe(struct program *program, const char *const *words)
                               .left =
                                   values_number(&values, "--count", 1, UINT64_MAX - 1, UINT64_MAX),
                               .only_behind = values_text(&values, "--behind") != NULL};
-    struct weir_topic_request request = {.action = WEIR_TOPIC_GET, .name = topic_name(words[0])};
+    struct weir_topic_request request = {.action = WEIR_TOPIC_GET, .name = name_of(words[0])};
     struct weir_topics *found = NULL;
     int code = values_finish(&values);
     code = code == EXIT_CODE_OK ? ask(program, &request, &found) : code;
@@ -279,11 +288,44 @@ static int change(const struct values *values, const struct weir_topic_request *
     return code;
 }
 
+static bool has_endpoint(const struct weir_topic_subscription *subscription, const char *word)
+{
+    return strcmp(subscription->endpoint, word) == 0 ||
+           (strcmp(subscription->protocol, "sqs") == 0 &&
+            strcmp(name_of(subscription->endpoint), word) == 0);
+}
+
+/* Searches the topic for the one subscription with this endpoint or queue. */
+static int find_subscription(const struct program *program, const char *topic, const char *word,
+                             char out[UUID_TEXT_BYTES])
+{
+    struct weir_topic_request request = {.action = WEIR_TOPIC_SUBSCRIPTIONS, .name = topic};
+    struct weir_topics *page = NULL;
+    size_t found = 0;
+    int code;
+    do {
+        code = next_page(program, &request, &page);
+        for (size_t i = 0; page != NULL && i < page->subscription_count; i++) {
+            if (has_endpoint(&page->subscriptions[i], word)) {
+                memcpy(out, page->subscriptions[i].id, UUID_TEXT_BYTES);
+                found++;
+            }
+        }
+    } while (page != NULL && page->next_size > 0);
+    weir_topics_free(page);
+    return code != EXIT_CODE_OK || found == 1
+               ? code
+               : program_fail(
+                     program, found == 0 ? WEIR_NOT_FOUND : WEIR_INVALID,
+                     "%s has %zu subscriptions for '%.200s'; 'weirctl topic describe' shows their IDs",
+                     topic, found, word);
+}
+
 int run_topic_replay(struct program *program, const char *const *words)
 {
     struct values values = {.program = program};
     struct weir_topic_request request = {
-        .action = WEIR_TOPIC_REPLAY, .name = topic_name(words[0]), .subscription = words[1]};
+        .action = WEIR_TOPIC_REPLAY, .name = name_of(words[0]), .subscription = words[1]};
     if (program->from != NULL) {
         struct read_place place;
         values.error.status = place_read(program->from, program->from_what, &place, &values.error);
@@ -299,7 +341,15 @@ int run_topic_replay(struct program *program, const char *const *words)
     values_exclusive(&values, "--cancel", "--until");
     values_require(&values, request.until_ms == 0 || request.until_ms > request.from_ms,
                    "--until is not after --from");
-    return change(&values, &request);
+    char id[UUID_TEXT_BYTES];
+    int code = values_finish(&values);
+    bool is_id = strlen(words[1]) == sizeof(id) - 1 &&
+                 strspn(words[1], "0123456789abcdefABCDEF-") == sizeof(id) - 1;
+    if (code == EXIT_CODE_OK && !is_id && strstr(words[1], ":sns:") == NULL) {
+        code = find_subscription(program, request.name, words[1], id);
+        request.subscription = id;
+    }
+    return code == EXIT_CODE_OK ? change(&values, &request) : code;
 }
 
 int run_topic_isolate(struct program *program, const char *const *words)
@@ -307,7 +357,7 @@ int run_topic_isolate(struct program *program, const char *const *words)
     struct values values = {.program = program};
     const struct weir_topic_request request = {
         .action = WEIR_TOPIC_ISOLATE,
-        .name = topic_name(words[0]),
+        .name = name_of(words[0]),
         .slices = (uint32_t)values_number(&values, "--slices", 1, 64, 0)};
     return change(&values, &request);
 }
