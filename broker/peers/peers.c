@@ -73,8 +73,7 @@ static void ping(struct peer *peer)
     message.boot = peer->peers->options.boot;
     message.lacking = peer->lacking;
     message.n_calls = peer->peers->options.tell_calls(peer->peers->options.context, &message.calls);
-    peer->peers->options.tell_rights(peer->peers->options.context, &message.rights_version,
-                                     &message.keys_version);
+    peer->peers->options.fill_versions(peer->peers->options.context, &message);
     if (session_send(peer->session, RPC_PING, (struct session_payload){.body = &message.base}) ==
         STATUS_OK) {
         pings_sent(&peer->pings, now(peer->peers));
@@ -280,8 +279,7 @@ static void on_ping(struct peers *peers, struct session *session, struct bytes b
     }
     peers->options.hear_calls(peers->options.context, session_peer(session)->id, message->boot,
                               message->calls, message->n_calls);
-    peers->options.hear_rights(peers->options.context, message->rights_version,
-                               message->keys_version);
+    peers->options.on_versions(peers->options.context, message);
     Weir__Pong pong = WEIR__PONG__INIT;
     pong.sequence = message->sequence;
     pong.boot = message->boot;

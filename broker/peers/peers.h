@@ -51,9 +51,9 @@ struct peers_options {
     size_t (*tell_calls)(void *context, Weir__CallCount ***out);
     void (*hear_calls)(void *context, uint32_t broker, uint64_t boot, Weir__CallCount *const *list,
                        size_t count);
-    /* The versions of rights and keys that we have, and those that a broker has. */
-    void (*tell_rights)(void *context, uint64_t *rights, uint64_t *keys);
-    void (*hear_rights)(void *context, uint64_t rights, uint64_t keys);
+    /* The versions of rights, keys and the catalog that we have, and those that a broker has. */
+    void (*fill_versions)(void *context, Weir__Ping *ping);
+    void (*on_versions)(void *context, const Weir__Ping *ping);
 };
 
 struct slow_figures;

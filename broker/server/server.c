@@ -257,14 +257,18 @@ static const struct session_handlers handlers = {.opened = opened,
 
 /* ---- opening ---- */
 
-static void tell_rights(void *context, uint64_t *rights, uint64_t *keys)
+static void fill_versions(void *context, Weir__Ping *ping)
 {
-    doubts_tell(&((const struct server *)context)->doubts, rights, keys);
+    const struct server *s = context;
+    doubts_tell(&s->doubts, &ping->rights_version, &ping->keys_version);
+    ping->catalog_version = catalog_version(s->catalog);
 }
 
-static void hear_rights(void *context, uint64_t rights, uint64_t keys)
+static void on_versions(void *context, const Weir__Ping *ping)
 {
-    doubts_hear(&((struct server *)context)->doubts, rights, keys);
+    struct server *s = context;
+    doubts_hear(&s->doubts, ping->rights_version, ping->keys_version);
+    catalog_on_peer_version(s->catalog, ping->catalog_version, net_now_ms(s->loop));
 }
 
 NODISCARD static enum status open_parts(struct server *s, struct error *error)
@@ -299,8 +303,8 @@ NODISCARD static enum status open_parts(struct server *s, struct error *error)
                                         .reset_changed = reset_changed,
                                         .tell_calls = server_tell_calls,
                                         .hear_calls = server_hear_calls,
-                                        .tell_rights = tell_rights,
-                                        .hear_rights = hear_rights};
+                                        .fill_versions = fill_versions,
+                                        .on_versions = on_versions};
     s->peers = peers_new(&peers);
     s->tips = tips_new(s->shards, s->peers, s, server_schedule);
     s->history = history_new(HISTORY_BYTES, net_wall_ms());

@@ -28,19 +28,24 @@ class World:
         key = json.loads(said.stdout)
         self.user = f"{key['access_key_id']}:{key['secret_access_key']}"
 
-    def put(self, broker, seconds=10):
-        """The error's name, or "" for a record that was put. Asked from the network of another broker, which reaches all."""
+    def call(self, broker, service, *arguments, seconds=10):
+        """The response's body. Asked from the network of another broker, which reaches all."""
         holder = self.network.holders[2 if broker == 1 else 1].pid
         result = subprocess.run(
             ["nsenter", f"--net=/proc/{holder}/ns/net", "curl", "--silent", "--insecure", "--max-time", str(seconds), "--noproxy", "*",
-             "--aws-sigv4", f"aws:amz:{self.cluster.env['AWS_REGION']}:kinesis", "--user", self.user, "--header",
-             "Content-Type: application/x-amz-json-1.1", "--header", "X-Amz-Target: Kinesis_20131202.PutRecord", "--data-binary",
-             json.dumps({"StreamName": ORDERS, "Data": "eA==", "PartitionKey": "a"}), self.urls[broker - 1]],
+             "--aws-sigv4", f"aws:amz:{self.cluster.env['AWS_REGION']}:{service}", "--user", self.user, *arguments, self.urls[broker - 1]],
             capture_output=True, text=True, check=False)
         expect(result.returncode == 0, f"curl ends with {result.returncode}: {result.stderr}")
-        if '"SequenceNumber"' in result.stdout:
+        return result.stdout
+
+    def put(self, broker, seconds=10):
+        """The error's name, or "" for a record that was put."""
+        body = self.call(broker, "kinesis", "--header", "Content-Type: application/x-amz-json-1.1", "--header",
+                         "X-Amz-Target: Kinesis_20131202.PutRecord", "--data-binary",
+                         json.dumps({"StreamName": ORDERS, "Data": "eA==", "PartitionKey": "a"}), seconds=seconds)
+        if '"SequenceNumber"' in body:
             return ""
-        return re.search(r'"__type":\s*"([^"]*)"', result.stdout)[1].split("#")[-1]
+        return re.search(r'"__type":\s*"([^"]*)"', body)[1].split("#")[-1]
 
     def wait_put(self, broker, wanted, seconds=20):
         wait_until(lambda: self.put(broker) == wanted, seconds, lambda: f"broker-{broker} says {self.put(broker)!r}, not {wanted!r}")
@@ -72,6 +77,31 @@ def a_right_that_is_taken_away(world):
         world.network.heal()
     world.wait_put(1, "AccessDeniedException")
     return f"answered after {took:.2f} s"
+
+
+def a_new_subscription(world):
+    """A broker that has missed it does not publish, since its messages would not reach the subscriber."""
+    def sns(broker, form):
+        return world.call(broker, "sns", "--data-binary", form)
+
+    def publish(broker):
+        return sns(broker, f"Action=Publish&TopicArn={topic}&Message=x")
+
+    world.cluster.run("weirctl", "iam", "attach", "ann", "WeirFullAccess")
+    topic = re.search("<TopicArn>(.*)</TopicArn>", sns(2, "Action=CreateTopic&Name=news"))[1]
+    wait_for("broker-1 publishes", 30, lambda: "MessageId" in publish(1))
+    try:
+        world.network.cut(1, HUB)
+        world.network.cut(HUB, 1)
+        expect("MessageId" in publish(1), "a broker that is cut off does not publish, although nothing has changed")
+        reply = sns(2, f"Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={topic.replace(':sns:', ':sqs:')}")
+        expect("SubscriptionArn" in reply, reply)
+        expect("may have missed a change" in publish(1), "broker-1 publishes with an old revision")
+        wait_for("broker-2 publishes", 30, lambda: "MessageId" in publish(2))
+    finally:
+        world.network.heal()
+    wait_for("broker-1 publishes again", 60, lambda: "MessageId" in publish(1))
+    world.cluster.run("weirctl", "iam", "detach", "ann", "WeirFullAccess")
 
 
 class Steady:
@@ -153,6 +183,7 @@ def inside(bin_dir):
             cluster.wait_in_sync(ORDERS)
             world = World(cluster, network)
             return run_all([("a right that is taken away ends at a broker that is cut off, too", lambda: a_right_that_is_taken_away(world)),
+                            ("a broker that has missed a subscription does not publish", lambda: a_new_subscription(world)),
                             ("an election refuses nobody", lambda: an_election(world)),
                             ("brokers go on without controllers, and none goes on alone", lambda: no_controllers(world)),
                             ("no process found a fault in itself", cluster.no_reports)])
