@@ -20,7 +20,7 @@
     X(8, SEALED, "the shard is closed, its children take the records")                  \
     X(9, NO_QUORUM, "no majority of the replicas answers")                              \
     X(10, TIMEOUT, "the deadline passed")                                               \
-    X(11, CANCELLED, "the caller gave up")                                              \
+    X(11, CANCELLED, "cancelled by the caller")                                         \
     X(12, CLOSING, "the process or the connection is closing")                          \
     X(13, CORRUPT, "stored or received bytes fail their check")                         \
     X(14, IO, "the disk or the network failed")                                         \
@@ -28,10 +28,10 @@
     X(16, NO_MEMORY, "out of memory")                                                   \
     X(17, DENIED, "the role or key of the caller does not allow this")                  \
     X(18, WRONG_CLUSTER, "the caller belongs to another cluster")                       \
-    X(19, WRONG_IDENTITY, "the certificate names somebody else")                        \
+    X(19, WRONG_IDENTITY, "the certificate has a different identity")                   \
     X(20, UNSUPPORTED, "the other side does not speak this version or method")          \
     X(21, TOO_LARGE, "larger than the limit")                                           \
-    X(22, UNAVAILABLE, "nobody who could answer can be reached")                        \
+    X(22, UNAVAILABLE, "no server is available")                                        \
     X(23, OUT_OF_ORDER, "a producer sequence number was skipped")                       \
     X(24, PRODUCER_FENCED, "a newer epoch of this producer exists")                     \
     X(25, UNKNOWN_PRODUCER, "the producer's earlier records are no longer remembered")  \
@@ -39,9 +39,9 @@
     X(27, PLACEMENT, "the brokers cannot satisfy the placement rule")                   \
     X(28, STALE, "an older incarnation: boot id, counter or version went back")         \
     X(29, MORE, "more bytes are needed")                                                \
-    X(30, EXPIRED, "its lifetime is over")                                              \
+    X(30, EXPIRED, "expired")                                                           \
     X(31, THROTTLED, "the limit of the shard is reached")                               \
-    X(32, INTERNAL, "a fault of ours; the log says more")                               \
+    X(32, INTERNAL, "internal error; see the server log")                               \
     X(33, LIMIT, "a limit of the account or of the stream is reached")                  \
     X(34, IN_USE, "its state does not allow this now")                                  \
     X(35, VALIDATION, "the request does not fit the thing that it names")               \
