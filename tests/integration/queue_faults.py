@@ -13,6 +13,7 @@ import itertools
 import os
 import random
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -44,9 +45,10 @@ class Faults:
         self.cluster, self.network = cluster, network
         ip("rule", "add", "pref", "100", "lookup", "local")  # so that rules also hold on loopback
         ip("rule", "del", "pref", "0")
-        self.kinds = [self.kill_broker, self.freeze_broker, self.cut_broker_from_cluster, self.kill_controller, self.kill_broker,
-                      self.cut_broker_one_way, self.freeze_controller, self.kill_all_brokers, self.cut_broker_from_clients_too,
-                      self.cut_controller, self.stop_broker, self.kill_broker_and_controller, self.kill_two_brokers]
+        self.kinds = [self.kill_before_responses, self.kill_broker, self.freeze_broker, self.cut_broker_from_cluster,
+                      self.kill_controller, self.cut_broker_one_way, self.freeze_controller, self.kill_all_brokers,
+                      self.cut_broker_from_clients_too, self.cut_controller, self.stop_broker, self.kill_broker_and_controller,
+                      self.kill_two_brokers]
 
     def inflict(self, count, changes, change):
         """Yields the name of each fault when it is over. Right before some of them, `changes` at most, it calls change(0, 1 ...)."""
@@ -61,7 +63,7 @@ class Faults:
                 time.sleep(random.uniform(0, 1) if "kill" in kind.__name__ else random.uniform(0.5, 4))
             yield kind.__name__
 
-    def signal(self, how, undo, *names):
+    def hit(self, how, undo, *names):
         for name in names:
             self.cluster.local(how, name)
         yield
@@ -94,28 +96,41 @@ class Faults:
             ip("rule", "del", "pref", "10")
 
     def kill_broker(self, victim):
-        return self.signal("kill", "start", f"broker-{victim}")
+        return self.hit("kill", "start", f"broker-{victim}")
+
+    def kill_before_responses(self, _):
+        """A kill at a random moment seldom meets a request that is stored and has no response. Here all leaders append without
+        being able to commit, and die with their fronts."""
+        for _ in self.cut(itertools.permutations(BROKERS, 2)):
+            time.sleep(0.5)
+            for broker in BROKERS:
+                os.kill(self.cluster.pid(f"broker-{broker}"), signal.SIGSTOP)
+            for broker in BROKERS:
+                self.cluster.local("kill", f"broker-{broker}")
+            yield
+        for broker in BROKERS:
+            self.start_broker(f"broker-{broker}")
 
     def stop_broker(self, victim):
-        return self.signal("term", "start", f"broker-{victim}")
+        return self.hit("term", "start", f"broker-{victim}")
 
     def kill_two_brokers(self, spared):
-        return self.signal("kill", "start", *(f"broker-{b}" for b in BROKERS if b != spared))
+        return self.hit("kill", "start", *(f"broker-{b}" for b in BROKERS if b != spared))
 
     def kill_all_brokers(self, _):
         return self.kill_two_brokers(None)
 
     def freeze_broker(self, victim):
-        return self.signal("stop", "cont", f"broker-{victim}")
+        return self.hit("stop", "cont", f"broker-{victim}")
 
     def kill_controller(self, _):
-        return self.signal("kill", "start", self.cluster.active_controller())
+        return self.hit("kill", "start", self.cluster.active_controller())
 
     def kill_broker_and_controller(self, victim):
-        return self.signal("kill", "start", f"broker-{victim}", self.cluster.active_controller())
+        return self.hit("kill", "start", f"broker-{victim}", self.cluster.active_controller())
 
     def freeze_controller(self, _):
-        return self.signal("stop", "cont", self.cluster.active_controller())
+        return self.hit("stop", "cont", self.cluster.active_controller())
 
     def cut_controller(self, _):
         """Nobody reaches its port."""
@@ -166,11 +181,17 @@ class Campaign:
         with contextlib.suppress(Rejected):  # one is running
             client.call("StartMessageMoveTask", SourceArn=self.arns["bounced"], DestinationArn=self.arns["redriven"])
 
+    def send_work(self, client, front):
+        if client.front != front:
+            client.move(front)
+        self.load.send(client, "work", size=3000, groups=3, delays=(0, 0, 0, 2, 6), poison=0.05)
+
     def start_clients(self):
         load = self.load
         for _ in range(220):  # more than a page
             load.send(self.client, "parked", size=10)
-        load.repeat("send", 0.1, load.send, "work", size=3000, groups=3, delays=(0, 0, 0, 2, 6), poison=0.05)
+        for front in self.client.fronts:
+            load.repeat("send", 0.3, self.send_work, front)
         load.repeat("send", 0.3, load.send, "work.fifo", groups=20, poison=0.03)
         load.repeat("send", 0.2, load.send, "split", delays=(0, 0, 5), layout_changes=True)
         load.repeat("send", 0.2, load.send, "split.fifo", groups=30)

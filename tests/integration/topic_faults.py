@@ -75,14 +75,14 @@ class WorkerFaults(Faults):
             self.kinds.insert(at, kind)
 
     def kill_worker(self, _):
-        return self.signal("kill", "start", random.choice(WORKERS))
+        return self.hit("kill", "start", random.choice(WORKERS))
 
     def kill_workers_and_broker(self, victim):
-        return self.signal("kill", "start", *WORKERS, f"broker-{victim}")
+        return self.hit("kill", "start", *WORKERS, f"broker-{victim}")
 
     def freeze_worker(self, _):
         """It loses its leases, and then goes on where it was."""
-        for _ in self.signal("stop", "cont", random.choice(WORKERS)):
+        for _ in self.hit("stop", "cont", random.choice(WORKERS)):
             time.sleep(LEASE_TERM)
             yield
 
