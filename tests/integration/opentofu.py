@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Terraform's provider for AWS, as it is, makes streams, queues, keys, rights, a table of leases and delivery streams, finds nothing left to do,
+"""Terraform's provider for AWS, as it is, makes streams, queues, topics, keys, rights, a table of leases and delivery streams, finds nothing left to do,
 changes and destroys them, in a network that has only loopback.
 
 usage: opentofu.py --bin DIR"""

@@ -15,7 +15,7 @@ resource "aws_sqs_queue" "jobs" {
 resource "aws_sqs_queue" "ordered" {
   name                        = "ordered.fifo"
   fifo_queue                  = true
-  content_based_deduplication = var.size == 1
+  content_based_deduplication = var.size == "1"
   deduplication_scope         = "messageGroup"
   fifo_throughput_limit       = "perMessageGroupId"
   redrive_allow_policy        = jsonencode({ redrivePermission = "denyAll" })
