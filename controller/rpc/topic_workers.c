@@ -223,7 +223,7 @@ static void compare_cursor(const Weir__TopicCursor *cursor, uint32_t slice, void
 {
     struct passing *p = context;
     (void)slice;
-    if (cursor->replay == 0 && cursor->shard >> 32 == p->point->shard >> 32 &&
+    if (cursor->replay == p->point->replay && cursor->shard >> 32 == p->point->shard >> 32 &&
         (cursor->shard < p->point->shard ||
          (cursor->shard == p->point->shard && cursor->offset < p->point->offset))) {
         p->has_passed = false;

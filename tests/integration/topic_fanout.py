@@ -103,7 +103,7 @@ def fifo_queue_is_blocked(t):
     reshard(t, "orders.fifo", 8)
     bodies += t.publish(topic, "child", 30)
     for step, policy in enumerate(('{"MessageRetentionPeriod": "30"}', "{}")):
-        wait_for("the other queue has all", 90, lambda: t.client.counts("free.fifo")[0] == len(bodies))
+        wait_for("the other queue has all", 90, lambda bodies=bodies: t.client.counts("free.fifo")[0] == len(bodies))
         t.sns("SetTopicAttributes", TopicArn=topic, AttributeName="ArchivePolicy", AttributeValue=policy)
         bodies += t.publish(topic, f"moved-{step}", 30)
     expect(t.drain("free.fifo", len(bodies)) == bodies, "free.fifo is out of order")
@@ -111,6 +111,9 @@ def fifo_queue_is_blocked(t):
     t.restart("kill")
     t.cluster.run("weirctl", "keyring", "enable", key)
     expect(t.drain("blocked.fifo", len(bodies)) == bodies, "blocked.fifo is out of order")
+    t.subscribe(topic, "sqs", t.queue("again.fifo"), RAW)
+    t.cluster.run("weirctl", "topic", "replay", "orders.fifo", "again.fifo", "--from", "trim-horizon")
+    expect(t.drain("again.fifo", len(bodies)) == bodies, "the replay is out of order")
 
 
 def replay(t):
@@ -152,7 +155,7 @@ def streams_and_functions(t):
     bodies = []
     for step in range(3):  # each kill comes before the checkpoint, or soon after it
         bodies += t.publish(topic, f"step-{step}", 40)
-        wait_for("the stream has all", 60, lambda: len(records()) >= len(bodies))
+        wait_for("the stream has all", 60, lambda bodies=bodies: len(records()) >= len(bodies))
         t.restart("kill")
     bodies += t.publish(topic, "last", 1)
     wait_for("the function has all", 60,
@@ -208,7 +211,7 @@ def main():
             t.wait_for_metric("buffered_bytes", 0)
             t.wait_for_metric("cursors", 0)
             t.restart("term")
-            report = re.search(r".*(ALARM|CHECK|Sanitizer|runtime error).*", cluster.log(WORKER))
+            report = re.search(r".*(ALARM|cannot read the topics|CHECK|Sanitizer|runtime error).*", cluster.log(WORKER))
             expect(not report, report and report[0])
 
         cases = (away_and_hanging, bad_messages, away_over_resharding_and_changes, large_messages_stay_in_the_log, fifo_queue_is_blocked,

@@ -1,5 +1,5 @@
 /* Keeps the order of a FIFO topic that has moved to another stream. The record BEGIN there is sent
- * to nobody, but stays open for each subscription until that has all of the former stream. */
+ * to nobody, but stays open for each subscription or replay until that has all of the former stream. */
 #include <stdlib.h>
 
 #include "apps/delivery/topics/internal.h"
@@ -56,6 +56,7 @@ void barrier_wait(struct send *send)
     barrier->position.subscription =
         (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, barrier->subscription};
     barrier->position.topic = record->topic;
+    barrier->position.replay = send->source->replay;
     barrier->position.shard = record->end_shard;
     barrier->position.offset = record->end_offset;
     barrier->request.has_passed = &barrier->position;

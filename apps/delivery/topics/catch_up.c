@@ -21,8 +21,7 @@ static enum status test_message(const struct source *source, struct matcher *mat
     const struct subscription *subscription = source->subscription;
     const Weir__TopicRecord *record = message->record;
     if (record->kind != WEIR__TOPIC_RECORD__KIND__MESSAGE) {
-        *out_matches = source->replay == 0 &&
-                       (message_is_barrier(message) ||
+        *out_matches = message_is_barrier(message) || (source->replay == 0 &&
                         subscription_find(message->topic, record->subscription) == subscription);
         return STATUS_OK;
     }
