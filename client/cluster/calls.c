@@ -211,6 +211,9 @@ static void ask(struct cluster_call *call)
     uint64_t now = net_now_ms(cluster->loop);
     uint64_t left = call->deadline_ms > now ? call->deadline_ms - now : 1;
     uint64_t attempt = call->is_change ? CHANGE_ATTEMPT_MS : READ_ATTEMPT_MS;
+    if (call->method == RPC_TOPIC_CHANGES) {
+        attempt = left; /* the controller holds it until something changes */
+    }
     struct session_payload payload = {.body = call->body};
     enum status status =
         session_call(cluster->peers[call->peer]->session, call->method, payload,
