@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "apps/delivery/push/internal.h"
+#include "apps/delivery/record/event.h"
 
 enum {
     HEADER_BYTES = 1024,
@@ -58,6 +59,17 @@ static size_t on_response(char *data, size_t size, size_t count, void *context)
     return attempt->response_bytes <= RESPONSE_BYTES_MAX ? size * count : 0;
 }
 
+/* A function may report an exception only in its body. */
+static size_t on_body(char *data, size_t size, size_t count, void *context)
+{
+    struct push_attempt *attempt = context;
+    if (attempt->request->endpoint->options.is_function &&
+        buf_append(&attempt->response, data, size * count) != STATUS_OK) {
+        return 0;
+    }
+    return on_response(data, size, count, context);
+}
+
 static void set_common_options(struct push_attempt *attempt)
 {
     CURL *curl = attempt->curl;
@@ -73,7 +85,7 @@ static void set_common_options(struct push_attempt *attempt)
     (void)curl_easy_setopt(curl, CURLOPT_PREREQDATA, attempt);
     (void)curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_response);
     (void)curl_easy_setopt(curl, CURLOPT_HEADERDATA, attempt);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_response);
+    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, attempt);
     /* With a directory beside the bundle, libcurl parses all CAs for each connection. */
     (void)curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
@@ -148,6 +160,7 @@ void push_attempt_end(struct push *push, struct push_attempt *attempt)
         (void)curl_multi_remove_handle(push->multi, attempt->curl);
         curl_easy_cleanup(attempt->curl);
     }
+    buf_release(&attempt->response);
     curl_slist_free_all(attempt->headers);
     free(attempt);
 }
@@ -191,8 +204,9 @@ void push_attempt_conclude(struct push_attempt *attempt, CURLcode code)
         (void)snprintf(text, sizeof(text), "the endpoint returned status %ld%s", status,
                        status < 400 ? "; redirects are not followed" : "");
     } else if (attempt->request->endpoint->options.is_function &&
-               curl_easy_header(attempt->curl, "X-Amz-Function-Error", 0, CURLH_HEADER, -1,
-                                &header) == CURLHE_OK) {
+               (curl_easy_header(attempt->curl, "X-Amz-Function-Error", 0, CURLH_HEADER, -1,
+                                 &header) == CURLHE_OK ||
+                event_reports_exception(buf_bytes(&attempt->response)))) {
         result.reason = "the function reported an error";
     } else {
         result.outcome = PUSH_DELIVERED;

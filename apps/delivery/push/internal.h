@@ -44,6 +44,7 @@ struct push_attempt {
     struct push_request *request;
     enum push_health health;
     size_t response_bytes;
+    struct buf response;          /* its body, of a function */
     bool was_denied, was_allowed; /* an address of its host, by the guard */
 };
 

@@ -253,3 +253,11 @@ enum status event_read_response(struct bytes body, const char *const *ids, size_
                            (const char *)exception.data)
                : STATUS_OK;
 }
+
+bool event_reports_exception(struct bytes body)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    const struct value *response = NULL;
+    return tree_read(&arena, body, &response) == STATUS_OK && value_has(response, "errorType") &&
+           value_has(response, "errorMessage");
+}

@@ -36,3 +36,5 @@ void event_release(struct lambda_event *event);
  * exception, or its list is malformed or names another record. */
 NODISCARD enum status event_read_response(struct bytes body, const char *const *ids, size_t count,
                                           bool *failed, struct error *error);
+/* Whether the body of a 2xx response to an event without a batch reports an exception. */
+bool event_reports_exception(struct bytes body);

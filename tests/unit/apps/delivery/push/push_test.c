@@ -49,6 +49,10 @@ static void on_request(struct http_request *request, void *data)
         return;
     }
     struct buf body = {0};
+    if (strcmp(word, "throw") == 0) {
+        static const char exception[] = "{\"errorMessage\": \"m\", \"errorType\": \"KeyError\"}";
+        assert_int_equal(buf_append(&body, exception, strlen(exception)), STATUS_OK);
+    }
     while (strcmp(word, "long") == 0 && body.size < 200000) {
         assert_int_equal(buf_append(&body, w.headers, sizeof(w.headers)), STATUS_OK);
     }
@@ -162,8 +166,10 @@ TEST_IN(begin, end, the_status_decides_and_one_connection_serves_all_requests)
     assert_int_equal(push_endpoint_health(endpoint), PUSH_FAILING);
     assert_int_equal(outcome(post(endpoint, "error")), PUSH_DELIVERED);
     assert_int_equal(outcome(post(ENDPOINT(.is_function = true), "error")), PUSH_FAILED);
+    assert_int_equal(outcome(post(endpoint, "throw")), PUSH_DELIVERED);
+    assert_int_equal(outcome(post(ENDPOINT(.is_function = true), "throw")), PUSH_FAILED);
     assert_int_equal(outcome(post(endpoint, "long")), PUSH_DELIVERED);
-    assert_int_equal(w.requests, 8);
+    assert_int_equal(w.requests, 10);
     assert_int_equal(push_stats(w.push).connections, 1);
 }
 
