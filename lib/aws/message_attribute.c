@@ -110,7 +110,8 @@ static const char *broken_rule(struct bytes name, struct bytes type, struct byte
     if (!is_binary && message_text_valid(value) != value.size) {
         return "has a character that only a Binary value may have";
     }
-    return has_base_type(type, "Number") && !is_number(value)
+    bool is_array = bytes_equal(type, bytes_of_string("Number.Array")); /* which SNS filters on */
+    return has_base_type(type, "Number") && !is_array && !is_number(value)
                ? "has the type Number, but its value is no number"
                : NULL;
 }
