@@ -1,5 +1,6 @@
 /* A subscription in a shard. What the core wants sent becomes a `send`, which is signed, goes to its
  * protocol, then to the dead-letter queue if need be, and is reported back to the core. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/delivery/topics/internal.h"
@@ -70,9 +71,12 @@ void send_give_up(struct send *send, uint32_t index, const char *reason)
     bool is_expired = send->entries[index].outcome == SEND_EXPIRED;
     topics->stats.expired += is_expired;
     topics->stats.dropped += !is_expired;
-    feed_report(send->source, reason);
     if (topics_may_log(topics)) {
         struct arns arns;
+        char trouble[2 * ERROR_TEXT_BYTES];
+        (void)snprintf(trouble, sizeof(trouble), "dropped a message: %s", reason);
+        send->source->reported_ms = 0; /* a loss replaces what was reported just before */
+        feed_report(send->source, trouble);
         subscription_arns(send->source->subscription, &arns);
         trace(is_expired ? TRACE_ERROR : TRACE_WARNING, "topics", "%sgave up message %s for %s: %s",
               is_expired ? "ALARM: " : "", message_id(send->entries[index].message),
@@ -177,7 +181,8 @@ void send_resume(struct send *send)
                        (entry->outcome == SEND_EXPIRED && takes_dead_letters(send));
         enum status status = is_sent ? message_sign(entry->message, send) : STATUS_OK;
         if (status != STATUS_OK && status != STATUS_BUSY) {
-            send_later(send, "cannot sign the message yet");
+            /* The key of a new cluster is on its way, which is no error of the subscriber. */
+            send_later(send, topics_of(source)->key == NULL ? NULL : "cannot sign the message");
             return;
         }
     }

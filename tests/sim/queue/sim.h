@@ -30,12 +30,28 @@ enum {
 };
 
 /* What must happen for the checks to mean something. */
-#define COVERAGE(X)                                                                             \
-    X(SENT)                                                                                     \
-    X(DUPLICATE)                                                                                \
-    X(DEDUPLICATION_ENDED) X(SEALED) X(RECEIVED) X(DELETED) X(EXPIRED) X(PURGED) X(DEAD_LETTER) \
-        X(REDRIVEN) X(REDIRECTED) X(NOISY_GROUP) X(RESTORED) X(PAGE) X(RUN) X(CARRY) X(TRIM)    \
-            X(COUNTED) X(LOAD) X(LOAD_COMPARED) X(CALL_TO_DEPOSED)
+#define COVERAGE(X)        \
+    X(SENT)                \
+    X(DUPLICATE)           \
+    X(DEDUPLICATION_ENDED) \
+    X(SEALED)              \
+    X(RECEIVED)            \
+    X(DELETED)             \
+    X(EXPIRED)             \
+    X(PURGED)              \
+    X(DEAD_LETTER)         \
+    X(REDRIVEN)            \
+    X(REDIRECTED)          \
+    X(NOISY_GROUP)         \
+    X(RESTORED)            \
+    X(PAGE)                \
+    X(RUN)                 \
+    X(CARRY)               \
+    X(TRIM)                \
+    X(COUNTED)             \
+    X(LOAD)                \
+    X(LOAD_COMPARED)       \
+    X(CALL_TO_DEPOSED)
 
 enum coverage {
 #define X(name) COVERED_##name,
