@@ -21,7 +21,8 @@ static enum status test_message(const struct source *source, struct matcher *mat
     const struct subscription *subscription = source->subscription;
     const Weir__TopicRecord *record = message->record;
     if (record->kind != WEIR__TOPIC_RECORD__KIND__MESSAGE) {
-        *out_matches = message_is_barrier(message) || (source->replay == 0 &&
+        *out_matches = message_is_barrier(message) ||
+                       (source->replay == 0 &&
                         subscription_find(message->topic, record->subscription) == subscription);
         return STATUS_OK;
     }
