@@ -175,7 +175,7 @@ class Tests:
         self.refused(5, "steady already", "weirctl", "stream", "create", "steady", "--shards", "2")
         self.refused(2, "name", "weirctl", "stream", "create", "no spaces, please", "--shards", "2")
         self.refused(2, "shards", "weirctl", "stream", "create", "none", "--shards", "0")
-        self.refused(2, "no command 'stream sideways", "weirctl", "stream", "sideways")
+        self.refused(2, "unknown command 'stream sideways", "weirctl", "stream", "sideways")
         self.refused(2, "tomorrow", "weir", "get", "steady", "--from", "tomorrow")
         self.still_fine()
 
