@@ -20,7 +20,7 @@ add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c
     ${CMAKE_SOURCE_DIR}/tests/support/store_fixture.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/api/fake_net.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/fake_server.c
-    ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/kinesis/fixture.c
+    ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/kinesis/testbed.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/shard/world.c)
 target_include_directories(weir_bench_paths PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis PkgConfig::CMOCKA warnings)

@@ -8,11 +8,11 @@
 
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
-#include "tests/unit/broker/gateway/kinesis/fixture.h"
+#include "tests/unit/broker/gateway/kinesis/testbed.h"
 
 enum { CALLS = 30, RECORDS = 100, RECORD_BYTES = 1024, SHARDS = 12 };
 
-static struct fixture front;
+static struct testbed testbed;
 
 static void *make(size_t bytes)
 {
@@ -60,31 +60,32 @@ static void give_rights(void)
     row.name = name;
     row.documents = &documents;
     row.n_documents = 1;
-    assert_int_equal(rights_take(front.rights, &row), STATUS_OK);
-    rights_set_version(front.rights, 1);
+    assert_int_equal(rights_take(testbed.rights, &row), STATUS_OK);
+    rights_set_version(testbed.rights, 1);
 }
 
 static void calls(void)
 {
     char *body = put_records_body();
-    fixture_open(&front);
+    testbed_open(&testbed);
     give_rights();
     char iterator[512];
-    assert_int_equal(fixture_call(&front, "GetShardIterator",
+    assert_int_equal(testbed_call(&testbed, "GetShardIterator",
                                   "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","
                                   "\"ShardIteratorType\":\"LATEST\"}"),
                      200);
-    (void)snprintf(iterator, sizeof(iterator), "%s", fixture_text(&front, "ShardIterator"));
+    (void)snprintf(iterator, sizeof(iterator), "%s", testbed_text(&testbed, "ShardIterator"));
     for (int i = 0; i < CALLS; i++) {
-        assert_int_equal(fixture_call(&front, "PutRecords", "%s", body), 200);
-        assert_int_equal(fixture_count(&front, "\"SequenceNumber\""), RECORDS);
-        assert_int_equal(fixture_call(&front, "GetRecords",
+        assert_int_equal(testbed_call(&testbed, "PutRecords", "%s", body), 200);
+        assert_int_equal(testbed_count(&testbed, "\"SequenceNumber\""), RECORDS);
+        assert_int_equal(testbed_call(&testbed, "GetRecords",
                                       "{\"ShardIterator\":\"%s\",\"Limit\":1000}", iterator),
                          200);
-        assert_int_equal(fixture_count(&front, "\"Data\""), RECORDS);
-        (void)snprintf(iterator, sizeof(iterator), "%s", fixture_text(&front, "NextShardIterator"));
+        assert_int_equal(testbed_count(&testbed, "\"Data\""), RECORDS);
+        (void)snprintf(iterator, sizeof(iterator), "%s",
+                       testbed_text(&testbed, "NextShardIterator"));
     }
-    fixture_close(&front);
+    testbed_close(&testbed);
     free(body);
 }
 

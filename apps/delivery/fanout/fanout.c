@@ -189,7 +189,7 @@ static uint32_t send_one(struct fanout_source *source, uint64_t now_ms,
     struct fanout_item *first = NULL;
     for (uint32_t i = source->count; i-- > 0;) {
         struct fanout_item *item = &source->items[i];
-        if (item == probe || (item->state == FANOUT_WAITING && item->due_ms <= now_ms)) {
+        if ((item->state == FANOUT_WAITING && item->due_ms <= now_ms) || item == probe) {
             item->state = FANOUT_READY;
             item->due_ms = 0;
         }

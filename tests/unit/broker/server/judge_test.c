@@ -24,10 +24,10 @@ uint64_t health_cluster_ms(const struct health *health)
     return 1;
 }
 
-struct shard *shards_find(const struct shards *shards, uint64_t id)
+struct shard *shards_find(const struct shards *set, uint64_t id)
 {
     static struct shard replica;
-    (void)shards;
+    (void)set;
     return id >> 32 == 1 || id >> 32 == 2 ? &replica : NULL;
 }
 

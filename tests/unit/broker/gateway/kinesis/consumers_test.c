@@ -1,17 +1,17 @@
 /* What is asked of a stream's consumer, by its ARN. */
 #include "base/trace.h"
 #include "tests/support/test.h"
-#include "tests/unit/broker/gateway/kinesis/fixture.h"
+#include "tests/unit/broker/gateway/kinesis/testbed.h"
 
 #define STREAM   "arn:aws:kinesis:us-east-1:000000000000:stream/s"
 #define CONSUMER STREAM "/consumer/c:1700000000"
 
-static const struct fixture_shard shards[] = {
+static const struct testbed_shard shards[] = {
     {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE}};
 
 /* A broker whose stream "s" has the consumer "c". */
 struct scene {
-    struct fixture front;
+    struct testbed front;
     Weir__StreamAttributes attributes;
     Weir__Consumer consumer, *consumers;
     char name[2];
@@ -19,7 +19,7 @@ struct scene {
 
 static void open_scene(struct scene *scene)
 {
-    fixture_open(&scene->front);
+    testbed_open(&scene->front);
     weir__stream_attributes__init(&scene->attributes);
     weir__consumer__init(&scene->consumer);
     memcpy(scene->name, "c", 2);
@@ -30,7 +30,7 @@ static void open_scene(struct scene *scene)
     scene->attributes.n_consumers = 1;
     scene->attributes.consumers = &scene->consumers;
     scene->front.attributes = &scene->attributes;
-    fixture_shards(&scene->front, shards, 1);
+    testbed_shards(&scene->front, shards, 1);
 }
 
 TEST(a_consumer_is_described_or_there_is_no_memory)
@@ -41,14 +41,14 @@ TEST(a_consumer_is_described_or_there_is_no_memory)
     for (uint32_t spent = 1; spent < 16 * 1024; spent += 16) {
         scene.front.spent = spent;
         uint16_t status =
-            fixture_call(&scene.front, "DescribeStreamConsumer",
+            testbed_call(&scene.front, "DescribeStreamConsumer",
                          "{\"ConsumerARN\":\"" CONSUMER "\",\"StreamARN\":\"" STREAM "\"}");
         described += status == 200;
         failed += status == 500;
         assert_true(status == 200 || status == 500);
     }
     assert_true(described > 0 && failed > 0);
-    fixture_close(&scene.front);
+    testbed_close(&scene.front);
 }
 
 #define DENY(action, resource)                                         \
@@ -61,14 +61,14 @@ TEST(nobody_is_denied_for_want_of_memory)
     struct scene scene;
     open_scene(&scene);
     scene.consumer.policy = policy;
-    fixture_shards(&scene.front, shards, 1);
+    testbed_shards(&scene.front, shards, 1);
     for (uint32_t spent = 1; spent < 16 * 1024; spent += 16) {
         scene.front.spent = spent;
-        uint16_t status = fixture_call(&scene.front, "DescribeStreamConsumer",
+        uint16_t status = testbed_call(&scene.front, "DescribeStreamConsumer",
                                        "{\"ConsumerARN\":\"" CONSUMER "\"}");
         assert_true(status == 200 || status == 500);
     }
-    fixture_close(&scene.front);
+    testbed_close(&scene.front);
 }
 
 /* What a subscription comes to while the stream's policy, or the consumer's, is this. */
@@ -76,13 +76,13 @@ static const char *subscribed(struct scene *scene, const char *of_stream, const 
 {
     scene->attributes.policy = (char *)(uintptr_t)of_stream;
     scene->consumer.policy = (char *)(uintptr_t)of_consumer;
-    fixture_shards(&scene->front, shards, 1);
-    assert_int_equal(fixture_call(&scene->front, "SubscribeToShard",
+    testbed_shards(&scene->front, shards, 1);
+    assert_int_equal(testbed_call(&scene->front, "SubscribeToShard",
                                   "{\"ConsumerARN\":\"" CONSUMER
                                   "\",\"ShardId\":\"shardId-000000000000\",\"StartingPosition\":{"
                                   "\"Type\":\"LATEST\"},\"DryRun\":true}"),
                      400);
-    return fixture_text(&scene->front, "__type");
+    return testbed_text(&scene->front, "__type");
 }
 
 TEST(a_stream_may_deny_subscriptions_of_its_consumers)
@@ -96,13 +96,13 @@ TEST(a_stream_may_deny_subscriptions_of_its_consumers)
     assert_string_equal(subscribed(&scene, DENY("*", STREAM "/consumer/*"), ""), denied);
     assert_string_equal(subscribed(&scene, DENY("GetRecords", "*"), ""), good);
     assert_string_equal(subscribed(&scene, DENY("*", STREAM "/consumer/d:*"), ""), good);
-    fixture_close(&scene.front);
+    testbed_close(&scene.front);
 }
 
 /* ---- subscriptions ---- */
 
 /* More of them than a subscription reads at a time. */
-static void put_large_records(struct fixture *f)
+static void put_large_records(struct testbed *f)
 {
     static uint8_t data[512 * 1024];
     struct batch_builder batch = {0};
@@ -118,10 +118,10 @@ static void put_large_records(struct fixture *f)
     batch_builder_release(&batch);
 }
 
-static void subscribe_from_horizon(struct fixture *f, uint32_t events)
+static void subscribe_from_horizon(struct testbed *f, uint32_t events)
 {
     f->events = events;
-    assert_int_equal(fixture_call(f, "SubscribeToShard",
+    assert_int_equal(testbed_call(f, "SubscribeToShard",
                                   "{\"ConsumerARN\":\"" CONSUMER
                                   "\",\"ShardId\":\"shardId-000000000002\",\"StartingPosition\":{"
                                   "\"Type\":\"TRIM_HORIZON\"}}"),
@@ -131,14 +131,14 @@ static void subscribe_from_horizon(struct fixture *f, uint32_t events)
 /* Files are dropped as a whole, so what is over its time may lie before what is not. */
 TEST(a_subscription_begins_with_the_oldest_record_within_retention)
 {
-    const struct fixture_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
+    const struct testbed_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
     struct scene scene;
     open_scene(&scene);
-    fixture_shards(&scene.front, (const struct fixture_shard[]){gone, gone, shards[0]}, 3);
+    testbed_shards(&scene.front, (const struct testbed_shard[]){gone, gone, shards[0]}, 3);
     put_large_records(&scene.front);
     scene.front.world.wall_ms += 25 * FRONT_HOUR_MS;
     assert_int_equal(
-        fixture_call(&scene.front, "PutRecord",
+        testbed_call(&scene.front, "PutRecord",
                      "{\"StreamName\":\"s\",\"PartitionKey\":\"k\",\"Data\":\"bmV3\"}"),
         200);
     subscribe_from_horizon(&scene.front, 1);
@@ -146,8 +146,8 @@ TEST(a_subscription_begins_with_the_oldest_record_within_retention)
     const char *first = strstr(scene.front.answer, "\"Records\":[");
     assert_non_null(first);
     assert_int_equal(strncmp(first, "\"Records\":[{", 12), 0);
-    assert_string_equal(fixture_text(&scene.front, "Data"), "bmV3");
-    fixture_close(&scene.front);
+    assert_string_equal(testbed_text(&scene.front, "Data"), "bmV3");
+    testbed_close(&scene.front);
 }
 
 BEFORE_TESTS

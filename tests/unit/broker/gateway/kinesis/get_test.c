@@ -2,57 +2,57 @@
 
 #include "base/trace.h"
 #include "tests/support/test.h"
-#include "tests/unit/broker/gateway/kinesis/fixture.h"
+#include "tests/unit/broker/gateway/kinesis/testbed.h"
 
-static void put(struct fixture *f, const char *data)
+static void put(struct testbed *f, const char *data)
 {
-    assert_int_equal(fixture_call(f, "PutRecord",
+    assert_int_equal(testbed_call(f, "PutRecord",
                                   "{\"StreamName\":\"s\",\"PartitionKey\":\"k\",\"Data\":\"%s\"}",
                                   data),
                      200);
 }
 
-static void get_from_horizon(struct fixture *f, uint32_t limit)
+static void get_from_horizon(struct testbed *f, uint32_t limit)
 {
-    assert_int_equal(fixture_call(f, "GetShardIterator",
+    assert_int_equal(testbed_call(f, "GetShardIterator",
                                   "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","
                                   "\"ShardIteratorType\":\"TRIM_HORIZON\"}"),
                      200);
-    assert_int_equal(fixture_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
-                                  fixture_text(f, "ShardIterator"), limit),
+    assert_int_equal(testbed_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
+                                  testbed_text(f, "ShardIterator"), limit),
                      200);
 }
 
 /* Files are dropped as a whole, so what is over its time may lie before what is not. */
 TEST(the_trim_horizon_is_the_oldest_record_within_retention)
 {
-    struct fixture f;
-    fixture_open(&f);
+    struct testbed f;
+    testbed_open(&f);
     for (int i = 0; i < 30; i++) {
         put(&f, "b2xk");
     }
     get_from_horizon(&f, 1);
-    assert_string_equal(fixture_text(&f, "Data"), "b2xk");
+    assert_string_equal(testbed_text(&f, "Data"), "b2xk");
     f.world.wall_ms += 25 * FRONT_HOUR_MS;
     get_from_horizon(&f, 1);
-    assert_int_equal(fixture_count(&f, "\"Data\""), 0);
-    assert_int_equal(fixture_count(&f, "\"MillisBehindLatest\":0"), 1);
+    assert_int_equal(testbed_count(&f, "\"Data\""), 0);
+    assert_int_equal(testbed_count(&f, "\"MillisBehindLatest\":0"), 1);
     put(&f, "bmV3");
     get_from_horizon(&f, 1);
-    assert_string_equal(fixture_text(&f, "Data"), "bmV3");
-    fixture_close(&f);
+    assert_string_equal(testbed_text(&f, "Data"), "bmV3");
+    testbed_close(&f);
 }
 
 /* It stays as long as its last moment is within retention. */
 TEST(a_closed_shard_ends_though_its_records_have_expired)
 {
-    const struct fixture_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
-    const struct fixture_shard closed = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_SEALED};
-    struct fixture_shard child = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE};
+    const struct testbed_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
+    const struct testbed_shard closed = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_SEALED};
+    struct testbed_shard child = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE};
     child.parent_count = 1;
     child.parents[0] = 2;
-    struct fixture f;
-    fixture_open(&f);
+    struct testbed f;
+    testbed_open(&f);
     for (int i = 0; i < 30; i++) {
         put(&f, "b2xk");
     }
@@ -60,27 +60,27 @@ TEST(a_closed_shard_ends_though_its_records_have_expired)
     assert_int_equal(shard_seal(world_shard(&f.world, 1)), STATUS_OK);
     world_settle(&f.world);
     f.world.wall_ms += 5 * FRONT_HOUR_MS;
-    fixture_shards(&f, (const struct fixture_shard[]){gone, gone, closed, child}, 4);
+    testbed_shards(&f, (const struct testbed_shard[]){gone, gone, closed, child}, 4);
     get_from_horizon(&f, 1);
-    assert_int_equal(fixture_count(&f, "\"Data\""), 0);
-    assert_string_equal(fixture_text(&f, "NextShardIterator"), "");
-    assert_int_equal(fixture_count(&f, "\"ChildShards\""), 1);
-    fixture_close(&f);
+    assert_int_equal(testbed_count(&f, "\"Data\""), 0);
+    assert_string_equal(testbed_text(&f, "NextShardIterator"), "");
+    assert_int_equal(testbed_count(&f, "\"ChildShards\""), 1);
+    testbed_close(&f);
 }
 
-static uint16_t get_next(struct fixture *f, uint32_t limit)
+static uint16_t get_next(struct testbed *f, uint32_t limit)
 {
-    return fixture_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
-                        fixture_text(f, "NextShardIterator"), limit);
+    return testbed_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
+                        testbed_text(f, "NextShardIterator"), limit);
 }
 
 /* One more is read, to know whether there is more. */
 TEST(a_page_pays_for_the_records_that_are_in_it)
 {
     char data[2001] = {0}; /* 1500 bytes in Base64 */
-    struct fixture f;
+    struct testbed f;
     memset(data, 'A', sizeof(data) - 1);
-    fixture_open_limited(&f, (struct api_limits){.read_bytes = 3500});
+    testbed_open_limited(&f, (struct api_limits){.read_bytes = 3500});
     for (int i = 0; i < 5; i++) {
         put(&f, data);
     }
@@ -88,8 +88,8 @@ TEST(a_page_pays_for_the_records_that_are_in_it)
     assert_int_equal(get_next(&f, 1), 200);
     assert_int_equal(get_next(&f, 1), 200);
     assert_int_equal(get_next(&f, 1), 400);
-    assert_string_equal(fixture_text(&f, "__type"), "ProvisionedThroughputExceededException");
-    fixture_close(&f);
+    assert_string_equal(testbed_text(&f, "__type"), "ProvisionedThroughputExceededException");
+    testbed_close(&f);
 }
 
 BEFORE_TESTS

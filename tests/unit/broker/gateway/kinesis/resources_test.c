@@ -1,11 +1,11 @@
 /* Policies of streams, as they are put. */
 #include "tests/support/test.h"
-#include "tests/unit/broker/gateway/kinesis/fixture.h"
+#include "tests/unit/broker/gateway/kinesis/testbed.h"
 
 #define ACCOUNT "000000000000"
 #define STREAM  "arn:aws:kinesis:us-east-1:" ACCOUNT ":stream/s"
 
-static void take_user(struct fixture *f, char *name)
+static void take_user(struct testbed *f, char *name)
 {
     char full[] = RIGHTS_BUILTIN_ARN "WeirFullAccess", *attached = full;
     Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
@@ -17,9 +17,9 @@ static void take_user(struct fixture *f, char *name)
 }
 
 /* What is said of a denial of this user. */
-static const char *denied(struct fixture *f, const char *user)
+static const char *denied(struct testbed *f, const char *user)
 {
-    assert_int_equal(fixture_call(f, "PutResourcePolicy",
+    assert_int_equal(testbed_call(f, "PutResourcePolicy",
                                   "{\"ResourceARN\":\"" STREAM "\",\"Policy\":\"{"
                                   "\\\"Version\\\":\\\"2012-10-17\\\",\\\"Statement\\\":{"
                                   "\\\"Effect\\\":\\\"Deny\\\",\\\"Action\\\":\\\"kinesis:*\\\","
@@ -32,13 +32,13 @@ static const char *denied(struct fixture *f, const char *user)
 
 TEST(a_denial_of_a_user_who_does_not_exist_is_refused_with_the_nearest)
 {
-    static const struct fixture_shard shard = {.last = 0xff,
+    static const struct testbed_shard shard = {.last = 0xff,
                                                .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE};
     static const char meant[] = "did you mean \\\"arn:aws:iam::" ACCOUNT ":user/bob\\\"?";
     char caller[] = "", ann[] = "ann", bob[] = "bob";
-    struct fixture f;
-    fixture_open(&f);
-    fixture_shards(&f, &shard, 1);
+    struct testbed f;
+    testbed_open(&f);
+    testbed_shards(&f, &shard, 1);
     take_user(&f, caller);
     take_user(&f, ann);
     take_user(&f, bob);
@@ -49,5 +49,5 @@ TEST(a_denial_of_a_user_who_does_not_exist_is_refused_with_the_nearest)
     assert_non_null(strstr(denied(&f, "somebody-else"), "there is no user"));
     assert_null(strstr(denied(&f, "somebody-else"), "did you mean"));
     assert_non_null(strstr(denied(&f, "bob "), ":user/NAME")); /* no other check is before it */
-    fixture_close(&f);
+    testbed_close(&f);
 }

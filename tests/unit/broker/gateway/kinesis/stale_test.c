@@ -5,106 +5,106 @@
 
 #include "base/trace.h"
 #include "tests/support/test.h"
-#include "tests/unit/broker/gateway/kinesis/fixture.h"
+#include "tests/unit/broker/gateway/kinesis/testbed.h"
 
-static const struct fixture_shard shards[] = {
+static const struct testbed_shard shards[] = {
     {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE}};
 
-static void become_active(struct fixture *f)
+static void become_active(struct testbed *f)
 {
     f->state = WEIR__STREAM_STATE__STREAM_ACTIVE;
-    fixture_shards(f, shards, 1);
+    testbed_shards(f, shards, 1);
 }
 
-static void become_nothing_else(struct fixture *f)
+static void become_nothing_else(struct testbed *f)
 {
     (void)f;
 }
 
-static void open_in_state(struct fixture *f, Weir__StreamState state,
-                          void (*refresh)(struct fixture *))
+static void open_in_state(struct testbed *f, Weir__StreamState state,
+                          void (*refresh)(struct testbed *))
 {
-    fixture_open(f);
+    testbed_open(f);
     f->state = state;
     f->refresh = refresh;
-    fixture_shards(f, shards, 1);
+    testbed_shards(f, shards, 1);
 }
 
 TEST(a_stream_that_has_become_active_is)
 {
-    struct fixture f;
+    struct testbed f;
     open_in_state(&f, WEIR__STREAM_STATE__STREAM_CREATING, become_active);
-    assert_int_equal(fixture_call(&f, "ListShards", "{\"StreamName\":\"s\"}"), 200);
-    assert_string_equal(fixture_text(&f, "ShardId"), "shardId-000000000000");
-    fixture_close(&f);
+    assert_int_equal(testbed_call(&f, "ListShards", "{\"StreamName\":\"s\"}"), 200);
+    assert_string_equal(testbed_text(&f, "ShardId"), "shardId-000000000000");
+    testbed_close(&f);
 }
 
 TEST(a_stream_whose_change_has_ended_may_be_split)
 {
-    struct fixture f;
+    struct testbed f;
     open_in_state(&f, WEIR__STREAM_STATE__STREAM_UPDATING, become_active);
-    assert_int_equal(fixture_call(&f, "SplitShard",
+    assert_int_equal(testbed_call(&f, "SplitShard",
                                   "{\"StreamName\":\"s\",\"ShardToSplit\":\"shardId-000000000000\","
                                   "\"NewStartingHashKey\":\"0\"}"),
                      400);
-    assert_string_equal(fixture_text(&f, "__type"),
+    assert_string_equal(testbed_text(&f, "__type"),
                         "InvalidArgumentException"); /* the key's fault */
-    fixture_close(&f);
+    testbed_close(&f);
 }
 
 TEST(one_that_is_not_active_anywhere_is_in_use)
 {
-    struct fixture f;
+    struct testbed f;
     open_in_state(&f, WEIR__STREAM_STATE__STREAM_CREATING, become_nothing_else);
-    assert_int_equal(fixture_call(&f, "ListShards", "{\"StreamName\":\"s\"}"), 400);
-    assert_string_equal(fixture_text(&f, "__type"), "ResourceInUseException");
-    fixture_close(&f);
+    assert_int_equal(testbed_call(&f, "ListShards", "{\"StreamName\":\"s\"}"), 400);
+    assert_string_equal(testbed_text(&f, "__type"), "ResourceInUseException");
+    testbed_close(&f);
 }
 
 /* An iterator, and its records. Returns HTTP's status. */
-static uint16_t get(struct fixture *f, const char *shard)
+static uint16_t get(struct testbed *f, const char *shard)
 {
-    uint16_t status = fixture_call(f, "GetShardIterator",
+    uint16_t status = testbed_call(f, "GetShardIterator",
                                    "{\"StreamName\":\"s\",\"ShardId\":\"%s\","
                                    "\"ShardIteratorType\":\"TRIM_HORIZON\"}",
                                    shard);
     return status != 200 ? status
-                         : fixture_call(f, "GetRecords", "{\"ShardIterator\":\"%s\"}",
-                                        fixture_text(f, "ShardIterator"));
+                         : testbed_call(f, "GetRecords", "{\"ShardIterator\":\"%s\"}",
+                                        testbed_text(f, "ShardIterator"));
 }
 
 TEST(a_shard_whose_leader_knows_nothing_yet_is_not_gone)
 {
-    static const struct fixture_shard led_elsewhere[] = {
+    static const struct testbed_shard led_elsewhere[] = {
         {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE, .leader = 2}};
-    struct fixture f;
-    fixture_open(&f);
+    struct testbed f;
+    testbed_open(&f);
     f.elsewhere = STATUS_NOT_FOUND;
-    fixture_shards(&f, led_elsewhere, 1);
+    testbed_shards(&f, led_elsewhere, 1);
     assert_int_equal(get(&f, "shardId-000000000000"), 503);
-    assert_string_equal(fixture_text(&f, "__type"), "ServiceUnavailableException");
-    fixture_close(&f);
+    assert_string_equal(testbed_text(&f, "__type"), "ServiceUnavailableException");
+    testbed_close(&f);
 }
 
 TEST(a_shard_that_older_metadata_lack_is_not_gone)
 {
-    struct fixture f;
+    struct testbed f;
     open_in_state(&f, WEIR__STREAM_STATE__STREAM_ACTIVE, become_nothing_else);
     assert_int_equal(get(&f, "shardId-000000000001"), 400);
-    assert_string_equal(fixture_text(&f, "__type"), "ResourceNotFoundException");
+    assert_string_equal(testbed_text(&f, "__type"), "ResourceNotFoundException");
     f.newest = 1000; /* and does not come */
     assert_int_equal(get(&f, "shardId-000000000001"), 503);
-    fixture_close(&f);
+    testbed_close(&f);
 }
 
-static void know_stream(struct fixture *f, uint32_t id)
+static void know_stream(struct testbed *f, uint32_t id)
 {
-    const struct fixture_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
+    const struct testbed_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
     f->stream = id;
-    fixture_shards(f, (const struct fixture_shard[]){gone, gone, shards[0]}, 3);
+    testbed_shards(f, (const struct testbed_shard[]){gone, gone, shards[0]}, 3);
 }
 
-static void become_the_next_stream(struct fixture *f)
+static void become_the_next_stream(struct testbed *f)
 {
     know_stream(f, f->stream + 1);
 }
@@ -113,46 +113,46 @@ static void become_the_next_stream(struct fixture *f)
 TEST(an_iterator_of_a_new_stream_is_good_everywhere)
 {
     char iterator[256];
-    struct fixture f;
-    fixture_open(&f);
+    struct testbed f;
+    testbed_open(&f);
     f.refresh = become_the_next_stream;
     assert_int_equal(get(&f, "shardId-000000000002"), 200);
-    (void)snprintf(iterator, sizeof(iterator), "%s", fixture_text(&f, "NextShardIterator"));
+    (void)snprintf(iterator, sizeof(iterator), "%s", testbed_text(&f, "NextShardIterator"));
     know_stream(&f, f.stream - 1); /* of the same name, and deleted since */
-    assert_int_equal(fixture_call(&f, "GetRecords", "{\"ShardIterator\":\"%s\"}", iterator), 200);
-    fixture_close(&f);
+    assert_int_equal(testbed_call(&f, "GetRecords", "{\"ShardIterator\":\"%s\"}", iterator), 200);
+    testbed_close(&f);
 }
 
 /* So do the tokens of further pages, and a StreamId. */
 TEST(a_page_of_a_new_stream_is_to_be_had_everywhere)
 {
-    static const struct fixture_shard halves[] = {
+    static const struct testbed_shard halves[] = {
         {.last = 0x7f, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE},
         {.first = 0x80, .last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE}};
     char token[256];
-    struct fixture f;
-    fixture_open(&f);
-    fixture_shards(&f, halves, 2);
-    assert_int_equal(fixture_call(&f, "ListShards", "{\"StreamName\":\"s\",\"MaxResults\":1}"),
+    struct testbed f;
+    testbed_open(&f);
+    testbed_shards(&f, halves, 2);
+    assert_int_equal(testbed_call(&f, "ListShards", "{\"StreamName\":\"s\",\"MaxResults\":1}"),
                      200);
-    (void)snprintf(token, sizeof(token), "%s", fixture_text(&f, "NextToken"));
+    (void)snprintf(token, sizeof(token), "%s", testbed_text(&f, "NextToken"));
     f.refresh = become_the_next_stream;
     know_stream(&f, f.stream - 1);
-    assert_int_equal(fixture_call(&f, "ListShards", "{\"NextToken\":\"%s\"}", token), 200);
+    assert_int_equal(testbed_call(&f, "ListShards", "{\"NextToken\":\"%s\"}", token), 200);
     assert_int_equal(
-        fixture_call(&f, "DescribeStreamSummary", "{\"StreamId\":\"abcdefghijklmnopqrst-abc\"}"),
+        testbed_call(&f, "DescribeStreamSummary", "{\"StreamId\":\"abcdefghijklmnopqrst-abc\"}"),
         400);
-    assert_string_equal(fixture_text(&f, "__type"), "ResourceNotFoundException");
-    fixture_close(&f);
+    assert_string_equal(testbed_text(&f, "__type"), "ResourceNotFoundException");
+    testbed_close(&f);
 }
 
 TEST(long_metadata_are_one_answer)
 {
-    struct fixture f;
+    struct testbed f;
     open_in_state(&f, WEIR__STREAM_STATE__STREAM_ACTIVE, become_nothing_else);
     f.parts = 2;
     assert_int_equal(get(&f, "shardId-000000000001"), 400);
-    fixture_close(&f);
+    testbed_close(&f);
 }
 
 BEFORE_TESTS

@@ -9,14 +9,14 @@
 
 enum { FRONT_HOUR_MS = 3600 * 1000 };
 
-struct fixture {
+struct testbed {
     struct world world; /* wall_ms: the cluster's time */
     struct route *route;
     struct api *api;
     struct gateway *gateway;
     struct rights *rights;
     char *answer; /* the last one's body */
-    /* Of the stream "s", as fixture_shards() tells it. */
+    /* Of the stream "s", as testbed_shards() tells it. */
     uint32_t stream; /* its id: the world's shard's */
     Weir__StreamState state;
     uint32_t retention_hours;
@@ -25,7 +25,7 @@ struct fixture {
      * arena; there is no second one. 0: there is enough. */
     uint32_t spent;
     /* The controllers are asked whether there is something newer. NULL: none can be asked. */
-    void (*refresh)(struct fixture *f);
+    void (*refresh)(struct testbed *f);
     uint64_t newest;       /* version of the controllers' metadata; 0: ours */
     uint32_t parts;        /* of their answer, beside the last one */
     enum status elsewhere; /* what the other brokers answer */
@@ -33,7 +33,7 @@ struct fixture {
 };
 
 /* A row of the metadata. Hash keys are given by their highest byte. */
-struct fixture_shard {
+struct testbed_shard {
     uint8_t first, last;
     Weir__ShardPhase phase;
     uint64_t closed_ms;
@@ -41,20 +41,20 @@ struct fixture_shard {
     uint32_t leader; /* 0: broker 1 */
 };
 
-void fixture_open(struct fixture *f);
-void fixture_open_limited(struct fixture *f, struct api_limits limits);
-void fixture_close(struct fixture *f);
+void testbed_open(struct testbed *f);
+void testbed_open_limited(struct testbed *f, struct api_limits limits);
+void testbed_close(struct testbed *f);
 
 /* The stream's shards are these from now on, numbered from 0. */
-void fixture_shards(struct fixture *f, const struct fixture_shard *shards, uint32_t count);
+void testbed_shards(struct testbed *f, const struct testbed_shard *shards, uint32_t count);
 
 /* Calls an operation and waits for the answer; a subscription's is that of all its events. Returns
  * HTTP's status. */
-uint16_t fixture_call(struct fixture *f, const char *operation, const char *format, ...)
+uint16_t testbed_call(struct testbed *f, const char *operation, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* The first text of that name in the last answer, valid until the next call; "" when there is
  * none. */
-const char *fixture_text(const struct fixture *f, const char *name);
+const char *testbed_text(const struct testbed *f, const char *name);
 /* How often a text is in the last answer. */
-uint32_t fixture_count(const struct fixture *f, const char *text);
+uint32_t testbed_count(const struct testbed *f, const char *text);

@@ -1,4 +1,4 @@
-#include "tests/unit/broker/gateway/kinesis/fixture.h"
+#include "tests/unit/broker/gateway/kinesis/testbed.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -114,7 +114,7 @@ void session_cancel(struct session_request *request)
     (void)request;
 }
 
-static void answer_metadata(struct fixture *f, struct session_request *request)
+static void answer_metadata(struct testbed *f, struct session_request *request)
 {
     uint8_t packed[64];
     Weir__MetadataUpdate update;
@@ -131,7 +131,7 @@ static void answer_metadata(struct fixture *f, struct session_request *request)
     asked.done(request, &reply);
 }
 
-static void answer_asked(struct fixture *f)
+static void answer_asked(struct testbed *f)
 {
     struct session_request *request = asked.request;
     asked.request = NULL;
@@ -171,7 +171,7 @@ static bool cut_off(void *context)
 
 static uint64_t wall_ms(void *context)
 {
-    return ((struct fixture *)context)->world.wall_ms;
+    return ((struct testbed *)context)->world.wall_ms;
 }
 
 static const struct token_keys *token_keys(void *context)
@@ -190,7 +190,7 @@ static void confirm(void *context, struct api_tip *tip)
 
 /* ---- metadata ---- */
 
-static void fill_shard(Weir__ShardInfo *info, const struct fixture_shard *from, uint32_t number,
+static void fill_shard(Weir__ShardInfo *info, const struct testbed_shard *from, uint32_t number,
                        uint8_t keys[2][HASH_KEY_BYTES], Weir__ReplicaId *leader)
 {
     weir__shard_info__init(info);
@@ -211,7 +211,7 @@ static void fill_shard(Weir__ShardInfo *info, const struct fixture_shard *from, 
     info->parents = (uint32_t *)(uintptr_t)from->parents;
 }
 
-void fixture_shards(struct fixture *f, const struct fixture_shard *shards, uint32_t count)
+void testbed_shards(struct testbed *f, const struct testbed_shard *shards, uint32_t count)
 {
     static char name[] = "s";
     static uint8_t keys[SHARDS_MAX][2][HASH_KEY_BYTES];
@@ -245,25 +245,25 @@ void fixture_shards(struct fixture *f, const struct fixture_shard *shards, uint3
 
 /* ---- life ---- */
 
-void fixture_open(struct fixture *f)
+void testbed_open(struct testbed *f)
 {
-    fixture_open_limited(f, (struct api_limits){0});
+    testbed_open_limited(f, (struct api_limits){0});
 }
 
-void fixture_open_limited(struct fixture *f, struct api_limits limits)
+void testbed_open_limited(struct testbed *f, struct api_limits limits)
 {
     static const uint8_t cluster[CLUSTER_ID_BYTES];
-    *f = (struct fixture){.stream = (uint32_t)(SHARD_ID >> 32),
+    *f = (struct testbed){.stream = (uint32_t)(SHARD_ID >> 32),
                           .state = WEIR__STREAM_STATE__STREAM_ACTIVE,
                           .retention_hours = 24};
     world_open(&f->world);
     f->route = route_new(cluster);
     /* The world's shard is number 2; the two before it have gone. */
-    const struct fixture_shard shards[] = {
+    const struct testbed_shard shards[] = {
         {.phase = WEIR__SHARD_PHASE__SHARD_DELETED},
         {.phase = WEIR__SHARD_PHASE__SHARD_DELETED},
         {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE}};
-    fixture_shards(f, shards, 3);
+    testbed_shards(f, shards, 3);
     const struct api_options api = {.shards = f->world.broker[LEADER].shards,
                                     .route = f->route,
                                     .broker = LEADER,
@@ -290,7 +290,7 @@ void fixture_open_limited(struct fixture *f, struct api_limits limits)
     world_elect(&f->world, LEADER, 1);
 }
 
-void fixture_close(struct fixture *f)
+void testbed_close(struct testbed *f)
 {
     gateway_close(f->gateway);
     api_close(f->api);
@@ -312,7 +312,7 @@ static void spend(struct arena *arena, uint32_t bytes)
     }
 }
 
-static struct gateway_request *open_request(struct fixture *f, struct http_request *http,
+static struct gateway_request *open_request(struct testbed *f, struct http_request *http,
                                             const char *operation)
 {
     char target[128];
@@ -328,7 +328,7 @@ static struct gateway_request *open_request(struct fixture *f, struct http_reque
     return r;
 }
 
-static void keep_answer(struct fixture *f)
+static void keep_answer(struct testbed *f)
 {
     free(f->answer);
     f->answer = calloc(1, answer_body.size + 1);
@@ -341,7 +341,7 @@ static void keep_answer(struct fixture *f)
 
 /* Lets time pass, for as long as it takes to bring an answer, or a subscription's events; or, with
  * `left`, its end. */
-static void wait_for(struct fixture *f, bool left)
+static void wait_for(struct testbed *f, bool left)
 {
     for (uint64_t i = 0; i < 100; i++) {
         bool waits = subscribed != NULL && (left || events < f->events);
@@ -354,7 +354,7 @@ static void wait_for(struct fixture *f, bool left)
     }
 }
 
-uint16_t fixture_call(struct fixture *f, const char *operation, const char *format, ...)
+uint16_t testbed_call(struct testbed *f, const char *operation, const char *format, ...)
 {
     static char input[256 * 1024];
     struct http_request http = {.source = "127.0.0.1"};
@@ -385,7 +385,7 @@ uint16_t fixture_call(struct fixture *f, const char *operation, const char *form
     return answered;
 }
 
-const char *fixture_text(const struct fixture *f, const char *name)
+const char *testbed_text(const struct testbed *f, const char *name)
 {
     static char text[4096];
     char start[128];
@@ -400,7 +400,7 @@ const char *fixture_text(const struct fixture *f, const char *name)
     return text;
 }
 
-uint32_t fixture_count(const struct fixture *f, const char *text)
+uint32_t testbed_count(const struct testbed *f, const char *text)
 {
     uint32_t count = 0;
     for (const char *at = f->answer; (at = strstr(at, text)) != NULL; at++) {
