@@ -251,7 +251,7 @@ static bool has_passed(struct controller *c, const Weir__TopicCursor *point)
     char name[DB_LEASE_NAME_BYTES];
     struct db_application application = {0};
     if (stream == NULL || shard == NULL || row.id.len != DB_SUBSCRIPTION_ID_BYTES) {
-        return stream == NULL;
+        return stream == NULL || shard == NULL; /* what has expired is owed to nobody */
     }
     command_topic_application(stream->stream, command_topic_slice(&row, stream), name);
     (void)db_application_find(c->db, name, &application);
