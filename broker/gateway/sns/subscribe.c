@@ -80,6 +80,12 @@ bool sns_read_subscriber(struct sns_request *q)
     q->state = s;
     q->facts[q->fact_count++] = (struct iam_fact){IAM_SNS_PROTOCOL, .values = &s->protocol_name, 1};
     q->facts[q->fact_count++] = (struct iam_fact){IAM_SNS_ENDPOINT, .values = &s->endpoint.bare, 1};
+    /* Scripts written for LocalStack subscribe a queue by its URL, so `weir dev` takes that. */
+    if (s->protocol == WEIR__SUBSCRIPTION_ROW__PROTOCOL__SQS && messaging_region(q->r) == NULL &&
+        text.size > 0 && memchr(text.data, '/', text.size) != NULL) {
+        struct bytes name = sqs_name_in_url(text, gateway_account(q->r->gateway));
+        text = bytes_of_string(sns_arn(q, "sqs", messaging_text(q->r, name)));
+    }
     if (protocols[s->protocol].kind != NULL) {
         return read_arn(q, text, s);
     }
