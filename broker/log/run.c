@@ -99,7 +99,8 @@ void store_status(const struct store *store, struct store_status *out)
     *out = (struct store_status){
         .out = store->out != STATUS_OK,
         .full = store_is_full(store),
-        .low = store_is_full(store) || store->space.free_bytes < store->space.total_bytes / 5,
+        .low = store_is_full(store) || (store->space.free_bytes < store->space.total_bytes / 5 &&
+                                        store->space.free_bytes / 10 < store->reserve_bytes),
         .free_bytes = store->space.free_bytes,
         .reserve_bytes = store->reserve_bytes,
         .unapplied_bytes = store->op_bytes,
