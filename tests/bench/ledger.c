@@ -96,6 +96,7 @@ static bool measure_memory(const char *mode, uint64_t count)
     rig.discards_log = strcmp(mode, "in-flight") != 0;
     if (strcmp(mode, "delayed") == 0) {
         load.delay_ms = 15 * MINUTE;
+        rig.conditions.disk_low = true; /* or it would read the discarded bodies to carry them */
     } else if (strcmp(mode, "deduplication") == 0) {
         load.part = ORDERS;
         load.groups = GROUPS;
