@@ -246,7 +246,11 @@ static void change(struct controller *c, struct session_call *call, Weir__TopicC
     }
     Weir__Command command = COMMAND(QUEUE, queue, &queue);
     command.request = control.request;
-    command_for_call(c, call, &command, 1, topics_acknowledge);
+    /* Among a million subscriptions, each index of a new row has its own page. A full entry must
+     * apply well within the election timeout. */
+    enum { CHANGES_PER_ENTRY = 200 };
+    command_for_call(c, call, &command, PIPELINE_ENTRY_WEIGHT_MAX / CHANGES_PER_ENTRY,
+                     topics_acknowledge);
 }
 
 static enum status check(const struct controller *c, const Weir__TopicControl *in,
