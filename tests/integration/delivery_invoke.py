@@ -119,6 +119,7 @@ def filters_pause_and_rewind(c):
     f = Function(c, "sieve", lambda records: None, "--queue", "sieve", "--filter", policy)
     drained(q)
     same(sorted(f.texts()), lines[-2:])
+    wait_for("its worker's report", 60, lambda: json.loads(f.control("describe", "--json").stdout)["workers"] == 1)
     f.control("pause")
     wait_for("the pause", 60, lambda: json.loads(f.control("describe", "--json").stdout)["workers"] == 0)
     q.send(["plain"])
