@@ -119,7 +119,7 @@ NODISCARD enum status store_sync(struct store *store, bool segments);
 struct store_status {
     bool out;  /* a write or sync failed: the disk is out until the process is started again */
     bool full; /* below the reserve: data is refused, promises and truncations are not */
-    bool low;  /* full, or less is free than a fifth of the disk and than ten reserves */
+    bool low;  /* full, or soon: by default, less than a fifth of the disk is free */
     uint64_t free_bytes, reserve_bytes;
     uint64_t unapplied_bytes; /* in the journal, not yet in segments */
     struct journal_view journal;

@@ -94,13 +94,20 @@ void store_check_space(struct store *store)
     journal_look(store->journal);
 }
 
+/* A fifth of the disk, kept between 1.5 and 10 times the reserve. */
+static bool is_low(const struct store *store)
+{
+    uint64_t free_bytes = store->space.free_bytes;
+    return free_bytes / 3 < store->reserve_bytes / 2 ||
+           (free_bytes < store->space.total_bytes / 5 && free_bytes / 10 < store->reserve_bytes);
+}
+
 void store_status(const struct store *store, struct store_status *out)
 {
     *out = (struct store_status){
         .out = store->out != STATUS_OK,
         .full = store_is_full(store),
-        .low = store_is_full(store) || (store->space.free_bytes < store->space.total_bytes / 5 &&
-                                        store->space.free_bytes / 10 < store->reserve_bytes),
+        .low = store_is_full(store) || is_low(store),
         .free_bytes = store->space.free_bytes,
         .reserve_bytes = store->reserve_bytes,
         .unapplied_bytes = store->op_bytes,
