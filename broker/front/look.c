@@ -121,7 +121,7 @@ static void start_counts(struct look *l, const Weir__QueueRow *row)
 static void start_show(struct look *l, const Weir__QueueRow *row)
 {
     bool is_stream = row->kind == WEIR__QUEUE_ROW__KIND__STREAM;
-    uint64_t home; /* its shard, or its part */
+    uint64_t home = 0; /* its shard, or its part */
     if (!(is_stream ? record_id_read : message_id_read)(l->request->message_id, &home,
                                                         &l->request->id)) {
         job_fail(&l->job, STATUS_INVALID, "a message id has 32 hexadecimal digits");

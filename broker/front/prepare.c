@@ -16,7 +16,7 @@ static bool is_valid_id(const char *text)
     while (text[size] >= '!' && text[size] <= '~') {
         size++;
     }
-    return text[size] == '\0' && size <= GROUP_BYTES_MAX;
+    return size <= GROUP_BYTES_MAX && text[size] == '\0';
 }
 
 NODISCARD static enum status check_attributes(const Weir__QueueMetadata *metadata,

@@ -166,7 +166,7 @@ static void advance(struct front_job *job, const Weir__QueueRow *row)
         return;
     }
     for (uint32_t i = 0; i < s->request->n_entries; i++) {
-        struct part_address part;
+        struct part_address part = {0};
         if (s->entries[i].is_done) {
             continue;
         }

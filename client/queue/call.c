@@ -334,6 +334,7 @@ enum weir_status queue_call_wait(struct queue_call *call, uint32_t timeout_ms, v
     struct error why;
     void *result = NULL;
     waiter_init(&waiter);
+    /* cppcheck-suppress autoVariables ; the call ends before this function returns */
     call->waiter = &waiter;
     status = waiter_wait_begun(&waiter, start(call, timeout_ms, &why), &why, &result, error);
     if (status == WEIR_OK && out != NULL) {
