@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/idmap.h"
 
 enum { FIRST_BUCKETS = 64 };
 
@@ -84,8 +85,7 @@ struct id_node *id_index_find(const struct id_index *index, uint64_t id)
 /* A hash of the address, which costs no memory and does not depend on the names that users choose. */
 static uint64_t priority(const struct name_node *node)
 {
-    uint64_t x = (uintptr_t)node * UINT64_C(0x9e3779b97f4a7c15);
-    return (x ^ x >> 32) * UINT64_C(0x9e3779b97f4a7c15);
+    return idmap_mix((uintptr_t)node);
 }
 
 static struct name_node **child_towards(struct name_node *node, const char *name)

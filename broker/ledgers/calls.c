@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "broker/ledgers/internal.h"
 #include "proto/schema/in_arena.h"
+#include "proto/schema/queue_target.h"
 
 enum {
     WAITING_MS = 2000,
@@ -187,13 +188,6 @@ void calls_free_spares(struct ledgers *set)
 }
 
 /* ---- admission ---- */
-
-const Weir__QueueTarget *calls_target_of(const ProtobufCMessage *request)
-{
-    const ProtobufCFieldDescriptor *field = &request->descriptor->fields[0];
-    CHECK(field->descriptor == &weir__queue_target__descriptor);
-    return *(Weir__QueueTarget *const *)(const void *)((const char *)request + field->offset);
-}
 
 NODISCARD static enum status find_part(const struct ledgers *set, const Weir__QueueTarget *target,
                                        struct catalog_part *out)
@@ -384,7 +378,7 @@ static struct served_call *decode(struct ledgers *set, struct session_call *call
     c->arena.limit = ARENA_REQUEST_LIMIT;
     c->core.request = protobuf_c_message_unpack(method->request, IN_ARENA(&c->arena),
                                                 call->body.size, call->body.data);
-    c->target = c->core.request == NULL ? NULL : calls_target_of(c->core.request);
+    c->target = c->core.request == NULL ? NULL : queue_target_of(c->core.request);
     return c;
 }
 

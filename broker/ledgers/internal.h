@@ -184,8 +184,6 @@ uint64_t load_run(struct leadership *l);
 
 void calls_on_reply(void *context, struct ledger_call *call, enum status status,
                     ProtobufCMessage *reply, const char *reason);
-/* NULL: the request has none. */
-const Weir__QueueTarget *calls_target_of(const ProtobufCMessage *request);
 /* EXPIRED: that part is gone. UNAVAILABLE: our rows are older than the caller's. INVALID. */
 NODISCARD enum status calls_check_target(const struct ledgers *set,
                                          const Weir__QueueTarget *target);

@@ -3,6 +3,7 @@
 
 #include "broker/ledgers/internal.h"
 #include "proto/schema/in_arena.h"
+#include "proto/schema/queue_target.h"
 
 enum { REQUEST_MS = 4000 };
 
@@ -95,7 +96,7 @@ static void on_part_reply(struct outgoing_call *call, const struct leader_reply 
                         &status);
     /* Its ledger may have gone with it, and then nobody is left to say so. */
     if (status != STATUS_OK &&
-        calls_check_target(l->set, calls_target_of(call->message)) == STATUS_EXPIRED) {
+        calls_check_target(l->set, queue_target_of(call->message)) == STATUS_EXPIRED) {
         status = STATUS_EXPIRED;
     }
     ledger_on_reply(l->core, ledgers_cluster_ms(l->set), call->subject, call->cookie, status,

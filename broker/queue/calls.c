@@ -1,6 +1,7 @@
 /* The way of a call: run, perhaps parked and run again, then held until its reply is true for every
  * later leader (M3, M4). */
 #include "broker/queue/leader.h"
+#include "proto/schema/queue_target.h"
 
 enum { PARKED_MS_MAX = 5000 };
 
@@ -15,14 +16,6 @@ static const struct {
     [LEDGER_LOOK] = {&weir__queue_look__descriptor, handle_queue_look},
     [LEDGER_ORDER] = {&weir__queue_order__descriptor, handle_queue_order},
 };
-
-/* Field 1 of every request. */
-static const Weir__QueueTarget *target_of(const ProtobufCMessage *request)
-{
-    const Weir__QueueTarget *target;
-    memcpy(&target, (const char *)request + request->descriptor->fields[0].offset, sizeof(target));
-    return target;
-}
 
 void call_complete(struct ledger *ledger, struct ledger_call *call, enum status status,
                    const char *reason)
@@ -87,7 +80,7 @@ static void park(struct ledger *ledger, struct ledger_call *call)
 
 static void run_call(struct ledger *ledger, struct ledger_call *call, bool is_new)
 {
-    const Weir__QueueTarget *target = target_of(call->request);
+    const Weir__QueueTarget *target = queue_target_of(call->request);
     uint64_t end = ledger->end;
     struct run run = {.call = call, .ledger = ledger};
     enum status status;
@@ -123,7 +116,7 @@ void ledger_call(struct ledger *ledger, uint64_t now_ms, struct ledger_call *cal
     call->started_ms = now_ms;
     call->reply = NULL;
     call->awaits_transfer = false;
-    if (target_of(call->request) == NULL) {
+    if (queue_target_of(call->request) == NULL) {
         call_complete(ledger, call, STATUS_INVALID, "the request has no target");
     } else {
         run_call(ledger, call, true);

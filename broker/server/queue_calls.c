@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/schema/in_arena.h"
+#include "proto/schema/queue_target.h"
 
 struct queue_call {
     const struct queue_calls *calls;
@@ -29,13 +30,6 @@ static const ProtobufCMessageDescriptor *request_descriptor(enum rpc_method meth
     default:
         return NULL;
     }
-}
-
-/* Field 1 of every request. */
-static const Weir__QueueTarget *target_of(const ProtobufCMessage *request)
-{
-    const void *field = (const char *)request + request->descriptor->fields[0].offset;
-    return *(Weir__QueueTarget *const *)field;
 }
 
 static struct queue_action receive_action(bool dead)
@@ -177,7 +171,7 @@ bool queue_calls_called(const struct queue_calls *calls, struct session_call *ca
     list_init(&c->sync.node);
     c->front.request = protobuf_c_message_unpack(descriptor, IN_ARENA(&c->arena), call->body.size,
                                                  call->body.data);
-    c->target = c->front.request == NULL ? NULL : target_of(c->front.request);
+    c->target = c->front.request == NULL ? NULL : queue_target_of(c->front.request);
     if (c->target == NULL) {
         reject(c, STATUS_INVALID, "the request is malformed, or names no queue");
         return true;
