@@ -210,10 +210,9 @@ static void ask(struct cluster_call *call)
     struct cluster *cluster = call->cluster;
     uint64_t now = net_now_ms(cluster->loop);
     uint64_t left = call->deadline_ms > now ? call->deadline_ms - now : 1;
-    uint64_t attempt = call->is_change ? CHANGE_ATTEMPT_MS : READ_ATTEMPT_MS;
-    if (call->method == RPC_TOPIC_CHANGES) {
-        attempt = left; /* the controller holds it until something changes */
-    }
+    uint64_t attempt = call->is_long_poll ? left
+                       : call->is_change  ? CHANGE_ATTEMPT_MS
+                                          : READ_ATTEMPT_MS;
     struct session_payload payload = {.body = call->body};
     enum status status =
         session_call(cluster->peers[call->peer]->session, call->method, payload,
@@ -317,6 +316,17 @@ enum status cluster_call(struct cluster *cluster, struct cluster_call *call, enu
     }
     list_push(&cluster->calls, &call->node);
     return STATUS_OK;
+}
+
+enum status cluster_long_poll(struct cluster *cluster, struct cluster_call *call,
+                              enum rpc_method method, const ProtobufCMessage *body,
+                              uint32_t timeout_ms,
+                              void (*done)(struct cluster_call *call,
+                                           const struct cluster_reply *reply))
+{
+    enum status status = cluster_call(cluster, call, method, body, false, timeout_ms, done);
+    call->is_long_poll = true; /* the first attempt starts from a timer */
+    return status;
 }
 
 void calls_close(struct cluster *cluster)

@@ -103,6 +103,7 @@ struct cluster_call {
     void (*done)(struct cluster_call *call, const struct cluster_reply *reply);
     uint64_t deadline_ms;
     bool is_change;     /* its outcome matters: UNCERTAIN when it is not known */
+    bool is_long_poll;  /* one attempt may take until the deadline */
     bool maybe;         /* an attempt may have done it */
     bool asking;        /* `request` is under way */
     bool finishing;     /* the deadline passed: end with the request's reply */
@@ -128,6 +129,14 @@ NODISCARD enum status cluster_call(struct cluster *cluster, struct cluster_call 
                                    bool is_change, uint32_t timeout_ms,
                                    void (*done)(struct cluster_call *call,
                                                 const struct cluster_reply *reply));
+
+/* The same for a read that the controller holds until something changes. `timeout_ms` must be longer
+ * than it holds one; a controller that hangs is noticed only then. */
+NODISCARD enum status cluster_long_poll(struct cluster *cluster, struct cluster_call *call,
+                                        enum rpc_method method, const ProtobufCMessage *body,
+                                        uint32_t timeout_ms,
+                                        void (*done)(struct cluster_call *call,
+                                                     const struct cluster_reply *reply));
 
 /* `done` comes soon, with CANCELLED (or what had been on its way). */
 void cluster_call_cancel(struct cluster_call *call);

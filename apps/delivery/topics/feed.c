@@ -89,8 +89,8 @@ static void on_changes(struct cluster_call *call, const struct cluster_reply *re
 static void poll_changes(struct topics *topics)
 {
     topics->feed.is_busy =
-        cluster_call(topics->client->cluster, &topics->feed.call, RPC_TOPIC_CHANGES,
-                     &topics->feed.request.base, false, POLL_MS, on_changes) == STATUS_OK;
+        cluster_long_poll(topics->client->cluster, &topics->feed.call, RPC_TOPIC_CHANGES,
+                          &topics->feed.request.base, POLL_MS, on_changes) == STATUS_OK;
 }
 
 bool feed_covers(struct topics *topics, const struct message *message)
