@@ -110,6 +110,7 @@ def fifo_queue_is_blocked(t):
     t.wait_for_metric("cursors", 3)
     t.restart("kill")
     t.cluster.run("weirctl", "keyring", "enable", key)
+    wait_for("its ledger serves again", 30, lambda: 0 not in metric(t.cluster, "weir_ledger_serving"))
     expect(t.drain("blocked.fifo", len(bodies)) == bodies, "blocked.fifo is out of order")
     t.subscribe(topic, "sqs", t.queue("again.fifo"), RAW)
     t.cluster.run("weirctl", "topic", "replay", "orders.fifo", "again.fifo", "--from", "trim-horizon")
