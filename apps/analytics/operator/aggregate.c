@@ -87,6 +87,9 @@ void aggregate_add(const struct aggregate *a, struct state *state, union cell ce
         break;
     case AGGREGATE_COUNT_ALL:
     case AGGREGATE_COUNT:
+    case AGGREGATE_PERCENTILE_CONT:
+    case AGGREGATE_PERCENTILE_DISC:
+    case AGGREGATE_LISTAGG:
     case AGGREGATE_NTH:
     case AGGREGATE_LAG:
     case AGGREGATE_EXP_AVG:

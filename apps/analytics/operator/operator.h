@@ -35,7 +35,8 @@ struct flow {
     struct scratch *scratch; /* for windows that need more; NULL: they fail */
     bool failed;             /* it cannot go on, because of `reason` */
     char reason[256];
-    int64_t now; /* where rows come one by one: the time of arrival that is being handled */
+    bool is_complete; /* a LIMIT was reached: no further row will be emitted */
+    int64_t now;      /* where rows come one by one: the time of arrival that is being handled */
     void (*fault)(void *context, const struct flow_fault *fault);
     /* Rows that arrive at a stream which somebody outside wants. */
     void (*output)(void *context, size_t stream, const struct batch *batch);
@@ -85,6 +86,7 @@ struct op {
     unsigned side;            /* of `next` */
     struct expression *where; /* rows where it is not true are left out; NULL: none */
     bool own_time;            /* its rows have times of their own: only they make time go on */
+    bool follows_watermark;   /* with own_time: the watermark makes its time go on, too */
     bool has_state;           /* it, or one that gives it rows, does not take any order */
     bool sets_time;           /* the rows that it gives have times of their own */
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
@@ -153,6 +155,10 @@ enum aggregate_kind {
     AGGREGATE_STDDEV_SAMP,
     AGGREGATE_FIRST,
     AGGREGATE_LAST,
+    /* not over sliding windows of a bounded extent: */
+    AGGREGATE_PERCENTILE_CONT, /* of DOUBLE */
+    AGGREGATE_PERCENTILE_DISC, /* of DOUBLE */
+    AGGREGATE_LISTAGG,         /* of text */
     /* only over sliding windows: */
     AGGREGATE_NTH,
     AGGREGATE_LAG,
@@ -166,6 +172,8 @@ struct aggregate {
     size_t window;                /* of sliding ones: which */
     int64_t parameter;            /* NTH, LAG: n; EXP_AVG: half-life in ms */
     struct expression *otherwise; /* LAG: where there is no such row */
+    double fraction;              /* percentiles: 0 to 1 */
+    struct bytes separator;       /* LISTAGG */
 };
 
 /* How a term of GROUP BY or ORDER BY ends a window. */
@@ -195,7 +203,8 @@ struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t le
 /* Sliding windows. Gives the columns of its input and one for each aggregate, a row for each row. */
 struct slide_window {
     bool is_rows;
-    int64_t extent; /* ms or rows before the present one */
+    /* Ms or rows before the present one. TIME_NEVER: all, with the aggregates of GROUP BY. */
+    int64_t extent;
     struct expression **keys;
     size_t key_count;
 };
@@ -207,7 +216,7 @@ struct op *slide_new(struct arena *arena, size_t width, const struct slide_windo
 struct join_side {
     size_t width;
     const struct type *types; /* of its columns */
-    int64_t extent_ms;        /* of its window; 0: the present time only */
+    int64_t extent_ms;        /* of its window; 0: the present time only; TIME_NEVER: no end */
     struct expression **keys;
     bool keeps; /* rows without a partner come with NULLs */
 };

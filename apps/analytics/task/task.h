@@ -60,6 +60,28 @@ const char *task_failure(const struct task *task);
 struct task_counts task_counts(const struct task *task);
 int64_t task_time(const struct task *task); /* of the last record; INT64_MIN: there was none */
 
+/* ---- snapshots ---- */
+
+/* Whether rebuilding the state would take more than `budget_ms` of input, or input of any age. */
+bool task_needs_snapshots(const struct task *task, int64_t budget_ms);
+
+/* Writes the state of all operators and of the error stream, in checksummed frames, and `extra`,
+ * which is the caller's own state. Call it after task_settle(); the task can go on afterwards. False:
+ * `write` returned false, or the task has failed. */
+bool task_save(struct task *task, struct bytes extra,
+               bool (*write)(void *context, struct bytes bytes), void *context);
+
+/* Restores a new task of the same text, after its reference tables and before any record. Limits may
+ * differ. `read` fills exactly `size` bytes, and is not asked for more than was saved. The caller's
+ * state is appended to `extra`. After an error the task has failed, and task_failure() says why:
+ *   IO           `read` returned false, or there is no room for the state
+ *   CORRUPT      the bytes are damaged
+ *   UNSUPPORTED  they are of a newer release
+ *   INVALID      they are of a plan with other operators */
+NODISCARD enum status task_restore(struct task *task, struct buf *extra,
+                                   bool (*read)(void *context, void *out, size_t size),
+                                   void *context);
+
 /* ---- replay ---- */
 
 /* Runs the lines of a replay file and writes a line for each row of the exported streams. */
