@@ -1,7 +1,7 @@
 /* Definitions: what a cluster is to run beside its streams (deliveries, their targets, SQL
- * applications), by kind and name. The controllers keep their bodies, version by version, and do
- * not look into them; workers fetch and run them, and report how that goes. For certificates of the
- * roles `admin` (all but the values of secrets) and `worker` (reading, with secrets, and reports).
+ * applications), by kind and name. The controllers keep their bodies, version by version; workers
+ * fetch and run them, and report how that goes. Only workers get the values of secrets. A user needs
+ * permissions for the definition and for all that it reads and writes (docs/operating/security.md).
  *
  * Errors beside those of <weir/admin.h>: NOT_FOUND, EXISTS, LIMIT (1,000 of a kind), TOO_LARGE (256
  * KiB), STALE (the expected version is not the newest), UNSUPPORTED (secrets without a cluster
@@ -92,6 +92,13 @@ WEIR_NODISCARD enum weir_status weir_define(struct weir_client *client,
                                             const struct weir_define_options *options,
                                             uint32_t timeout_ms, struct weir_definitions **out,
                                             struct weir_error *error);
+/* `list` is NULL when error->status is not OK; it is the receiver's. */
+typedef void weir_definitions_fn(struct weir_definitions *list, const struct weir_error *error,
+                                 void *context);
+WEIR_NODISCARD enum weir_status weir_define_async(struct weir_client *client,
+                                                  const struct weir_define_options *options,
+                                                  uint32_t timeout_ms, weir_definitions_fn *got,
+                                                  void *context);
 
 #ifdef __cplusplus
 }

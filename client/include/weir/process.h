@@ -1,8 +1,8 @@
 /* What one process says of itself: its metrics, its log and configuration; and how much it logs.
  *
  * Each process is asked over a connection of its own, all of them at once, without the controllers:
- * addresses come from weir_cluster_status(). Metrics are for administrators and users, the rest is
- * for administrators. */
+ * addresses come from weir_cluster_status(). Metrics need weir:DescribeCluster, logs weir:ReadLogs,
+ * the audit log weir:ReadAudit, and the log level weir:OperateCluster. */
 #pragma once
 
 #include <stdbool.h>
@@ -63,6 +63,14 @@ WEIR_NODISCARD enum weir_status weir_processes_ask(struct weir_client *client,
                                                    struct weir_error *error);
 /* Frees what the answers point to. */
 void weir_process_answers_release(struct weir_process_answer *answers, size_t count);
+
+/* The same without waiting. `asks` and `answers` must live until `done`, which comes once unless this
+ * fails. */
+WEIR_NODISCARD enum weir_status weir_processes_ask_async(struct weir_client *client,
+                                                         const struct weir_process_ask *asks,
+                                                         size_t count, uint32_t timeout_ms,
+                                                         struct weir_process_answer *answers,
+                                                         weir_done_fn *done, void *context);
 
 #ifdef __cplusplus
 }

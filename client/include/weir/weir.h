@@ -12,8 +12,11 @@
 #include <weir/controllers.h>
 #include <weir/definitions.h>
 #include <weir/events.h>
+#include <weir/identity.h>
 #include <weir/keyring.h>
 #include <weir/keys.h>
+#include <weir/metadata.h>
+#include <weir/monitor.h>
 #include <weir/moves.h>
 #include <weir/process.h>
 #include <weir/producer.h>

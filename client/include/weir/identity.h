@@ -1,0 +1,69 @@
+/* Handles that authenticate with an access key, and what their user is allowed to do. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <weir/client.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* All strings are borrowed until weir_client_open_as() returns. */
+struct weir_credentials {
+    const char *access_key_id, *secret_access_key;
+    const char *session_token; /* of temporary credentials; else NULL or "" */
+    /* The user's IP address, for aws:SourceIp and the audit log. It needs a certificate of the role
+     * `console`. NULL: the address of the connection. */
+    const char *source_address;
+    /* "host:port,host:port": brokers to get the metadata from if no controller answers; or NULL. */
+    const char *brokers;
+};
+
+/* As weir_client_open(), but the handle has the permissions of the credentials, and none of its
+ * certificate. options->cert_file and key_file may both be NULL. The secret is never sent. Wrong
+ * credentials show in the first call, as DENIED; so does a key that is disabled later. */
+WEIR_NODISCARD enum weir_status weir_client_open_as(const struct weir_options *options,
+                                                    const struct weir_credentials *credentials,
+                                                    struct weir_client **out,
+                                                    struct weir_error *error);
+
+enum { WEIR_PERMISSIONS_MAX = 256 };
+
+struct weir_permission {
+    const char *action; /* "kinesis:PutRecords" */
+    /* "*", an ARN, or KIND/NAME with the kind stream, queue, topic, application, delivery, target,
+     * schema or sql. The tags and the policy of a resource count only in that last form. */
+    const char *resource;
+};
+
+/* The caller's, with all that it points to, until weir_identity_free(). */
+struct weir_identity {
+    const char *name; /* of the user or certificate, or "ROLE/SESSION" */
+    const char *arn, *account, *region;
+    size_t count;        /* of the permissions that were asked about */
+    const bool *allowed; /* in their order */
+};
+void weir_identity_free(struct weir_identity *identity); /* NULL is fine */
+
+/* Who the handle's user is, and which of `count` permissions it has (0 is fine). Any controller
+ * answers, or else a broker. Nothing is written to the audit log.
+ * DENIED: the credentials are wrong, disabled or expired. UNAVAILABLE, INVALID. */
+WEIR_NODISCARD enum weir_status weir_identity_get(struct weir_client *client,
+                                                  const struct weir_permission *permissions,
+                                                  size_t count, uint32_t timeout_ms,
+                                                  struct weir_identity **out,
+                                                  struct weir_error *error);
+/* `identity` is NULL when error->status is not OK; it is the receiver's. */
+typedef void weir_identity_fn(struct weir_identity *identity, const struct weir_error *error,
+                              void *context);
+WEIR_NODISCARD enum weir_status weir_identity_get_async(struct weir_client *client,
+                                                        const struct weir_permission *permissions,
+                                                        size_t count, uint32_t timeout_ms,
+                                                        weir_identity_fn *got, void *context);
+
+#ifdef __cplusplus
+}
+#endif

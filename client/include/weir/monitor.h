@@ -1,0 +1,171 @@
+/* Traffic, sizes, lag, their history, and hot keys.
+ *
+ * Results have only the streams and applications on which the caller has a permission; naming
+ * another stream gives NOT_FOUND. A result belongs to its receiver, with all that it points to, until
+ * its _free(), which accepts NULL. A callback gets NULL when error->status is not OK. Times are Unix
+ * milliseconds. `timeout_ms` 0: 30 s. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <weir/client.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Bytes are those of data and partition keys. */
+struct weir_counters {
+    uint64_t in_bytes, in_records, out_bytes, out_records;
+    uint64_t throttled_records, throttled_reads;
+    uint64_t iterator_age_ms; /* a maximum, not a sum */
+};
+
+/* ---- traffic ---- */
+
+struct weir_traffic_row {
+    uint32_t id; /* a stream's id, or a shard's number */
+    struct weir_counters counters;
+};
+
+/* What one broker has served since it started. Rates are differences between two answers with the
+ * same `boot`. The counters of a shard start again when its replica moves away and back. */
+struct weir_broker_traffic {
+    uint32_t broker;
+    bool answered; /* else the rest is zero */
+    uint64_t boot;
+    uint64_t steady_ms; /* when they were read, on the broker's monotonic clock */
+    size_t count;
+    const struct weir_traffic_row *rows; /* by rising id; those without traffic are left out */
+};
+
+struct weir_traffic {
+    size_t count;
+    const struct weir_broker_traffic *brokers; /* all of the cluster, by id */
+};
+void weir_traffic_free(struct weir_traffic *traffic);
+
+/* A row for each shard of `stream`, or with NULL for each stream. Asks all brokers and no controller.
+ * A broker that refuses connections is not waited for, one that hangs until the timeout. */
+WEIR_NODISCARD enum weir_status weir_traffic_get(struct weir_client *client, const char *stream,
+                                                 uint32_t timeout_ms, struct weir_traffic **out,
+                                                 struct weir_error *error);
+typedef void weir_traffic_fn(struct weir_traffic *traffic, const struct weir_error *error,
+                             void *context);
+WEIR_NODISCARD enum weir_status weir_traffic_get_async(struct weir_client *client,
+                                                       const char *stream, uint32_t timeout_ms,
+                                                       weir_traffic_fn *got, void *context);
+
+/* ---- sizes and lag ---- */
+
+struct weir_stream_size {
+    uint32_t stream; /* its id */
+    bool known;      /* every shard's leader has reported */
+    uint64_t bytes;  /* of one replica */
+    uint64_t records;
+    uint64_t written_ms; /* of the newest record; 0: there is none */
+};
+
+/* Of one application in one stream. */
+struct weir_lag {
+    const char *application;
+    bool is_kcl;
+    uint32_t stream; /* its id */
+    bool known;
+    uint64_t records; /* that are not checkpointed */
+    uint64_t ms;      /* the oldest of them has waited at least so long */
+};
+
+struct weir_sizes {
+    size_t stream_count, lag_count;
+    const struct weir_stream_size *streams; /* by id */
+    const struct weir_lag *lags;            /* the rows of an application are adjacent */
+};
+void weir_sizes_free(struct weir_sizes *sizes);
+
+/* From the active controller, to which leaders report every few seconds. */
+WEIR_NODISCARD enum weir_status weir_sizes_get(struct weir_client *client, uint32_t timeout_ms,
+                                               struct weir_sizes **out, struct weir_error *error);
+typedef void weir_sizes_fn(struct weir_sizes *sizes, const struct weir_error *error, void *context);
+WEIR_NODISCARD enum weir_status weir_sizes_get_async(struct weir_client *client,
+                                                     uint32_t timeout_ms, weir_sizes_fn *got,
+                                                     void *context);
+
+/* ---- history ---- */
+
+/* Minutes are kept for three hours, and quarters of an hour for a day. */
+struct weir_history_query {
+    const char *stream;      /* its traffic; NULL: the cluster's, for weir:DescribeCluster */
+    const char *application; /* not NULL: its lag, in place of any traffic */
+    bool is_kcl;
+    uint64_t from_ms;      /* rounded down to a step; at most a day ago */
+    uint32_t step_minutes; /* 0: 1. Beyond three hours it is rounded up to a multiple of 15 */
+};
+
+struct weir_history_point {
+    uint64_t time_ms; /* the beginning of the step */
+    bool known;       /* some process has recorded some of this step; else it is a gap */
+    bool complete;    /* every broker (for lag: the controller) has recorded all of it so far */
+    struct weir_counters counters; /* within the step */
+    uint64_t lag_records, lag_ms;  /* the greatest within the step */
+};
+
+struct weir_history {
+    uint32_t step_minutes;
+    size_t count;
+    const struct weir_history_point *points; /* every step; the last one is not over yet */
+    size_t missing_count;
+    const uint32_t *missing; /* ids of the brokers that did not answer */
+};
+void weir_history_free(struct weir_history *history);
+
+/* Brokers keep the traffic and the active controller the lag, in memory: a restart leaves a gap. */
+WEIR_NODISCARD enum weir_status weir_history_get(struct weir_client *client,
+                                                 const struct weir_history_query *query,
+                                                 uint32_t timeout_ms, struct weir_history **out,
+                                                 struct weir_error *error);
+typedef void weir_history_fn(struct weir_history *history, const struct weir_error *error,
+                             void *context);
+WEIR_NODISCARD enum weir_status weir_history_get_async(struct weir_client *client,
+                                                       const struct weir_history_query *query,
+                                                       uint32_t timeout_ms, weir_history_fn *got,
+                                                       void *context);
+
+/* ---- hot keys ---- */
+
+enum { WEIR_HOT_KEYS_MAX = 32, WEIR_HOT_BUCKETS = 64 };
+
+struct weir_hot_key {
+    const uint8_t *key; /* the partition key; not zero-terminated */
+    size_t key_size;
+    uint64_t bytes, records; /* at least so many of those below had this key */
+};
+
+struct weir_hot_keys {
+    uint64_t sampled_ms;     /* the span that all figures cover: at most the last minute */
+    uint64_t bytes, records; /* put in that span; large batches are sampled */
+    size_t count;
+    struct weir_hot_key keys[WEIR_HOT_KEYS_MAX]; /* the most bytes first */
+    uint64_t buckets[WEIR_HOT_BUCKETS]; /* bytes, by equal parts of the shard's hash range */
+    char split[WEIR_HASH_KEY_BYTES];    /* the hash key that halves the load best; "": none helps */
+};
+void weir_hot_keys_free(struct weir_hot_keys *hot_keys);
+
+/* The leader samples a shard from the first call until a minute after the last, so the first answer
+ * is empty. Keys are data: it needs kinesis:GetRecords. LIMIT: the leader samples too many shards. */
+WEIR_NODISCARD enum weir_status weir_hot_keys_get(struct weir_client *client, const char *stream,
+                                                  uint32_t shard, uint32_t timeout_ms,
+                                                  struct weir_hot_keys **out,
+                                                  struct weir_error *error);
+typedef void weir_hot_keys_fn(struct weir_hot_keys *hot_keys, const struct weir_error *error,
+                              void *context);
+WEIR_NODISCARD enum weir_status weir_hot_keys_get_async(struct weir_client *client,
+                                                        const char *stream, uint32_t shard,
+                                                        uint32_t timeout_ms, weir_hot_keys_fn *got,
+                                                        void *context);
+
+#ifdef __cplusplus
+}
+#endif
