@@ -1,0 +1,131 @@
+import { type KeyboardEvent, type MouseEvent, type ReactNode, type RefObject, useEffect, useRef, useState } from "react";
+import { navigate } from "@/lib/router";
+import { classes, visible } from "@/lib/text";
+import type { Binding } from "./Field";
+import { Icon } from "./Icon";
+import { display } from "./Layout";
+import { Link } from "./Link";
+
+export interface Column<Row> {
+  title: string;
+  cell(row: Row): ReactNode;
+  /** In pixels, so that live values move nothing. Columns without one share the rest. */
+  width?: number;
+  kind?: "number" | "data" | "prose" | "actions";
+  /** The server's name for this order. */
+  sort?: string;
+}
+
+interface Props<Row> {
+  label: string;
+  columns: Column<Row>[];
+  rows: Row[];
+  id(row: Row): string;
+  /** Makes the first cell a link, and the whole row clickable. */
+  to?(row: Row): string;
+  selected?: string;
+  /** A column's `sort`, after "-" for descending. */
+  order?: Binding;
+  /** Shown instead of a table without rows. */
+  empty?: ReactNode;
+}
+
+const ROW_HEIGHT = 36;
+const WINDOW_ROWS = 100;
+const WINDOW_STEP = 10;
+const FLEXIBLE_WIDTH_MIN = 130;
+
+/** The first of the rows that a long table renders: those around the viewport. */
+function useFirstRow(body: RefObject<HTMLElement>, length: number): number {
+  const [first, setFirst] = useState(0);
+  useEffect(() => {
+    const onScroll = () => {
+      const above = -(body.current?.getBoundingClientRect().top ?? 0) / ROW_HEIGHT;
+      setFirst((Math.floor(above / WINDOW_STEP) - 2) * WINDOW_STEP);
+    };
+    addEventListener("scroll", onScroll, { passive: true, capture: true });
+    return () => removeEventListener("scroll", onScroll, { capture: true });
+  }, [body]);
+  return Math.max(Math.min(first, length - WINDOW_ROWS), 0);
+}
+
+/** Keeps rows in their places while the pointer is over them. */
+function useSteadyOrder<Row>(rows: Row[], id: (row: Row) => string) {
+  const [places, setPlaces] = useState<Map<string, number>>();
+  const place = (row: Row) => places?.get(id(row)) ?? -1;
+  const handlers = {
+    onPointerEnter: () => setPlaces(new Map(rows.map((row, i) => [id(row), i]))),
+    onPointerLeave: () => setPlaces(undefined),
+  };
+  const same = rows.every((row) => place(row) >= 0);
+  return [same ? [...rows].sort((a, b) => place(a) - place(b)) : rows, handlers] as const;
+}
+
+function moveFocus(event: KeyboardEvent) {
+  const row = event.currentTarget.closest("tr");
+  const next = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling }[event.key];
+  if (!next) return;
+  event.preventDefault();
+  next.querySelector("a")?.focus();
+}
+
+function follow(event: MouseEvent, to: string) {
+  const onControl = event.target instanceof Element && event.target.closest("a, button, dialog");
+  if (!onControl && !getSelection()?.toString()) navigate(to);
+}
+
+function Heading<Row>({ column: { title, width, kind, sort }, order }: { column: Column<Row>; order?: Binding }) {
+  if (!sort || !order) return <th className={kind} style={{ width }}><span>{visible(title)}</span></th>;
+  const direction = ({ [sort]: "ascending", [`-${sort}`]: "descending" } as const)[order.value];
+  const descend = direction ? direction === "ascending" : kind === "number";
+  return (
+    <th className={kind} style={{ width }} aria-sort={direction}>
+      <button type="button" onClick={() => order.onChange(descend ? `-${sort}` : sort)}>
+        {title}
+        {direction && <Icon name={direction === "ascending" ? "up" : "down"} size={14} />}
+      </button>
+    </th>
+  );
+}
+
+const Spacer = ({ rows }: { rows: number }) => (rows > 0 ? <tr style={{ height: rows * ROW_HEIGHT }} /> : null);
+
+export function Table<Row>({ label, columns, rows, id, to, selected, order, empty }: Props<Row>) {
+  const body = useRef<HTMLTableSectionElement>(null);
+  const [ordered, pointerHandlers] = useSteadyOrder(rows, id);
+  const evenRows = columns.every((column) => column.kind !== "prose");
+  const first = useFirstRow(body, evenRows ? rows.length : 0);
+  const shown = evenRows ? ordered.slice(first, first + WINDOW_ROWS) : ordered;
+  const minWidth = columns.reduce((total, column) => total + (column.width ?? FLEXIBLE_WIDTH_MIN), 0);
+  if (!rows.length && empty) return <>{empty}</>;
+
+  const cell = (row: Row, column: Column<Row>) => {
+    const content = display(column.cell(row));
+    return (
+      <td key={column.title} className={column.kind} title={typeof content === "string" && content.length > 16 ? content : undefined}>
+        {to && column === columns[0] ? (
+          <Link to={to(row)} className="row-link" tabIndex={row === shown[0] ? 0 : -1} onKeyDown={moveFocus}>{content}</Link>
+        ) : content}
+      </td>
+    );
+  };
+  return (
+    <div className="table">
+      <table aria-label={label} aria-rowcount={rows.length + 1} style={{ minWidth }}>
+        <thead>
+          <tr>{columns.map((column) => <Heading key={column.title} column={column} order={order} />)}</tr>
+        </thead>
+        <tbody ref={body} {...pointerHandlers}>
+          <Spacer rows={first} />
+          {shown.map((row, i) => (
+            <tr key={id(row)} aria-rowindex={first + i + 2} className={classes(to && "linked", id(row) === selected && "selected")}
+              onClick={to && ((event) => follow(event, to(row)))}>
+              {columns.map((column) => cell(row, column))}
+            </tr>
+          ))}
+          <Spacer rows={rows.length - first - shown.length} />
+        </tbody>
+      </table>
+    </div>
+  );
+}
