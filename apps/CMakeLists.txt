@@ -1,4 +1,4 @@
 # Programs on top of libweir.
-foreach(folder IN ITEMS analytics delivery cli)
+foreach(folder IN ITEMS analytics delivery status cli)
     add_subdirectory(${folder})
 endforeach()

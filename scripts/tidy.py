@@ -112,6 +112,7 @@ LAYERS = {
     "client/consumer": "proto/schema client/handle client/reader",
     "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
+    "apps/status": "",
     "apps/delivery/enqueue": "client/cluster proto/schema",
     "apps/delivery/topics": "client/consumer client/handle client/reader lib/delivery/spec lib/topics proto/schema",
 }
@@ -119,11 +120,11 @@ LAYERS = {
 PARTS = {
     "apps/analytics": "lib/http lib/process",
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
-    "apps/cli": "lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
+    "apps/cli": "apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
                 "apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
+OPEN = ("apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/schema")

@@ -1,4 +1,4 @@
-weir_library(client_cli SOURCES common/args.c data/lines.c common/table.c common/text.c cluster/prom.c LINK base)
+weir_library(client_cli SOURCES common/args.c data/lines.c common/table.c common/text.c LINK base status_text)
 weir_library(client_upgrade SOURCES cluster/upgrade.c LINK weir_headers)
 
 weir_library(client_multilang SOURCES data/multilang.c LINK client_cli weir_client)
@@ -9,11 +9,11 @@ add_subdirectory(dev)
 weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/program.c common/signals.c common/usage.c common/values.c
             common/command.c common/complete.c common/help.c common/weir_commands.c common/weirctl_commands.c
-            stream/app_change.c stream/apps.c stream/control.c stream/lag.c stream/limits.c stream/streams.c
+            stream/app_change.c stream/apps.c stream/control.c stream/limits.c stream/streams.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c
-            cluster/figures.c cluster/judge.c cluster/moves.c
+            cluster/figures.c cluster/moves.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c
-            health/backlog.c health/health.c
+            health/health.c
             iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
             iam/keyring.c iam/keys.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
@@ -23,7 +23,7 @@ weir_library(client_program
             sql/applications.c sql/sql.c sql/sql_control.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c topic/topic.c
-    LINK cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
+    LINK status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_tables delivery_spec topics)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 

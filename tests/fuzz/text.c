@@ -8,10 +8,10 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "apps/cli/cluster/prom.h"
 #include "apps/cli/common/args.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/data/multilang.h"
+#include "apps/status/prom.h"
 #include "base/hash_key.h"
 #include "base/minmax.h"
 #include "base/moment.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "apps/cli/cluster/prom.h"
+#include "apps/status/prom.h"
 
 enum { ANSWER_MS = 2000 };
 

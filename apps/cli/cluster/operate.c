@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "apps/cli/cluster/judge.h"
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
+#include "apps/status/judge.h"
 #include "base/clock.h"
 
 /* A broker without a session has reported nothing: the controllers know only what it should hold. */

@@ -9,9 +9,9 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "apps/cli/cluster/judge.h"
 #include "apps/cli/cluster/top.h"
 #include "apps/cli/common/text.h"
+#include "apps/status/judge.h"
 #include "base/clock.h"
 #include "base/stream_name.h"
 

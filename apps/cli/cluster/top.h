@@ -2,8 +2,8 @@
 #pragma once
 
 #include "apps/cli/cluster/processes.h"
-#include "apps/cli/cluster/prom.h"
 #include "apps/cli/sql/applications.h"
+#include "apps/status/prom.h"
 
 enum { TOP_STREAMS_MAX = 200 };
 

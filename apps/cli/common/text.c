@@ -17,18 +17,6 @@ void text_time(uint64_t unix_ms, char out[TEXT_TIME_BYTES])
     (void)snprintf(out, TEXT_TIME_BYTES, "%s.%03uZ", day, (unsigned)(unix_ms % 1000));
 }
 
-void text_size(uint64_t bytes, char out[TEXT_SIZE_BYTES])
-{
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-    double value = (double)bytes;
-    size_t unit = 0;
-    while (value >= 1024 && unit + 1 < sizeof(units) / sizeof(units[0])) {
-        value /= 1024;
-        unit++;
-    }
-    (void)snprintf(out, TEXT_SIZE_BYTES, unit == 0 ? "%.0f %s" : "%.1f %s", value, units[unit]);
-}
-
 void text_duration(uint64_t ms, char out[TEXT_DURATION_BYTES])
 {
     static const struct {

@@ -4,16 +4,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "apps/status/size.h"
 #include "base/bytes.h"
 #include "base/status.h"
 
-enum { TEXT_TIME_BYTES = 32, TEXT_SIZE_BYTES = 16, TEXT_DURATION_BYTES = 32 };
+enum { TEXT_TIME_BYTES = 32, TEXT_DURATION_BYTES = 32 };
 
 /* "2026-03-01T12:00:00.123Z" */
 void text_time(uint64_t unix_ms, char out[TEXT_TIME_BYTES]);
-
-/* "17.3 GiB" */
-void text_size(uint64_t bytes, char out[TEXT_SIZE_BYTES]);
 
 /* "30s", "1h30m", "4d": the largest unit and the next one, rounded down. */
 void text_duration(uint64_t ms, char out[TEXT_DURATION_BYTES]);

@@ -10,10 +10,10 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "apps/cli/cluster/judge.h"
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/signals.h"
 #include "apps/cli/data/lines.h"
+#include "apps/status/judge.h"
 #include "base/clock.h"
 #include "base/limits.h"
 

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "apps/cli/cluster/judge.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/delivery/delivery.h"
+#include "apps/status/judge.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/unmatched.h"
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "apps/cli/cluster/processes.h"
-#include "apps/cli/cluster/prom.h"
 #include "apps/cli/iam/iam.h"
+#include "apps/status/prom.h"
 #include "base/array.h"
 
 enum { ANSWER_MS = 5000 };

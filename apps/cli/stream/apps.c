@@ -8,106 +8,23 @@
 #include "apps/cli/cluster/figures.h"
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
-#include "apps/cli/stream/lag.h"
+#include "apps/status/lag.h"
 
-enum { STUCK_MS = 5 * 60 * 1000, POSITION_BYTES = 72 };
-
-void description_release(struct description *d)
+static struct probe probe_of(const struct program *program)
 {
-    free(d->workers);
-    free(d->leases);
-    free(d->lags);
-}
-
-/* ---- asking ---- */
-
-static enum weir_status add_page(struct description *d, struct weir_apps *page)
-{
-    struct weir_app_lease *grown =
-        realloc(d->leases, (d->lease_count + page->lease_count + 1) * sizeof(*grown));
-    if (grown == NULL) {
-        return WEIR_NO_MEMORY;
-    }
-    d->leases = grown;
-    memcpy(d->leases + d->lease_count, page->leases, page->lease_count * sizeof(*grown));
-    d->lease_count += page->lease_count;
-    if (d->workers == NULL) {
-        d->workers = page->workers;
-        d->worker_count = page->worker_count;
-        page->workers = NULL;
-    }
-    if (page->app_count > 0) {
-        d->app = page->apps[0];
-        d->is_kcl = strncmp(page->kinds[0], "kcl", 3) == 0;
-    }
-    d->time_ms = page->time_ms;
-    return WEIR_OK;
-}
-
-enum weir_status description_get(struct program *program, enum weir_app_action action,
-                                 const char *name, struct description *d, struct weir_error *error)
-{
-    struct weir_app_request request = {.action = action, .application = name};
-    enum weir_status status = WEIR_OK;
-    for (bool more = true; more && status == WEIR_OK;) {
-        struct weir_apps *page = NULL;
-        uint32_t left_ms = program_left_ms(program);
-        if (weir_app(program->client, &request, left_ms > 0 ? left_ms : 1, &page, error) !=
-            WEIR_OK) {
-            return error->status;
-        }
-        more = page->more && page->lease_count > 0;
-        status = add_page(d, page);
-        weir_apps_free(page);
-        if (more && status == WEIR_OK) {
-            request.has_after = true;
-            request.after_stream_id = d->leases[d->lease_count - 1].stream_id;
-            request.after_shard = d->leases[d->lease_count - 1].shard;
-        }
-    }
-    d->lags = status == WEIR_OK ? calloc(d->lease_count + 1, sizeof(*d->lags)) : NULL;
-    *error = (struct weir_error){.status = d->lags != NULL ? WEIR_OK : WEIR_NO_MEMORY};
-    return error->status;
+    return (struct probe){program->client, program->timeout_ms, program->until_ms};
 }
 
 int app_describe(struct program *program, const char *name, struct description *d)
 {
     struct weir_error error;
-    return description_get(program, WEIR_APP_DESCRIBE, name, d, &error) == WEIR_OK
+    const struct probe probe = probe_of(program);
+    return description_get(&probe, WEIR_APP_DESCRIBE, name, d, &error) == WEIR_OK
                ? EXIT_CODE_OK
                : program_error(program, &error);
 }
 
 /* ---- showing ---- */
-
-static void position_text(const struct weir_app_position *at, const struct lag *lag,
-                          char out[POSITION_BYTES])
-{
-    static const char *const names[] = {"TRIM_HORIZON", "LATEST", "AT_TIMESTAMP", "", "SHARD_END"};
-    if (at->type != WEIR_APP_AT_OFFSET && at->type <= WEIR_APP_SHARD_END) {
-        (void)snprintf(out, POSITION_BYTES, "%s", names[at->type]);
-    } else if (lag != NULL && lag->sequence_number[0] != '\0') {
-        (void)snprintf(out, POSITION_BYTES, "%s", lag->sequence_number);
-    } else {
-        (void)snprintf(out, POSITION_BYTES, "offset %llu", (unsigned long long)at->offset);
-    }
-}
-
-/* Records wait, somebody should process them, and nothing was checkpointed for long. */
-static void stuck_text(const struct description *d, size_t at, char out[WEIR_APP_STUCK_BYTES])
-{
-    const struct weir_app_lease *lease = &d->leases[at];
-    bool waits = d->lags != NULL && d->lags[at].known && d->lags[at].ms > STUCK_MS;
-    uint64_t since =
-        lease->checkpoint_ms > lease->owned_ms ? lease->checkpoint_ms : lease->owned_ms;
-    (void)snprintf(out, WEIR_APP_STUCK_BYTES, "%s", lease->stuck);
-    if (lease->stuck[0] == '\0' && lease->owner[0] != '\0' && waits && since > 0 &&
-        d->time_ms > since + STUCK_MS) { /* 0: nobody knows when */
-        (void)snprintf(out, WEIR_APP_STUCK_BYTES,
-                       "%s has checkpointed nothing for %llu s, and records wait", lease->owner,
-                       (unsigned long long)((d->time_ms - since) / 1000));
-    }
-}
 
 static void string_or_null(struct json *json, const char *key, const char *text)
 {
@@ -131,10 +48,10 @@ static void lease_json(struct json *json, const struct description *d, size_t at
 {
     const struct weir_app_lease *lease = &d->leases[at];
     const struct lag *lag = &d->lags[at];
-    char shard[32], position[POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
+    char shard[32], position[LEASE_POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
     (void)snprintf(shard, sizeof(shard), "shardId-%012u", lease->shard);
-    position_text(&lease->checkpoint, lag, position);
-    stuck_text(d, at, stuck);
+    lease_position_text(&lease->checkpoint, lag, position);
+    lease_stuck_text(d, at, stuck);
     json_object_begin(json, NULL);
     json_string(json, "shard", shard);
     string_or_null(json, "stream", lease->stream);
@@ -216,9 +133,9 @@ static int print_leases(const struct program *program, const struct description 
     for (size_t i = 0; i < d->lease_count; i++) {
         const struct weir_app_lease *lease = &d->leases[i];
         const struct lag *lag = &d->lags[i];
-        char position[POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
-        position_text(&lease->checkpoint, NULL, position);
-        stuck_text(d, i, stuck);
+        char position[LEASE_POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
+        lease_position_text(&lease->checkpoint, NULL, position);
+        lease_stuck_text(d, i, stuck);
         table_add(&table, TABLE_PLAIN, "%s", lease->stream[0] == '\0' ? "-" : lease->stream);
         table_add(&table, TABLE_PLAIN, "shardId-%012u", lease->shard);
         table_add(&table, TABLE_PLAIN, "%s", lease->owner[0] == '\0' ? "-" : lease->owner);
@@ -305,7 +222,8 @@ int run_app_describe(struct program *program, const char *const *words)
     struct description d = {0};
     int code = app_describe(program, words[0], &d);
     if (code == EXIT_CODE_OK) {
-        lags_work_out(program, d.leases, d.lease_count, d.time_ms, LAG_ALL_AGES, d.lags);
+        const struct probe probe = probe_of(program);
+        lags_work_out(&probe, d.leases, d.lease_count, d.time_ms, LAG_ALL_AGES, d.lags);
         if (program->json) {
             code = print_json(program, &d);
         } else {

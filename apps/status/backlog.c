@@ -1,9 +1,9 @@
-#include "apps/cli/health/backlog.h"
+#include "apps/status/backlog.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "apps/cli/stream/apps.h"
+#include "apps/status/description.h"
 
 /* KCL leaves the name of a dead worker in its leases; the controller then calls them stuck. A shard
  * that waits for its parents has no owner even while workers run. */
@@ -42,17 +42,17 @@ static void add_lease(const struct description *d, size_t at, struct judge_backl
     }
 }
 
-static struct judge_backlog measure(struct program *program, const struct weir_app *app,
-                                    bool is_kcl)
+struct judge_backlog backlog_measure(const struct probe *probe, const struct weir_app *app,
+                                     bool is_kcl, enum lag_ages ages)
 {
     struct judge_backlog backlog = {.app = app};
     struct description d = {0};
     struct weir_error error = {0};
-    if (program_left_ms(program) > 0 &&
-        description_get(program, is_kcl ? WEIR_APP_DESCRIBE_KCL : WEIR_APP_DESCRIBE, app->name, &d,
+    if (probe_left_ms(probe) > 0 &&
+        description_get(probe, is_kcl ? WEIR_APP_DESCRIBE_KCL : WEIR_APP_DESCRIBE, app->name, &d,
                         &error) == WEIR_OK &&
         d.is_kcl == is_kcl) {
-        lags_work_out(program, d.leases, d.lease_count, d.time_ms, LAG_AGES_AT_RISK, d.lags);
+        lags_work_out(probe, d.leases, d.lease_count, d.time_ms, ages, d.lags);
         for (size_t i = 0; i < d.lease_count; i++) {
             add_lease(&d, i, &backlog);
         }
@@ -63,14 +63,14 @@ static struct judge_backlog measure(struct program *program, const struct weir_a
     return backlog;
 }
 
-enum weir_status backlogs_judge(struct program *program, struct judge *judge)
+enum weir_status backlogs_judge(const struct probe *probe, struct judge *judge)
 {
     const struct weir_app_request list = {.action = WEIR_APP_LIST};
     struct weir_apps *apps;
     struct weir_error error;
-    uint32_t left_ms = program_left_ms(program);
+    uint32_t left_ms = probe_left_ms(probe);
     enum weir_status status =
-        left_ms == 0 ? WEIR_UNAVAILABLE : weir_app(program->client, &list, left_ms, &apps, &error);
+        left_ms == 0 ? WEIR_UNAVAILABLE : weir_app(probe->client, &list, left_ms, &apps, &error);
     if (status != WEIR_OK) {
         return status;
     }
@@ -79,7 +79,8 @@ enum weir_status backlogs_judge(struct program *program, struct judge *judge)
         for (size_t i = 0; i < apps->app_count; i++) {
             if ((apps->apps[i].unowned > 0) == (round == 0)) {
                 const struct judge_backlog backlog =
-                    measure(program, &apps->apps[i], strncmp(apps->kinds[i], "kcl", 3) == 0);
+                    backlog_measure(probe, &apps->apps[i], strncmp(apps->kinds[i], "kcl", 3) == 0,
+                                    LAG_AGES_AT_RISK);
                 judge_backlog(judge, &backlog);
             }
         }

@@ -1,4 +1,4 @@
-#include "apps/cli/stream/lag.h"
+#include "apps/status/lag.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -12,9 +12,9 @@ enum {
     HOUR_MS = 60 * 60 * 1000,
 };
 
-/* Reads that go on side by side. They end on the client's thread, the command waits on its own. */
+/* Reads that go on side by side. They end on the client's thread, the caller waits on its own. */
 struct reads {
-    struct program *program;
+    const struct probe *probe;
     uint64_t time_ms;
     enum lag_ages ages;
     pthread_mutex_t lock;
@@ -67,7 +67,7 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
 static void on_opened(struct weir_reader *reader, const struct weir_error *error, void *context)
 {
     struct lag_read *read = context;
-    uint32_t left_ms = program_left_ms(read->all->program);
+    uint32_t left_ms = probe_left_ms(read->all->probe);
     (void)error;
     read->reader = reader;
     if (reader == NULL || left_ms == 0 ||
@@ -79,7 +79,7 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
 static void wait_for_less(struct reads *all, uint32_t most)
 {
     (void)pthread_mutex_lock(&all->lock);
-    while (all->under_way > most) { /* each ends within the command's time */
+    while (all->under_way > most) { /* each ends within the probe's time */
         (void)pthread_cond_wait(&all->ended, &all->lock);
     }
     (void)pthread_mutex_unlock(&all->lock);
@@ -102,7 +102,7 @@ static void begin_read(struct reads *all, const struct weir_app_lease *lease,
         options.sequence_number = lag->sequence_number;
     }
     wait_for_less(all, READS_AT_ONCE - 1);
-    uint32_t left_ms = program_left_ms(all->program);
+    uint32_t left_ms = probe_left_ms(all->probe);
     struct lag_read *read = left_ms == 0 ? NULL : calloc(1, sizeof(*read));
     if (read == NULL) {
         return;
@@ -111,7 +111,7 @@ static void begin_read(struct reads *all, const struct weir_app_lease *lease,
     (void)pthread_mutex_lock(&all->lock);
     all->under_way++;
     (void)pthread_mutex_unlock(&all->lock);
-    if (weir_reader_open_async(all->program->client, lease->stream, lease->shard, &options, left_ms,
+    if (weir_reader_open_async(all->probe->client, lease->stream, lease->shard, &options, left_ms,
                                on_opened, read) != WEIR_OK) {
         end_read(read);
     }
@@ -153,15 +153,16 @@ static void work_out_lag(struct reads *all, const struct weir_app_lease *lease,
                                                 at->type == WEIR_APP_AT_OFFSET ? at->offset : 0);
         lag->known = lag->records == 0;
     }
-    if (!lag->known && (all->ages == LAG_ALL_AGES || !keeps_up(all, lease, stream, lag))) {
+    if (!lag->known && (all->ages == LAG_ALL_AGES ||
+                        (all->ages == LAG_AGES_AT_RISK && !keeps_up(all, lease, stream, lag)))) {
         begin_read(all, lease, stream, lag);
     }
 }
 
-void lags_work_out(struct program *program, const struct weir_app_lease *leases, size_t count,
+void lags_work_out(const struct probe *probe, const struct weir_app_lease *leases, size_t count,
                    uint64_t time_ms, enum lag_ages ages, struct lag *lags)
 {
-    struct reads all = {.program = program, .time_ms = time_ms, .ages = ages};
+    struct reads all = {.probe = probe, .time_ms = time_ms, .ages = ages};
     struct weir_stream *stream = NULL;
     struct weir_error error;
     CHECK(pthread_mutex_init(&all.lock, NULL) == 0);
@@ -172,9 +173,9 @@ void lags_work_out(struct program *program, const struct weir_app_lease *leases,
             wait_for_less(&all, 0);
             weir_stream_free(stream);
             stream = NULL;
-            uint32_t left_ms = program_left_ms(program);
+            uint32_t left_ms = probe_left_ms(probe);
             if (lease->stream[0] != '\0' && left_ms > 0 &&
-                weir_stream_describe(program->client, lease->stream, true, left_ms, &stream,
+                weir_stream_describe(probe->client, lease->stream, true, left_ms, &stream,
                                      &error) != WEIR_OK) {
                 stream = NULL;
             }

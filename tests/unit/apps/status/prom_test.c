@@ -1,4 +1,4 @@
-#include "apps/cli/cluster/prom.h"
+#include "apps/status/prom.h"
 #include "tests/support/test.h"
 
 static const char page[] = "# HELP a_total A.\n"

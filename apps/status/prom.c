@@ -1,4 +1,4 @@
-#include "apps/cli/cluster/prom.h"
+#include "apps/status/prom.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -4,18 +4,7 @@
 
 #include <weir/weir.h>
 
-enum { JUDGE_FINDINGS_MAX = 64, JUDGE_TEXT_BYTES = 400 };
-
-struct judge_finding {
-    bool is_problem; /* somebody has to act now; else it is a warning */
-    bool stops;      /* a problem because of which records are refused or cannot be read now */
-    char what[JUDGE_TEXT_BYTES], todo[JUDGE_TEXT_BYTES];
-};
-
-struct judge {
-    size_t count, left_out; /* more than fit */
-    struct judge_finding finding[JUDGE_FINDINGS_MAX];
-};
+#include "apps/status/finding.h"
 
 /* The records that wait for one application. */
 struct judge_backlog {

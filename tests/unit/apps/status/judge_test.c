@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "apps/cli/cluster/judge.h"
+#include "apps/status/judge.h"
 #include "tests/support/test.h"
 
 #define NOW_MS  UINT64_C(1700000000000)

@@ -1,0 +1,91 @@
+#include "apps/status/description.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { STUCK_MS = 5 * 60 * 1000 };
+
+void description_release(struct description *d)
+{
+    free(d->workers);
+    free(d->leases);
+    free(d->lags);
+}
+
+static enum weir_status add_page(struct description *d, struct weir_apps *page)
+{
+    struct weir_app_lease *grown =
+        realloc(d->leases, (d->lease_count + page->lease_count + 1) * sizeof(*grown));
+    if (grown == NULL) {
+        return WEIR_NO_MEMORY;
+    }
+    d->leases = grown;
+    memcpy(d->leases + d->lease_count, page->leases, page->lease_count * sizeof(*grown));
+    d->lease_count += page->lease_count;
+    if (d->workers == NULL) {
+        d->workers = page->workers;
+        d->worker_count = page->worker_count;
+        page->workers = NULL;
+    }
+    if (page->app_count > 0) {
+        d->app = page->apps[0];
+        d->is_kcl = strncmp(page->kinds[0], "kcl", 3) == 0;
+    }
+    d->time_ms = page->time_ms;
+    return WEIR_OK;
+}
+
+enum weir_status description_get(const struct probe *probe, enum weir_app_action action,
+                                 const char *name, struct description *d, struct weir_error *error)
+{
+    struct weir_app_request request = {.action = action, .application = name};
+    enum weir_status status = WEIR_OK;
+    for (bool more = true; more && status == WEIR_OK;) {
+        struct weir_apps *page = NULL;
+        uint32_t left_ms = probe_left_ms(probe);
+        if (weir_app(probe->client, &request, left_ms > 0 ? left_ms : 1, &page, error) != WEIR_OK) {
+            return error->status;
+        }
+        more = page->more && page->lease_count > 0;
+        status = add_page(d, page);
+        weir_apps_free(page);
+        if (more && status == WEIR_OK) {
+            request.has_after = true;
+            request.after_stream_id = d->leases[d->lease_count - 1].stream_id;
+            request.after_shard = d->leases[d->lease_count - 1].shard;
+        }
+    }
+    d->lags = status == WEIR_OK ? calloc(d->lease_count + 1, sizeof(*d->lags)) : NULL;
+    *error = (struct weir_error){.status = d->lags != NULL ? WEIR_OK : WEIR_NO_MEMORY};
+    return error->status;
+}
+
+void lease_position_text(const struct weir_app_position *at, const struct lag *lag,
+                         char out[LEASE_POSITION_BYTES])
+{
+    static const char *const names[] = {"TRIM_HORIZON", "LATEST", "AT_TIMESTAMP", "", "SHARD_END"};
+    if (at->type != WEIR_APP_AT_OFFSET && at->type <= WEIR_APP_SHARD_END) {
+        (void)snprintf(out, LEASE_POSITION_BYTES, "%s", names[at->type]);
+    } else if (lag != NULL && lag->sequence_number[0] != '\0') {
+        (void)snprintf(out, LEASE_POSITION_BYTES, "%s", lag->sequence_number);
+    } else {
+        (void)snprintf(out, LEASE_POSITION_BYTES, "offset %llu", (unsigned long long)at->offset);
+    }
+}
+
+/* Records wait, somebody should process them, and nothing was checkpointed for long. */
+void lease_stuck_text(const struct description *d, size_t at, char out[WEIR_APP_STUCK_BYTES])
+{
+    const struct weir_app_lease *lease = &d->leases[at];
+    bool waits = d->lags != NULL && d->lags[at].known && d->lags[at].ms > STUCK_MS;
+    uint64_t since =
+        lease->checkpoint_ms > lease->owned_ms ? lease->checkpoint_ms : lease->owned_ms;
+    (void)snprintf(out, WEIR_APP_STUCK_BYTES, "%s", lease->stuck);
+    if (lease->stuck[0] == '\0' && lease->owner[0] != '\0' && waits && since > 0 &&
+        d->time_ms > since + STUCK_MS) { /* 0: nobody knows when */
+        (void)snprintf(out, WEIR_APP_STUCK_BYTES,
+                       "%s has checkpointed nothing for %llu s, and records wait", lease->owner,
+                       (unsigned long long)((d->time_ms - since) / 1000));
+    }
+}

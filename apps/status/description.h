@@ -1,0 +1,29 @@
+/* A consumer application with all its workers and leases. */
+#pragma once
+
+#include "apps/status/lag.h"
+
+struct description {
+    struct weir_app app;
+    bool is_kcl; /* of Amazon's client library */
+    struct weir_app_worker *workers;
+    size_t worker_count;
+    struct weir_app_lease *leases;
+    struct lag *lags; /* zeroed: lags_work_out() fills them */
+    size_t lease_count;
+    uint64_t time_ms;
+};
+
+/* Release *d, which starts zeroed, after any status. `action` is one of the two that describe. */
+WEIR_NODISCARD enum weir_status description_get(const struct probe *probe,
+                                                enum weir_app_action action, const char *name,
+                                                struct description *d, struct weir_error *error);
+void description_release(struct description *d);
+
+enum { LEASE_POSITION_BYTES = 72 };
+
+/* A sequence number, or "LATEST" and the like. `lag` may be NULL. */
+void lease_position_text(const struct weir_app_position *at, const struct lag *lag,
+                         char out[LEASE_POSITION_BYTES]);
+/* Why the lease at this index makes no progress, or "". */
+void lease_stuck_text(const struct description *d, size_t at, char out[WEIR_APP_STUCK_BYTES]);

@@ -1,0 +1,49 @@
+#include "apps/status/finding.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "apps/status/rules.h"
+
+void judge_add(struct judge *judge, const struct about *about, enum severity severity,
+               const char *todo, const char *format, ...)
+{
+    if (judge->count == JUDGE_FINDINGS_MAX) {
+        judge->left_out++;
+        return;
+    }
+    struct judge_finding *finding = &judge->finding[judge->count++];
+    *finding = (struct judge_finding){.is_problem = severity != WARNING,
+                                      .stops = severity == OUTAGE,
+                                      .code = about->code,
+                                      .kind = about->kind};
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(finding->what, sizeof(finding->what), format, arguments);
+    va_end(arguments);
+    (void)snprintf(finding->todo, sizeof(finding->todo), "%s", todo);
+    (void)snprintf(finding->name, sizeof(finding->name), "%s", about->name);
+    if (about->command != NULL) {
+        bool takes_name = about->command[strlen(about->command) - 1] == ' ';
+        (void)snprintf(finding->command, sizeof(finding->command), "%s%s", about->command,
+                       takes_name ? about->name : "");
+    }
+}
+
+void finding_write(const struct judge_finding *finding, struct json *json)
+{
+    json_string(json, "severity", finding->is_problem ? "problem" : "warning");
+    json_bool(json, "stops_records", finding->stops);
+    json_string(json, "what", finding->what);
+    json_string(json, "what_to_do", finding->todo);
+    json_string(json, "code", finding->code);
+    json_object_begin(json, "subject");
+    json_string(json, "kind", finding->kind);
+    json_string(json, "name", finding->name);
+    json_object_end(json);
+    if (finding->command[0] == '\0') {
+        json_null(json, "command");
+    } else {
+        json_string(json, "command", finding->command);
+    }
+}

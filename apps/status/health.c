@@ -1,0 +1,251 @@
+#include "apps/status/health.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <openssl/asn1.h>
+#include <openssl/pem.h>
+#include <openssl/x509.h>
+
+#include "apps/status/backlog.h"
+#include "apps/status/prom.h"
+#include "base/address.h"
+#include "base/cleanup.h"
+
+/* Each step ends after so many percent of the total time, and may use what those before it have left. */
+enum {
+    FIRST_STATUS_PERCENT = 30,
+    BOOTSTRAP_PERCENT = 50,
+    SECOND_STATUS_PERCENT = 75,
+    PROCESSES_PERCENT = 70,
+    STEP_MIN_PERCENT = 20,
+};
+
+struct budget {
+    uint64_t begin_ms, total_ms; /* clock_steady_ms() */
+};
+
+static uint32_t time_for_step(const struct budget *budget, uint32_t percent)
+{
+    uint64_t end_ms = budget->begin_ms + budget->total_ms * percent / 100;
+    uint64_t least_ms = budget->total_ms * STEP_MIN_PERCENT / 100 + 1, now_ms = clock_steady_ms();
+    return (uint32_t)(end_ms > now_ms + least_ms ? end_ms - now_ms : least_ms);
+}
+
+/* Ours: what the connection was made with. */
+static void look_at_certificate(struct judge *judge, const char *path)
+{
+    FILE *file = path == NULL ? NULL : fopen(path, "re");
+    X509 *certificate = file == NULL ? NULL : PEM_read_X509(file, NULL, NULL, NULL);
+    int days = 0, seconds = 0;
+    if (certificate != NULL &&
+        ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) == 1) {
+        int64_t left_ms = ((int64_t)days * 86400 + seconds) * 1000;
+        uint64_t now = clock_unix_ms();
+        judge_certificate(judge, path, left_ms > 0 ? now + (uint64_t)left_ms : now, now);
+    }
+    X509_free(certificate);
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+}
+
+static bool is_one_away(const struct processes *processes)
+{
+    const struct weir_cluster *cluster = processes->cluster;
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        if (judge_is_away(cluster, &cluster->brokers[i]) ||
+            processes_answer(processes, cluster->brokers[i].name) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Of who is away it was said already; but not that an expired certificate is the reason. */
+static bool is_said(const struct weir_cluster *cluster, const char *name, bool is_expired)
+{
+    for (size_t b = 0; b < cluster->broker_count; b++) {
+        if (strcmp(cluster->brokers[b].name, name) == 0) {
+            return judge_is_away(cluster, &cluster->brokers[b])
+                       ? !is_expired
+                       : judge_has_expired(cluster, b, clock_unix_ms());
+        }
+    }
+    for (size_t c = 0; c < cluster->controller_count; c++) {
+        if (strcmp(cluster->controllers[c].name, name) == 0) {
+            return !is_expired && strcmp(cluster->controllers[c].state, "unreachable") == 0;
+        }
+    }
+    return false;
+}
+
+/* What a process says in its metrics of certificates and limits. */
+static void look_at_metrics(struct judge *judge, const char *name, const char *text)
+{
+    char label[PROM_LABEL_BYTES], whose[PROM_LABEL_BYTES + 64];
+    const char *at = text;
+    double value = 0;
+    while (prom_next(&at, "weir_certificate_end_seconds", "file", label, &value)) {
+        (void)snprintf(whose, sizeof(whose), "%.40s (%s)", name, label);
+        judge_certificate(judge, whose, value > 0 ? (uint64_t)value * 1000 : 0, clock_unix_ms());
+    }
+    at = text;
+    while (prom_next(&at, "weir_limit_used_ratio", "limit", label, &value)) {
+        judge_limit(judge, name, label, value);
+    }
+}
+
+static void look_at_processes(struct judge *judge, const struct processes *processes)
+{
+    bool one_is_away = is_one_away(processes);
+    for (size_t i = 0; i < processes->count; i++) {
+        const struct weir_process_ask *ask = &processes->asks[i];
+        const struct weir_process_answer *answer = &processes->answers[i];
+        bool answers = answer->error.status == WEIR_OK;
+        /* Nor does each of the others need to say that they miss it. */
+        if (!is_said(processes->cluster, ask->name, judge_says_expired(&answer->error)) &&
+            !(answers && one_is_away)) {
+            judge_process(judge, ask->name, ask->host, ask->port, answer);
+        }
+        if (answers) {
+            look_at_metrics(judge, ask->name, answer->text);
+        }
+    }
+}
+
+static enum weir_status check_queues(const struct health_options *options,
+                                     const struct weir_cluster *cluster, struct judge *judge,
+                                     uint32_t timeout_ms)
+{
+    const struct weir_queue_request request = {.action = WEIR_QUEUE_LEDGERS};
+    struct weir_queues *all = NULL;
+    enum weir_status status = weir_queue_admin(options->client, &request, timeout_ms, &all, NULL);
+    for (size_t i = 0; status == WEIR_OK && i < all->ledger_count; i++) {
+        judge_ledger(judge, cluster, &all->ledgers[i]);
+    }
+    weir_queues_free(all);
+    return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without queues */
+}
+
+static enum weir_status check_topics(const struct health_options *options, struct judge *judge,
+                                     uint32_t timeout_ms)
+{
+    const struct weir_topic_request request = {.action = WEIR_TOPIC_STREAMS};
+    struct weir_topics *all = NULL;
+    enum weir_status status = weir_topic_admin(options->client, &request, timeout_ms, &all, NULL);
+    for (size_t i = 0; status == WEIR_OK && i < all->stream_count; i++) {
+        judge_topics(judge, &all->streams[i]);
+    }
+    weir_topics_free(all);
+    return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without topics */
+}
+
+/* ---- finding the controllers ---- */
+
+enum { BOOTSTRAP_MAX = 16 }; /* the client takes no longer list */
+
+/* What each address of the bootstrap list answers by itself. */
+struct probes {
+    size_t count;
+    struct weir_process_ask asks[BOOTSTRAP_MAX];
+    struct weir_process_answer answers[BOOTSTRAP_MAX];
+};
+
+static void probe_bootstrap(const struct health_options *options, uint32_t timeout_ms,
+                            struct probes *out)
+{
+    const char *list = options->bootstrap;
+    struct address address;
+    struct error bad;
+    struct weir_error error;
+    size_t count = 0;
+    while (list != NULL && count < BOOTSTRAP_MAX &&
+           address_next(&list, &address, &bad) == STATUS_OK && address.host[0] != '\0') {
+        struct weir_process_ask *ask = &out->asks[count++];
+        *ask = (struct weir_process_ask){
+            .question = WEIR_PROCESS_METRICS, .name = "controller", .port = address.port};
+        (void)snprintf(ask->host, sizeof(ask->host), "%s", address.host);
+    }
+    if (weir_processes_ask(options->client, out->asks, count, timeout_ms, out->answers, &error) ==
+        WEIR_OK) {
+        weir_process_answers_release(out->answers, count); /* only their errors are of use */
+        out->count = count;
+    }
+}
+
+/* Nothing listens at any of them: to wait longer would tell no more. */
+static bool all_are_down(const struct probes *probes)
+{
+    for (size_t i = 0; i < probes->count; i++) {
+        if (strstr(probes->answers[i].error.text, "connection refused") == NULL) {
+            return false;
+        }
+    }
+    return probes->count > 0;
+}
+
+/* With an error that is the cluster's fault and not the caller's, `judge` has findings. */
+static enum weir_status get_status(const struct health_options *options,
+                                   const struct budget *budget, struct judge *judge,
+                                   struct weir_cluster **out, struct weir_error *error)
+{
+    enum weir_status status = weir_cluster_status(
+        options->client, time_for_step(budget, FIRST_STATUS_PERCENT), out, error);
+    if (status != WEIR_UNAVAILABLE && !judge_says_expired(error)) {
+        return status;
+    }
+    AUTO(free_pointer) struct probes *probes = calloc(1, sizeof(*probes));
+    if (probes == NULL) {
+        return status;
+    }
+    probe_bootstrap(options, time_for_step(budget, BOOTSTRAP_PERCENT), probes);
+    if (!all_are_down(probes)) {
+        status = weir_cluster_status(options->client, time_for_step(budget, SECOND_STATUS_PERCENT),
+                                     out, error);
+    }
+    if (status != WEIR_OK) {
+        judge_bootstrap(judge, probes->asks, probes->answers, probes->count);
+    }
+    return status;
+}
+
+enum weir_status health_check(const struct health_options *options, struct health *out,
+                              struct weir_error *error)
+{
+    const struct budget budget = {.begin_ms = clock_steady_ms(), .total_ms = options->total_ms};
+    const struct probe probe = {.client = options->client,
+                                .until_ms = budget.begin_ms + budget.total_ms};
+    struct judge *judge = &out->judge;
+    struct weir_cluster *cluster = NULL;
+    memset(out, 0, sizeof(*out));
+    out->apps = out->queues = out->topics = WEIR_UNAVAILABLE;
+    if (get_status(options, &budget, judge, &cluster, error) == WEIR_OK) {
+        if (processes_ask_of(options->client, cluster, WEIR_PROCESS_METRICS, NULL, NULL,
+                             time_for_step(&budget, PROCESSES_PERCENT), &out->processes,
+                             error) != WEIR_OK) {
+            weir_cluster_free(cluster);
+            return error->status;
+        }
+        out->processes.cluster = cluster;
+        judge_cluster(judge, cluster, clock_unix_ms());
+        look_at_processes(judge, &out->processes);
+        if (cluster->active_controller != 0) { /* else nobody could answer */
+            out->queues =
+                check_queues(options, cluster, judge, time_for_step(&budget, PROCESSES_PERCENT));
+            out->topics = check_topics(options, judge, time_for_step(&budget, PROCESSES_PERCENT));
+            out->apps = options->skips_apps ? WEIR_CANCELLED : backlogs_judge(&probe, judge);
+        }
+    } else if (judge->count == 0) {
+        return error->status;
+    }
+    look_at_certificate(judge, options->cert_file);
+    return WEIR_OK;
+}
+
+void health_all_clear(const struct weir_cluster *cluster, char out[JUDGE_TEXT_BYTES])
+{
+    (void)snprintf(out, JUDGE_TEXT_BYTES, "all open shards of %u stream%s take records",
+                   cluster->streams, cluster->streams == 1 ? "" : "s");
+}

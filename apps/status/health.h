@@ -1,0 +1,29 @@
+/* One check of a whole cluster, for weirctl health and the console. Blocks; any thread. */
+#pragma once
+
+#include "apps/status/judge.h"
+#include "apps/status/processes.h"
+
+enum { HEALTH_DEFAULT_MS = 2700 };
+
+struct health_options {
+    struct weir_client *client;
+    const char *bootstrap, *cert_file; /* that the client was opened with; or NULL */
+    uint32_t total_ms;
+    bool skips_apps; /* their check reads records */
+};
+
+/* Too large for the stack. */
+struct health {
+    struct judge judge;
+    /* With their metrics, for processes_release(). Empty if no controller gave its status. */
+    struct processes processes;
+    enum weir_status apps, queues, topics; /* OK, or why they were not checked */
+};
+
+/* OK even if the cluster is down: that is a finding. An error is the caller's, such as DENIED. */
+NODISCARD enum weir_status health_check(const struct health_options *options, struct health *out,
+                                        struct weir_error *error);
+
+/* The sentence for a cluster without findings. */
+void health_all_clear(const struct weir_cluster *cluster, char out[JUDGE_TEXT_BYTES]);

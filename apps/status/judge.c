@@ -1,0 +1,329 @@
+#include "apps/status/judge.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/status/rules.h"
+#include "apps/status/size.h"
+
+enum {
+    REPLICAS = 3,
+    DISK_LOW_PERCENT = 10,
+    NAMES_BYTES = 160,
+};
+
+static void add_name(char names[NAMES_BYTES], const char *name)
+{
+    size_t size = strlen(names);
+    (void)snprintf(names + size, NAMES_BYTES - size, "%s%s", size > 0 ? ", " : "", name);
+}
+
+bool judge_is_away(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
+{
+    /* Only the active controller has sessions with brokers. */
+    bool is_known = cluster->active_controller != 0;
+    return !broker->alive || (is_known && (!broker->session || broker->held));
+}
+
+bool judge_has_expired(const struct weir_cluster *cluster, size_t broker, uint64_t now_ms)
+{
+    uint64_t end_ms =
+        cluster->broker_details == NULL ? 0 : cluster->broker_details[broker].certificate_end_ms;
+    return end_ms != 0 && end_ms <= now_ms;
+}
+
+static bool has_no_replicas(const struct weir_cluster *cluster, size_t broker)
+{
+    return cluster->broker_details != NULL &&
+           cluster->broker_details[broker].assigned_replicas == 0;
+}
+
+static bool is_leaving(const struct weir_cluster *cluster, size_t broker)
+{
+    return cluster->broker_details != NULL &&
+           cluster->broker_details[broker].mode != WEIR_BROKER_NORMAL;
+}
+
+/* The brokers that are away and that shards miss. */
+struct away {
+    char names[NAMES_BYTES];
+    size_t count;
+    bool held, is_replaced;
+    bool is_reached; /* one of them, by other brokers */
+};
+
+static struct away who_is_away(const struct weir_cluster *cluster)
+{
+    struct away away = {.names = ""};
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        if (judge_is_away(cluster, &cluster->brokers[i]) && !has_no_replicas(cluster, i)) {
+            away.count++;
+            away.is_replaced = cluster->broker_details != NULL &&
+                               cluster->broker_details[i].mode == WEIR_BROKER_REPLACED;
+            add_name(away.names, cluster->brokers[i].name);
+            away.held = away.held || cluster->brokers[i].held;
+            away.is_reached = away.is_reached || cluster->brokers[i].isolated_ms != 0;
+        }
+    }
+    return away;
+}
+
+static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cluster,
+                              const struct away *away, uint32_t lost)
+{
+    char todo[JUDGE_TEXT_BYTES], which[64];
+    uint32_t all = cluster->shards;
+    (void)snprintf(todo, sizeof(todo), "start %s again%s", away->names,
+                   away->count > 1 ? ": each one restores some of the shards" : "");
+    (void)snprintf(which, sizeof(which),
+                   lost == all ? "none of %u shards takes" : "%u of %u shards take no",
+                   lost == all ? all : lost, all);
+    if (away->count == 0) {
+        judge_add(judge, ABOUT("brokers_partitioned", "cluster", ""), OUTAGE,
+                  "see 'weirctl health': names that do not resolve, or a firewall",
+                  "%s records: the brokers cannot reach each other", which);
+        return;
+    }
+    judge_add(judge, ABOUT("shards_without_majority", "cluster", "", "systemctl start weir-broker"),
+              OUTAGE, todo, "%s records: %s %s down", which, away->names,
+              away->count == 1 ? "is" : "are");
+}
+
+static void judge_shards(struct judge *judge, const struct weir_cluster *cluster)
+{
+    const struct away away = who_is_away(cluster);
+    char todo[JUDGE_TEXT_BYTES];
+    if (cluster->shards_without_majority > 0) {
+        judge_lost_shards(judge, cluster, &away, cluster->shards_without_majority);
+        return;
+    }
+    /* A broker whose failover is held keeps its leaderships, but one broker is no majority. */
+    if (cluster->active_controller != 0 && cluster->shards > 0 && away.count > 1 &&
+        away.count + 1 == cluster->broker_count && !away.is_reached) {
+        judge_lost_shards(judge, cluster, &away, cluster->shards);
+        return;
+    }
+    if (cluster->shards_without_leader > 0) {
+        judge_add(
+            judge,
+            ABOUT("shards_without_leader", "cluster", "",
+                  away.held ? "weirctl cluster consent-failover" : NULL),
+            OUTAGE,
+            away.held
+                ? "if the unreachable broker has really failed: weirctl cluster consent-failover"
+                : "wait a few seconds; if it persists, see the log of the active controller",
+            "%u of %u shards have no leader, and take no records", cluster->shards_without_leader,
+            cluster->shards);
+    }
+    if (away.count == 1 && away.is_replaced) {
+        judge_add(judge, ABOUT("broker_being_replaced", "broker", away.names, "weirctl moves list"),
+                  WARNING, "wait: weirctl moves list shows the progress, or what blocks it",
+                  "%s is down and is being replaced: shards are under-replicated", away.names);
+    } else if (away.count == 1) {
+        (void)snprintf(todo, sizeof(todo),
+                       "start it, or rebuild its replicas elsewhere: weirctl broker replace %s",
+                       away.names);
+        judge_add(judge, ABOUT("broker_down", "broker", away.names, "weirctl broker replace "),
+                  WARNING, todo, "%s is down: shards are under-replicated", away.names);
+    } else if (away.count > 1) {
+        (void)snprintf(todo, sizeof(todo), "start %s again", away.names);
+        judge_add(judge, ABOUT("brokers_down", "cluster", "", "systemctl start weir-broker"),
+                  WARNING, todo,
+                  "%s are down: shards are under-replicated, and another failure stops some",
+                  away.names);
+    }
+}
+
+/* Shards go on without one broker. Without two, those with a replica on both stop. */
+static enum severity severity_of_full_disk(const struct weir_cluster *cluster)
+{
+    size_t unable = 0;
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        const struct weir_broker_status *broker = &cluster->brokers[i];
+        bool has_no_disk =
+            strcmp(broker->disk_state, "full") == 0 || strcmp(broker->disk_state, "out") == 0;
+        unable += has_no_disk || (judge_is_away(cluster, broker) && !has_no_replicas(cluster, i));
+    }
+    return unable > 1 ? OUTAGE : PROBLEM;
+}
+
+static void judge_space(struct judge *judge, const struct weir_broker_status *broker,
+                        uint64_t reserve_bytes, enum severity if_full)
+{
+    static const char todo[] = "free space on that disk, or lower disk-reserve; if streams fill "
+                               "it, shorten their retention or add a broker";
+    char free_text[TEXT_SIZE_BYTES], reserve[TEXT_SIZE_BYTES];
+    text_size(broker->disk_free_bytes, free_text);
+    text_size(reserve_bytes, reserve);
+    bool is_full = strcmp(broker->disk_state, "full") == 0;
+    if (is_full && reserve_bytes == 0) {
+        judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full, todo,
+                  "%s rejects records: its disk is full", broker->name);
+    } else if (is_full) {
+        judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full, todo,
+                  "%s rejects records: %s are free, disk-reserve is %s", broker->name, free_text,
+                  reserve);
+    } else if (broker->disk_free_bytes < reserve_bytes + reserve_bytes / 4) {
+        judge_add(judge, ABOUT("disk_near_reserve", "broker", broker->name), WARNING, todo,
+                  "%s will soon reject records: %s are free, disk-reserve is %s", broker->name,
+                  free_text, reserve);
+    } else if (broker->disk_free_bytes < broker->disk_bytes / 100 * DISK_LOW_PERCENT) {
+        judge_add(judge, ABOUT("disk_low", "broker", broker->name), WARNING,
+                  "free space on that disk, shorten retention, or add a broker",
+                  "%s has %" PRIu64 " percent of its disk free", broker->name,
+                  broker->disk_free_bytes * 100 / broker->disk_bytes);
+    }
+}
+
+static void judge_empty_broker(struct judge *judge, const struct weir_broker_status *broker,
+                               bool leaves)
+{
+    char todo[JUDGE_TEXT_BYTES];
+    (void)snprintf(todo, sizeof(todo), "%stake it out of the cluster: weirctl broker remove %s",
+                   leaves ? "" : "start it, or ", broker->name);
+    judge_add(judge, ABOUT("empty_broker_down", "broker", broker->name, "weirctl broker remove "),
+              WARNING, todo, "%s is down and holds no replicas", broker->name);
+}
+
+static void judge_broker(struct judge *judge, const struct weir_cluster *cluster, size_t at,
+                         uint64_t now_ms)
+{
+    const struct weir_broker_status *broker = &cluster->brokers[at];
+    if (judge_is_away(cluster, broker) && has_no_replicas(cluster, at)) {
+        judge_empty_broker(judge, broker, is_leaving(cluster, at));
+    }
+    if (judge_is_away(cluster, broker) || !broker->session) {
+        return; /* said for all of them together */
+    }
+    if (judge_has_expired(cluster, at, now_ms)) {
+        judge_add(
+            judge, ABOUT("certificate_expired", "broker", broker->name), OUTAGE, RENEW_CERTIFICATE,
+            "the certificate of %s has expired: new clients cannot connect to it", broker->name);
+    }
+    if (strcmp(broker->disk_state, "out") == 0) {
+        judge_add(judge, ABOUT("disk_lost", "broker", broker->name), WARNING,
+                  "replace the disk, and start the broker with an empty directory",
+                  "%s has lost its disk: a read or write failed", broker->name);
+    } else {
+        judge_space(
+            judge, broker,
+            cluster->broker_details == NULL ? 0 : cluster->broker_details[at].disk_reserve_bytes,
+            severity_of_full_disk(cluster));
+    }
+    if (strcmp(broker->unfit, "clock off") == 0) {
+        judge_add(judge, ABOUT("clock_off", "broker", broker->name), WARNING,
+                  "set its clock and keep it synchronized (chrony, systemd-timesyncd)",
+                  "%s: its clock is off by %" PRIi64 " ms, so it leads no shards", broker->name,
+                  broker->clock_offset_ms);
+    } else if (broker->unfit[0] != '\0' && strcmp(broker->unfit, "disk full") != 0 &&
+               strcmp(broker->unfit, "cert expired") != 0) {
+        judge_add(judge, ABOUT("broker_unfit", "broker", broker->name), WARNING,
+                  "check for other load on that machine or disk", "%s leads nothing: %s",
+                  broker->name, broker->unfit);
+    }
+    if (broker->holes > 0) {
+        judge_add(judge, ABOUT("replicas_damaged", "broker", broker->name), OUTAGE,
+                  "start the brokers that are down: their replicas may be intact",
+                  "%s has %u damaged replicas that no other one can repair now", broker->name,
+                  broker->holes);
+    }
+}
+
+static void judge_zones(struct judge *judge, const struct weir_cluster *cluster)
+{
+    size_t zones = 0;
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        bool known = false;
+        for (size_t j = 0; j < i; j++) {
+            known = known || strcmp(cluster->brokers[i].zone, cluster->brokers[j].zone) == 0;
+        }
+        zones += known ? 0 : 1;
+    }
+    if (cluster->broker_count >= REPLICAS && zones < REPLICAS) {
+        judge_add(judge, ABOUT("too_few_zones", "cluster", ""), WARNING,
+                  "give the brokers of each rack or room a zone of their own",
+                  "the brokers are in %zu zone%s: the loss of one may stop shards", zones,
+                  zones == 1 ? "" : "s");
+    } else if (cluster->broker_count < REPLICAS) {
+        judge_add(judge, ABOUT("too_few_brokers", "cluster", ""), OUTAGE, "start more brokers",
+                  "there are %zu brokers; a stream needs three", cluster->broker_count);
+    }
+}
+
+static void judge_controllers(struct judge *judge, const struct weir_cluster *cluster)
+{
+    if (cluster->active_controller == 0) {
+        char todo[JUDGE_TEXT_BYTES], away[NAMES_BYTES] = "";
+        for (size_t i = 0; i < cluster->controller_count; i++) {
+            if (strcmp(cluster->controllers[i].state, "unreachable") == 0) {
+                add_name(away, cluster->controllers[i].name);
+            }
+        }
+        (void)snprintf(todo, sizeof(todo), "start %s again: a majority has to run",
+                       away[0] != '\0' ? away : "those that are down");
+        judge_add(
+            judge, ABOUT("no_controller", "cluster", "", "systemctl start weir-controller"),
+            PROBLEM, todo,
+            "no controller is active: brokers still take records, but nothing can be changed, and "
+            "no shard gets a new leader");
+    }
+    for (size_t i = 0; i < cluster->controller_count; i++) {
+        const struct weir_controller_status *controller = &cluster->controllers[i];
+        if (cluster->active_controller != 0 && strcmp(controller->state, "unreachable") == 0) {
+            judge_add(judge,
+                      ABOUT("controller_down", "controller", controller->name,
+                            "systemctl start weir-controller"),
+                      WARNING, "start it, or replace it: weirctl controller replace",
+                      "%s is down: another controller failure may block all changes",
+                      controller->name);
+        }
+        if (controller->differs) {
+            judge_add(judge, ABOUT("controller_diverged", "controller", controller->name), WARNING,
+                      "replace it by a new one with an empty directory",
+                      "%s has diverged from the active controller", controller->name);
+        }
+        if (controller->closed_secrets > 0) {
+            judge_add(
+                judge, ABOUT("wrong_cluster_key", "controller", controller->name), OUTAGE,
+                "give it the cluster-key-file of the other controllers",
+                "%s cannot decrypt %u secrets of the cluster: access keys and encrypted streams fail",
+                controller->name, controller->closed_secrets);
+        }
+    }
+}
+
+void judge_cluster(struct judge *judge, const struct weir_cluster *cluster, uint64_t now_ms)
+{
+    judge_shards(judge, cluster);
+    judge_controllers(judge, cluster);
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        judge_broker(judge, cluster, i, now_ms);
+    }
+    judge_zones(judge, cluster);
+}
+
+bool judge_stops(const struct judge *judge)
+{
+    for (size_t i = 0; i < judge->count; i++) {
+        if (judge->finding[i].stops) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool judge_worst(const struct weir_cluster *cluster, uint64_t now_ms, char *out, size_t size)
+{
+    static struct judge judge; /* too large for the stack */
+    judge = (struct judge){0};
+    judge_cluster(&judge, cluster, now_ms);
+    bool stops = judge_stops(&judge);
+    for (size_t i = 0; i < judge.count; i++) {
+        if (stops ? judge.finding[i].stops : judge.finding[i].is_problem) {
+            (void)snprintf(out, size, "%s: %s", judge.finding[i].what, judge.finding[i].todo);
+            return true;
+        }
+    }
+    return false;
+}

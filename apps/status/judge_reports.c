@@ -1,0 +1,239 @@
+/* The rules for what processes, consumers, queues and topics report. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/status/rules.h"
+
+enum {
+    CERTIFICATE_DAYS = 30,
+    EXPIRY_PERCENT = 80, /* of the retention: an unread record of that age is a problem */
+    DURATION_BYTES = 32,
+};
+
+static const double limit_near = 0.9;
+static const uint64_t day_ms = UINT64_C(24) * 60 * 60 * 1000;
+
+/* "13 s", "5 minutes", "9 days": in the largest unit of which there are two. */
+static void duration_text(uint64_t ms, char out[DURATION_BYTES])
+{
+    static const struct {
+        uint64_t ms;
+        const char *name;
+    } units[] = {{86400000, "days"}, {3600000, "hours"}, {60000, "minutes"}, {1000, "s"}};
+    size_t i = 0;
+    while (i + 1 < sizeof(units) / sizeof(units[0]) && ms < 2 * units[i].ms) {
+        i++;
+    }
+    (void)snprintf(out, DURATION_BYTES, "%" PRIu64 " %s", ms / units[i].ms, units[i].name);
+}
+
+static const char *kind_of(const char *process)
+{
+    return strncmp(process, "broker", 6) == 0 ? "broker" : "controller";
+}
+
+bool judge_says_expired(const struct weir_error *error)
+{
+    return error->status != WEIR_OK && strstr(error->text, "certificate has expired") != NULL;
+}
+
+/* The text of the error without the name and the address that it begins with. */
+static const char *reason_of(const struct weir_error *error, const char *name, const char *host,
+                             unsigned port)
+{
+    char address[WEIR_HOST_BYTES + 8];
+    (void)snprintf(address, sizeof(address), "%s:%u", host, port);
+    const char *const prefixes[] = {name, address};
+    const char *text = error->text;
+    for (size_t i = 0; i < 2; i++) {
+        size_t size = strlen(prefixes[i]);
+        if (strncmp(text, prefixes[i], size) == 0 && strncmp(text + size, ": ", 2) == 0) {
+            text += size + 2;
+        }
+    }
+    return text[0] != '\0' ? text : weir_status_text(error->status);
+}
+
+void judge_bootstrap(struct judge *judge, const struct weir_process_ask *asks,
+                     const struct weir_process_answer *answers, size_t count)
+{
+    size_t answered = 0, expired = 0;
+    for (size_t i = 0; i < count; i++) {
+        answered += answers[i].error.status == WEIR_OK ? 1 : 0;
+        expired += judge_says_expired(&answers[i].error) ? 1 : 0;
+    }
+    judge_add(
+        judge,
+        ABOUT("no_controller", "cluster", "",
+              expired > 0 ? NULL : "systemctl start weir-controller"),
+        PROBLEM,
+        expired > 0     ? RENEW_CERTIFICATE
+        : answered == 0 ? "start the controllers: a majority has to run"
+                        : "try again in a few seconds; start the controllers that do not respond",
+        "no %scontroller responds: running brokers still take records from Kinesis clients and from connected native clients, but new native clients cannot connect, nothing can be changed, and no shard gets a new leader",
+        answered == 0 ? "" : "active ");
+    for (size_t i = 0; i < count; i++) {
+        const struct weir_error *error = &answers[i].error;
+        if (error->status != WEIR_OK) {
+            judge_add(judge, ABOUT("controller_down", "controller", ""), PROBLEM,
+                      judge_says_expired(error) ? RENEW_CERTIFICATE
+                                                : "start it; if it is running, check the network",
+                      "the controller at %s:%u does not respond (%s)", asks[i].host,
+                      (unsigned)asks[i].port,
+                      reason_of(error, asks[i].name, asks[i].host, asks[i].port));
+        }
+    }
+}
+
+void judge_process(struct judge *judge, const char *name, const char *host, unsigned port,
+                   const struct weir_process_answer *answer)
+{
+    bool is_broker = strncmp(name, "broker", 6) == 0;
+    if (judge_says_expired(&answer->error)) {
+        judge_add(judge, ABOUT("certificate_expired", kind_of(name), name),
+                  is_broker ? OUTAGE : PROBLEM, RENEW_CERTIFICATE,
+                  "the certificate of %s has expired: new clients cannot connect to it", name);
+    } else if (answer->error.status != WEIR_OK) {
+        judge_add(
+            judge, ABOUT("process_unreachable", kind_of(name), name), is_broker ? OUTAGE : WARNING,
+            answer->error.status == WEIR_DENIED
+                ? "its certificate and this client's must be valid and from the same CA, and this client needs permission to read metrics"
+                : "check that it is running, that its advertised address resolves here, and that no firewall blocks it",
+            "%s cannot be reached from here at %s:%u: %s", name, host, port,
+            reason_of(&answer->error, name, host, port));
+    } else if (!answer->ready) {
+        judge_add(judge, ABOUT("process_not_ready", kind_of(name), name), WARNING,
+                  "it may still be starting; otherwise see its log", "%s is not ready: %s", name,
+                  answer->why);
+    }
+}
+
+void judge_backlog(struct judge *judge, const struct judge_backlog *backlog)
+{
+    const struct weir_app *app = backlog->app;
+    char todo[JUDGE_TEXT_BYTES], left[DURATION_BYTES];
+    bool is_delivery = strncmp(app->name, "delivery.", strlen("delivery.")) == 0;
+    (void)snprintf(todo, sizeof(todo),
+                   is_delivery ? "see weirctl delivery list: resume it, or start a weir-delivery"
+                               : "start its workers, or delete it: weirctl app delete %s",
+                   app->name);
+    duration_text(backlog->retention_ms > backlog->age_ms ? backlog->retention_ms - backlog->age_ms
+                                                          : 0,
+                  left);
+    if (backlog->retention_ms > 0 &&
+        backlog->age_ms >= backlog->retention_ms / 100 * EXPIRY_PERCENT) {
+        judge_add(
+            judge, ABOUT("records_expiring", "app", app->name, "weirctl app describe "), PROBLEM,
+            "start or add workers, or increase the retention (weirctl stream retention); if it is unused: weirctl app delete",
+            "application %s has not read records of %s that expire in %s", app->name,
+            backlog->stream, left);
+    } else if (backlog->idle_shards > 0) {
+        judge_add(judge, ABOUT("app_idle", "app", app->name, "weirctl app describe "), WARNING,
+                  todo, "application %s is not reading %u of %u shards: %" PRIu64 " record%s",
+                  app->name, backlog->idle_shards, app->leases, backlog->idle_records,
+                  backlog->idle_records == 1 ? " waits" : "s wait");
+    } else if (backlog->unknown_shards > 0) {
+        judge_add(judge, ABOUT("app_backlog_unknown", "app", app->name, "weirctl app describe "),
+                  WARNING, "see weirctl app describe",
+                  "application %s is not reading %u of %u shards; its backlog is unknown",
+                  app->name, backlog->unknown_shards, app->leases);
+    }
+}
+
+void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, uint64_t now_ms)
+{
+    char left[DURATION_BYTES];
+    if (end_ms <= now_ms) {
+        judge_add(judge, ABOUT("certificate_expired", "cluster", ""), OUTAGE, RENEW_CERTIFICATE,
+                  "the certificate of %s has expired", whose);
+    } else if (end_ms - now_ms < CERTIFICATE_DAYS * day_ms) {
+        duration_text(end_ms - now_ms, left);
+        judge_add(judge, ABOUT("certificate_expiring", "cluster", ""), WARNING, RENEW_CERTIFICATE,
+                  "the certificate of %s expires in %s", whose, left);
+    }
+}
+
+void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
+                  const struct weir_queue_ledger *ledger)
+{
+    char queues[JUDGE_TEXT_BYTES];
+    if (ledger->queue[0] != '\0') {
+        (void)snprintf(queues, sizeof(queues), "queue %s", ledger->queue);
+    } else {
+        (void)snprintf(queues, sizeof(queues), "%u queue%s", ledger->parts,
+                       ledger->parts == 1 ? "" : "s");
+    }
+    bool has_leader = false; /* a broker whose failover is suspended is still listed as one */
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        has_leader |= cluster->brokers[i].id == ledger->leader &&
+                      !judge_is_away(cluster, &cluster->brokers[i]);
+    }
+    if (ledger->parts > 0 && !has_leader) {
+        judge_add(
+            judge,
+            ABOUT("ledger_without_leader", "queue", ledger->queue, "systemctl start weir-broker"),
+            PROBLEM,
+            "start the brokers that are down; weirctl shard list LEDGER shows its replicas",
+            "%s cannot be used: ledger %s has no leader", queues, ledger->name);
+    } else if (ledger->parts > 0 && ledger->error[0] != '\0') {
+        judge_add(judge, ABOUT("ledger_failed", "queue", ledger->queue, "weirctl queue ledgers"),
+                  PROBLEM, "see the log of that broker, and weirctl queue ledgers",
+                  "%s cannot be used: ledger %s at broker-%u: %s", queues, ledger->name,
+                  ledger->leader, ledger->error);
+    }
+    if (ledger->orphans > 0) {
+        judge_add(judge, ABOUT("ledger_orphans", "queue", "", "weirctl queue adopt"), WARNING,
+                  "recover them before their messages expire: weirctl queue adopt",
+                  "ledger %s has %u parts of queues that the controllers do not know", ledger->name,
+                  ledger->orphans);
+    }
+}
+
+void judge_topics(struct judge *judge, const struct weir_topic_stream *stream)
+{
+    enum { LATE_MS = 5 * 60 * 1000 };
+    uint64_t at_risk_ms = (uint64_t)stream->retention_hours * 3600 * 1000 / 4 * 3;
+    char lag[DURATION_BYTES];
+    duration_text(stream->behind_ms, lag);
+    if (stream->unowned_leases > 0 && stream->behind_messages > 0) {
+        judge_add(
+            judge, ABOUT("topics_without_worker", "topic", "", "systemctl start weir-delivery"),
+            PROBLEM,
+            "start a weir-delivery; if one has just failed, another takes over within seconds",
+            "topics in %s are not delivered: shards have no worker", stream->name);
+    } else if (stream->behind_ms >= LATE_MS) {
+        judge_add(judge, ABOUT("topics_late", "topic", "", "weirctl topic streams"),
+                  stream->behind_ms >= at_risk_ms ? PROBLEM : WARNING,
+                  "see the log of weir-delivery; add workers, or use weirctl topic isolate",
+                  "topics in %s are delivered %s late", stream->name, lag);
+    }
+    duration_text(stream->cursor_behind_ms, lag);
+    if (stream->cursor_behind_ms >= LATE_MS) {
+        judge_add(judge, ABOUT("subscriber_behind", "topic", ""),
+                  stream->cursor_behind_ms >= at_risk_ms ? PROBLEM : WARNING,
+                  "fix or unsubscribe it: weirctl topic describe TOPIC --behind",
+                  "a subscriber of a topic in %s is %s behind; messages are kept for %u hours",
+                  stream->name, lag, stream->retention_hours);
+    }
+}
+
+void judge_limit(struct judge *judge, const char *where, const char *limit, double used)
+{
+    if (used < limit_near) {
+        return;
+    }
+    /* The other limits refuse new shards, keys, applications and items, but no records. */
+    enum severity at_the_limit = strstr(limit, "connections") != NULL ? OUTAGE : PROBLEM;
+    char todo[JUDGE_TEXT_BYTES];
+    if (strcmp(limit, "shard-limit") == 0) {
+        (void)snprintf(
+            todo, sizeof(todo),
+            "merge shards or delete streams: at the limit the Kinesis API cannot create shards");
+    } else {
+        (void)snprintf(todo, sizeof(todo),
+                       "use less of it, or raise %s (docs/reference/configuration.md)", limit);
+    }
+    judge_add(judge, ABOUT("limit_near", kind_of(where), where), used >= 1 ? at_the_limit : WARNING,
+              todo, "%s: %.0f percent of %s are used", where, used * 100, limit);
+}

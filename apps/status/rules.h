@@ -1,0 +1,17 @@
+/* What the rules of judge.h share. */
+#pragma once
+
+#include "apps/status/judge.h"
+
+enum severity { WARNING, PROBLEM, OUTAGE };
+
+/* As in struct judge_finding. `command` may be NULL; if it ends with a space, the name is appended. */
+struct about {
+    const char *code, *kind, *name, *command;
+};
+#define ABOUT(...) (&(const struct about){.code = __VA_ARGS__})
+
+#define RENEW_CERTIFICATE "renew it with weirctl certificates; processes reload it automatically"
+
+void judge_add(struct judge *judge, const struct about *about, enum severity severity,
+               const char *todo, const char *format, ...) __attribute__((format(printf, 5, 6)));
