@@ -183,32 +183,47 @@ void history_tick(struct history *history, uint64_t now_ms)
 
 /* ---- reading ---- */
 
+static void make_room(Weir__HistorySeries *out, size_t periods, struct arena *arena)
+{
+    out->minute = arena_take(arena, periods * sizeof(*out->minute));
+    out->count = arena_take(arena, periods * sizeof(*out->count));
+    out->sum = arena_take(arena, periods * sizeof(*out->sum));
+    out->min = arena_take(arena, periods * sizeof(*out->min));
+    out->max = arena_take(arena, periods * sizeof(*out->max));
+}
+
+struct period {
+    uint32_t minute;
+    uint64_t count, sum, min, max;
+};
+
+/* Periods come in order; one with the minute of the last is added to that. */
+static void add_period(Weir__HistorySeries *out, struct period more)
+{
+    if (out->n_minute == 0 || out->minute[out->n_minute - 1] != more.minute) {
+        out->minute[out->n_minute] = more.minute;
+        out->min[out->n_minute++] = UINT64_MAX;
+        out->n_count = out->n_sum = out->n_min = out->n_max = out->n_minute;
+    }
+    size_t at = out->n_minute - 1;
+    out->count[at] += more.count;
+    out->sum[at] += more.sum;
+    out->min[at] = min_u64(out->min[at], more.min);
+    out->max[at] = max_u64(out->max[at], more.max);
+}
+
 static void read_series(const struct series *s, const Weir__HistoryQuery *query,
                         struct arena *arena, Weir__HistorySeries *out)
 {
-    size_t count = 0;
-    out->minute = arena_take(arena, s->count * sizeof(*out->minute));
-    out->count = arena_take(arena, s->count * sizeof(*out->count));
-    out->sum = arena_take(arena, s->count * sizeof(*out->sum));
-    out->min = arena_take(arena, s->count * sizeof(*out->min));
-    out->max = arena_take(arena, s->count * sizeof(*out->max));
+    make_room(out, s->count, arena);
     for (uint32_t i = 0; i < s->count && !arena->failed; i++) {
         const struct point *p = &s->points[i];
-        if (p->minute < query->start_minute || p->minute >= query->end_minute) {
-            continue;
+        if (p->minute >= query->start_minute && p->minute < query->end_minute) {
+            uint32_t minute = p->minute - (p->minute - query->start_minute) % query->period_minutes;
+            add_period(
+                out, (struct period){minute, p->count, p->sum, (uint64_t)p->min, (uint64_t)p->max});
         }
-        uint32_t minute = p->minute - (p->minute - query->start_minute) % query->period_minutes;
-        if (count == 0 || out->minute[count - 1] != minute) {
-            out->minute[count] = minute;
-            out->min[count++] = UINT64_MAX;
-        }
-        size_t at = count - 1;
-        out->count[at] += p->count;
-        out->sum[at] += p->sum;
-        out->min[at] = min_u64(out->min[at], (uint64_t)p->min);
-        out->max[at] = max_u64(out->max[at], (uint64_t)p->max);
     }
-    out->n_minute = out->n_count = out->n_sum = out->n_min = out->n_max = count;
 }
 
 enum status history_read(const struct history *history, const Weir__GetHistory *request,
@@ -235,6 +250,32 @@ enum status history_read(const struct history *history, const Weir__GetHistory *
         out->series[out->n_series++] = &all[i];
         if (s != NULL) {
             read_series(s, query, arena, &all[i]);
+        }
+    }
+    return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
+}
+
+static struct period period_at(const Weir__HistorySeries *s, size_t i)
+{
+    return (struct period){s->minute[i], s->count[i], s->sum[i], s->min[i], s->max[i]};
+}
+
+enum status history_merge(Weir__History *to, const Weir__History *from, struct arena *arena)
+{
+    if (to->n_series != from->n_series) {
+        return STATUS_INVALID;
+    }
+    to->complete_since_ms = max_u64(to->complete_since_ms, from->complete_since_ms);
+    for (size_t s = 0; s < to->n_series; s++) {
+        const Weir__HistorySeries a = *to->series[s], *b = from->series[s];
+        if (b->n_minute == 0) {
+            continue;
+        }
+        weir__history_series__init(to->series[s]);
+        make_room(to->series[s], a.n_minute + b->n_minute, arena);
+        for (size_t i = 0, k = 0; i + k < a.n_minute + b->n_minute && !arena->failed;) {
+            bool is_a = k == b->n_minute || (i < a.n_minute && a.minute[i] <= b->minute[k]);
+            add_period(to->series[s], is_a ? period_at(&a, i++) : period_at(b, k++));
         }
     }
     return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;

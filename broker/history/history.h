@@ -58,5 +58,10 @@ void history_record(struct history *history, struct history_subject subject,
 NODISCARD enum status history_read(const struct history *history, const Weir__GetHistory *request,
                                    struct arena *arena, Weir__History *out);
 
+/* Adds another reply to the same request to `to`, whose lists are then in the arena.
+ * INVALID: they do not match. NO_MEMORY. */
+NODISCARD enum status history_merge(Weir__History *to, const Weir__History *from,
+                                    struct arena *arena);
+
 /* The memory of all series. */
 size_t history_bytes(const struct history *history);

@@ -24,6 +24,10 @@ static const struct {
     {RPC_RESOLVE, "kinesis:GetShardIterator", NULL, &weir__resolve__descriptor},
     {RPC_SHARD_STATUS, "weir:DescribeCluster", NULL, NULL},
     {RPC_PROCESS_METRICS, "weir:DescribeCluster", NULL, NULL},
+    {RPC_PROCESS_LOG, "weir:ReadLogs", NULL, NULL},
+    {RPC_AUDIT_LOG, "weir:ReadAudit", NULL, NULL},
+    {RPC_LOG_LEVEL, "weir:OperateCluster", NULL, NULL},
+    {RPC_HISTORY, "cloudwatch:GetMetricData", NULL, NULL},
 };
 
 /* With the handler's own decoder, so that both see the same shard: fields may come in any order,

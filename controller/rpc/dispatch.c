@@ -95,8 +95,8 @@ void dispatch_call(struct session *session, struct session_call *call)
         session_reply_error(call, STATUS_CLOSING, NULL, "the controller is closing");
         return;
     }
-    if ((call->method == RPC_PROCESS_METRICS && !judge_call(c, call, NULL)) ||
-        process_called(&c->node->process, call)) {
+    bool is_of_process = call->method >= RPC_LOG_LEVEL && call->method <= RPC_AUDIT_LOG;
+    if ((is_of_process && !judge_call(c, call, NULL)) || process_called(&c->node->process, call)) {
         return;
     }
     for (size_t i = 0; client->session != NULL && i < sizeof(calls) / sizeof(calls[0]); i++) {

@@ -119,6 +119,15 @@ static struct judged judged_as(struct controller *c, enum rpc_method method,
     case RPC_MOVES_STATUS:
     case RPC_BALANCE_STATUS:
         return (struct judged){"weir:DescribeCluster", CLUSTER, ""};
+    case RPC_BROKER_CONTROL:
+    case RPC_LEADER_CONTROL:
+    case RPC_BALANCE_CONTROL:
+    case RPC_LOG_LEVEL:
+        return (struct judged){"weir:OperateCluster", CLUSTER, ""};
+    case RPC_PROCESS_LOG:
+        return (struct judged){"weir:ReadLogs", CLUSTER, ""};
+    case RPC_AUDIT_LOG:
+        return (struct judged){"weir:ReadAudit", CLUSTER, ""};
     default:
         return (struct judged){0};
     }
@@ -262,10 +271,37 @@ static bool may_touch_topics(const struct session_call *call, const struct judge
                      : role == RPC_ROLE_ADMIN && call->method == RPC_RESHARD;
 }
 
+/* The console's own certificate reads status, and changes nothing. */
+static bool may_console_send(enum rpc_method method, const void *body)
+{
+    switch ((unsigned)method) {
+    case RPC_APP_CONTROL:
+        return strcmp(app_action(body), "weir:DescribeApplication") == 0;
+    case RPC_QUEUE_CONTROL:
+        return ((const Weir__QueueControl *)body)->action == WEIR__QUEUE_CONTROL__ACTION__LEDGERS;
+    case RPC_TOPIC_CONTROL:
+        return ((const Weir__TopicControl *)body)->action == WEIR__TOPIC_CONTROL__ACTION__STATUS;
+    default: /* its other methods only read */
+        return true;
+    }
+}
+
 bool judge_call(struct controller *c, struct session_call *call, const ProtobufCMessage *in)
 {
     char arn[RIGHTS_ARN_BYTES];
     const void *body = in;
+    if (call->caller.role == RPC_ROLE_CONSOLE && !may_console_send(call->method, body)) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "a certificate of the role console only reads status and metrics");
+        return false;
+    }
+    if (call->caller.role == RPC_ROLE_USER &&
+        (call->method == RPC_KEY_CONTROL || call->method == RPC_EVENTS ||
+         call->method == RPC_TOPIC_CONTROL || call->method == RPC_DEFINITION_CONTROL)) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "this takes a certificate of the role admin");
+        return false;
+    }
     if (call->caller.role == RPC_ROLE_USER && call->method == RPC_QUEUE_CONTROL) {
         return judge_queue_control(c, call, body);
     }

@@ -146,13 +146,38 @@ static void abandon(struct session_call *call)
     }
 }
 
+/* NULL: none of its calls waits for data. */
+static struct incoming *find_reader(struct session *session)
+{
+    LIST_FOR_EACH (node, &session->incoming) {
+        struct incoming *incoming = CONTAINER_OF(node, struct incoming, node);
+        enum rpc_method method = incoming->call.method;
+        if (!incoming->call.gone && (method == RPC_READ || method == RPC_SUBSCRIBE ||
+                                     method == RPC_WATCH || method == RPC_QUEUE_RECEIVE)) {
+            return incoming;
+        }
+    }
+    return NULL;
+}
+
+void session_deny_readers(struct session *session, const char *why)
+{
+    /* From the start each time: the end of one call may end others. */
+    for (struct incoming *reader; (reader = find_reader(session)) != NULL;) {
+        session_put_error(session, reader->id, reader->call.method, STATUS_DENIED, NULL, why);
+        abandon(&reader->call);
+    }
+}
+
 void session_end_incoming(struct session *session)
 {
+    static const struct session_user nobody;
     while (!list_empty(&session->incoming)) {
         struct incoming *incoming =
             CONTAINER_OF(list_pop(&session->incoming), struct incoming, node);
         bool was_gone = incoming->call.gone;
         incoming->call.session = NULL;
+        incoming->call.user = incoming->call.user == NULL ? NULL : &nobody;
         if (!was_gone) {
             abandon(&incoming->call);
         }
@@ -170,6 +195,10 @@ static void on_call(struct session *session, const struct frame *frame)
 {
     struct net_loop *loop = session->options.loop;
     const struct frame_header *h = &frame->h;
+    if (session->acting.revoked_ms != 0) {
+        session_put_error(session, h->call, h->method, STATUS_DENIED, NULL, session_revoked_text);
+        return;
+    }
     enum status status = rpc_method_check(h->method, RPC_CALL, session->peer.role,
                                           net_tls_identity(session->options.tls)->role);
     if (status == STATUS_OK && session->options.handlers->called == NULL) {
@@ -189,6 +218,7 @@ static void on_call(struct session *session, const struct frame *frame)
     incoming->call = (struct session_call){
         .session = session,
         .caller = session->peer,
+        .user = session->acting.user,
         .method = (enum rpc_method)h->method,
         .body = frame->body,
         .attachment = frame->attachment,
@@ -291,6 +321,7 @@ static void dispatch_open(struct session *session, const struct frame *frame)
 static void dispatch(struct session *session, const struct frame *frame)
 {
     bool is_dialer = session->conn.is_dialer;
+    enum rpc_method expected = session->acting.is_expected ? RPC_ACT_AS : RPC_HELLO;
     if (session->state == SESSION_OPEN && frame->h.method == RPC_HELLO &&
         frame->h.kind == FRAME_CALL) {
         session_refuse(session, STATUS_CORRUPT, "%s says HELLO twice", session->conn.address);
@@ -298,11 +329,12 @@ static void dispatch(struct session *session, const struct frame *frame)
         dispatch_open(session, frame);
     } else if (is_dialer && frame->h.kind == FRAME_REPLY && frame->h.call == session->hello.id) {
         on_reply(session, frame);
-    } else if (!is_dialer && frame->h.kind == FRAME_CALL && frame->h.method == RPC_HELLO) {
-        session_on_hello(session, &frame->h, frame->body);
+    } else if (!is_dialer && frame->h.kind == FRAME_CALL && frame->h.method == expected) {
+        (expected == RPC_HELLO ? session_on_hello : session_on_act_as)(session, &frame->h,
+                                                                       frame->body);
     } else {
-        session_refuse(session, STATUS_CORRUPT, "%s does not begin with HELLO",
-                       session->conn.address);
+        session_refuse(session, STATUS_CORRUPT, "%s does not begin with %s", session->conn.address,
+                       rpc_method_name(expected));
     }
 }
 
@@ -318,7 +350,8 @@ static enum status take_frame(struct session *session, struct frame *out)
         return status;
     }
     size_t bytes = frame_bytes(&frame.h);
-    if (session->state == SESSION_HELLO && bytes > HELLO_FRAME_MAX) {
+    if (session->state == SESSION_HELLO &&
+        bytes > HELLO_FRAME_MAX + (session->acting.is_expected ? (size_t)ACT_AS_TOKEN_MAX : 0)) {
         return STATUS_TOO_LARGE;
     }
     if (in.size < bytes) {

@@ -7,10 +7,16 @@
 #include "proto/net/session.h"
 #include "proto/schema/common.pb-c.h"
 
-static bool same_cluster(const struct session *session, const uint8_t *cluster)
+/* A dialler without a certificate takes the cluster of the server's. */
+static const uint8_t *own_cluster(const struct session *session)
 {
     const struct rpc_identity *own = net_tls_identity(session->options.tls);
-    return memcmp(own->cluster, cluster, CLUSTER_ID_BYTES) == 0;
+    return own->name[0] == '\0' ? session->peer.cluster : own->cluster;
+}
+
+static bool same_cluster(const struct session *session, const uint8_t *cluster)
+{
+    return memcmp(own_cluster(session), cluster, CLUSTER_ID_BYTES) == 0;
 }
 
 /* The certificate of the other side, whose chain OpenSSL has verified. */
@@ -75,6 +81,20 @@ static void keep_hello(struct session *session, const Weir__Hello *hello)
         hello->protocol_max < PROTOCOL_VERSION ? hello->protocol_max : PROTOCOL_VERSION;
     session->commands = hello->commands == 0 ? OLDEST_COMMAND : hello->commands;
     (void)snprintf(session->software, sizeof(session->software), "%s", hello->software);
+    if (!session->conn.is_dialer) {
+        session->options.disk_gen = hello->disk_gen;
+        session->options.from_disk_gen = hello->from_disk_gen;
+    }
+}
+
+uint32_t session_disk_gen(const struct session *session)
+{
+    return session->options.disk_gen;
+}
+
+uint32_t session_from_disk_gen(const struct session *session)
+{
+    return session->options.from_disk_gen;
 }
 
 const char *session_software(const struct session *session)
@@ -102,7 +122,7 @@ struct hello_fields {
 static void fill_hello(const struct session *session, struct hello_fields *fields, Weir__Hello *out)
 {
     const struct rpc_identity *own = net_tls_identity(session->options.tls);
-    memcpy(fields->cluster, own->cluster, CLUSTER_ID_BYTES);
+    memcpy(fields->cluster, own_cluster(session), CLUSTER_ID_BYTES);
     memcpy(fields->name, own->name, NODE_NAME_BYTES);
     (void)snprintf(fields->software, SOFTWARE_BYTES, "%s", WEIR_SOFTWARE);
     weir__hello__init(out);
@@ -121,6 +141,7 @@ void session_opened(struct session *session)
 {
     session->state = SESSION_OPEN;
     net_timer_stop(session->options.loop, &session->deadline);
+    act_as_schedule_check(session);
     if (session_peer(session)->role == RPC_ROLE_BROKER &&
         net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
         conn_keep_buffers(&session->conn);
@@ -162,12 +183,14 @@ static void on_hello_reply(struct session_request *request, const struct session
     }
     enum status status = check_hello(session, hello, &why);
     keep_hello(session, hello);
-    weir__hello__free_unpacked(hello, NULL);
     if (status != STATUS_OK) {
         refuse_other(session, &why);
-        return;
+    } else if (net_tls_has_credentials(session->options.tls)) {
+        act_as_send(session, hello->region, hello->date);
+    } else {
+        session_opened(session);
     }
-    session_opened(session);
+    weir__hello__free_unpacked(hello, NULL);
 }
 
 static void say_hello(struct session *session)
@@ -175,6 +198,9 @@ static void say_hello(struct session *session)
     struct hello_fields fields;
     Weir__Hello hello;
     fill_hello(session, &fields, &hello);
+    hello.acts_as = net_tls_has_credentials(session->options.tls);
+    hello.disk_gen = session->options.disk_gen;
+    hello.from_disk_gen = session->options.from_disk_gen;
     enum status status =
         session_put_call(session, RPC_HELLO, (struct session_payload){.body = &hello.base}, 0,
                          &session->hello, on_hello_reply);
@@ -202,7 +228,11 @@ void session_established(struct conn *conn)
 
 static enum status verify_hello(struct session *session, struct bytes body, struct error *why)
 {
-    enum status status = check_certificate(session, why);
+    bool has_certificate = SSL_get0_peer_certificate(session->conn.ssl) != NULL;
+    session->peer.role = RPC_ROLE_USER;
+    memcpy(session->peer.cluster, net_tls_identity(session->options.tls)->cluster,
+           CLUSTER_ID_BYTES);
+    enum status status = has_certificate ? check_certificate(session, why) : STATUS_OK;
     if (status != STATUS_OK) {
         return status;
     }
@@ -217,7 +247,11 @@ static enum status verify_hello(struct session *session, struct bytes body, stru
     }
     status = check_hello(session, hello, why);
     keep_hello(session, hello);
+    bool needs_key = hello->acts_as || !has_certificate;
     weir__hello__free_unpacked(hello, NULL);
+    if (status == STATUS_OK && needs_key) {
+        return act_as_expect(session, why);
+    }
     return status == STATUS_OK && session->listener != NULL
                ? listener_admit(session->listener, session, why)
                : status;
@@ -235,11 +269,13 @@ void session_on_hello(struct session *session, const struct frame_header *h, str
     struct hello_fields fields;
     Weir__Hello hello;
     fill_hello(session, &fields, &hello);
+    hello.region = session->acting.scope.region;
+    hello.date = session->acting.scope.date;
     struct frame_header reply = {.kind = FRAME_REPLY, .call = h->call, .method = RPC_HELLO};
     status = session_put_frame(session, &reply, (struct session_payload){.body = &hello.base});
     if (status != STATUS_OK) {
         session_close(session, status, "out of memory for the HELLO");
-        return;
+    } else if (!session->acting.is_expected) {
+        session_opened(session);
     }
-    session_opened(session);
 }

@@ -101,7 +101,8 @@ enum status listener_admit(struct net_listener *listener, struct session *sessio
                            struct error *error)
 {
     uint32_t places = listener->admission.places;
-    uint32_t kept = session->peer.role == RPC_ROLE_USER ? 2 : session->peer.role == RPC_ROLE_ADMIN;
+    enum rpc_role role = session->peer.role;
+    uint32_t kept = role == RPC_ROLE_USER ? 2 : role == RPC_ROLE_ADMIN || role == RPC_ROLE_CONSOLE;
     uint32_t most = places - places / 8 * kept;
     if (kept > 0 && listener->known_count >= most) {
         tell_turned_away(listener, session->conn.address, "connections-max leaves no room for it");

@@ -129,7 +129,9 @@ void net_reload_stop(struct net_reload *reload); /* harmless before the start */
 /* ---- sessions ---- */
 
 struct session;
+struct session_keys;
 struct session_payload;
+struct session_user;
 
 /* A call that came in. Owned by the handler from `called` until it replies for the last time; it
  * stays valid when the session ends meanwhile (a reply then goes nowhere). body and attachment are
@@ -137,6 +139,8 @@ struct session_payload;
 struct session_call {
     struct session *session; /* NULL once the session has ended */
     struct rpc_identity caller;
+    /* Whom the session acts as (act_as.h); NULL: its certificate. Nobody once it has ended. */
+    const struct session_user *user;
     enum rpc_method method;
     struct bytes body, attachment;
     uint64_t deadline_ms; /* on net_now_ms(); UINT64_MAX for none */
@@ -166,6 +170,7 @@ struct session_handlers {
     /* The last callback; the session is freed when it returns. All calls of ours have been answered
      * with UNAVAILABLE (or UNCERTAIN when they had been sent) before. */
     void (*closed)(struct session *session, const struct error *why);
+    const struct session_keys *keys; /* NULL: only certificates are accepted */
 };
 
 struct session_options {
@@ -174,6 +179,8 @@ struct session_options {
     uint64_t boot;                           /* ours */
     const struct session_handlers *handlers; /* borrowed */
     void *data;
+    /* Of a dialler, for its HELLO: the broker's group that it wants, and its own. 0: none. */
+    uint32_t disk_gen, from_disk_gen;
 };
 
 void *session_data(const struct session *session);
@@ -186,6 +193,9 @@ uint32_t session_protocol(const struct session *session);
  * at least 1. Of any other process the number means nothing.
  */
 uint32_t session_commands(const struct session *session);
+/* Ditto: as the dialler's options have them. */
+uint32_t session_disk_gen(const struct session *session);
+uint32_t session_from_disk_gen(const struct session *session);
 struct net_loop *session_loop(const struct session *session);
 bool session_is_open(const struct session *session);
 
@@ -241,7 +251,7 @@ NODISCARD enum status session_call(struct session *session, enum rpc_method meth
                                    void (*done)(struct session_request *request,
                                                 const struct session_reply *reply));
 
-/* The address that an accepted session came from, IPv4 as such; "" for NULL. */
+/* The address that an accepted session came from, or that a console named for its user. IPv4 as such; "" for NULL. */
 enum { NET_SOURCE_BYTES = 65 };
 void session_source(const struct session *session, char out[NET_SOURCE_BYTES]);
 /* The door by which it came: the one whose address on this machine it has reached. NULL: none. */

@@ -134,7 +134,9 @@ static enum status check_sendable(struct session *session, enum rpc_method metho
         session->is_busy = true;
         return STATUS_BUSY;
     }
-    return rpc_method_check(method, kind, net_tls_identity(session->options.tls)->role,
+    const struct net_tls *tls = session->options.tls;
+    return rpc_method_check(method, kind,
+                            tls->credentials != NULL ? RPC_ROLE_USER : tls->identity.role,
                             session->peer.role);
 }
 
@@ -368,6 +370,7 @@ static void on_closed(struct conn *conn)
     }
     rpc_calls_release(&session->calls);
     conn_release(conn);
+    free(session->acting.user);
     free(session);
 }
 

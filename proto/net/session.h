@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/formats.h"
+#include "proto/net/act_as.h"
 #include "proto/net/admission.h"
 #include "proto/net/conn.h"
 #include "proto/rpc/calls.h"
@@ -20,9 +21,17 @@ enum {
 
 enum session_state {
     SESSION_CONNECTING, /* until the handshake is over */
-    SESSION_HELLO,
+    SESSION_HELLO,      /* and ACT_AS */
     SESSION_OPEN,
     SESSION_CLOSING,
+};
+
+/* Of an accepted session with an access key. */
+struct acting {
+    bool is_expected;          /* its HELLO has announced ACT_AS */
+    struct session_user *user; /* owned; verified if the session is open */
+    struct session_key_scope scope;
+    uint64_t looked_ms, revoked_ms; /* when the key was last looked up, and first found gone */
 };
 
 struct session {
@@ -30,12 +39,13 @@ struct session {
     struct session_options options;
     enum session_state state;
     struct rpc_identity peer;
+    struct acting acting;
     char software[SOFTWARE_BYTES]; /* of its HELLO */
     uint32_t protocol;             /* both speak it */
     uint32_t commands;             /* of a controller's HELLO */
     enum rpc_role want_role;       /* of a dialler */
     uint32_t want_id;
-    struct net_timer deadline; /* of the opening, then of lingering */
+    struct net_timer deadline; /* of the opening, of checking its key, of lingering */
     struct error why;
 
     struct rpc_calls calls; /* of session_request */
@@ -97,6 +107,16 @@ void session_finish(struct session *session, struct session_request *request, en
 /* dispatch.c */
 void session_received(struct conn *conn);
 void session_end_incoming(struct session *session);
+/* Ends the calls that wait for data. Changes that are under way get their true outcome. */
+void session_deny_readers(struct session *session, const char *why);
+
+/* act_as.c */
+extern const char session_revoked_text[];
+void act_as_send(struct session *session, const char *region, const char *date);
+NODISCARD enum status act_as_expect(struct session *session, struct error *error);
+void session_on_act_as(struct session *session, const struct frame_header *h, struct bytes body);
+/* Starts `deadline`, if the session is open and has a user. */
+void act_as_schedule_check(struct session *session);
 
 /* hello.c */
 void session_established(struct conn *conn);

@@ -8,7 +8,9 @@ _Static_assert((int)NET_SOURCE_BYTES >= (int)CONN_SOURCE_BYTES, "an address fits
 void session_source(const struct session *session, char out[NET_SOURCE_BYTES])
 {
     out[0] = '\0';
-    if (session != NULL) {
+    if (session != NULL && session->acting.user != NULL) {
+        memcpy(out, session->acting.user->source, NET_SOURCE_BYTES);
+    } else if (session != NULL) {
         memcpy(out, session->conn.source, sizeof(session->conn.source));
     }
 }

@@ -106,8 +106,25 @@ enum status tls_check_dates(X509 *certificate, const char *file, struct error *e
     return STATUS_OK;
 }
 
+/* The ALPN list of a dialler without a certificate. All others still fail in the handshake. */
+static const unsigned char key_protocol[] = "\x08weir-key";
+
+static int on_protocols(SSL *ssl, const unsigned char **out, unsigned char *out_size,
+                        const unsigned char *offered, unsigned size, void *data)
+{
+    (void)data;
+    if (!bytes_equal(bytes_of(offered, size), bytes_of(key_protocol, sizeof(key_protocol) - 1))) {
+        return SSL_TLSEXT_ERR_NOACK;
+    }
+    SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+    *out = key_protocol + 1;
+    *out_size = key_protocol[0];
+    return SSL_TLSEXT_ERR_OK;
+}
+
 static bool set_options(SSL_CTX *ctx)
 {
+    SSL_CTX_set_alpn_select_cb(ctx, on_protocols, NULL);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_max_cert_list(ctx, CERTIFICATES_BYTES_MAX);
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
@@ -125,6 +142,12 @@ static enum status load_files(struct net_tls *tls, const char *ca_file, const ch
                               const char *key_file, struct error *error)
 {
     enum status status = tls_load_authority(tls->ctx, ca_file, error);
+    if (status == STATUS_OK && cert_file == NULL) {
+        tls->identity.role = RPC_ROLE_USER;
+        return SSL_CTX_set_alpn_protos(tls->ctx, key_protocol, sizeof(key_protocol) - 1) == 0
+                   ? STATUS_OK
+                   : error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
     if (status == STATUS_OK) {
         status = tls_load_pair(tls->ctx, cert_file, key_file, error);
     }
@@ -165,9 +188,44 @@ enum status net_tls_open(const char *ca_file, const char *cert_file, const char 
     return STATUS_OK;
 }
 
+#define COPY(to, from) ((size_t)snprintf(to, sizeof(to), "%s", from) < sizeof(to))
+
+enum status net_tls_open_as(const char *ca_file, const char *cert_file, const char *key_file,
+                            const struct net_credentials *credentials, struct net_tls **out,
+                            struct error *error)
+{
+    struct tls_credentials *own = calloc(1, sizeof(*own));
+    if (own == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    bool fits = COPY(own->access_key, credentials->access_key) &&
+                COPY(own->secret, credentials->secret) && COPY(own->token, credentials->token) &&
+                COPY(own->source, credentials->source);
+    enum status status =
+        fits ? net_tls_open(ca_file, cert_file, key_file, out, error)
+             : error_set(error, STATUS_INVALID,
+                         "the access key, secret, session token or source address is too long");
+    if (status == STATUS_OK) {
+        (*out)->credentials = own;
+    } else {
+        explicit_bzero(own, sizeof(*own));
+        free(own);
+    }
+    return status;
+}
+
+bool net_tls_has_credentials(const struct net_tls *tls)
+{
+    return tls->credentials != NULL;
+}
+
 void net_tls_close(struct net_tls *tls)
 {
     if (tls != NULL) {
+        if (tls->credentials != NULL) {
+            explicit_bzero(tls->credentials, sizeof(*tls->credentials));
+            free(tls->credentials);
+        }
         SSL_CTX_free(tls->ctx);
         BIO_meth_free(tls->bio);
         for (int i = 0; i < TLS_FILES; i++) {

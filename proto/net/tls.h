@@ -4,7 +4,7 @@
 #include <openssl/bio.h>
 #include <openssl/ssl.h>
 
-#include "proto/net/net.h"
+#include "proto/net/act_as.h"
 
 /* What a file was when it was read: another one is read again. */
 struct tls_stamp {
@@ -13,11 +13,17 @@ struct tls_stamp {
 
 enum { TLS_CA, TLS_CERT, TLS_KEY, TLS_FILES };
 
+struct tls_credentials {
+    char access_key[ACCESS_KEY_ID_BYTES], secret[SIGNING_SECRET_MAX + 1];
+    char token[ACT_AS_TOKEN_MAX + 1], source[NET_SOURCE_BYTES];
+};
+
 struct net_tls {
-    SSL_CTX *ctx;    /* of new connections; those that are open keep theirs */
-    BIO_METHOD *bio; /* of conn_bio_new() in conn.c */
-    struct rpc_identity identity;
-    bool is_public; /* of net_tls_open_public(): no authority, no identity */
+    SSL_CTX *ctx;                        /* of new connections; those that are open keep theirs */
+    BIO_METHOD *bio;                     /* of conn_bio_new() in conn.c */
+    struct rpc_identity identity;        /* a user without a name if there is no certificate */
+    struct tls_credentials *credentials; /* NULL: sessions send no ACT_AS */
+    bool is_public;                      /* of net_tls_open_public(): no authority, no identity */
     char *file[TLS_FILES];
     struct tls_stamp stamp[TLS_FILES];
 };

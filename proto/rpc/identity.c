@@ -12,7 +12,7 @@ static const struct {
 } roles[] = {
     {RPC_ROLE_CONTROLLER, "controller"}, {RPC_ROLE_BROKER, "broker"},
     {RPC_ROLE_ADMIN, "admin"},           {RPC_ROLE_USER, "user"},
-    {RPC_ROLE_WORKER, "worker"},
+    {RPC_ROLE_WORKER, "worker"},         {RPC_ROLE_CONSOLE, "console"},
 };
 
 enum { ROLE_COUNT = sizeof(roles) / sizeof(roles[0]), ROLE_NAME_MAX = 10 };

@@ -17,6 +17,8 @@ enum {
     A = RPC_ROLE_ADMIN,
     U = RPC_ROLE_USER,
     W = RPC_ROLE_WORKER,
+    O = RPC_ROLE_CONSOLE,
+    P = 1 << 16,
 };
 
 struct method {
@@ -54,7 +56,7 @@ enum status rpc_method_check(unsigned method, enum rpc_kind kind, enum rpc_role 
     if (found->kind != kind) {
         return STATUS_INVALID;
     }
-    unsigned as = (unsigned)from | (from == RPC_ROLE_WORKER ? U : 0);
+    unsigned as = (unsigned)from | (from == RPC_ROLE_WORKER ? U : from == RPC_ROLE_USER ? P : 0);
     bool fits = (found->from & as) != 0 && (found->to & (unsigned)to) != 0;
     return fits ? STATUS_OK : STATUS_DENIED;
 }

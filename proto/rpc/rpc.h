@@ -31,7 +31,8 @@ enum rpc_role {
     RPC_ROLE_BROKER = 2,
     RPC_ROLE_ADMIN = 4,
     RPC_ROLE_USER = 8,
-    RPC_ROLE_WORKER = 16, /* may do what users may, and fetch definitions with their secrets */
+    RPC_ROLE_WORKER = 16,  /* may do what users may, and fetch definitions with their secrets */
+    RPC_ROLE_CONSOLE = 32, /* reads status and metrics, and names the addresses of its users */
 };
 
 enum rpc_method {
@@ -51,7 +52,7 @@ const char *rpc_method_name(unsigned method);
 NODISCARD enum status rpc_method_check(unsigned method, enum rpc_kind kind, enum rpc_role from,
                                        enum rpc_role to);
 
-/* "controller", "broker", "admin", "user", "worker". */
+/* "controller", "broker", "admin", "user", "worker", "console". */
 const char *rpc_role_name(enum rpc_role role);
 NODISCARD enum status rpc_role_parse(const char *name, enum rpc_role *out);
 

@@ -36,15 +36,16 @@ struct weir_options {
 
 /* Fills `out` from WEIR_BOOTSTRAP, WEIR_CA, WEIR_CERT and WEIR_KEY. The strings belong to the
  * environment. INVALID: one of them is not set; the text says which. The last two may both be
- * missing if AWS_ACCESS_KEY_ID is set. */
+ * missing if the environment has an access key. */
 WEIR_NODISCARD enum weir_status weir_options_from_env(struct weir_options *out,
                                                       struct weir_error *error);
 
 /* Does not wait for the cluster: it is looked for in the background, and every call has its own
  * deadline for finding it.
  *
- * Without a certificate and its key, the handle authenticates with AWS_ACCESS_KEY_ID,
- * AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN of the environment: see <weir/identity.h>.
+ * If WEIR_ACCESS_KEY_ID is set in the environment, this is weir_client_open_as() with it,
+ * WEIR_SECRET_ACCESS_KEY, WEIR_SESSION_TOKEN, WEIR_SOURCE_ADDRESS and WEIR_BROKERS. Without that and
+ * without a certificate, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN are used.
  *
  * INVALID    a malformed bootstrap list; a file that cannot be read; a key that does not fit
  * NO_MEMORY */

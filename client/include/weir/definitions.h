@@ -92,13 +92,6 @@ WEIR_NODISCARD enum weir_status weir_define(struct weir_client *client,
                                             const struct weir_define_options *options,
                                             uint32_t timeout_ms, struct weir_definitions **out,
                                             struct weir_error *error);
-/* `list` is NULL when error->status is not OK; it is the receiver's. */
-typedef void weir_definitions_fn(struct weir_definitions *list, const struct weir_error *error,
-                                 void *context);
-WEIR_NODISCARD enum weir_status weir_define_async(struct weir_client *client,
-                                                  const struct weir_define_options *options,
-                                                  uint32_t timeout_ms, weir_definitions_fn *got,
-                                                  void *context);
 
 #ifdef __cplusplus
 }

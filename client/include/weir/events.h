@@ -48,13 +48,6 @@ WEIR_NODISCARD enum weir_status weir_events_get(struct weir_client *client,
                                                 const struct weir_events_query *query,
                                                 uint32_t timeout_ms, struct weir_events **out,
                                                 struct weir_error *error);
-/* `events` is NULL when error->status is not OK; it is the receiver's. */
-typedef void weir_events_fn(struct weir_events *events, const struct weir_error *error,
-                            void *context);
-WEIR_NODISCARD enum weir_status weir_events_get_async(struct weir_client *client,
-                                                      const struct weir_events_query *query,
-                                                      uint32_t timeout_ms, weir_events_fn *got,
-                                                      void *context);
 
 #ifdef __cplusplus
 }

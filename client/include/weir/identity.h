@@ -43,6 +43,7 @@ struct weir_permission {
 struct weir_identity {
     const char *name; /* of the user or certificate, or "ROLE/SESSION" */
     const char *arn, *account, *region;
+    uint64_t time_ms;    /* the cluster's, in Unix milliseconds */
     size_t count;        /* of the permissions that were asked about */
     const bool *allowed; /* in their order */
 };
@@ -56,13 +57,6 @@ WEIR_NODISCARD enum weir_status weir_identity_get(struct weir_client *client,
                                                   size_t count, uint32_t timeout_ms,
                                                   struct weir_identity **out,
                                                   struct weir_error *error);
-/* `identity` is NULL when error->status is not OK; it is the receiver's. */
-typedef void weir_identity_fn(struct weir_identity *identity, const struct weir_error *error,
-                              void *context);
-WEIR_NODISCARD enum weir_status weir_identity_get_async(struct weir_client *client,
-                                                        const struct weir_permission *permissions,
-                                                        size_t count, uint32_t timeout_ms,
-                                                        weir_identity_fn *got, void *context);
 
 #ifdef __cplusplus
 }

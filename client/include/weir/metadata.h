@@ -20,10 +20,6 @@ WEIR_NODISCARD enum weir_status weir_stream_list_cached(struct weir_client *clie
                                                         uint32_t timeout_ms,
                                                         struct weir_stream_list **out,
                                                         struct weir_error *error);
-WEIR_NODISCARD enum weir_status weir_stream_list_cached_async(struct weir_client *client,
-                                                              uint32_t timeout_ms,
-                                                              weir_stream_list_fn *got,
-                                                              void *context);
 
 /* As weir_stream_describe(). */
 WEIR_NODISCARD enum weir_status weir_stream_describe_cached(struct weir_client *client,
@@ -31,18 +27,35 @@ WEIR_NODISCARD enum weir_status weir_stream_describe_cached(struct weir_client *
                                                             uint32_t timeout_ms,
                                                             struct weir_stream **out,
                                                             struct weir_error *error);
-WEIR_NODISCARD enum weir_status weir_stream_describe_cached_async(
-    struct weir_client *client, const char *name, bool ask_leaders, uint32_t timeout_ms,
-    weir_stream_fn *got, void *context);
 
-/* error->status is OK: the cache has this version now. DENIED: the cluster rejects the handle's
- * credentials. CLOSING: the handle is being closed, and this is the last call. */
-typedef void weir_watch_fn(uint64_t version, const struct weir_error *error, void *context);
+struct weir_stream_tag {
+    const char *key, *value;
+};
 
-/* Calls `on_change` when the handle has metadata, and after each change of them or of its user's
- * permissions, until the handle is closed. NO_MEMORY. */
-WEIR_NODISCARD enum weir_status weir_watch(struct weir_client *client, weir_watch_fn *on_change,
-                                           void *context);
+/* A consumer that is registered for enhanced fan-out. */
+struct weir_stream_consumer {
+    const char *name;
+    uint64_t created_ms;
+    bool active;
+};
+
+/* The caller's, with all that it points to, until weir_stream_settings_free(). */
+struct weir_stream_settings {
+    bool on_demand;
+    const char *encryption_key; /* "": new records are not encrypted */
+    uint32_t max_record_kib;
+    size_t tag_count, consumer_count, shard_count;
+    const struct weir_stream_tag *tags;
+    const struct weir_stream_consumer *consumers;
+    const uint64_t *shard_created_ms; /* by shard number, in whole seconds */
+};
+void weir_stream_settings_free(struct weir_stream_settings *settings); /* NULL is fine */
+
+/* NOT_FOUND: no such stream. */
+WEIR_NODISCARD enum weir_status weir_stream_settings_cached(struct weir_client *client,
+                                                            const char *name, uint32_t timeout_ms,
+                                                            struct weir_stream_settings **out,
+                                                            struct weir_error *error);
 
 #ifdef __cplusplus
 }

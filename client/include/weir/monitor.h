@@ -2,7 +2,7 @@
  *
  * Results have only the streams and applications on which the caller has a permission; naming
  * another stream gives NOT_FOUND. A result belongs to its receiver, with all that it points to, until
- * its _free(), which accepts NULL. A callback gets NULL when error->status is not OK. Times are Unix
+ * its _free(), which accepts NULL. Times are Unix
  * milliseconds. `timeout_ms` 0: 30 s. */
 #pragma once
 
@@ -44,6 +44,8 @@ struct weir_broker_traffic {
 struct weir_traffic {
     size_t count;
     const struct weir_broker_traffic *brokers; /* all of the cluster, by id */
+    /* Per shard and second, for the Kinesis API: the stream's, or else the defaults. 0: none. */
+    uint64_t write_bytes_limit, write_records_limit, read_bytes_limit;
 };
 void weir_traffic_free(struct weir_traffic *traffic);
 
@@ -52,11 +54,6 @@ void weir_traffic_free(struct weir_traffic *traffic);
 WEIR_NODISCARD enum weir_status weir_traffic_get(struct weir_client *client, const char *stream,
                                                  uint32_t timeout_ms, struct weir_traffic **out,
                                                  struct weir_error *error);
-typedef void weir_traffic_fn(struct weir_traffic *traffic, const struct weir_error *error,
-                             void *context);
-WEIR_NODISCARD enum weir_status weir_traffic_get_async(struct weir_client *client,
-                                                       const char *stream, uint32_t timeout_ms,
-                                                       weir_traffic_fn *got, void *context);
 
 /* ---- sizes and lag ---- */
 
@@ -88,10 +85,6 @@ void weir_sizes_free(struct weir_sizes *sizes);
 /* From the active controller, to which leaders report every few seconds. */
 WEIR_NODISCARD enum weir_status weir_sizes_get(struct weir_client *client, uint32_t timeout_ms,
                                                struct weir_sizes **out, struct weir_error *error);
-typedef void weir_sizes_fn(struct weir_sizes *sizes, const struct weir_error *error, void *context);
-WEIR_NODISCARD enum weir_status weir_sizes_get_async(struct weir_client *client,
-                                                     uint32_t timeout_ms, weir_sizes_fn *got,
-                                                     void *context);
 
 /* ---- history ---- */
 
@@ -126,12 +119,16 @@ WEIR_NODISCARD enum weir_status weir_history_get(struct weir_client *client,
                                                  const struct weir_history_query *query,
                                                  uint32_t timeout_ms, struct weir_history **out,
                                                  struct weir_error *error);
-typedef void weir_history_fn(struct weir_history *history, const struct weir_error *error,
-                             void *context);
-WEIR_NODISCARD enum weir_status weir_history_get_async(struct weir_client *client,
-                                                       const struct weir_history_query *query,
-                                                       uint32_t timeout_ms, weir_history_fn *got,
-                                                       void *context);
+
+enum { WEIR_OFFSETS_MAX = 256 };
+
+/* For each of `count` times, the offset of the shard's first record that arrived then or later, or
+ * else its end. Asks the shard's leader once: UNAVAILABLE, NOT_LEADER. No record is read; it needs
+ * kinesis:GetShardIterator. */
+WEIR_NODISCARD enum weir_status weir_offsets_get(struct weir_client *client, const char *stream,
+                                                 uint32_t shard, const uint64_t *times_ms,
+                                                 size_t count, uint32_t timeout_ms,
+                                                 uint64_t *out_offsets, struct weir_error *error);
 
 /* ---- hot keys ---- */
 
@@ -159,12 +156,6 @@ WEIR_NODISCARD enum weir_status weir_hot_keys_get(struct weir_client *client, co
                                                   uint32_t shard, uint32_t timeout_ms,
                                                   struct weir_hot_keys **out,
                                                   struct weir_error *error);
-typedef void weir_hot_keys_fn(struct weir_hot_keys *hot_keys, const struct weir_error *error,
-                              void *context);
-WEIR_NODISCARD enum weir_status weir_hot_keys_get_async(struct weir_client *client,
-                                                        const char *stream, uint32_t shard,
-                                                        uint32_t timeout_ms, weir_hot_keys_fn *got,
-                                                        void *context);
 
 #ifdef __cplusplus
 }

@@ -64,14 +64,6 @@ WEIR_NODISCARD enum weir_status weir_processes_ask(struct weir_client *client,
 /* Frees what the answers point to. */
 void weir_process_answers_release(struct weir_process_answer *answers, size_t count);
 
-/* The same without waiting. `asks` and `answers` must live until `done`, which comes once unless this
- * fails. */
-WEIR_NODISCARD enum weir_status weir_processes_ask_async(struct weir_client *client,
-                                                         const struct weir_process_ask *asks,
-                                                         size_t count, uint32_t timeout_ms,
-                                                         struct weir_process_answer *answers,
-                                                         weir_done_fn *done, void *context);
-
 #ifdef __cplusplus
 }
 #endif

@@ -79,13 +79,6 @@ WEIR_NODISCARD enum weir_status weir_topic_admin(struct weir_client *client,
                                                  const struct weir_topic_request *request,
                                                  uint32_t timeout_ms, struct weir_topics **out,
                                                  struct weir_error *error);
-/* `topics` is NULL when error->status is not OK; it is the receiver's. */
-typedef void weir_topics_fn(struct weir_topics *topics, const struct weir_error *error,
-                            void *context);
-WEIR_NODISCARD enum weir_status weir_topic_admin_async(struct weir_client *client,
-                                                       const struct weir_topic_request *request,
-                                                       uint32_t timeout_ms, weir_topics_fn *got,
-                                                       void *context);
 
 #ifdef __cplusplus
 }

@@ -1,0 +1,63 @@
+/* Sessions that authenticate with an access key (docs/decisions/0034-acting-as-a-user.md).
+ *
+ * After the HELLOs the dialler sends ACT_AS, with a signature over a value that only the two ends of
+ * this TLS connection know. The session then opens with the role `user`, whatever certificate the
+ * dialler has, and its calls carry the user. The listener keeps checking the key: once it is disabled
+ * or expired, calls that wait for data end, and all new ones are denied. */
+#pragma once
+
+#include "base/credentials.h"
+#include "proto/net/net.h"
+
+enum { SESSION_PRINCIPAL_BYTES = 256, SESSION_REGION_BYTES = 33, ACT_AS_TOKEN_MAX = 8 * 1024 };
+
+/* ---- diallers ---- */
+
+struct net_credentials {
+    const char *access_key, *secret;
+    const char *token, *source; /* "": none */
+};
+
+/* As net_tls_open(), for sessions that act as the owner of the credentials, which are copied.
+ * `cert_file` and `key_file` may both be NULL. */
+NODISCARD enum status net_tls_open_as(const char *ca_file, const char *cert_file,
+                                      const char *key_file,
+                                      const struct net_credentials *credentials,
+                                      struct net_tls **out, struct error *error);
+bool net_tls_has_credentials(const struct net_tls *tls);
+
+/* ---- listeners ---- */
+
+/* Immutable, and without pointers: a copy has sizeof() + token_size bytes. */
+struct session_user {
+    char principal[SESSION_PRINCIPAL_BYTES]; /* "ann", or "ROLE/SESSION" */
+    char access_key[ACCESS_KEY_ID_BYTES];
+    char source[NET_SOURCE_BYTES];
+    char console[NODE_NAME_BYTES]; /* that acts for the user; "": none */
+    uint32_t token_size;
+    uint8_t token[];
+};
+
+static inline struct bytes session_user_token(const struct session_user *user)
+{
+    return bytes_of(user->token, user->token_size);
+}
+
+struct session_key_scope {
+    char region[SESSION_REGION_BYTES], date[SIGNING_DATE_BYTES];
+    uint64_t version; /* changes whenever a key does */
+};
+
+struct session_key {
+    uint8_t key[SIGNING_KEY_BYTES]; /* of the service "kinesis" */
+    char principal[SESSION_PRINCIPAL_BYTES];
+};
+
+/* How a server finds signing keys. Also called before `opened`, with the listener's data. */
+struct session_keys {
+    /* False: the server does not know its cluster's settings yet. */
+    bool (*scope)(struct session *session, struct session_key_scope *out);
+    /* By user->access_key and the token. DENIED: unknown, disabled or expired. UNAVAILABLE. */
+    enum status (*find)(struct session *session, const struct session_user *user, const char *date,
+                        struct session_key *out);
+};
