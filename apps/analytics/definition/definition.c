@@ -22,6 +22,10 @@ void definition_write(const struct definition_body *body, struct json *out)
         json_number(out, "holds_open", body->handover.holds_open);
         json_text(out, "generations", body->handover.generations);
     }
+    if (body->parallelism.tasks > 0) {
+        json_number(out, "tasks", body->parallelism.tasks);
+        json_number(out, "compute_tasks", body->parallelism.compute);
+    }
     json_array_begin(out, "tables");
     for (size_t i = 0; i < body->table_count; i++) {
         const struct stored_table *stored = &body->stored[i];
@@ -46,7 +50,23 @@ struct member {
     const char *name;
     struct bytes *text;
     int64_t *number;
+    enum status (*element)(struct json_reader *json, void *context); /* of an array */
+    void *context;
 };
+
+static enum status read_array(struct json_reader *json, const struct member *member)
+{
+    if (!json_take(json, '[')) {
+        return STATUS_CORRUPT;
+    }
+    while (!json_take(json, ']')) {
+        if (member->element(json, member->context) != STATUS_OK) {
+            return STATUS_CORRUPT;
+        }
+        (void)json_take(json, ',');
+    }
+    return STATUS_OK;
+}
 
 static enum status read_value(struct json_reader *json, const struct member *member)
 {
@@ -60,11 +80,11 @@ static enum status read_value(struct json_reader *json, const struct member *mem
         *member->number = status == STATUS_OK ? json_integer(&number, 0) : 0;
         return status;
     }
-    return json_skip(json);
+    return member && member->element ? read_array(json, member) : json_skip(json);
 }
 
-static enum status read_object(struct json_reader *json, const struct member *members, size_t count,
-                               struct definition_body *tables);
+static enum status read_object(struct json_reader *json, const struct member *members,
+                               size_t count);
 
 static enum status read_stored(struct json_reader *json, struct stored_table *out)
 {
@@ -73,7 +93,7 @@ static enum status read_stored(struct json_reader *json, struct stored_table *ou
     const struct member members[] = {{.name = "stream", .text = &stream},
                                      {.name = "size", .number = &size},
                                      {.name = "checksum", .number = &checksum}};
-    if (read_object(json, members, 3, NULL) != STATUS_OK || stream.size == 0 ||
+    if (read_object(json, members, 3) != STATUS_OK || stream.size == 0 ||
         stream.size >= sizeof(out->stream) || size <= 0 || size > TABLE_BYTES_MAX) {
         return STATUS_CORRUPT;
     }
@@ -82,25 +102,19 @@ static enum status read_stored(struct json_reader *json, struct stored_table *ou
     return STATUS_OK;
 }
 
-static enum status read_tables(struct json_reader *json, struct definition_body *out)
+static enum status read_table(struct json_reader *json, void *context)
 {
-    if (!json_take(json, '[')) {
+    struct definition_body *out = context;
+    if (out->table_count == DEFINITION_TABLES_MAX) {
         return STATUS_CORRUPT;
     }
-    while (json_peek(json) != ']' && out->table_count < DEFINITION_TABLES_MAX) {
-        size_t i = out->table_count++;
-        if ((json_peek(json) == '"' ? json_read_string(json, &out->tables[i])
-                                    : read_stored(json, &out->stored[i])) != STATUS_OK) {
-            return STATUS_CORRUPT;
-        }
-        (void)json_take(json, ',');
-    }
-    return json_take(json, ']') ? STATUS_OK : STATUS_CORRUPT;
+    size_t i = out->table_count++;
+    return json_peek(json) == '"' ? json_read_string(json, &out->tables[i])
+                                  : read_stored(json, &out->stored[i]);
 }
 
 /* Members that nobody knows are those of a newer version. */
-static enum status read_object(struct json_reader *json, const struct member *members, size_t count,
-                               struct definition_body *tables)
+static enum status read_object(struct json_reader *json, const struct member *members, size_t count)
 {
     if (!json_take(json, '{')) {
         return STATUS_CORRUPT;
@@ -114,8 +128,7 @@ static enum status read_object(struct json_reader *json, const struct member *me
         for (size_t i = 0; i < count; i++) {
             member = bytes_equal(name, bytes_of_string(members[i].name)) ? &members[i] : member;
         }
-        bool are_tables = tables && bytes_equal(name, bytes_of_string("tables"));
-        if ((are_tables ? read_tables(json, tables) : read_value(json, member)) != STATUS_OK) {
+        if (read_value(json, member) != STATUS_OK) {
             return STATUS_CORRUPT;
         }
     } while (json_take(json, ','));
@@ -123,17 +136,17 @@ static enum status read_object(struct json_reader *json, const struct member *me
 }
 
 static enum status read_members(struct bytes text, struct arena *arena,
-                                const struct member *members, size_t count,
-                                struct definition_body *tables)
+                                const struct member *members, size_t count)
 {
     struct json_reader json = {text.data, text.data + text.size, arena, 0, JSON_DEPTH_MAX};
-    return read_object(&json, members, count, tables);
+    return read_object(&json, members, count);
 }
 
 enum status definition_read(struct bytes text, struct arena *arena, struct definition_body *out)
 {
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
+    int64_t tasks = 0, compute = 0;
     const struct member members[] = {{.name = "sql", .text = &out->sql},
                                      {.name = "from", .text = &from},
                                      {.name = "begin", .number = &begin},
@@ -144,10 +157,13 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
                                      {.name = "rewind_ms", .number = &out->handover.rewind_ms},
                                      {.name = "held_ms", .number = &out->handover.held_ms},
                                      {.name = "holds_open", .number = &holds_open},
+                                     {.name = "tasks", .number = &tasks},
+                                     {.name = "compute_tasks", .number = &compute},
+                                     {.name = "tables", .element = read_table, .context = out},
                                      {.name = "generations", .text = &out->handover.generations}};
     *out = (struct definition_body){0};
-    enum status status =
-        read_members(text, arena, members, sizeof(members) / sizeof(members[0]), out);
+    enum status status = read_members(text, arena, members, sizeof(members) / sizeof(members[0]));
+    out->parallelism = (struct parallelism){(uint32_t)tasks, (uint32_t)compute};
     out->handover.holds_open = holds_open != 0;
     out->revision = (uint32_t)revision;
     out->by_shard = by_shard != 0;
@@ -169,26 +185,70 @@ void definition_report_write(const struct definition_report *report, struct json
     json_signed(out, "time_ms", report->time_ms);
     json_number(out, "version", report->version);
     json_string(out, "trouble", report->trouble);
+    json_number(out, "millicores_wanted", report->millicores_wanted);
+    json_array_begin(out, "tasks");
+    for (size_t i = 0; i < report->task_count; i++) {
+        const struct task_report *task = &report->tasks[i];
+        json_object_begin(out, NULL);
+        json_number(out, "stage", task->stage);
+        json_string(out, "worker", task->worker);
+        json_number(out, "millicores", task->millicores);
+        json_number(out, "records", task->records);
+        json_signed(out, "time_ms", task->time_ms);
+        json_object_end(out);
+    }
+    json_array_end(out);
     json_object_end(out);
+}
+
+static void copy_text(struct bytes text, char *out, size_t size)
+{
+    (void)snprintf(out, size, "%.*s", (int)text.size, text.size > 0 ? (const char *)text.data : "");
+}
+
+static enum status read_task(struct json_reader *json, void *context)
+{
+    struct definition_report *report = context;
+    if (report->task_count == APPLICATION_TASKS_MAX) {
+        return json_skip(json);
+    }
+    struct task_report *task = &report->tasks[report->task_count++];
+    struct bytes worker = {0};
+    int64_t stage = 0, millicores = 0, records = 0;
+    const struct member members[] = {{.name = "stage", .number = &stage},
+                                     {.name = "worker", .text = &worker},
+                                     {.name = "millicores", .number = &millicores},
+                                     {.name = "records", .number = &records},
+                                     {.name = "time_ms", .number = &task->time_ms}};
+    enum status status = read_object(json, members, sizeof(members) / sizeof(members[0]));
+    task->stage = (enum task_stage)stage;
+    task->millicores = (uint32_t)millicores;
+    task->records = (uint64_t)records;
+    copy_text(worker, task->worker, sizeof(task->worker));
+    return status;
 }
 
 enum status definition_report_read(struct bytes text, struct arena *arena,
                                    struct definition_report *out)
 {
-    int64_t records = 0, errors = 0, put = 0, time = 0, version = 0;
+    int64_t records = 0, errors = 0, put = 0, version = 0, wanted = 0;
     struct bytes trouble = {0};
-    const struct member members[] = {
-        {.name = "records", .number = &records}, {.name = "errors", .number = &errors},
-        {.name = "put", .number = &put},         {.name = "time_ms", .number = &time},
-        {.name = "version", .number = &version}, {.name = "trouble", .text = &trouble}};
-    enum status status = read_members(text, arena, members, 6, NULL);
-    *out = (struct definition_report){.records = (uint64_t)records,
-                                      .errors = (uint64_t)errors,
-                                      .put = (uint64_t)put,
-                                      .time_ms = time,
-                                      .version = (uint32_t)version};
-    (void)snprintf(out->trouble, sizeof(out->trouble), "%.*s", (int)trouble.size,
-                   trouble.size > 0 ? (const char *)trouble.data : "");
+    const struct member members[] = {{.name = "records", .number = &records},
+                                     {.name = "errors", .number = &errors},
+                                     {.name = "put", .number = &put},
+                                     {.name = "time_ms", .number = &out->time_ms},
+                                     {.name = "version", .number = &version},
+                                     {.name = "trouble", .text = &trouble},
+                                     {.name = "millicores_wanted", .number = &wanted},
+                                     {.name = "tasks", .element = read_task, .context = out}};
+    *out = (struct definition_report){0};
+    enum status status = read_members(text, arena, members, sizeof(members) / sizeof(members[0]));
+    out->records = (uint64_t)records;
+    out->errors = (uint64_t)errors;
+    out->put = (uint64_t)put;
+    out->version = (uint32_t)version;
+    out->millicores_wanted = (uint32_t)wanted;
+    copy_text(trouble, out->trouble, sizeof(out->trouble));
     return status;
 }
 

@@ -41,6 +41,13 @@ struct handover {
     struct bytes generations; /* for each output a number and a comma */
 };
 
+/* How many tasks the user wants. All zero: as many as the load needs. */
+enum { APPLICATION_TASKS_MAX = 32, READ_TASKS_MAX = 16, COMPUTE_TASKS_MAX = 8 };
+struct parallelism {
+    uint32_t tasks;
+    uint32_t compute; /* of these, in the second stage; 0: a quarter */
+};
+
 struct definition_body {
     struct bytes sql;
     enum definition_from from; /* FROM_TEXT: each input at its START AT */
@@ -54,17 +61,36 @@ struct definition_body {
     size_t table_count;
     uint32_t revision;
     struct handover handover;
+    struct parallelism parallelism;
 };
 void definition_write(const struct definition_body *body, struct json *out);
 /* CORRUPT: no such body. Texts are borrowed, or in the arena. */
 NODISCARD enum status definition_read(struct bytes text, struct arena *arena,
                                       struct definition_body *out);
 
+enum task_stage {
+    STAGE_WHOLE,   /* from input shards to outputs */
+    STAGE_READ,    /* from input shards to the exchange (exchange/exchange.h) */
+    STAGE_COMPUTE, /* from the exchange to outputs */
+};
+
+enum { ANALYST_NAME_BYTES = 129 };
+struct task_report {
+    enum task_stage stage;
+    char worker[ANALYST_NAME_BYTES]; /* "": it waits for one */
+    uint32_t millicores;             /* thousandths of a core that it uses */
+    uint64_t records;
+    int64_t time_ms;
+};
+
 struct definition_report {
     uint64_t records, errors, put;
     int64_t time_ms;                        /* up to which its streams were read; 0: unknown */
     uint32_t version;                       /* of the definition that runs; 0: it is not said */
     char trouble[DEFINITION_TROUBLE_BYTES]; /* why it does not run; "" */
+    uint32_t millicores_wanted;
+    size_t task_count; /* 0 from workers up to 557dabd */
+    struct task_report tasks[APPLICATION_TASKS_MAX];
 };
 void definition_report_write(const struct definition_report *report, struct json *out);
 NODISCARD enum status definition_report_read(struct bytes text, struct arena *arena,

@@ -1,0 +1,23 @@
+/* The status of a SQL application, as every tool shows it. Pure. */
+#pragma once
+
+#include "apps/analytics/definition/definition.h"
+
+struct application_status {
+    char name[132];
+    const char *state; /* "STARTING", "RUNNING", "BLOCKED" or "STOPPED" */
+    uint32_t version;
+    struct definition_report report; /* the sums, and the tasks */
+    uint64_t behind_s;
+    uint64_t task_behind_s[APPLICATION_TASKS_MAX];
+};
+
+/* `row` is one of `list`, which was fetched with reports. `now_ms`: Unix time. */
+void application_status(const struct weir_definitions *list, const struct weir_definition *row,
+                        uint64_t now_ms, struct application_status *out);
+
+/* One object without a key. */
+void application_status_write(const struct application_status *status, struct json *json);
+
+/* "whole", "read" or "compute" */
+const char *task_stage_name(enum task_stage stage);
