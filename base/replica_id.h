@@ -22,6 +22,13 @@ static inline bool replica_id_equal(struct replica_id a, struct replica_id b)
     return a.broker == b.broker && a.disk_gen == b.disk_gen;
 }
 
+/* A pattern with disk generation 0 matches every disk of its broker. */
+static inline bool replica_id_matches(struct replica_id id, struct replica_id pattern)
+{
+    return id.broker == pattern.broker &&
+           (pattern.disk_gen == 0 || id.disk_gen == pattern.disk_gen);
+}
+
 /* Its place among the voters; voter_count: it is none. */
 static inline uint32_t replica_config_find(const struct replica_config *config,
                                            struct replica_id id)

@@ -43,6 +43,7 @@ LAYERS = {
     "broker/crypt": "proto/wire proto/schema",
     "broker/journal": "proto/wire broker/disk broker/replica",
     "broker/log": "proto/wire broker/disk broker/journal broker/replica",
+    "broker/disks": "proto/schema broker/disk broker/log",
     "proto/route": "proto/schema",
     "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
     "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt broker/history proto/route broker/shard",
@@ -61,11 +62,11 @@ LAYERS = {
                         "broker/api broker/catalog broker/front broker/gateway broker/history broker/kept broker/keys",
     "broker/peers": "proto/net proto/schema broker/api broker/health proto/route broker/shard broker/tip",
     "broker/controllers": "lib/iam/rights proto/net proto/schema broker/crypt broker/health broker/keys broker/peers proto/route "
-                          "broker/catalog broker/shard",
+                          "broker/catalog broker/disks broker/shard",
     "broker/repair": "proto/net proto/schema broker/peers proto/route broker/shard",
     "broker/server": "lib/aws lib/iam/rights lib/process proto/net proto/schema broker/api broker/controllers broker/crypt broker/health broker/keys "
                      "broker/gateway broker/gateway/* broker/peers broker/repair proto/route broker/shard broker/tip "
-                     "broker/catalog broker/front broker/history broker/ledgers broker/relay broker/route",
+                     "broker/catalog broker/disks broker/front broker/history broker/ledgers broker/relay broker/route",
     "controller/election": "",
     "controller/fitness": "",
     "controller/lag": "",

@@ -21,7 +21,7 @@ struct status_row {
 static bool has_its_disk(const struct api *api, struct replica_id id)
 {
     const struct route_broker *broker = route_broker(api->options.route, id.broker);
-    return broker == NULL || (broker->alive && broker->disk_gen == id.disk_gen);
+    return broker == NULL || (broker->alive && disk_set_has(&broker->disks, id.disk_gen));
 }
 
 static void add_member(const struct api *api, struct status_row *row,

@@ -31,8 +31,8 @@ static void measure_controller_gap(struct controllers *c)
         return;
     }
     uint64_t gap_ms = c->active_seen_ms == 0 ? 0 : now(c) - c->active_seen_ms;
-    if (gap_ms > c->next_beat.controller_gap_ms || now(c) >= c->gap_until_ms) {
-        c->next_beat.controller_gap_ms = gap_ms;
+    if (gap_ms > c->gap_ms || now(c) >= c->gap_until_ms) {
+        c->gap_ms = gap_ms;
         c->gap_until_ms = now(c) + GAP_TOLD_MS;
     }
     c->active_seen_ms = now(c);
@@ -40,37 +40,28 @@ static void measure_controller_gap(struct controllers *c)
 
 static void beat(struct controllers *c)
 {
-    if (c->active == NULL || c->active->session == NULL) {
+    if (c->active == NULL || c->active->session == NULL ||
+        !c->options.before_beat(c->options.context)) {
         return;
     }
     uint32_t reachable[BEAT_PEERS_MAX], reset[BEAT_PEERS_MAX];
-    struct store_status disk;
-    store_status(shards_store(c->options.shards), &disk);
-    static char states[3][8] = {"ok", "full", "out"};
-    Weir__BrokerBeat *message = &c->next_beat;
-    message->boot = c->options.boot;
-    message->sequence++;
-    message->n_reachable = peers_reachable(c->options.peers, reachable, BEAT_PEERS_MAX);
-    message->reachable = reachable;
-    message->n_reset = peers_reset(c->options.peers, reset, BEAT_PEERS_MAX);
-    message->reset = reset;
-    message->disk_state = shards_are_out(c->options.shards) ? states[2] : states[disk.full];
-    message->disk_free_bytes = disk.free_bytes;
-    message->disk_reserve_bytes = disk.reserve_bytes;
+    Weir__BrokerBeat message;
+    disks_fill_beat(c->options.disks, &message);
+    message.sequence = ++c->beat_sequence;
+    message.n_reachable =
+        presence_reachable(c->options.presence, now(c), reachable, BEAT_PEERS_MAX);
+    message.reachable = reachable;
+    message.n_reset = presence_reset(c->options.presence, reset, BEAT_PEERS_MAX);
+    message.reset = reset;
     measure_controller_gap(c);
-    message->replicas = shards_count(c->options.shards, &message->leaders);
-    message->time_ms = net_wall_ms();
-    message->rights_version =
+    message.controller_gap_ms = c->gap_ms;
+    message.time_ms = net_wall_ms();
+    message.rights_version =
         rights_version(c->options.rights) == RIGHTS_UNKNOWN ? 0 : rights_version(c->options.rights);
-    message->keys_version = c->options.keys == NULL ? UINT64_MAX : keys_version(c->options.keys);
+    message.keys_version = c->options.keys == NULL ? UINT64_MAX : keys_version(c->options.keys);
     status_ignore(session_send(c->active->session, RPC_BROKER_BEAT,
-                               (struct session_payload){.body = &message->base}),
+                               (struct session_payload){.body = &message.base}),
                   "the next beat follows soon");
-}
-
-Weir__BrokerBeat *controllers_next_beat(struct controllers *c)
-{
-    return &c->next_beat;
 }
 
 bool controllers_is_watching(const struct controllers *c)
@@ -112,7 +103,6 @@ static void on_timer(struct net_timer *timer)
     signing_look(&c->signing, c->active->session);
     rights_fetch_look(&c->rights, c->active->session);
     queue_feed_poll(&c->queues);
-    data_key_fetch_look(c->options.data_keys, c->active->session, false);
     if (c->watched == NULL) {
         watch(c);
     }
@@ -208,7 +198,6 @@ static void take_update(struct controllers *c, struct bytes body)
     signing_look(&c->signing, c->active == NULL ? NULL : c->active->session);
     rights_fetch_look(&c->rights, c->active == NULL ? NULL : c->active->session);
     queue_feed_poll(&c->queues);
-    data_key_fetch_look(c->options.data_keys, c->active == NULL ? NULL : c->active->session, true);
     if (active != 0 && c->active != NULL && c->active->session != NULL &&
         session_peer(c->active->session)->id != active) {
         trace(TRACE_INFO, "controllers", "controller-%u is the active one now", active);
@@ -266,26 +255,25 @@ static void take_registration(struct controllers *c, struct controller *at, stru
 {
     Weir__RegisterBrokerReply *reply =
         weir__register_broker_reply__unpack(NULL, body.size, body.data);
+    struct error error;
     if (reply == NULL || reply->disk_gen == 0) {
         trace(TRACE_WARNING, "controllers", "the reply to our registration cannot be decoded");
+    } else if (disks_take_registration(c->options.disks, reply, &error) != STATUS_OK) {
+        c->options.refused(c->options.context, &error);
     } else {
-        bool first = c->disk_gen == 0;
-        c->disk_gen = reply->disk_gen;
         c->beat_every_ms = reply->beat_every_ms == 0 ? BEAT_EVERY_MS : reply->beat_every_ms;
         c->active = at;
         c->none_is_active = false;
-        c->floor_version = first ? reply->version : c->floor_version;
+        c->floor_version = c->floor_version == 0 ? reply->version : c->floor_version;
         trace(TRACE_INFO, "controllers", "registered with %s: disk generation %u",
-              session_peer(at->session)->name, c->disk_gen);
+              session_peer(at->session)->name, reply->disk_gen);
+        c->options.registered(c->options.context);
         beat(c);
         if (c->watched != NULL && c->watched != at) {
             session_cancel(&c->watch); /* the timer watches here when that has ended */
         }
         watch(c);
         start_timer(c, c->beat_every_ms);
-        if (first) {
-            c->options.registered(c->options.context);
-        }
     }
     if (reply != NULL) {
         weir__register_broker_reply__free_unpacked(reply, NULL);
@@ -326,6 +314,7 @@ static void registration_done(struct session_request *request, const struct sess
     if (reply->status == STATUS_OK && at->session != NULL) {
         take_registration(c, at, reply->body);
     } else if (is_final(reply->status)) {
+        disks_on_rejected(c->options.disks, reply->hint);
         c->options.refused(c->options.context, &reply->error);
     } else {
         trace(TRACE_DEBUG, "controllers", "%s:%u: %s", at->host, at->port, reply->error.text);
@@ -351,8 +340,7 @@ static void ask(struct controllers *c, struct controller *at)
     Weir__RegisterBroker message;
     weir__register_broker__init(&message);
     message.broker = c->options.broker;
-    message.boot = c->options.boot;
-    message.disk = (ProtobufCBinaryData){.len = DISK_ID_BYTES, .data = c->options.disk_id};
+    disks_fill_registration(c->options.disks, &message);
     message.process = (ProtobufCBinaryData){.len = DISK_ID_BYTES, .data = c->options.process};
     message.zone = zone;
     message.address = &address;
@@ -383,7 +371,7 @@ static void seek(struct controllers *c)
 
 /* The one that we beat to may have stopped without its connection ending: nothing else would tell.
  */
-void controllers_summoned(struct controllers *c, struct controller *by)
+static void on_summoned(struct controllers *c, struct controller *by)
 {
     if (by == c->active || by == c->asked || by->session == NULL) {
         return;
@@ -398,6 +386,14 @@ void controllers_summoned(struct controllers *c, struct controller *by)
     } else {
         seek(c);
     }
+}
+
+static bool is_summons(struct bytes body)
+{
+    Weir__Fence *fence = weir__fence__unpack(NULL, body.size, body.data);
+    bool is_empty = fence != NULL && fence->n_shards == 0;
+    weir__fence__free_unpacked(fence, NULL);
+    return is_empty;
 }
 
 /* ---- sessions ---- */
@@ -425,9 +421,6 @@ static void closed(struct session *session, const struct error *why)
     }
     at->session = NULL;
     c->again_ms = 0; /* it may have been the one that told us to wait */
-    if (c->fencer == at) {
-        c->fencer = NULL;
-    }
     if (c->active == at) {
         c->active = NULL;
         if (!c->closing) {
@@ -443,8 +436,15 @@ static void messaged(struct session *session, enum rpc_method method, struct byt
 {
     (void)attachment;
     struct controller *at = session_data(session);
-    if (!at->all->closing && !controllers_obey(at->all, at, method, body)) {
-        session_close(session, STATUS_INVALID, "this message cannot be decoded");
+    struct controllers *c = at->all;
+    if (c->closing) {
+        return;
+    }
+    if (method == RPC_FENCE && is_summons(body)) {
+        on_summoned(c, at);
+    } else if (method != RPC_DROP_SHARDS || at == c->active) {
+        /* A deposed controller may not know that a dropped replica is wanted again. */
+        c->options.on_order(c->options.context, method, body);
     }
 }
 
@@ -536,7 +536,6 @@ enum status controllers_open(const struct controllers_options *options, const ch
                                       .route = options->route,
                                       .taken = rights_taken};
     c->beat_every_ms = BEAT_EVERY_MS;
-    weir__broker_beat__init(&c->next_beat);
     enum status status = take_addresses(c, addresses, error);
     if (status != STATUS_OK) {
         free(c);
@@ -576,7 +575,6 @@ void controllers_close(struct controllers *c)
 void controllers_free(struct controllers *c)
 {
     if (c != NULL) {
-        controllers_release_gathered(c);
         rights_fetch_release(&c->rights);
         free(c);
     }

@@ -7,12 +7,14 @@
  *
  *     clocks.c         what time it is at the controllers
  *     controllers.c    links, registration, beats, the watch
- *     orders.c         fences, grants, seals, drops; reports, leaderships, drops done
+ *     orders.h         the part of each group
  *
  * One home thread, that of the loop. */
 #pragma once
 
 #include "broker/controllers/data_keys.h"
+#include "broker/controllers/orders.h"
+#include "broker/disks/disks.h"
 #include "broker/health/clock.h"
 #include "broker/keys/keys.h"
 #include "broker/peers/peers.h"
@@ -36,23 +38,24 @@ struct controllers_options {
     struct net_tls *tls;
     uint64_t boot;
     uint32_t broker;
-    uint8_t disk_id[DISK_ID_BYTES];
     uint8_t process[DISK_ID_BYTES]; /* random: of this process */
     const char *zone, *host;        /* as others reach us */
     uint16_t port;
-    struct shards *shards;
-    struct peers *peers;
+    struct disks *disks;
+    struct presence *presence;
     struct route *route;
-    struct keys *keys;       /* NULL: no signatures are checked here */
-    struct rights *rights;   /* of users and policies: kept as the controllers have them */
-    struct catalog *catalog; /* of queues: the same; may be NULL */
-    struct data_key_fetch *data_keys;
+    struct keys *keys;           /* NULL: no signatures are checked here */
+    struct rights *rights;       /* of users and policies: kept as the controllers have them */
+    struct catalog *catalog;     /* of queues: the same; may be NULL */
     struct cluster_clock *clock; /* is told what the controllers' clocks say */
     void *context;
-    void (*schedule)(void *context);
+    /* For orders_obey() of every group, in the order of the calls. */
+    void (*on_order)(void *context, enum rpc_method method, struct bytes body);
+    /* The time for disks_note_beat(). False: this heartbeat is not to be sent. */
+    bool (*before_beat)(void *context);
     void (*route_changed)(void *context);
     void (*rights_changed)(void *context);
-    /* The first registration is done. */
+    /* A registration is done, and `disks` has the disk generations. */
     void (*registered)(void *context);
     /* The controllers refuse this broker for good: the process must end with this sentence. */
     void (*refused)(void *context, const struct error *why);
@@ -67,18 +70,6 @@ NODISCARD enum status controllers_open(const struct controllers_options *options
                                        struct error *error);
 void controllers_close(struct controllers *c);
 void controllers_free(struct controllers *c); /* after the loop's objects are gone */
-
-/* From struct shards_hooks. */
-void controllers_report(struct controllers *c, const struct shard *shard, uint32_t epoch,
-                        const struct replica_report *report);
-void controllers_leading(struct controllers *c, const struct shard *shard);
-void controllers_sealed(struct controllers *c, const struct shard *shard, uint64_t end,
-                        uint64_t time_ms);
-void controllers_dropped(struct controllers *c, uint64_t shard);
-void controllers_resign(struct controllers *c, uint64_t shard, uint32_t epoch, uint32_t promised,
-                        uint32_t heir);
-void controllers_learned(struct controllers *c, const struct shard *shard,
-                         struct replica_id learner);
 
 /* Metadata from this version on have every epoch that was fenced before this boot; 0 while not yet
  * registered. */
@@ -95,13 +86,6 @@ bool controllers_is_watching(const struct controllers *c);
 
 /* Fetches access keys because one is unknown: signing_ask(). */
 bool controllers_ask_keys(struct controllers *c);
-
-/* Sends what the turn has gathered. */
-void controllers_turn(struct controllers *c);
-
-/* The next beat: whoever knows something of this broker's health writes it there, and the controllers
- * show the last one as it is (proto/schema/control.proto). The rest is filled in when it is sent. */
-Weir__BrokerBeat *controllers_next_beat(struct controllers *c);
 
 /* Something that should not wait for the next beat: a lost peer, a disk that is out. */
 void controllers_beat_now(struct controllers *c);

@@ -17,13 +17,6 @@ struct controller {
     uint64_t time_asked_ms;
 };
 
-/* Gathered in a turn: a growing array. */
-struct gathered {
-    void *items;
-    size_t item_bytes;
-    uint32_t count, capacity;
-};
-
 struct controllers {
     struct controllers_options options;
     struct controller controller[CONTROLLERS_MAX];
@@ -31,8 +24,7 @@ struct controllers {
     bool closing;
 
     struct controller *active; /* we are registered with it */
-    uint32_t disk_gen;         /* of our disk, as the controllers count; 0: not known yet */
-    Weir__BrokerBeat next_beat;
+    uint64_t beat_sequence;
     uint64_t floor_version; /* of the first registration of this boot */
 
     struct controller *asked; /* a registration is under way there */
@@ -52,24 +44,16 @@ struct controllers {
     uint64_t beat_every_ms;
     bool none_is_active;     /* the watch said so after the last registration */
     uint64_t active_seen_ms; /* of the last heartbeat to a controller that was active; 0: none */
-    uint64_t gap_until_ms;   /* for so long next_beat.controller_gap_ms stays, unless it grows */
-
-    struct controller *fencer; /* who fenced last: reports go there */
-    struct gathered reports, leadings, resignations, seals, learned, drops;
+    uint64_t gap_ms;         /* BrokerBeat.controller_gap_ms */
+    uint64_t gap_until_ms;   /* for so long it stays, unless it grows */
 };
-
-/* A controller says that it has become the active one: registers there. */
-void controllers_summoned(struct controllers *c, struct controller *by);
 
 /* clocks.c: asks all controllers what time it is, from now on; one that was just connected, now. */
 NODISCARD enum status clocks_start(struct controllers *c);
 void clocks_ask(struct controller *at);
 
-/* orders.c. False: the message cannot be decoded. */
-bool controllers_obey(struct controllers *c, struct controller *from, enum rpc_method method,
-                      struct bytes body);
+/* orders.c: whether an order means this group's disk. `id` may be NULL. */
+bool orders_is_ours(const struct orders *o, const Weir__ReplicaId *id);
 
-/* moves.c: LEARN and HANDOVER. */
-bool moves_obey(struct controllers *c, enum rpc_method method, struct bytes body);
-
-void controllers_release_gathered(struct controllers *c);
+/* moves.c: LEARN and HANDOVER. False: the message cannot be decoded. */
+bool moves_obey(struct orders *o, enum rpc_method method, struct bytes body);

@@ -12,25 +12,24 @@ static struct replica_id id_of(const Weir__ReplicaId *m)
 
 /* A learner is made whenever it is missing: it counts for nothing yet, and it has promised all that
  * a replica that was here before can have promised (R14, R2). */
-static void make(struct controllers *c, const Weir__LearnShard *m)
+static void make(struct orders *o, const Weir__LearnShard *m)
 {
-    struct replica_id id = id_of(m->make);
-    if (id.broker != c->options.broker || c->disk_gen == 0 || id.disk_gen != c->disk_gen ||
-        m->epoch == 0 || shards_find(c->options.shards, m->shard) != NULL ||
-        shards_is_dropping(c->options.shards, m->shard)) {
+    if (!orders_is_ours(o, m->make) || m->epoch == 0 ||
+        shards_find(o->options.shards, m->shard) != NULL ||
+        shards_is_dropping(o->options.shards, m->shard)) {
         return;
     }
     struct shard *shard;
-    enum status status = shards_create(c->options.shards, m->shard, c->disk_gen, m->epoch, &shard);
+    enum status status = shards_create(o->options.shards, m->shard, o->disk_gen, m->epoch, &shard);
     trace(status == STATUS_OK ? TRACE_INFO : TRACE_WARNING, "controllers",
           "shard %s: creating a learner: %s", SHARD_NAME(m->shard), status_text(status));
 }
 
-static void learn(struct controllers *c, const Weir__LearnShard *m)
+static void learn(struct orders *o, const Weir__LearnShard *m)
 {
-    struct shard *shard = shards_find(c->options.shards, m->shard);
+    struct shard *shard = shards_find(o->options.shards, m->shard);
     if (m->make != NULL) {
-        make(c, m);
+        make(o, m);
         return;
     }
     struct replica_config learners = {0};
@@ -47,20 +46,20 @@ static void learn(struct controllers *c, const Weir__LearnShard *m)
     }
 }
 
-static bool on_learn(struct controllers *c, struct bytes body)
+static bool on_learn(struct orders *o, struct bytes body)
 {
     Weir__Learn *message = weir__learn__unpack(NULL, body.size, body.data);
     if (message == NULL) {
         return false;
     }
     for (size_t i = 0; i < message->n_shards; i++) {
-        learn(c, message->shards[i]);
+        learn(o, message->shards[i]);
     }
     weir__learn__free_unpacked(message, NULL);
     return true;
 }
 
-static bool on_handover(struct controllers *c, struct bytes body)
+static bool on_handover(struct orders *o, struct bytes body)
 {
     Weir__Handover *message = weir__handover__unpack(NULL, body.size, body.data);
     if (message == NULL) {
@@ -68,7 +67,7 @@ static bool on_handover(struct controllers *c, struct bytes body)
     }
     for (size_t i = 0; i < message->n_shards; i++) {
         const Weir__HandoverShard *m = message->shards[i];
-        struct shard *shard = shards_find(c->options.shards, m->shard);
+        struct shard *shard = shards_find(o->options.shards, m->shard);
         if (shard != NULL && shard->open && shard->epoch == m->epoch) {
             status_ignore(shard_hand_over(shard, id_of(m->heir)), "the controllers ask again");
         }
@@ -77,7 +76,7 @@ static bool on_handover(struct controllers *c, struct bytes body)
     return true;
 }
 
-bool moves_obey(struct controllers *c, enum rpc_method method, struct bytes body)
+bool moves_obey(struct orders *o, enum rpc_method method, struct bytes body)
 {
-    return method == RPC_LEARN ? on_learn(c, body) : on_handover(c, body);
+    return method == RPC_LEARN ? on_learn(o, body) : on_handover(o, body);
 }

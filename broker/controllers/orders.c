@@ -28,27 +28,27 @@ struct learned_row {
 };
 
 /* Out of memory: the controllers ask again. */
-static void gather(struct controllers *c, struct gathered *g, const void *row, size_t row_bytes)
+static void gather(struct orders *o, struct gathered *g, const void *row, size_t row_bytes)
 {
     if (array_room_u32(&g->items, row_bytes, g->count, &g->capacity)) {
         memcpy((char *)g->items + g->count++ * row_bytes, row, row_bytes);
         g->item_bytes = row_bytes;
-        c->options.schedule(c->options.context);
+        o->options.schedule(o->options.context);
     }
 }
 
-void controllers_release_gathered(struct controllers *c)
+void orders_release(struct orders *o)
 {
-    free(c->reports.items);
-    free(c->leadings.items);
-    free(c->resignations.items);
-    free(c->seals.items);
-    free(c->learned.items);
-    free(c->drops.items);
+    free(o->reports.items);
+    free(o->leadings.items);
+    free(o->resignations.items);
+    free(o->seals.items);
+    free(o->learned.items);
+    free(o->drops.items);
 }
 
-void controllers_report(struct controllers *c, const struct shard *shard, uint32_t epoch,
-                        const struct replica_report *report)
+void orders_report(struct orders *o, const struct shard *shard, uint32_t epoch,
+                   const struct replica_report *report)
 {
     struct report_row row = {WEIR__REPORT_SHARD__INIT, WEIR__REPLICA_ID__INIT};
     row.replica.broker = shard->self.broker;
@@ -66,54 +66,52 @@ void controllers_report(struct controllers *c, const struct shard *shard, uint32
     row.message.holes_begin = report->holes.begin;
     row.message.holes_end = report->holes.end;
     row.message.generation = shard->log_generation;
-    gather(c, &c->reports, &row, sizeof(row));
+    gather(o, &o->reports, &row, sizeof(row));
 }
 
-void controllers_leading(struct controllers *c, const struct shard *shard)
+void orders_leading(struct orders *o, const struct shard *shard)
 {
     Weir__LeadingShard row = WEIR__LEADING_SHARD__INIT;
     row.shard = shard->id;
     row.epoch = shard->epoch;
     row.generation = shard->generation;
-    gather(c, &c->leadings, &row, sizeof(row));
+    gather(o, &o->leadings, &row, sizeof(row));
 }
 
-void controllers_sealed(struct controllers *c, const struct shard *shard, uint64_t end,
-                        uint64_t time_ms)
+void orders_sealed(struct orders *o, const struct shard *shard, uint64_t end, uint64_t time_ms)
 {
     Weir__SealedShard row = WEIR__SEALED_SHARD__INIT;
     row.shard = shard->id;
     row.epoch = shard->epoch;
     row.end = end;
     row.time_ms = time_ms;
-    gather(c, &c->seals, &row, sizeof(row));
+    gather(o, &o->seals, &row, sizeof(row));
 }
 
-void controllers_resign(struct controllers *c, uint64_t shard, uint32_t epoch, uint32_t promised,
-                        uint32_t heir)
+void orders_resign(struct orders *o, uint64_t shard, uint32_t epoch, uint32_t promised,
+                   uint32_t heir)
 {
     Weir__ResignShard row = WEIR__RESIGN_SHARD__INIT;
     row.shard = shard;
     row.epoch = epoch;
     row.promised = promised;
     row.heir = heir;
-    gather(c, &c->resignations, &row, sizeof(row));
+    gather(o, &o->resignations, &row, sizeof(row));
 }
 
-void controllers_learned(struct controllers *c, const struct shard *shard,
-                         struct replica_id learner)
+void orders_learned(struct orders *o, const struct shard *shard, struct replica_id learner)
 {
     struct learned_row row = {WEIR__LEARNED_SHARD__INIT, WEIR__REPLICA_ID__INIT};
     row.learner.broker = learner.broker;
     row.learner.disk_gen = learner.disk_gen;
     row.message.shard = shard->id;
     row.message.epoch = shard->epoch;
-    gather(c, &c->learned, &row, sizeof(row));
+    gather(o, &o->learned, &row, sizeof(row));
 }
 
-void controllers_dropped(struct controllers *c, uint64_t shard)
+void orders_dropped(struct orders *o, uint64_t shard)
 {
-    gather(c, &c->drops, &shard, sizeof(shard));
+    gather(o, &o->drops, &shard, sizeof(shard));
 }
 
 /* ---- sending ---- */
@@ -141,42 +139,41 @@ static void send_all(struct gathered *g, struct session *to, enum rpc_method met
     g->count = 0;
 }
 
-#define SEND_ALL(c, g, to, method, Message, message_init)                                       \
+#define SEND_ALL(o, g, to, method, Message, message_init)                                       \
     do {                                                                                        \
         if ((g)->count > 0) {                                                                   \
             Message message;                                                                    \
             message_init(&message);                                                             \
-            message.boot = (c)->options.boot;                                                   \
+            message.boot = (o)->options.boot;                                                   \
             send_all(g, to, method, &message.base, &message.n_shards, (void *)&message.shards); \
         }                                                                                       \
     } while (0)
 
-void controllers_turn(struct controllers *c)
+void orders_turn(struct orders *o)
 {
-    /* A report goes to whoever fenced; the rest to whom we are registered with. While nobody is
-     * active, resignations and learners are dropped: they come again. */
-    struct session *active = c->active != NULL ? c->active->session : NULL;
-    struct session *fencer = c->fencer != NULL ? c->fencer->session : active;
-    struct session *any = active != NULL ? active : fencer;
-    struct report_row *reports = c->reports.items;
-    struct learned_row *learned = c->learned.items;
-    for (uint32_t i = 0; i < c->reports.count; i++) {
+    /* While no controller is active, replies are dropped: the next one asks again. */
+    struct session *active = orders_session(o);
+    struct report_row *reports = o->reports.items;
+    struct learned_row *learned = o->learned.items;
+    for (uint32_t i = 0; i < o->reports.count; i++) {
         reports[i].message.replica = &reports[i].replica;
     }
-    for (uint32_t i = 0; i < c->learned.count; i++) {
+    for (uint32_t i = 0; i < o->learned.count; i++) {
         learned[i].message.learner = &learned[i].learner;
     }
-    SEND_ALL(c, &c->reports, fencer, RPC_FENCE_REPORT, Weir__FenceReport, weir__fence_report__init);
-    SEND_ALL(c, &c->leadings, any, RPC_LEADING, Weir__Leading, weir__leading__init);
-    SEND_ALL(c, &c->seals, any, RPC_SHARDS_SEALED, Weir__ShardsSealed, weir__shards_sealed__init);
-    SEND_ALL(c, &c->resignations, active, RPC_RESIGN, Weir__Resign, weir__resign__init);
-    SEND_ALL(c, &c->learned, active, RPC_LEARNED, Weir__Learned, weir__learned__init);
-    if (c->drops.count > 0) {
+    SEND_ALL(o, &o->reports, active, RPC_FENCE_REPORT, Weir__FenceReport, weir__fence_report__init);
+    SEND_ALL(o, &o->leadings, active, RPC_LEADING, Weir__Leading, weir__leading__init);
+    SEND_ALL(o, &o->seals, active, RPC_SHARDS_SEALED, Weir__ShardsSealed,
+             weir__shards_sealed__init);
+    SEND_ALL(o, &o->resignations, active, RPC_RESIGN, Weir__Resign, weir__resign__init);
+    SEND_ALL(o, &o->learned, active, RPC_LEARNED, Weir__Learned, weir__learned__init);
+    if (o->drops.count > 0) {
         Weir__ShardsDropped message = WEIR__SHARDS_DROPPED__INIT;
-        message.n_shards = c->drops.count;
-        message.shards = c->drops.items;
-        send_to(any, RPC_SHARDS_DROPPED, &message.base);
-        c->drops.count = 0;
+        message.disk_gen = o->disk_gen;
+        message.n_shards = o->drops.count;
+        message.shards = o->drops.items;
+        send_to(active, RPC_SHARDS_DROPPED, &message.base);
+        o->drops.count = 0;
     }
 }
 
@@ -206,13 +203,13 @@ static struct replica_config config_of(const Weir__ReplicaConfig *from)
 
 /* The replica that is meant. Made only when the controllers say that it may be (R14), never because
  * it is missing. */
-static struct shard *fenced_shard(struct controllers *c, const Weir__FenceShard *m)
+static struct shard *fenced_shard(struct orders *o, const Weir__FenceShard *m)
 {
     const Weir__ReplicaId *meant = m->replica;
-    if (meant == NULL || meant->broker != c->options.broker) {
+    if (!orders_is_ours(o, meant)) {
         return NULL;
     }
-    struct shard *shard = shards_find(c->options.shards, m->shard);
+    struct shard *shard = shards_find(o->options.shards, m->shard);
     if (shard != NULL) {
         shard->unlisted_ms = 0; /* metadata that list it are on their way */
         if (shard->self.disk_gen != meant->disk_gen) {
@@ -223,13 +220,13 @@ static struct shard *fenced_shard(struct controllers *c, const Weir__FenceShard 
         }
         return shard;
     }
-    if (!m->fresh || c->disk_gen == 0 || meant->disk_gen != c->disk_gen) {
+    if (!m->fresh) {
         trace(TRACE_WARNING, "controllers",
               "shard %s has no replica here and is not new: ignoring the fence",
               SHARD_NAME(m->shard));
         return NULL;
     }
-    enum status status = shards_create(c->options.shards, m->shard, c->disk_gen, 0, &shard);
+    enum status status = shards_create(o->options.shards, m->shard, o->disk_gen, 0, &shard);
     if (status != STATUS_OK) {
         trace(TRACE_WARNING, "controllers", "cannot create shard %s: %s", SHARD_NAME(m->shard),
               status_text(status));
@@ -238,20 +235,15 @@ static struct shard *fenced_shard(struct controllers *c, const Weir__FenceShard 
     return shard;
 }
 
-static bool on_fence(struct controllers *c, struct controller *from, struct bytes body)
+static bool on_fence(struct orders *o, struct bytes body)
 {
     Weir__Fence *message = weir__fence__unpack(NULL, body.size, body.data);
     if (message == NULL) {
         return false;
     }
-    if (message->n_shards == 0) {
-        controllers_summoned(c, from);
-    } else {
-        c->fencer = from;
-    }
     for (size_t i = 0; i < message->n_shards; i++) {
         const Weir__FenceShard *m = message->shards[i];
-        struct shard *shard = fenced_shard(c, m);
+        struct shard *shard = fenced_shard(o, m);
         if (shard == NULL) {
             continue;
         }
@@ -269,17 +261,17 @@ static bool on_fence(struct controllers *c, struct controller *from, struct byte
 
 /* ---- grants ---- */
 
-static void grant(struct controllers *c, const Weir__GrantShard *m)
+static void grant(struct orders *o, const Weir__GrantShard *m)
 {
-    struct shard *shard = shards_find(c->options.shards, m->shard);
-    if (shard == NULL || m->replica == NULL) {
+    struct shard *shard = shards_find(o->options.shards, m->shard);
+    if (shard == NULL || !orders_is_ours(o, m->replica)) {
         return;
     }
     if (shard->open && shard->epoch == m->epoch) {
-        controllers_leading(c, shard); /* a new active controller does not know yet */
+        orders_leading(o, shard); /* a new active controller does not know yet */
         return;
     }
-    const struct route_shard *row = route_shard(c->options.route, m->shard);
+    const struct route_shard *row = route_shard(o->options.route, m->shard);
     if (row != NULL && row->open) {
         shard_open_child(shard); /* the grant may be older than the image */
     }
@@ -299,14 +291,14 @@ static void grant(struct controllers *c, const Weir__GrantShard *m)
     }
 }
 
-static bool on_grant(struct controllers *c, struct bytes body)
+static bool on_grant(struct orders *o, struct bytes body)
 {
     Weir__Grant *message = weir__grant__unpack(NULL, body.size, body.data);
     if (message == NULL) {
         return false;
     }
     for (size_t i = 0; i < message->n_shards; i++) {
-        grant(c, message->shards[i]);
+        grant(o, message->shards[i]);
     }
     weir__grant__free_unpacked(message, NULL);
     return true;
@@ -315,14 +307,14 @@ static bool on_grant(struct controllers *c, struct bytes body)
 /* ---- seals ---- */
 
 /* Only a leader can do it. Whoever is asked in vain says nothing: the controllers ask again. */
-static bool on_seal(struct controllers *c, struct bytes body)
+static bool on_seal(struct orders *o, struct bytes body)
 {
     Weir__SealShards *message = weir__seal_shards__unpack(NULL, body.size, body.data);
     if (message == NULL) {
         return false;
     }
     for (size_t i = 0; i < message->n_shards; i++) {
-        struct shard *shard = shards_find(c->options.shards, message->shards[i]);
+        struct shard *shard = shards_find(o->options.shards, message->shards[i]);
         enum status status = shard == NULL ? STATUS_NOT_FOUND : shard_seal(shard);
         if (status != STATUS_OK) {
             trace(TRACE_DEBUG, "controllers", "shard %s: seal: %s", SHARD_NAME(message->shards[i]),
@@ -335,31 +327,29 @@ static bool on_seal(struct controllers *c, struct bytes body)
 
 /* ---- drops ---- */
 
-/* From the controller that we are registered with alone: one that was deposed may not know that the
- * replica has been wanted back since. */
-static bool on_drop(struct controllers *c, const struct controller *from, struct bytes body)
+static bool on_drop(struct orders *o, struct bytes body)
 {
-    if (from != c->active) {
-        return true;
-    }
     Weir__DropShards *message = weir__drop_shards__unpack(NULL, body.size, body.data);
     if (message == NULL) {
         return false;
     }
-    for (size_t i = 0; i < message->n_shards; i++) {
-        struct shard *shard = shards_find(c->options.shards, message->shards[i]);
+    /* After a move within the broker, another group has the replica that must stay (R16). */
+    bool is_ours =
+        message->disk_gen == 0 ? !o->options.has_groups : message->disk_gen == o->disk_gen;
+    for (size_t i = 0; is_ours && i < message->n_shards; i++) {
+        struct shard *shard = shards_find(o->options.shards, message->shards[i]);
         if (shard == NULL) {
-            if (!shards_is_dropping(c->options.shards, message->shards[i])) {
-                controllers_dropped(c, message->shards[i]); /* before, or never here */
+            if (!shards_is_dropping(o->options.shards, message->shards[i])) {
+                orders_dropped(o, message->shards[i]); /* before, or never here */
             }
             continue;
         }
-        const struct route_shard *row = route_shard(c->options.route, message->shards[i]);
+        const struct route_shard *row = route_shard(o->options.route, message->shards[i]);
         bool keep = row != NULL && row->generation > shard->log_generation;
         /* A forced recovery went on without it: what it has may be wanted yet. When it is gone
          * from here the order comes once more, and is confirmed. */
-        enum status status = keep ? shards_quarantine(c->options.shards, shard)
-                                  : shards_drop(c->options.shards, shard);
+        enum status status = keep ? shards_quarantine(o->options.shards, shard)
+                                  : shards_drop(o->options.shards, shard);
         trace(status == STATUS_OK ? TRACE_INFO : TRACE_WARNING, "controllers", "shard %s %s: %s",
               SHARD_NAME(message->shards[i]), keep ? "goes to quarantine" : "is deleted",
               status_text(status));
@@ -368,20 +358,57 @@ static bool on_drop(struct controllers *c, const struct controller *from, struct
     return true;
 }
 
-bool controllers_obey(struct controllers *c, struct controller *from, enum rpc_method method,
-                      struct bytes body)
+static bool obey(struct orders *o, enum rpc_method method, struct bytes body)
 {
     if (method == RPC_FENCE) {
-        return on_fence(c, from, body);
+        return on_fence(o, body);
     }
     if (method == RPC_GRANT) {
-        return on_grant(c, body);
+        return on_grant(o, body);
     }
     if (method == RPC_SEAL_SHARDS) {
-        return on_seal(c, body);
+        return on_seal(o, body);
     }
     if (method == RPC_LEARN || method == RPC_HANDOVER) {
-        return moves_obey(c, method, body);
+        return moves_obey(o, method, body);
     }
-    return method == RPC_DROP_SHARDS && on_drop(c, from, body);
+    return method == RPC_DROP_SHARDS && on_drop(o, body);
+}
+
+void orders_obey(struct orders *o, enum rpc_method method, struct bytes body)
+{
+    if (!obey(o, method, body)) {
+        trace(TRACE_WARNING, "controllers", "an order with method %d cannot be decoded",
+              (int)method);
+    }
+}
+
+/* ---- the group ---- */
+
+void orders_init(struct orders *o, const struct orders_options *options)
+{
+    *o = (struct orders){.options = *options, .beat = WEIR__BROKER_BEAT__INIT};
+}
+
+struct session *orders_session(const struct orders *o)
+{
+    return o->options.controller(o->options.context);
+}
+
+bool orders_is_ours(const struct orders *o, const Weir__ReplicaId *id)
+{
+    return id != NULL && id->broker == o->options.broker && o->disk_gen != 0 &&
+           id->disk_gen == o->disk_gen;
+}
+
+const Weir__BrokerBeat *orders_update_beat(struct orders *o)
+{
+    static char states[3][8] = {"ok", "full", "out"};
+    struct store_status disk;
+    store_status(shards_store(o->options.shards), &disk);
+    o->beat.disk_state = shards_are_out(o->options.shards) ? states[2] : states[disk.full];
+    o->beat.disk_free_bytes = disk.free_bytes;
+    o->beat.disk_reserve_bytes = disk.reserve_bytes;
+    o->beat.replicas = shards_count(o->options.shards, &o->beat.leaders);
+    return &o->beat;
 }

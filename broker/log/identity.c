@@ -1,6 +1,7 @@
 #include "broker/log/identity.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/crc32c.h"
@@ -159,4 +160,51 @@ enum status disk_boot_write(const struct disk *disk, const char *dir,
     }
     (void)disk->close(disk->context, fd);
     return status == STATUS_OK ? disk_status(disk->sync_dir(disk->context, dir)) : status;
+}
+
+bool store_peek(const struct store_options *options, struct store_info *out)
+{
+    const struct disk *disk = options->disk != NULL ? options->disk : disk_os();
+    struct identity identity;
+    *out = (struct store_info){0};
+    if (disk_identity_read(disk, options->dir, &identity) != STATUS_OK ||
+        identity.broker != options->broker ||
+        disk_boot_read(disk, options->dir, &identity, &out->boot_id) != STATUS_OK) {
+        return false;
+    }
+    memcpy(out->disk_id, identity.disk_id, DISK_ID_BYTES);
+    return true;
+}
+
+struct raise_job {
+    struct task task;
+    struct store *store;
+    enum status status;
+};
+
+static void raise_for_groups(struct task *task)
+{
+    struct raise_job *job = CONTAINER_OF(task, struct raise_job, task);
+    job->status = disk_identity_raise(job->store->disk, job->store->dir, DIRECTORY_WITH_GROUPS);
+}
+
+static void on_raised(struct task *task)
+{
+    struct raise_job *job = CONTAINER_OF(task, struct raise_job, task);
+    if (job->status == STATUS_IO) {
+        job->store->out = STATUS_IO;
+    }
+    free(job);
+}
+
+/* The identity is the writer's. After a failure the next start tries again; until then the
+ * controllers refuse an older release. */
+void store_require_groups(struct store *store)
+{
+    struct raise_job *job = store->out == STATUS_OK ? malloc(sizeof(*job)) : NULL;
+    if (job != NULL) {
+        *job = (struct raise_job){.task = {.run = raise_for_groups, .done = on_raised},
+                                  .store = store};
+        disk_worker_submit(&store->writer, &job->task);
+    }
 }

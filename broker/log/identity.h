@@ -16,7 +16,7 @@ enum { DIRECTORY_FORMAT = FORMAT_DIRECTORY, DIRECTORY_OLDEST = OLDEST_DIRECTORY 
 
 /* A directory has the oldest format that describes it, so that older releases can open it for as
  * long as possible. */
-enum { DIRECTORY_WITH_BULK = 2, DIRECTORY_WITH_EPOCHS = 3 };
+enum { DIRECTORY_WITH_BULK = 2, DIRECTORY_WITH_EPOCHS = 3, DIRECTORY_WITH_GROUPS = 3 };
 
 struct identity {
     uint32_t broker;

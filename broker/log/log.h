@@ -47,6 +47,7 @@ struct store_options {
     const struct disk *disk;              /* NULL: the operating system's */
     uint32_t broker;                      /* id of this broker, not 0 */
     uint8_t cluster_id[CLUSTER_ID_BYTES]; /* all zero: not known yet, see store_join_cluster() */
+    uint64_t boot_min;                    /* the boot id is raised to at least this */
     uint64_t segment_bytes;
     uint64_t journal_file_bytes;
     uint32_t journal_files;
@@ -92,6 +93,13 @@ struct store_info {
     uint32_t shards, uncertain_shards, quarantined; /* as recovery found them */
 };
 void store_info(const struct store *store, struct store_info *out);
+
+/* Reads a directory's disk id and last boot id without opening it; the rest of *out is zero. False:
+ * it has none, or store_open() will say what is wrong. */
+bool store_peek(const struct store_options *options, struct store_info *out);
+
+/* Raises the directory's format, in the background, so that releases without groups refuse it. */
+void store_require_groups(struct store *store);
 
 /* Writes the cluster's id into the identity when it has none. WRONG_CLUSTER when it has another.
  * Blocks for a sync. */

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/dev_cluster.h"
+#include "base/minmax.h"
 #include "broker/log/identity.h"
 #include "broker/log/open.h"
 #include "broker/log/private.h"
@@ -170,13 +171,14 @@ static enum status identify(struct store *store, struct error *error)
                          "as an earlier incarnation of itself",
                          store->dir, status_text(status));
     }
-    status = disk_boot_write(store->disk, store->dir, &identity, boot + 1);
+    boot = max_u64(boot + 1, store->options.boot_min);
+    status = disk_boot_write(store->disk, store->dir, &identity, boot);
     if (status != STATUS_OK) {
         return error_set(error, status, "cannot write %s/boot: %s", store->dir,
                          status_text(status));
     }
     store->info.broker = identity.broker;
-    store->info.boot_id = boot + 1;
+    store->info.boot_id = boot;
     memcpy(store->info.cluster_id, identity.cluster_id, CLUSTER_ID_BYTES);
     memcpy(store->info.disk_id, identity.disk_id, DISK_ID_BYTES);
     memcpy(store->journal_options.id, identity.disk_id, JOURNAL_ID_BYTES);

@@ -5,19 +5,10 @@
 /* As long as nothing came from them, which is not noticed before PEER_HEARD_MS. */
 enum { ALONE_MS = REPLICA_STALL_MS - PEER_HEARD_MS };
 
-/* Anything that came from it lately shows that it answers, late as that may be: behind thousands of
- * appends a ping waits for longer than PEER_HEARD_MS. */
-static bool answers(const struct peers *peers, uint32_t broker)
-{
-    const struct peer *peer = peers_find(peers, broker);
-    return peer != NULL && peer->session != NULL &&
-           net_now_ms(peers->options.loop) < peer->came_ms + PEER_HEARD_MS;
-}
-
 static bool all_answer(const struct peers *peers)
 {
     for (uint32_t i = 0; i < peers->count; i++) {
-        if (!peers->peer[i]->gone && !answers(peers, peers->peer[i]->id)) {
+        if (!peer_is_responsive(peers->peer[i])) {
             return false;
         }
     }
@@ -35,7 +26,8 @@ static bool has_company(const struct peers *peers, const struct shard *shard)
             continue;
         }
         voters++;
-        if (answers(peers, view.member[i].id.broker)) {
+        const struct peer *peer = peers_find(peers, view.member[i].id);
+        if (peer != NULL && peer_is_responsive(peer)) {
             return true;
         }
     }

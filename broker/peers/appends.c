@@ -34,7 +34,7 @@ static void ready(struct peer *peer, struct shard_peer *to)
 
 void peers_wake(struct peers *peers, struct shard_peer *to)
 {
-    struct peer *peer = peers_find(peers, to->id.broker);
+    struct peer *peer = peers_find(peers, to->id);
     if (peer == NULL || peer->session == NULL || to->queued || to->link_data != NULL) {
         return; /* PEER_UP wakes again; what is queued or read is sent anyway */
     }
@@ -107,6 +107,7 @@ NODISCARD static enum status frame_send(struct append_frame *frame, struct peer 
     Weir__Append message = WEIR__APPEND__INIT;
     message.n_shards = frame->shard_count;
     message.shards = frame->shards;
+    peer->was_used = true;
     enum status status = session_send(peer->session, RPC_APPEND,
                                       (struct session_payload){.body = &message.base,
                                                                .pieces = frame->pieces,
@@ -261,7 +262,7 @@ static void read_failed(struct peer *peer, struct shard_peer *to, const struct l
         peer->complain_ms = now(peer->peers) + COMPLAIN_EVERY_MS;
         trace(TRACE_ERROR, "peers",
               "shard %s: offset %llu cannot be read for broker-%u: %s; tried again",
-              SHARD_NAME(to->shard->id), (unsigned long long)read->offset, peer->id,
+              SHARD_NAME(to->shard->id), (unsigned long long)read->offset, peer->id.broker,
               status_text(read->status));
     }
     wait_behind(peer, to);
@@ -327,7 +328,7 @@ static uint32_t spare(const struct peer *peer, const struct shard_peer *to, stru
 {
     *out_header_only = false;
     for (uint32_t i = 0; i < count; i++) {
-        if (batch[i].keeper != peer->id || batch[i].base < to->spared_end) {
+        if (batch[i].keeper != peer->id.broker || batch[i].base < to->spared_end) {
             continue;
         }
         if (i > 0) {

@@ -1,4 +1,4 @@
-/* What peers.c, appends.c and receive.c share. Private. */
+/* What the files of peers.h share. Private. */
 #pragma once
 
 #include "base/arena.h"
@@ -21,31 +21,21 @@ struct answer_frame {
     Weir__HistoryPair pair[REPLICA_HISTORY_SENT], *pairs[REPLICA_HISTORY_SENT];
 };
 
-/* Another broker. */
-enum { PEER_WHY_BYTES = 160 };
-
+/* A link that we dial. */
 struct peer {
     struct peers *peers;
-    uint32_t id;
-    struct net_link *link; /* NULL: it has dialled us and is not in the metadata yet */
+    struct replica_id id;  /* disk generation 0: a broker link */
+    struct net_link *link; /* NULL: the metadata do not list the broker or the disk */
     char host[HOST_BYTES];
     uint16_t port;
-    bool gone;                /* removed from the cluster: nobody waits for it */
-    struct session *session;  /* ours to it, while it is open */
-    struct session *incoming; /* its newest to us, while it is open */
+    struct session *session; /* while it is open */
+    bool carries_appends;    /* false: a broker link that is only for pings */
 
     /* Liveness. */
     struct pings pings;
-    uint64_t came_ms;      /* when anything came on our session last */
-    uint32_t quiet_pings;  /* sent since then */
-    uint64_t pong_ms;      /* when the last answer of any age came */
-    uint64_t pong_wall_ms; /* its wall clock then */
-    struct peer_disk disk;
-    struct slow_figures figures;    /* as its last PONG said */
-    bool reset;                     /* reset or refused, and not back */
-    uint32_t lacking;               /* what we tell it: as Ping.lacking */
-    uint32_t lacks;                 /* what its newest ping told us */
-    uint64_t lacks_ms;              /* when that came; 0: never */
+    struct link_state state;
+    bool was_used;                  /* since the last tick */
+    uint32_t lacking, lacking_told; /* its part of Ping.lacking: now, and as presence has it */
     uint64_t failing_ms;            /* since when no connection to it opens; 0: one did */
     char unreached[PEER_WHY_BYTES]; /* why, once that has lasted; else "" */
 
@@ -53,10 +43,13 @@ struct peer {
     struct list ready;  /* shard_peer.node: may have something to send */
     struct list behind; /* ditto: must be read from segments first */
     uint32_t reads;
-    uint32_t disk_gen;    /* of the disk that it runs on, as the metadata say; 0: not known */
     uint64_t complain_ms; /* when a read that failed may be told again */
+};
 
-    /* Follower to leader. */
+/* A session on which a group of leaders sends appends to us. */
+struct incoming {
+    struct replica_id id;
+    struct session *session;
     struct pending_answer *answers;
     uint32_t answer_count;
 };
@@ -84,7 +77,10 @@ struct backlog {
 struct peers {
     struct peers_options options;
     struct peer **peer; /* rising ids */
-    uint32_t count;
+    uint32_t count, capacity;
+    struct incoming *incoming;
+    uint32_t incoming_count, incoming_capacity;
+    struct group_health health; /* ours, as presence has it */
     struct net_timer timer;
     bool closing;
     struct append_frame frame, install;
@@ -97,14 +93,25 @@ struct peers {
     int64_t copy_credit;
     uint64_t copy_ms; /* when it was refilled */
     struct net_timer copy_timer;
-    uint32_t lacking;            /* shards that we lead and that lack a replica */
-    struct slow_figures figures; /* ours, for PONGs */
-    uint64_t stall_ms;           /* the latest that the timer was since it was asked for */
-    uint32_t alone;              /* shards led here of which no other voter is heard */
-    uint32_t missing;            /* a broker that has such a replica; 0: none */
+    uint32_t lacking;  /* shards that we lead and that lack a replica */
+    uint64_t stall_ms; /* the latest that the timer was since it was asked for */
+    uint32_t alone;    /* shards led here of which no other voter is heard */
+    uint32_t missing;  /* a broker that has such a replica; 0: none */
 };
 
-struct peer *peers_find(const struct peers *peers, uint32_t broker);
+/* The link that carries appends to that disk, or NULL. */
+struct peer *peers_find(const struct peers *peers, struct replica_id disk);
+/* The link with exactly this id, not dialled yet if it is new. NULL: out of memory. */
+struct peer *peers_find_or_add(struct peers *peers, struct replica_id id);
+
+/* pings.c */
+NODISCARD enum status peers_start_pings(struct peers *peers);
+void peer_ping(struct peer *peer);
+void peer_publish(struct peer *peer); /* after its state has changed */
+void peer_on_pong(struct peer *peer, struct bytes body);
+void peers_on_ping(struct peers *peers, struct session *session, struct bytes body);
+/* Whether the other side has responded lately. */
+bool peer_is_responsive(const struct peer *peer);
 
 /* whole.c: counts what we lead and what it lacks, for all peers. */
 void peers_count_lacking(struct peers *peers);
@@ -119,7 +126,7 @@ void peers_copy_stop(struct peers *peers);
 void peer_drop_ready(struct peer *peer); /* its session is gone */
 
 /* receive.c */
-void peers_receive_append(struct peers *peers, uint32_t broker, uint64_t boot, struct bytes body,
-                          struct bytes attachment);
+void peers_receive_append(struct peers *peers, struct session *session, uint32_t broker,
+                          uint64_t boot, struct bytes body, struct bytes attachment);
 void peers_receive_answers(struct peers *peers, uint32_t broker, uint64_t boot, struct bytes body);
-void peer_send_answers(struct peer *peer);
+void peers_send_answers(struct peers *peers, struct incoming *peer);

@@ -1,10 +1,15 @@
-/* The links between this broker and all others.
+/* The links between one group of this broker and the groups that it shares shards with.
  *
- * Each broker dials each other one. On the session that it dialled a leader sends APPENDs and
- * PINGs; answers and PONGs come back on the same session. Appends of many shards travel in one
- * frame, gathered at the end of each turn of the loop; so do answers.
+ * A leader sends APPENDs on a session that it dialled, and the answers come back on the same one.
+ * Appends of many shards travel in one frame, gathered at the end of each turn of the loop; so do
+ * answers.
  *
- *     peers.c      links, liveness
+ * The first group has a *broker link* to every other broker, for pings (presence.h). If that broker
+ * has one group, the link carries the first group's appends too. Everything else uses *disk links*,
+ * which name a disk generation in their HELLO and are dialled at their first use.
+ *
+ *     peers.c      links
+ *     pings.c      liveness
  *     appends.c    leader: gathering and sending
  *     receive.c    follower: taking appends apart; leader: taking answers
  *     whole.c      whether all replicas of what lies here are where they should be
@@ -13,16 +18,13 @@
 #pragma once
 
 #include "base/list.h"
+#include "broker/peers/presence.h"
 #include "broker/shard/shard.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
 #include "proto/schema/data.pb-c.h"
 
 enum {
-    PING_EVERY_MS = 200,
-    PEER_HEARD_MS = 1000, /* a ping sent this long ago was answered: the broker is heard */
-    PEER_REACHED_MS =
-        600, /* ditto, as the controllers hear it: less than they wait for its beats */
     PEER_SILENT_MS = 3000, /* then the session is dialled anew: TCP alone would wait for minutes */
 
     FRAME_SHARDS_MAX = 512,
@@ -40,8 +42,11 @@ struct peers_options {
     struct net_tls *tls;
     uint64_t boot;
     uint32_t broker;
-    struct shards *shards; /* may be set later, before the first session */
-    uint64_t copy_bytes;   /* a second, read from segments for followers that lag; 0: no limit */
+    uint32_t group;            /* its index; only group 0 calls the callbacks after `schedule` */
+    struct presence *presence; /* shared by all groups */
+    const struct route *route;
+    struct shards *shards;
+    uint64_t copy_bytes; /* a second, read from segments for followers that lag; 0: no limit */
     void *context;
     /* End of turn, please: peers_turn(). */
     void (*schedule)(void *context);
@@ -56,7 +61,6 @@ struct peers_options {
     void (*on_versions)(void *context, const Weir__Ping *ping);
 };
 
-struct slow_figures;
 struct peers;
 
 struct peers *peers_new(const struct peers_options *options);
@@ -65,17 +69,17 @@ struct peers *peers_new(const struct peers_options *options);
 void peers_close(struct peers *peers);
 void peers_free(struct peers *peers);
 
-/* Dials whoever is new in the image, and follows changed addresses. */
-void peers_sync(struct peers *peers, const struct route *route);
+/* The route has changed: follows its brokers, addresses and disks. */
+void peers_sync(struct peers *peers);
 
 /* From struct shards_hooks. */
 void peers_wake(struct peers *peers, struct shard_peer *to);
 void peers_forget(struct peers *peers, struct shard_peer *to);
 void peers_answer(struct peers *peers, const struct shard *shard, struct replica_id to,
                   const struct replica_answer *answer);
-/* The session to that broker; NULL while there is none open. */
-struct session *peers_session(const struct peers *peers, uint32_t broker);
-bool peers_is_connected(const struct peers *peers, uint32_t broker);
+/* The session to the group of that disk, which may be another group of this broker. NULL until it is
+ * open; the first call dials it. Disk generation 0: any group of that broker. */
+struct session *peers_link(struct peers *peers, struct replica_id to);
 
 /* The listener's: a broker's session to us. */
 void peers_incoming_opened(struct peers *peers, struct session *session);
@@ -88,25 +92,10 @@ void peers_turn(struct peers *peers);
 /* Appends that waited for room in the journal. */
 void peers_drain(struct peers *peers);
 
-/* It answered a ping that was sent within the last second. */
+/* As in presence.h, at the loop's time. */
 bool peers_is_heard(const struct peers *peers, uint32_t broker);
-/* Nothing at all came from it while a second's pings were sent. Counted in pings and not in time: a
- * broker that was too busy to read, or whose pings wait behind its own puts, blames nobody. */
-bool peers_is_silent(const struct peers *peers, uint32_t broker);
-
-/* Brokers that answered a ping of the last PEER_REACHED_MS, brokers whose session was reset or
- * refused and is not back; at most `capacity`. */
-size_t peers_reachable(const struct peers *peers, uint32_t *out, size_t capacity);
-size_t peers_reset(const struct peers *peers, uint32_t *out, size_t capacity);
-
-/* Its wall clock as its last PONG said, carried on to now. False: not heard lately. */
 bool peers_wall_ms(const struct peers *peers, uint32_t broker, uint64_t *out_ms);
-
-/* Its disk as its last PONG said (struct store_status); neither if it was not heard lately. */
-struct peer_disk {
-    bool full, low;
-};
-struct peer_disk peers_disk(const struct peers *peers, uint32_t broker);
+struct peer_disk peers_disk(const struct peers *peers, struct replica_id disk);
 
 /* How slow we are, for the PONGs; how slow those are that are heard, at most `capacity`. */
 void peers_set_figures(struct peers *peers, const struct slow_figures *figures);
@@ -123,4 +112,4 @@ uint32_t peers_lacking(const struct peers *peers);
 /* Whether every shard that has a replica here has an open leader and all its replicas, as far as we
  * and its leader know: then this broker may be stopped without a shard being down to one. Else
  * `why` has a sentence. */
-bool peers_are_whole(const struct peers *peers, const struct route *route, char *why, size_t size);
+bool peers_are_whole(const struct peers *peers, char *why, size_t size);

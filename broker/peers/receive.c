@@ -2,11 +2,49 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/peers/internal.h"
 #include "proto/schema/in_arena.h"
+
+/* ---- sessions of leaders ---- */
+
+static struct incoming *find_incoming(const struct peers *peers, struct replica_id id)
+{
+    for (uint32_t i = 0; i < peers->incoming_count; i++) {
+        if (replica_id_equal(peers->incoming[i].id, id)) {
+            return &peers->incoming[i];
+        }
+    }
+    return NULL;
+}
+
+/* Whichever session a leader has used last gets its answers. */
+static void note_incoming(struct peers *peers, struct session *session, struct replica_id leader)
+{
+    struct incoming *known = find_incoming(peers, leader);
+    if (known != NULL) {
+        known->session = session;
+    } else if (ARRAY_ROOM(peers->incoming, peers->incoming_count, peers->incoming_capacity)) {
+        peers->incoming[peers->incoming_count++] =
+            (struct incoming){.id = leader, .session = session};
+    }
+}
+
+void peers_incoming_closed(struct peers *peers, struct session *session)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < peers->incoming_count; i++) {
+        if (peers->incoming[i].session == session) {
+            free(peers->incoming[i].answers);
+        } else {
+            peers->incoming[kept++] = peers->incoming[i];
+        }
+    }
+    peers->incoming_count = kept;
+}
 
 /* ---- appends ---- */
 
@@ -104,22 +142,22 @@ static bool has_backlog(const struct peers *peers, uint32_t broker)
     return false;
 }
 
-void peers_receive_append(struct peers *peers, uint32_t broker, uint64_t boot, struct bytes body,
-                          struct bytes attachment)
+void peers_receive_append(struct peers *peers, struct session *session, uint32_t broker,
+                          uint64_t boot, struct bytes body, struct bytes attachment)
 {
     struct backlog frame = {.broker = broker, .boot = boot, .body = body, .attachment = attachment};
-    if (has_backlog(peers, broker)) {
-        keep(peers, &frame); /* in order */
-        return;
-    }
     arena_reuse(&peers->message);
     Weir__Append *message = weir__append__unpack(IN_ARENA(&peers->message), body.size, body.data);
     if (message == NULL) {
         trace(TRACE_WARNING, "peers", "broker-%u: an append cannot be decoded", broker);
         return;
     }
-    if (!receive_frame(peers, &frame, message)) {
-        keep(peers, &frame);
+    if (message->n_shards > 0) { /* all are led by one group */
+        note_incoming(peers, session,
+                      (struct replica_id){broker, message->shards[0]->leader_disk_gen});
+    }
+    if (has_backlog(peers, broker) || !receive_frame(peers, &frame, message)) {
+        keep(peers, &frame); /* in order */
     }
 }
 
@@ -188,8 +226,8 @@ void peers_receive_answers(struct peers *peers, uint32_t broker, uint64_t boot, 
 void peers_answer(struct peers *peers, const struct shard *shard, struct replica_id to,
                   const struct replica_answer *answer)
 {
-    struct peer *peer = peers_find(peers, to.broker);
-    if (peer == NULL || peer->incoming == NULL) {
+    struct incoming *peer = find_incoming(peers, to);
+    if (peer == NULL) {
         return; /* a new session asks again */
     }
     if (peer->answers == NULL) {
@@ -199,7 +237,7 @@ void peers_answer(struct peers *peers, const struct shard *shard, struct replica
         }
     }
     if (peer->answer_count == ANSWERS_MAX) {
-        peer_send_answers(peer);
+        peers_send_answers(peers, peer);
     }
     struct pending_answer *a = &peer->answers[peer->answer_count++];
     a->shard = shard->id;
@@ -221,21 +259,21 @@ static void add_history(struct answer_frame *frame, Weir__ShardAnswer *m,
     m->history = frame->pairs;
 }
 
-static void send_frame(struct peer *peer, struct answer_frame *frame, size_t count)
+static void send_frame(const struct incoming *peer, struct answer_frame *frame, size_t count)
 {
     Weir__AppendAnswers message = WEIR__APPEND_ANSWERS__INIT;
     message.n_shards = count;
     message.shards = frame->shards;
-    status_ignore(session_send(peer->incoming, RPC_APPEND_ANSWERS,
+    status_ignore(session_send(peer->session, RPC_APPEND_ANSWERS,
                                (struct session_payload){.body = &message.base}),
                   "the leader asks again");
 }
 
-void peer_send_answers(struct peer *peer)
+void peers_send_answers(struct peers *peers, struct incoming *peer)
 {
-    struct answer_frame *frame = &peer->peers->answers;
+    struct answer_frame *frame = &peers->answers;
     size_t count = 0;
-    for (uint32_t i = 0; i < peer->answer_count && peer->incoming != NULL; i++) {
+    for (uint32_t i = 0; i < peer->answer_count; i++) {
         const struct pending_answer *a = &peer->answers[i];
         Weir__ShardAnswer *m = frame->shards[count] = &frame->shard[count];
         count++;
@@ -254,7 +292,7 @@ void peer_send_answers(struct peer *peer)
             count = 0;
         }
     }
-    if (count > 0 && peer->incoming != NULL) {
+    if (count > 0) {
         send_frame(peer, frame, count);
     }
     peer->answer_count = 0;

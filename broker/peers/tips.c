@@ -13,11 +13,11 @@ struct entry {
     struct list tips; /* api_tip.node: empty once it is decided */
 };
 
-/* One CONFIRM to one broker: its items are `item[i]`, those of entry entry_of[i]. */
+/* One CONFIRM to one group: its items are `item[i]`, those of entry entry_of[i]. */
 struct ask {
     struct session_request request;
     struct round *round;
-    uint32_t broker;
+    struct replica_id to;
     bool under_way;
     uint32_t count;
     uint32_t *entry_of;
@@ -29,7 +29,7 @@ struct round {
     struct tips *tips;
     uint32_t count, asks, under_way;
     struct entry *entry;
-    struct ask *ask; /* one for each broker that has a voter */
+    struct ask *ask; /* one for each group that has a voter */
 };
 
 struct tips {
@@ -80,8 +80,7 @@ static void decide(struct tips *tips, struct entry *entry)
 static void take_one(struct ask *ask, uint32_t i, bool follows)
 {
     struct entry *entry = &ask->round->entry[ask->entry_of[i]];
-    const struct replica_id from = {.broker = ask->broker, .disk_gen = ask->item[i].disk_gen};
-    tip_heard(&entry->votes, from, follows);
+    tip_heard(&entry->votes, ask->to, follows);
     decide(ask->round->tips, entry);
 }
 
@@ -129,10 +128,10 @@ static void answered(struct session_request *request, const struct session_reply
 /* ---- questions ---- */
 
 /* NULL: out of memory. */
-static struct ask *ask_of(struct round *round, uint32_t broker)
+static struct ask *ask_of(struct round *round, struct replica_id to)
 {
     for (uint32_t i = 0; i < round->asks; i++) {
-        if (round->ask[i].broker == broker) {
+        if (replica_id_equal(round->ask[i].to, to)) {
             return &round->ask[i];
         }
     }
@@ -142,7 +141,7 @@ static struct ask *ask_of(struct round *round, uint32_t broker)
     }
     round->ask = grown;
     struct ask *ask = &grown[round->asks];
-    *ask = (struct ask){.broker = broker,
+    *ask = (struct ask){.to = to,
                         .entry_of = calloc(round->count, sizeof(*ask->entry_of)),
                         .item = calloc(round->count, sizeof(*ask->item)),
                         .items = calloc(round->count, sizeof(Weir__ConfirmShard *))};
@@ -161,7 +160,7 @@ static void add_voters(struct round *round, uint32_t at)
     struct entry *entry = &round->entry[at];
     for (uint32_t v = 0; v < entry->votes.count; v++) {
         struct replica_id id = entry->votes.voter[v];
-        struct ask *ask = ask_of(round, id.broker);
+        struct ask *ask = ask_of(round, id);
         if (ask == NULL) {
             tip_heard(&entry->votes, id, false);
             continue;
@@ -178,7 +177,7 @@ static void add_voters(struct round *round, uint32_t at)
 static void send(struct ask *ask)
 {
     struct round *round = ask->round;
-    struct session *session = peers_session(round->tips->peers, ask->broker);
+    struct session *session = peers_link(round->tips->peers, ask->to);
     Weir__Confirm message;
     weir__confirm__init(&message);
     for (uint32_t i = 0; i < ask->count; i++) {

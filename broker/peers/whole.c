@@ -11,8 +11,8 @@ enum { TOLD_MS = 1000 }; /* what a leader told longer ago is not known any more 
 static void look_for_lost_disks(const struct peers *peers, struct shard_lack *lack)
 {
     for (uint32_t i = 0; i < lack->count; i++) {
-        const struct peer *peer = peers_find(peers, lack->voters[i].broker);
-        if (peer != NULL && peer->disk_gen != 0 && peer->disk_gen != lack->voters[i].disk_gen) {
+        const struct route_broker *row = route_broker(peers->options.route, lack->voters[i].broker);
+        if (row != NULL && !disk_set_has(&row->disks, lack->voters[i].disk_gen)) {
             lack->whole = false;
             lack->missing = lack->voters[i].broker;
         }
@@ -36,10 +36,17 @@ void peers_count_lacking(struct peers *peers)
         peers->lacking += lack.whole ? 0 : 1;
         peers->missing = lack.missing != 0 ? lack.missing : peers->missing;
         for (uint32_t i = 0; !lack.whole && i < lack.count; i++) {
-            struct peer *peer = peers_find(peers, lack.voters[i].broker);
+            struct peer *peer = peers_find(peers, lack.voters[i]);
             if (peer != NULL) {
                 peer->lacking++;
             }
+        }
+    }
+    for (uint32_t i = 0; i < peers->count; i++) {
+        struct peer *peer = peers->peer[i];
+        int64_t change = (int64_t)peer->lacking - peer->lacking_told;
+        if (change != 0 && presence_add_lacking(peers->options.presence, peer->id.broker, change)) {
+            peer->lacking_told = peer->lacking;
         }
     }
 }
@@ -54,14 +61,14 @@ static const char *trouble(const struct peers *peers, const struct shard *shard,
                            const struct route_shard *row)
 {
     uint64_t now_ms = net_now_ms(peers->options.loop);
-    const struct peer *leader = peers_find(peers, row->leader_broker);
+    const struct link_state leader = presence_link(peers->options.presence, row->leader_broker);
     if (row->leader_broker == 0) {
         return "has no leader";
     }
     if (row->leader_broker == peers->options.broker) {
         return "has no leader yet: this broker is to be it";
     }
-    if (leader == NULL || leader->lacks_ms == 0 || now_ms > leader->lacks_ms + TOLD_MS) {
+    if (leader.lacks_ms == 0 || now_ms > leader.lacks_ms + TOLD_MS) {
         return "has an unreachable leader";
     }
     struct replica_view view;
@@ -69,13 +76,14 @@ static const char *trouble(const struct peers *peers, const struct shard *shard,
     if (view.leader.broker != row->leader_broker) {
         return "is not fed by its leader yet";
     }
-    return leader->lacks > 0 ? "or another shard of its leader lacks a replica" : NULL;
+    return leader.lacks > 0 ? "or another shard of its leader lacks a replica" : NULL;
 }
 
-static bool is_ours(const struct peers *peers, const struct route_shard *row)
+static bool is_voter(const struct shard *shard, const struct route_shard *row)
 {
     for (uint32_t i = 0; i < row->config.count; i++) {
-        if (row->config.broker[i] == peers->options.broker) {
+        if (row->config.broker[i] == shard->self.broker &&
+            row->config.disk_gen[i] == shard->self.disk_gen) {
             return true;
         }
     }
@@ -98,7 +106,7 @@ static bool are_whole(const struct peers *peers, const struct route *route, char
         const struct route_shard *row = route_shard(route, shard->id);
         const struct route_stream *stream = route_stream(route, (uint32_t)(shard->id >> 32));
         if (row == NULL || stream == NULL || row->phase == WEIR__SHARD_PHASE__SHARD_DELETED ||
-            shard->role == REPLICA_LEADING || !is_ours(peers, row)) {
+            shard->role == REPLICA_LEADING || !is_voter(shard, row)) {
             continue;
         }
         const char *what = trouble(peers, shard, row);
@@ -111,17 +119,17 @@ static bool are_whole(const struct peers *peers, const struct route *route, char
     return true;
 }
 
-bool peers_are_whole(const struct peers *peers, const struct route *route, char *why, size_t size)
+bool peers_are_whole(const struct peers *peers, char *why, size_t size)
 {
-    if (are_whole(peers, route, why, size)) {
+    if (are_whole(peers, peers->options.route, why, size)) {
         return true;
     }
     for (uint32_t i = 0; i < peers->count; i++) {
         const struct peer *peer = peers->peer[i];
         size_t used = strlen(why);
-        if (peer->unreached[0] != '\0' && !peer->gone) {
-            (void)snprintf(why + used, size - used, "; broker-%u cannot be reached: %s", peer->id,
-                           peer->unreached);
+        if (peer->unreached[0] != '\0' && peer->link != NULL) {
+            (void)snprintf(why + used, size - used, "; broker-%u cannot be reached: %s",
+                           peer->id.broker, peer->unreached);
             break;
         }
     }

@@ -30,7 +30,8 @@ struct repair {
     struct log_patch patch;
     struct buf data;
     uint32_t want_bytes;
-    uint32_t broker[REPLICAS_PER_SHARD], broker_count, next; /* whom to ask, in turn */
+    struct replica_id source[ROUTE_VOTERS_MAX]; /* whom to ask, in turn */
+    uint32_t source_count, next;
     struct session_request request;
     struct net_timer timer;
 };
@@ -242,7 +243,7 @@ static void patched(struct log_patch *patch)
         trace(TRACE_WARNING, "repair",
               "shard %s: damage at offset %llu is repaired up to %llu from broker-%u",
               SHARD_NAME(r->shard), (unsigned long long)patch->point.end,
-              (unsigned long long)patch->end, r->broker[r->next]);
+              (unsigned long long)patch->end, r->source[r->next].broker);
         shard_log_clear_hole(patch->log, patch->point.end, patch->end);
         if (met(r, patch->point.end) < MET_MAX) {
             r->met[met(r, patch->point.end)] = UINT64_MAX;
@@ -301,7 +302,7 @@ static enum status take_reply(struct repair *r, const struct session_reply *repl
     }
     if (r->data.size == 0) {
         r->absence = (struct shard_absence){
-            .from = {.broker = r->broker[r->next], .disk_gen = data->disk_gen},
+            .from = {.broker = r->source[r->next].broker, .disk_gen = data->disk_gen},
             .offset = r->check.point.end,
             .log_start = data->log_start,
             .promised = data->promised,
@@ -331,7 +332,7 @@ static void answered(struct session_request *request, const struct session_reply
         return;
     }
     trace(TRACE_DEBUG, "repair", "shard %s: broker-%u does not have offset %llu: %s",
-          SHARD_NAME(r->shard), r->broker[r->next], (unsigned long long)r->check.point.end,
+          SHARD_NAME(r->shard), r->source[r->next].broker, (unsigned long long)r->check.point.end,
           status_text(status));
     pass_over(r);
 }
@@ -353,12 +354,12 @@ static uint64_t asked_offset(const struct repair *r)
 static void ask(struct repair *r)
 {
     r->state = REPAIR_FETCH;
-    for (; r->next < r->broker_count; r->next++, r->data.size = 0) {
+    for (; r->next < r->source_count; r->next++, r->data.size = 0) {
         if (r->data.size == 0) {
             r->want_bytes = REPAIR_BYTES;
             r->absence.promised = 0;
         }
-        struct session *session = peers_session(r->set->options.peers, r->broker[r->next]);
+        struct session *session = peers_link(r->set->options.peers, r->source[r->next]);
         if (session == NULL) {
             continue;
         }
@@ -382,18 +383,20 @@ static void ask(struct repair *r)
 static void choose(struct repair *r)
 {
     const struct route_shard *row = route_shard(r->set->options.route, r->shard);
-    uint32_t self = r->set->options.broker;
-    r->broker_count = r->next = 0;
-    if (row == NULL) {
+    const struct shard *shard = shards_find(r->set->options.shards, r->shard);
+    r->source_count = r->next = 0;
+    if (row == NULL || shard == NULL) {
         return;
     }
-    if (row->leader_broker != 0 && row->leader_broker != self) {
-        r->broker[r->broker_count++] = row->leader_broker;
-    }
-    for (uint32_t i = 0; i < row->config.count && r->broker_count < REPLICAS_PER_SHARD; i++) {
-        uint32_t broker = row->config.broker[i];
-        if (broker != self && broker != row->leader_broker) {
-            r->broker[r->broker_count++] = broker;
+    struct route_voter voters[ROUTE_VOTERS_MAX];
+    uint32_t count = route_voters(row, voters);
+    for (int round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < count; i++) {
+            const struct replica_id id = {voters[i].broker, voters[i].disk_gen};
+            bool leads = replica_id_equal(id, route_leader(row));
+            if (leads == (round == 0) && !replica_id_equal(id, shard->self)) {
+                r->source[r->source_count++] = id;
+            }
         }
     }
 }

@@ -67,17 +67,17 @@ static void compared(struct session_request *request, const struct session_reply
     free(c);
 }
 
-static void compare_with(struct scrub *s, uint32_t broker, const struct log_segment *segment,
-                         uint8_t *hash)
+static void compare_with(struct scrub *s, struct replica_id other,
+                         const struct log_segment *segment, uint8_t *hash)
 {
     struct session *session =
-        broker == s->options.broker ? NULL : peers_session(s->options.peers, broker);
+        other.broker == s->options.broker ? NULL : peers_link(s->options.peers, other);
     struct comparison *c = session == NULL ? NULL : calloc(1, sizeof(*c));
     if (c == NULL) {
         return;
     }
     *c = (struct comparison){
-        .scrub = s, .shard = s->state.shard, .base = segment->base, .broker = broker};
+        .scrub = s, .shard = s->state.shard, .base = segment->base, .broker = other.broker};
     Weir__SegmentHash ask;
     weir__segment_hash__init(&ask);
     ask.shard = s->state.shard;
@@ -102,7 +102,7 @@ static void compare(struct scrub *s, const struct shard *shard, const struct log
     shard_log_set_hash(shard->log, segment->base, hash);
     const struct route_shard *row = route_shard(s->options.route, shard->id);
     for (uint32_t i = 0; row != NULL && i < row->config.count; i++) {
-        compare_with(s, row->config.broker[i], segment, hash);
+        compare_with(s, route_replica_on(row, row->config.broker[i]), segment, hash);
     }
 }
 

@@ -270,8 +270,9 @@ bool member_has_news(const struct replica *r, const struct member *m);
 void member_wake(struct replica *r, struct member *m, struct replica_effects *out);
 void member_restart(struct member *m, uint64_t next); /* it was told nothing in this epoch */
 void member_wake_all(struct replica *r, struct replica_effects *out);
-void member_up(struct replica *r, uint32_t broker, uint64_t boot, struct replica_effects *out);
-void member_down(struct replica *r, uint32_t broker);
+void member_up(struct replica *r, struct replica_id peer, uint64_t boot,
+               struct replica_effects *out);
+void member_down(struct replica *r, struct replica_id peer);
 void member_timeout(struct replica *r, struct member *m, struct replica_effects *out);
 /* STALE: it says nothing that is not known. */
 NODISCARD enum status member_answered(struct replica *r, struct member *m,

@@ -80,11 +80,12 @@ static void probe_from(struct member *m, uint64_t next, bool bare)
     m->mark = next;
 }
 
-void member_up(struct replica *r, uint32_t broker, uint64_t boot, struct replica_effects *out)
+void member_up(struct replica *r, struct replica_id peer, uint64_t boot,
+               struct replica_effects *out)
 {
     for (uint32_t i = 0; i < r->member_count; i++) {
         struct member *m = &r->member[i];
-        if (m->id.broker == broker) {
+        if (replica_id_matches(m->id, peer)) {
             m->connected = true;
             m->up_boot = max_u64(m->up_boot, boot);
             m->fenced = m->needs_copy = m->woken = false;
@@ -94,11 +95,11 @@ void member_up(struct replica *r, uint32_t broker, uint64_t boot, struct replica
     }
 }
 
-void member_down(struct replica *r, uint32_t broker)
+void member_down(struct replica *r, struct replica_id peer)
 {
     for (uint32_t i = 0; i < r->member_count; i++) {
         struct member *m = &r->member[i];
-        if (m->id.broker == broker) {
+        if (replica_id_matches(m->id, peer)) {
             m->connected = m->woken = false;
             probe_from(m, m->match > 0 ? m->match : m->next, false);
         }

@@ -203,10 +203,10 @@ static enum status dispatch(struct replica *r, const struct replica_input *in,
     case REPLICA_RECEIVE_ANSWER:
         return leader_on_answer(r, in, out);
     case REPLICA_PEER_UP:
-        member_up(r, in->from.broker, in->boot, out);
+        member_up(r, in->from, in->boot, out);
         return STATUS_OK;
     case REPLICA_PEER_DOWN:
-        member_down(r, in->from.broker);
+        member_down(r, in->from);
         return STATUS_OK;
     case REPLICA_FLOOR:
         return fence_on_floor(r, in, out);

@@ -129,7 +129,7 @@ enum replica_input_type {
     REPLICA_SYNCED,   /* the disk holds every effect up to .seq */
     REPLICA_RECEIVE_APPEND,
     REPLICA_RECEIVE_ANSWER, /* .from */
-    REPLICA_PEER_UP,   /* a session with broker .from.broker began, in whose boot .boot (0: any):
+    REPLICA_PEER_UP,   /* a session with the disks that match .from began, in boot .boot (0: any):
                         * nothing sent before it counts, and no answer of an earlier boot */
     REPLICA_PEER_DOWN, /* it ended */
     REPLICA_FLOOR,     /* .epoch: at least every epoch that this replica can have promised in an

@@ -16,21 +16,20 @@ static uint64_t now(const struct health *h)
 void health_open(struct health *h, uint32_t slow_factor)
 {
     slow_init(&h->slow, slow_factor);
-    cluster_clock_init(&h->clock);
 }
 
 static enum unfit unfit_for(const struct health *h)
 {
     enum slowness slow = slow_is(&h->slow, now(h));
-    return slow == SLOW_DISK                         ? UNFIT_DISK
-           : slow == SLOW_LOOP                       ? UNFIT_LOOP
-           : cluster_clock_is_far(&h->clock, now(h)) ? UNFIT_CLOCK
-                                                     : UNFIT_NOT;
+    return slow == SLOW_DISK                        ? UNFIT_DISK
+           : slow == SLOW_LOOP                      ? UNFIT_LOOP
+           : cluster_clock_is_far(h->clock, now(h)) ? UNFIT_CLOCK
+                                                    : UNFIT_NOT;
 }
 
 static int64_t offset_ms(const struct health *h)
 {
-    return cluster_clock_offset_ms(&h->clock, now(h), net_wall_ms());
+    return cluster_clock_offset_ms(h->clock, now(h), net_wall_ms());
 }
 
 static void log_change(struct health *h, enum unfit unfit)
@@ -107,7 +106,7 @@ void health_look(struct health *h)
     struct slow_figures figures = slow_figures(&h->slow);
     peers_set_figures(h->peers, &figures);
     enum unfit unfit = unfit_for(h);
-    Weir__BrokerBeat *beat = controllers_next_beat(h->controllers);
+    Weir__BrokerBeat *beat = &h->orders->beat;
     beat->unfit = unfit;
     beat->sync_us = figures.sync_us;
     beat->stall_us = figures.stall_us;
@@ -120,19 +119,19 @@ void health_look(struct health *h)
 
 uint64_t health_append_ms(const struct health *h)
 {
-    return cluster_clock_clamped_ms(&h->clock, now(h), net_wall_ms());
+    return cluster_clock_clamped_ms(h->clock, now(h), net_wall_ms());
 }
 
 uint64_t health_retention_ms(const struct health *h)
 {
     uint64_t wall_ms = net_wall_ms();
-    uint64_t cluster_ms = cluster_clock_ms(&h->clock, now(h), wall_ms);
+    uint64_t cluster_ms = cluster_clock_ms(h->clock, now(h), wall_ms);
     return cluster_ms < wall_ms ? cluster_ms : wall_ms;
 }
 
 uint64_t health_cluster_ms(const struct health *h)
 {
-    return cluster_clock_ms(&h->clock, now(h), net_wall_ms());
+    return cluster_clock_ms(h->clock, now(h), net_wall_ms());
 }
 
 void health_metrics(const struct health *h, struct metrics *m)

@@ -7,21 +7,21 @@
 #include "broker/health/clock.h"
 #include "broker/health/slow.h"
 
-struct controllers;
+struct orders;
 struct net_loop;
 struct net_tls;
 struct peers;
 struct store;
 
 struct health {
-    struct net_loop *loop; /* these five are filled in by hand */
+    struct net_loop *loop; /* these six are filled in by hand */
     struct store *store;
     struct peers *peers;
-    struct controllers *controllers;
+    struct orders *orders;
     const struct net_tls *tls;
+    const struct cluster_clock *clock;
 
     struct slow slow;
-    struct cluster_clock clock;
     uint32_t logged; /* as BrokerBeat.unfit: what the log says */
     bool logged_full, logged_expired;
 };

@@ -83,6 +83,7 @@ static void send_part(struct held *held, struct part *part)
 {
     weir__held_shards__init(&part->message);
     part->message.boot = held->boot;
+    part->message.disk_gen = held->orders->disk_gen;
     part->message.version = held->version;
     part->message.streams = part->streams;
     while (held->sent < held->both.count && part->message.n_streams < HELD_IN_MESSAGE) {
@@ -94,7 +95,7 @@ static void send_part(struct held *held, struct part *part)
         part->streams[at] = &part->stream[at];
     }
     part->message.more = held->sent < held->both.count;
-    held->asked = session_call(controllers_session(held->controllers), RPC_HELD_SHARDS,
+    held->asked = session_call(orders_session(held->orders), RPC_HELD_SHARDS,
                                (struct session_payload){.body = &part->message.base}, HELD_EVERY_MS,
                                &held->request, answered) == STATUS_OK;
 }
@@ -164,7 +165,7 @@ static void send_configs(struct held *held, const struct route_recalled *recalle
             from->previous.count == 0 ? NULL : fill_config(item, 1, &from->previous);
         part->items[part->message.n_configs++] = &item->held;
     }
-    held->asked = session_call(controllers_session(held->controllers), RPC_HELD_SHARDS,
+    held->asked = session_call(orders_session(held->orders), RPC_HELD_SHARDS,
                                (struct session_payload){.body = &part->message.base}, HELD_EVERY_MS,
                                &held->request, configs_answered) == STATUS_OK;
     held->recalled = held->asked ? held->recalled : 0;

@@ -26,7 +26,7 @@ struct held_list { /* ascending by stream */
 
 struct held {
     struct route *route; /* these three are filled in by hand */
-    struct controllers *controllers;
+    struct orders *orders;
     uint64_t boot;
 
     struct held_list disk, quarantine;

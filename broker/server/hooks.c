@@ -25,7 +25,7 @@ static uint32_t hook_retention_hours(void *context, uint64_t shard)
 static uint64_t hook_expiry_ms(void *context)
 {
     const struct health *health = &((const struct server *)context)->health;
-    return health->clock.known ? health_retention_ms(health) : 0;
+    return health->clock->known ? health_retention_ms(health) : 0;
 }
 
 static bool hook_random(void *context, uint8_t *to, size_t size)
@@ -53,34 +53,34 @@ static void hook_answer(void *context, const struct shard *shard, struct replica
 static void hook_report(void *context, const struct shard *shard, uint32_t epoch,
                         const struct replica_report *report)
 {
-    controllers_report(((struct server *)context)->controllers, shard, epoch, report);
+    orders_report(&((struct server *)context)->orders, shard, epoch, report);
 }
 
 static void hook_leading(void *context, const struct shard *shard, uint32_t epoch)
 {
     (void)epoch; /* the shard's */
-    controllers_leading(((struct server *)context)->controllers, shard);
+    orders_leading(&((struct server *)context)->orders, shard);
 }
 
 static void hook_sealed(void *context, const struct shard *shard, uint64_t end, uint64_t time_ms)
 {
-    controllers_sealed(((struct server *)context)->controllers, shard, end, time_ms);
+    orders_sealed(&((struct server *)context)->orders, shard, end, time_ms);
 }
 
 static void hook_resign(void *context, const struct shard *shard, uint32_t epoch, uint32_t promised,
                         uint32_t heir)
 {
-    controllers_resign(((struct server *)context)->controllers, shard->id, epoch, promised, heir);
+    orders_resign(&((struct server *)context)->orders, shard->id, epoch, promised, heir);
 }
 
 static void hook_learned(void *context, const struct shard *shard, struct replica_id learner)
 {
-    controllers_learned(((struct server *)context)->controllers, shard, learner);
+    orders_learned(&((struct server *)context)->orders, shard, learner);
 }
 
 static void hook_dropped(void *context, uint64_t shard)
 {
-    controllers_dropped(((struct server *)context)->controllers, shard);
+    orders_dropped(&((struct server *)context)->orders, shard);
 }
 
 static enum status hook_seal(void *context, const struct shard *shard, bool must,
@@ -89,9 +89,9 @@ static enum status hook_seal(void *context, const struct shard *shard, bool must
     return data_key_seal(&((struct server *)context)->data_keys, shard, must, h, payload, error);
 }
 
-static bool hook_is_connected(void *context, uint32_t broker)
+static bool hook_is_connected(void *context, struct replica_id peer)
 {
-    return peers_is_connected(((struct server *)context)->peers, broker);
+    return peers_link(((struct server *)context)->peers, peer) != NULL;
 }
 
 static void hook_repair(void *context, const struct shard *shard, uint64_t offset)

@@ -37,7 +37,7 @@ static struct ledger_replicas replicas(void *context, const struct shard *shard)
     bool is_any_low = own.low, is_any_full = false;
     uint32_t with_space = 1;
     for (uint32_t i = 0; i < others.count; i++) {
-        const struct peer_disk disk = peers_disk(s->peers, others.voters[i].broker);
+        const struct peer_disk disk = peers_disk(s->peers, others.voters[i]);
         is_any_low = is_any_low || disk.low;
         is_any_full = is_any_full || disk.full;
         with_space += !disk.full && peers_is_heard(s->peers, others.voters[i].broker);

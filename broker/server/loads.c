@@ -193,7 +193,7 @@ static void add_sizes(struct loads *l, struct traffic *t)
 
 static void send_traffic(struct loads *l, uint64_t now_ms)
 {
-    struct session *session = controllers_session(l->controllers);
+    struct session *session = orders_session(l->orders);
     AUTO(free_pointer) struct traffic *t = calloc(1, sizeof(*t));
     if (t == NULL) {
         return;
@@ -203,6 +203,7 @@ static void send_traffic(struct loads *l, uint64_t now_ms)
         weir__broker_load__init(&t->message);
         weir__traffic__init(&t->all);
         t->message.boot = l->boot;
+        t->message.disk_gen = l->orders->disk_gen;
         t->message.traffic = &t->all;
         t->message.shards = t->shards;
         measure(l, t);
@@ -219,7 +220,7 @@ void loads_run(struct loads *l, uint64_t now_ms)
 {
     if (now_ms >= l->next_ms) {
         l->next_ms = now_ms + LOADS_EVERY_MS;
-        loads_send(l->api, controllers_session(l->controllers), l->boot);
+        loads_send(l->api, orders_session(l->orders), l->boot);
     }
     if (now_ms >= l->traffic_ms + TRAFFIC_EVERY_MS) {
         send_traffic(l, now_ms);

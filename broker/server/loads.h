@@ -21,7 +21,7 @@ void loads_send(struct api *api, struct session *session, uint64_t boot);
 struct loads {
     struct api *api;
     struct shards *shards;
-    struct controllers *controllers;
+    struct orders *orders;
     uint64_t boot;
 
     uint64_t next_ms;    /* when on-demand shards are reported next */

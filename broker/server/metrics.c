@@ -110,7 +110,7 @@ static void write_disk(const struct measured *of, struct metrics *m)
                 (double)disk.journal.state_bytes);
     metrics_one(m, "weir_journal_unapplied_bytes", METRIC_GAUGE,
                 "In the journal and not yet in segments.", (double)disk.unapplied_bytes);
-    const Weir__BrokerBeat *beat = controllers_next_beat(of->controllers);
+    const Weir__BrokerBeat *beat = of->beat;
     metrics_one(m, "weir_unlisted_replicas", METRIC_GAUGE,
                 "Replicas on the disk that the metadata do not list.", beat->unlisted);
     metrics_one(m, "weir_quarantined_replicas", METRIC_GAUGE, "Things in quarantine.",

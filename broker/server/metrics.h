@@ -16,6 +16,7 @@ struct measured {
     const struct route *route;
     const struct peers *peers;
     struct controllers *controllers;
+    const Weir__BrokerBeat *beat;
     const struct api *api;
     const struct counts *counts;
     const struct health *health;

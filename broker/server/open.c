@@ -52,7 +52,6 @@ enum status server_open_store(struct server *s, struct error *error)
     const struct server_config *config = s->config;
     struct store_options options;
     store_options_init(&options);
-    options.dir = config->data_dir;
     options.broker = config->id;
     memcpy(options.cluster_id, net_tls_identity(s->tls)->cluster, CLUSTER_ID_BYTES);
     options.segment_bytes = config->segment_bytes;
@@ -72,10 +71,17 @@ enum status server_open_store(struct server *s, struct error *error)
         status = parse_size("cache-bytes", config->cache_bytes, &options.cache_bytes, error);
     }
     if (status == STATUS_OK) {
-        status = store_open(&options, &s->store, error);
+        const struct disks_options all = {
+            .data_dirs = config->data_dir, .groups_per_dir = 1, .store = options};
+        status = disks_open(&all, &s->disks, error);
     }
     if (status != STATUS_OK) {
         return status;
+    }
+    s->store = s->disks->disk[0].store;
+    s->presence = presence_new(s->disks->count);
+    if (s->presence == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     struct store_status disk;
     store_status(s->store, &disk);
@@ -126,7 +132,7 @@ void server_check_space(struct server *s)
     struct statvfs fs;
     store_check_space(s->store);
     if (statvfs(s->config->data_dir, &fs) == 0) {
-        controllers_next_beat(s->controllers)->disk_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
+        s->orders.beat.disk_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
     }
 }
 
@@ -139,11 +145,24 @@ void server_rights_changed(void *context)
     }
 }
 
+static struct session *active_controller(void *context)
+{
+    return controllers_session(((const struct server *)context)->controllers);
+}
+
 void server_connect_parts(struct server *s)
 {
+    orders_init(&s->orders, &(struct orders_options){.boot = s->boot,
+                                                     .broker = s->config->id,
+                                                     .has_groups = s->disks->count > 1,
+                                                     .shards = s->shards,
+                                                     .route = s->route,
+                                                     .context = s,
+                                                     .schedule = server_schedule,
+                                                     .controller = active_controller});
     s->health.store = s->store;
     s->health.peers = s->peers;
-    s->health.controllers = s->controllers;
+    s->health.orders = &s->orders;
     s->health.tls = s->tls;
     s->doubts = (struct doubts){.broker = s->config->id,
                                 .life_ms = s->config->rights_life_ms,
@@ -171,8 +190,8 @@ void server_connect_parts(struct server *s)
                               .front = s->front,
                               .handover_ms = s->config->shutdown_handover_ms,
                               .drain_ms = s->config->shutdown_drain_ms};
-    s->loads = (struct loads){
-        .api = s->api, .shards = s->shards, .controllers = s->controllers, .boot = s->boot};
+    s->loads =
+        (struct loads){.api = s->api, .shards = s->shards, .orders = &s->orders, .boot = s->boot};
     s->quarantine = (struct quarantine){
         .broker = s->config->id,
         .data_dir = s->config->data_dir,
@@ -182,7 +201,7 @@ void server_connect_parts(struct server *s)
         .shards = s->shards,
         .route = s->route,
         .peers = s->peers,
-        .controllers = s->controllers,
-        .held = {.route = s->route, .controllers = s->controllers, .boot = s->boot},
+        .orders = &s->orders,
+        .held = {.route = s->route, .orders = &s->orders, .boot = s->boot},
     };
 }

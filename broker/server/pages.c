@@ -30,7 +30,7 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
         (void)snprintf(why, PROCESS_WHY_BYTES, "%s", text);
         return false;
     }
-    return peers_are_whole(s->peers, s->route, why, PROCESS_WHY_BYTES);
+    return peers_are_whole(s->peers, why, PROCESS_WHY_BYTES);
 }
 
 /* A broker sends requests on to the leaders, so that it serves all shards as long as it knows the
@@ -70,6 +70,7 @@ static void write_metrics(void *context, struct metrics *m)
                                       .route = s->route,
                                       .peers = s->peers,
                                       .controllers = s->controllers,
+                                      .beat = &s->orders.beat,
                                       .api = s->api,
                                       .counts = &s->counts,
                                       .health = &s->health,
@@ -123,7 +124,7 @@ enum status server_open_pages(struct server *s, struct error *error)
         .loop = s->loop,
         .tls = {s->tls, s->public_tls},
         .name = s->name,
-        .directory = s->config->data_dir,
+        .directory = s->disks->disk[0].path,
         .boot = s->boot,
         .role = FORMAT_OF_BROKERS,
         .spec = server_config_spec(),

@@ -25,9 +25,8 @@ static uint64_t confirmed_wall_ms(const struct quarantine *q)
  * boot, and somebody can tell us better. */
 static bool metadata_are_good(const struct quarantine *q)
 {
-    uint64_t floor = controllers_floor_version(q->controllers);
-    return floor != 0 && route_version(q->route) >= floor &&
-           controllers_session(q->controllers) != NULL;
+    uint64_t floor = q->orders->floor_version;
+    return floor != 0 && route_version(q->route) >= floor && orders_session(q->orders) != NULL;
 }
 
 static void move(struct quarantine *q, struct shard *shard, uint64_t now_ms)
@@ -46,7 +45,7 @@ static void move(struct quarantine *q, struct shard *shard, uint64_t now_ms)
 
 static void look_at_replicas(struct quarantine *q, uint64_t now_ms)
 {
-    Weir__BrokerBeat *beat = controllers_next_beat(q->controllers);
+    Weir__BrokerBeat *beat = &q->orders->beat;
     uint32_t unlisted = 0;
     struct shard *next;
     held_clear(&q->held.disk);
@@ -83,12 +82,13 @@ static void look_at_quarantined(void *context, uint64_t id)
     bool ours = false;
     held_note(&q->held.quarantine, id);
     for (uint32_t i = 0; row != NULL && i < row->config.count; i++) {
-        ours = ours || row->config.broker[i] == q->broker;
+        ours = ours || (row->config.broker[i] == q->broker &&
+                        row->config.disk_gen[i] == q->orders->disk_gen);
     }
     if (!ours || shards_find(q->shards, id) != NULL) {
         return;
     }
-    controllers_next_beat(q->controllers)->reclaimed++;
+    q->orders->beat.reclaimed++;
     trace(TRACE_ERROR, "quarantine",
           "shard %u of stream %u (%016llx) is listed again, but this broker's replica is in "
           "%s/quarantine and does not vote; it must be rebuilt from other replicas or recovered "
@@ -99,7 +99,7 @@ static void look_at_quarantined(void *context, uint64_t id)
 static void look_at_quarantine(struct quarantine *q)
 {
     struct quarantine_info info;
-    Weir__BrokerBeat *beat = controllers_next_beat(q->controllers);
+    Weir__BrokerBeat *beat = &q->orders->beat;
     beat->reclaimed = 0;
     held_clear(&q->held.quarantine);
     q->held.quarantine_known = false;

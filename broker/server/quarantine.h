@@ -22,7 +22,7 @@ struct quarantine {
     struct shards *shards;
     struct route *route;
     struct peers *peers;
-    struct controllers *controllers;
+    struct orders *orders;
     struct held held; /* what lies here and there; it is sent from here, too */
 
     uint64_t next_ms; /* when what lies there is looked at next */

@@ -6,7 +6,7 @@
 struct session *server_broker_session(void *context, uint32_t broker)
 {
     const struct server *s = context;
-    return peers_session(s->peers, broker);
+    return peers_link(s->peers, (struct replica_id){.broker = broker});
 }
 
 bool server_is_cut_off(void *context)
@@ -18,7 +18,7 @@ bool server_is_cut_off(void *context)
         if (broker->id == s->config->id || !broker->alive) {
             continue;
         }
-        if (!peers_is_silent(s->peers, broker->id)) {
+        if (!presence_is_silent(s->presence, broker->id)) {
             return false;
         }
         others = true;

@@ -62,7 +62,7 @@ static void on_turn(struct net_turn *turn)
     shards_turn(s->shards); /* the disk first: its write runs beside the sending */
     tips_turn(s->tips);
     peers_turn(s->peers);
-    controllers_turn(s->controllers);
+    orders_turn(&s->orders);
     arm(s);
 }
 
@@ -95,7 +95,7 @@ static void on_disk(struct net_watch *watch, void *data)
  * epoch that we can have promised in an earlier boot (docs/operating/damage.md). */
 static void set_floors(struct server *s)
 {
-    uint64_t version = s->controllers == NULL ? 0 : controllers_floor_version(s->controllers);
+    uint64_t version = s->orders.floor_version;
     if (s->floors_known || version == 0 || route_version(s->route) < version) {
         return;
     }
@@ -119,7 +119,7 @@ static void on_housekeeping(struct net_timer *timer)
     resign_while_out(s);
     set_floors(s);
     quarantine_run(&s->quarantine, now(s));
-    mend_report(&s->mend, controllers_next_beat(s->controllers));
+    mend_report(&s->mend, &s->orders.beat);
     peers_drain(s->peers);
     if (now(s) >= s->retention_ms) {
         bool soon =
@@ -148,7 +148,8 @@ static void open_children(struct server *s)
 static void route_changed(void *context)
 {
     struct server *s = context;
-    peers_sync(s->peers, s->route);
+    peers_sync(s->peers);
+    data_key_fetch_look(&s->data_keys, orders_session(&s->orders), true);
     if (route_version(s->route) != 0) {
         open_children(s);
         set_floors(s);
@@ -171,7 +172,26 @@ static void reset_changed(void *context)
 
 static void registered(void *context)
 {
-    set_floors(context);
+    struct server *s = context;
+    if (s->orders.disk_gen == 0) {
+        disks_on_registered(s->disks, 0);
+    }
+    s->orders.disk_gen = s->disks->disk[0].disk_gen;
+    s->orders.floor_version = controllers_floor_version(s->controllers);
+    set_floors(s);
+}
+
+static void on_order(void *context, enum rpc_method method, struct bytes body)
+{
+    orders_obey(&((struct server *)context)->orders, method, body);
+}
+
+static bool before_beat(void *context)
+{
+    struct server *s = context;
+    disks_note_beat(s->disks, 0, orders_update_beat(&s->orders));
+    data_key_fetch_look(&s->data_keys, orders_session(&s->orders), false);
+    return true;
 }
 
 static void refused(void *context, const struct error *why)
@@ -196,15 +216,10 @@ static bool may_read(void *context, const struct session_call *call, uint64_t sh
 
 /* ---- the listener's sessions ---- */
 
-static bool is_broker(const struct session *session)
-{
-    return session_peer(session)->role == RPC_ROLE_BROKER;
-}
-
 static void opened(struct session *session)
 {
     struct server *s = session_data(session);
-    if (is_broker(session)) {
+    if (session_peer(session)->role == RPC_ROLE_BROKER) {
         peers_incoming_opened(s->peers, session);
     }
 }
@@ -234,7 +249,8 @@ static void messaged(struct session *session, enum rpc_method method, struct byt
     if (s->closing) {
         return;
     }
-    if (is_broker(session) && session_peer(session)->id != s->config->id) {
+    if (session_peer(session)->role == RPC_ROLE_BROKER &&
+        session_peer(session)->id != s->config->id) {
         peers_incoming(s->peers, session, method, body, attachment);
     } else if (session_peer(session)->role == RPC_ROLE_CONTROLLER) {
         session_close(session, STATUS_INVALID, "orders come on the broker's own connection");
@@ -297,6 +313,8 @@ NODISCARD static enum status open_parts(struct server *s, struct error *error)
                                         .boot = s->boot,
                                         .broker = config->id,
                                         .shards = s->shards,
+                                        .presence = s->presence,
+                                        .route = s->route,
                                         .copy_bytes = config->copy_bandwidth,
                                         .context = s,
                                         .schedule = server_schedule,
@@ -343,8 +361,6 @@ NODISCARD static enum status open_parts(struct server *s, struct error *error)
 
 NODISCARD static enum status open_controllers(struct server *s, struct error *error)
 {
-    struct store_info info;
-    store_info(s->store, &info);
     struct controllers_options options = {
         .loop = s->loop,
         .tls = s->tls,
@@ -354,22 +370,21 @@ NODISCARD static enum status open_controllers(struct server *s, struct error *er
         .host = s->advertised_host,
         .port =
             s->config->advertised_port != 0 ? s->config->advertised_port : s->config->listen_port,
-        .shards = s->shards,
-        .peers = s->peers,
+        .disks = s->disks,
+        .presence = s->presence,
         .route = s->route,
         .keys = s->keys,
         .rights = s->rights,
         .catalog = s->catalog,
-        .data_keys = &s->data_keys,
-        .clock = &s->health.clock,
+        .clock = &s->clock,
         .context = s,
-        .schedule = server_schedule,
+        .on_order = on_order,
+        .before_beat = before_beat,
         .route_changed = route_changed,
         .rights_changed = server_rights_changed,
         .registered = registered,
         .refused = refused,
     };
-    memcpy(options.disk_id, info.disk_id, DISK_ID_BYTES);
     if (getrandom(options.process, sizeof(options.process), 0) != sizeof(options.process)) {
         return error_set(error, STATUS_IO, "the system gives no random bytes");
     }
@@ -462,6 +477,8 @@ enum status server_open(const struct server_config *config, struct server **out,
     s->config = config;
     s->loop = net_loop_new(NULL);
     s->health.loop = s->loop; /* shards ask for the time while they are opened */
+    s->health.clock = &s->clock;
+    cluster_clock_init(&s->clock);
     health_open(&s->health, s->config->slow_factor);
     enum status status =
         s->loop == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory") : open_all(s, error);
@@ -555,6 +572,9 @@ void server_close(struct server *s)
     mend_free(&s->mend);
     peers_free(s->peers);
     controllers_free(s->controllers);
+    orders_release(&s->orders);
+    presence_free(s->presence);
+    free(s->disks);
     relays_free(s->relays);
     front_free(s->front);
     ledgers_free(s->ledgers);

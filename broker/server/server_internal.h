@@ -30,6 +30,10 @@ struct server {
     struct net_loop *loop;
     struct net_tls *tls;
     struct net_reload reload; /* of the certificates */
+    struct disks *disks;
+    struct presence *presence;
+    struct cluster_clock clock;
+    struct orders orders;
     struct store *store;
     struct route *route;
     struct keys *keys;               /* what signatures are checked with */

@@ -14,7 +14,7 @@ enum status shard_learn(struct shard *shard, uint32_t epoch, const struct replic
     in->config = *learners;
     enum status status = shard_step(shard, NULL);
     for (uint32_t i = 0; status == STATUS_OK && i < learners->voter_count; i++) {
-        if (!set->hooks.is_connected(set->hooks.context, learners->voter[i].broker)) {
+        if (!set->hooks.is_connected(set->hooks.context, learners->voter[i])) {
             shard_input(shard, REPLICA_PEER_DOWN)->from = learners->voter[i];
             status_ignore(shard_step(shard, NULL), "nothing to refuse");
         }

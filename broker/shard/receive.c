@@ -233,8 +233,8 @@ static void tell_who_is_away(struct shard *shard, const struct replica_config *c
 {
     struct shards *set = shard->set;
     for (uint32_t i = 0; i < config->voter_count; i++) {
-        uint32_t broker = config->voter[i].broker;
-        if (broker == set->broker || set->hooks.is_connected(set->hooks.context, broker)) {
+        struct replica_id id = config->voter[i];
+        if (id.broker == set->broker || set->hooks.is_connected(set->hooks.context, id)) {
             continue;
         }
         shard_input(shard, REPLICA_PEER_DOWN)->from = config->voter[i];

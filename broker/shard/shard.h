@@ -82,7 +82,7 @@ struct shards_hooks {
     /* Cluster time, Unix, by which records expire for readers; 0, or NULL: not known. */
     uint64_t (*expiry_ms)(void *context);
     /* Whether there is a session to that broker: a new leader asks. */
-    bool (*is_connected)(void *context, uint32_t broker);
+    bool (*is_connected)(void *context, struct replica_id peer);
     /* Call shards_turn() at the end of this turn of the loop. */
     void (*schedule)(void *context);
 };
@@ -233,9 +233,9 @@ void shards_turn(struct shards *set);
 uint64_t shards_deadline(const struct shards *set);
 void shards_tick(struct shards *set);
 
-/* A broker's session began or ended: all shards that it has a voter of are told. */
-void shards_peer_up(struct shards *set, uint32_t broker, uint64_t boot);
-void shards_peer_down(struct shards *set, uint32_t broker);
+/* A session with the disks that match `peer` began or ended: all leaders here are told. */
+void shards_peer_up(struct shards *set, struct replica_id peer, uint64_t boot);
+void shards_peer_down(struct shards *set, struct replica_id peer);
 
 /* ---- one shard ---- */
 

@@ -319,7 +319,7 @@ void shards_turn(struct shards *set)
     }
 }
 
-static void tell_peer(struct shards *set, uint32_t broker, uint64_t boot,
+static void tell_peer(struct shards *set, struct replica_id peer, uint64_t boot,
                       enum replica_input_type type)
 {
     for (struct shard *shard = shards_next(set, NULL); shard != NULL;
@@ -328,26 +328,26 @@ static void tell_peer(struct shards *set, uint32_t broker, uint64_t boot,
             continue; /* only a leader keeps account of others; a new one asks is_connected() */
         }
         struct replica_input *in = shard_input(shard, type);
-        in->from = (struct replica_id){.broker = broker};
+        in->from = peer;
         in->boot = boot;
         status_ignore(shard_step(shard, NULL), "the core has nothing to refuse here");
     }
 }
 
-void shards_peer_up(struct shards *set, uint32_t broker, uint64_t boot)
+void shards_peer_up(struct shards *set, struct replica_id peer, uint64_t boot)
 {
-    tell_peer(set, broker, boot, REPLICA_PEER_UP);
+    tell_peer(set, peer, boot, REPLICA_PEER_UP);
 }
 
-void shards_peer_down(struct shards *set, uint32_t broker)
+void shards_peer_down(struct shards *set, struct replica_id peer)
 {
     for (struct shard *shard = shards_next(set, NULL); shard != NULL;
          shard = shards_next(set, shard)) {
         for (uint32_t i = 0; i < SHARD_PEERS_MAX; i++) {
-            if (shard->peers[i].id.broker == broker) {
+            if (replica_id_matches(shard->peers[i].id, peer)) {
                 set->hooks.forget(set->hooks.context, &shard->peers[i]);
             }
         }
     }
-    tell_peer(set, broker, 0, REPLICA_PEER_DOWN);
+    tell_peer(set, peer, 0, REPLICA_PEER_DOWN);
 }

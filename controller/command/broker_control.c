@@ -208,6 +208,8 @@ static void control(struct db *db, const Weir__BrokerControl *in, struct db_resu
     case WEIR__BROKER_CONTROL__ACTION__LABEL:
         label(db, &broker, in->zone, result);
         return;
+    case WEIR__BROKER_CONTROL__ACTION__DRAIN_DISK:
+    case WEIR__BROKER_CONTROL__ACTION__CANCEL_DISK:
     case WEIR__BROKER_CONTROL__ACTION__NONE:
     case WEIR__BROKER_CONTROL__ACTION__REBALANCE:
     case WEIR__BROKER_CONTROL__ACTION__STOP_REBALANCE:

@@ -42,6 +42,11 @@ static const struct since {
     {&weir__app_control__descriptor, 300 /* in_table */, 4},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_QUEUE, 4},
     {&weir__cmd_ring__descriptor, 10 /* managed */, 4},
+    {&weir__cmd_register_broker__descriptor, 320 /* disks */, 4},
+    {&weir__cmd_broker_down__descriptor, 320 /* disk_gen */, 4},
+    {&weir__cmd_shards_dropped__descriptor, 320 /* disk_gen */, 4},
+    {&weir__cmd_move_begin__item__descriptor, 320 /* to_disk_gen */, 4},
+    {&weir__broker_control__descriptor, 320 /* disk_gen */, 4},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)

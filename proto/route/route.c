@@ -189,6 +189,23 @@ uint32_t route_voters(const struct route_shard *shard, struct route_voter out[RO
     return count;
 }
 
+struct replica_id route_replica_on(const struct route_shard *shard, uint32_t broker)
+{
+    struct route_voter voters[ROUTE_VOTERS_MAX];
+    uint32_t count = route_voters(shard, voters);
+    for (uint32_t i = 0; i < count; i++) {
+        if (voters[i].broker == broker) {
+            return (struct replica_id){.broker = broker, .disk_gen = voters[i].disk_gen};
+        }
+    }
+    return (struct replica_id){.broker = broker};
+}
+
+struct replica_id route_leader(const struct route_shard *shard)
+{
+    return (struct replica_id){.broker = shard->leader_broker, .disk_gen = shard->leader_disk_gen};
+}
+
 const char *route_leader_name(const struct route *route, uint64_t shard)
 {
     const struct route_shard *s = route_shard(route, shard);

@@ -11,8 +11,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/disk_set.h"
 #include "base/hash_key.h"
 #include "base/limits.h"
+#include "base/replica_id.h"
 #include "base/status.h"
 #include "proto/schema/metadata.pb-c.h"
 
@@ -32,7 +34,8 @@ struct route_broker {
     char name[NODE_NAME_BYTES], zone[ZONE_BYTES], host[HOST_BYTES];
     uint16_t port;
     uint64_t boot;
-    uint32_t disk_gen;
+    struct disk_set disks; /* in service */
+    bool has_groups;       /* it runs several: a HELLO names the disk that it wants */
     bool alive;
 };
 
@@ -51,7 +54,7 @@ struct route_shard {
     struct hash_range range;
     uint64_t created_s;
     Weir__ShardPhase phase;
-    uint32_t epoch, leader_broker, generation;
+    uint32_t epoch, leader_broker, leader_disk_gen, generation;
     struct route_config config, previous; /* previous: count 0 unless both are possible (R15) */
     bool open;    /* takes records: neither closed nor waiting for its parents to be */
     bool waiting; /* for its parents to be closed: nothing is put there, and nobody sees it yet */
@@ -142,6 +145,11 @@ bool route_has_parent(const struct route_shard *child, uint32_t parent);
 
 /* Every row of its shards has come, and the open ones cover the hash keys without a hole. */
 bool route_is_whole(const struct route_stream *stream);
+
+/* The broker's voter, of the current configuration if that has one. Disk generation 0: it has none. */
+struct replica_id route_replica_on(const struct route_shard *shard, uint32_t broker);
+/* Broker 0: no leader is known. */
+struct replica_id route_leader(const struct route_shard *shard);
 
 /* Who votes in one configuration or the other, each once. Returns how many. */
 uint32_t route_voters(const struct route_shard *shard, struct route_voter out[ROUTE_VOTERS_MAX]);

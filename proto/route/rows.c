@@ -102,8 +102,12 @@ NODISCARD static bool take_address(const Weir__Address *address, char host[HOST_
 NODISCARD static enum status take_broker(struct route *route, const Weir__BrokerInfo *info,
                                          struct error *error)
 {
-    struct route_broker row = {
-        .id = info->id, .boot = info->boot, .disk_gen = info->disk_gen, .alive = info->alive};
+    struct route_broker row = {.id = info->id,
+                               .boot = info->boot,
+                               .has_groups = info->n_disk_gens > 0,
+                               .alive = info->alive};
+    row.disks = row.has_groups ? disk_set_of(info->disk_gens, info->n_disk_gens)
+                               : disk_set_of(&info->disk_gen, 1);
     if (info->id == 0 || !copy_text(row.name, sizeof(row.name), info->name) ||
         !copy_text(row.zone, sizeof(row.zone), info->zone) ||
         !take_address(info->address, row.host, &row.port)) {
@@ -241,6 +245,7 @@ void route_take_leader(const Weir__ShardInfo *info, struct route_shard *row)
     row->phase = info->phase;
     row->epoch = info->epoch;
     row->leader_broker = info->leader == NULL ? 0 : info->leader->broker;
+    row->leader_disk_gen = info->leader == NULL ? 0 : info->leader->disk_gen;
 }
 
 NODISCARD static enum status take_shard(struct route *route, const Weir__ShardInfo *info,

@@ -99,10 +99,10 @@ static void on_dropped(void *context, uint64_t shard)
     (void)shard;
 }
 
-static bool is_connected(void *context, uint32_t broker)
+static bool is_connected(void *context, struct replica_id peer)
 {
     (void)context;
-    return broker == 2;
+    return peer.broker == 2;
 }
 
 static void schedule(void *context)
@@ -263,7 +263,7 @@ static void append(struct script *s)
     damage(s, data, size);
     size_t packed = weir__append__pack(&message, body);
     damage(s, body, packed);
-    peers_receive_append(&peers, 2, 1, bytes_of(body, packed), bytes_of(data, size));
+    peers_receive_append(&peers, NULL, 2, 1, bytes_of(body, packed), bytes_of(data, size));
 }
 
 static void answer(struct script *s)
@@ -287,7 +287,8 @@ static void frame(struct script *s)
 {
     size_t left = (size_t)(s->end - s->at), body = take(s), data = take(s);
     if (left > 2 + body + data) {
-        peers_receive_append(&peers, 2, 1, bytes_of(s->at, body), bytes_of(s->at + body, data));
+        peers_receive_append(&peers, NULL, 2, 1, bytes_of(s->at, body),
+                             bytes_of(s->at + body, data));
         peers_receive_answers(&peers, 2, 1, bytes_of(s->at, body));
         s->at += body + data;
     }

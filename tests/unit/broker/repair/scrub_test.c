@@ -30,10 +30,10 @@ bool repairs_hole(const struct repairs *set, uint64_t shard, uint64_t offset)
     return false;
 }
 
-struct session *peers_session(const struct peers *peers, uint32_t broker)
+struct session *peers_link(struct peers *peers, struct replica_id to)
 {
     (void)peers;
-    (void)broker;
+    (void)to;
     return NULL;
 }
 

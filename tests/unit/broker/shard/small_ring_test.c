@@ -12,7 +12,7 @@ TEST(it_takes_a_long_append_in_parts)
     world_open(&w);
     world_elect(&w, 1, 1);
     w.broker[3].cut = true;
-    shards_peer_down(w.broker[1].shards, 3);
+    shards_peer_down(w.broker[1].shards, (struct replica_id){.broker = 3});
     for (uint32_t i = 0; i < BATCHES; i++) {
         world_put(&w, 1, world_batch(RECORDS, 0, 0, i * RECORDS), &put[i]);
         assert_int_equal(put[i].refused, STATUS_OK);
@@ -22,7 +22,7 @@ TEST(it_takes_a_long_append_in_parts)
     assert_true(commit >= (uint64_t)BATCHES * RECORDS);
 
     w.broker[3].cut = false;
-    shards_peer_up(w.broker[1].shards, 3, 0);
+    shards_peer_up(w.broker[1].shards, (struct replica_id){.broker = 3}, 0);
     world_settle(&w);
     for (int i = 0; i < 20 && world_shard(&w, 3)->commit < commit; i++) { /* BUSY: sent again */
         w.now_ms += REPLICA_RESEND_MS;

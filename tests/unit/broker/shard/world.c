@@ -123,10 +123,10 @@ static void dropped(void *context, uint64_t shard)
     ((struct world_broker *)context)->dropped++;
 }
 
-static bool is_connected(void *context, uint32_t broker)
+static bool is_connected(void *context, struct replica_id peer)
 {
     struct world_broker *b = context;
-    return !b->world->broker[broker].cut;
+    return !b->world->broker[peer.broker].cut;
 }
 
 static void schedule(void *context)
@@ -226,14 +226,14 @@ void world_restart(struct world *w, uint32_t broker)
 {
     for (uint32_t id = 1; id <= WORLD_BROKERS; id++) {
         if (id != broker) {
-            shards_peer_down(w->broker[id].shards, broker);
+            shards_peer_down(w->broker[id].shards, (struct replica_id){.broker = broker});
         }
     }
     broker_close(&w->broker[broker]);
     broker_open(&w->broker[broker]);
     for (uint32_t id = 1; id <= WORLD_BROKERS; id++) {
         if (id != broker) {
-            shards_peer_up(w->broker[id].shards, broker, 0);
+            shards_peer_up(w->broker[id].shards, (struct replica_id){.broker = broker}, 0);
         }
     }
 }
