@@ -22,6 +22,10 @@ void definition_write(const struct definition_body *body, struct json *out)
         json_number(out, "holds_open", body->handover.holds_open);
         json_text(out, "generations", body->handover.generations);
     }
+    if (body->reads.size > 0 || body->writes.size > 0) {
+        json_text(out, "reads", body->reads);
+        json_text(out, "writes", body->writes);
+    }
     if (body->parallelism.tasks > 0) {
         json_number(out, "tasks", body->parallelism.tasks);
         json_number(out, "compute_tasks", body->parallelism.compute);
@@ -157,6 +161,8 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
                                      {.name = "rewind_ms", .number = &out->handover.rewind_ms},
                                      {.name = "held_ms", .number = &out->handover.held_ms},
                                      {.name = "holds_open", .number = &holds_open},
+                                     {.name = "reads", .text = &out->reads},
+                                     {.name = "writes", .text = &out->writes},
                                      {.name = "tasks", .number = &tasks},
                                      {.name = "compute_tasks", .number = &compute},
                                      {.name = "tables", .element = read_table, .context = out},

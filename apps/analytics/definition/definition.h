@@ -62,6 +62,7 @@ struct definition_body {
     uint32_t revision;
     struct handover handover;
     struct parallelism parallelism;
+    struct bytes reads, writes; /* names of streams, between commas: see streams.h */
 };
 void definition_write(const struct definition_body *body, struct json *out);
 /* CORRUPT: no such body. Texts are borrowed, or in the arena. */
