@@ -92,14 +92,14 @@ LAYERS = {
     "controller/raft": "proto/rpc proto/net proto/schema",
     "controller/backup": "proto/rpc",
     "controller/pipeline": "proto/net proto/schema controller/command controller/raft",
-    "controller/context": "lib/iam/rights proto/net proto/schema controller/command controller/db controller/liveness controller/pipeline "
+    "controller/context": "lib/iam/rights proto/net proto/route proto/schema controller/command controller/db controller/liveness controller/pipeline "
                           "controller/raft controller/scaling controller/watch",
     "controller/active": "lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
                          "controller/fitness controller/lag controller/layout controller/lease controller/moves controller/rejoin controller/ring "
                          "controller/row controller/scaling controller/secret controller/zone",
-    "controller/gateway": "lib/aws lib/iam lib/iam/rights proto/schema controller/active controller/context controller/gateway/iam "
+    "controller/gateway": "lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
                           "controller/gateway/kms controller/secret",
-    "controller/rpc": "lib/iam lib/iam/rights lib/aws lib/dynamodb lib/process proto/net proto/schema controller/active "
+    "controller/rpc": "lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/backup controller/context "
                       "controller/fitness controller/lease controller/raft controller/ring controller/row controller/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/backup controller/db controller/raft controller/rpc "
@@ -107,7 +107,7 @@ LAYERS = {
     "client/include/weir": "",
     "client/cluster": "proto/net proto/route proto/schema",
     "client/handle": "proto/wire proto/net client/cluster",
-    "client/admin": "proto/wire proto/net proto/schema client/handle",
+    "client/admin": "proto/wire proto/net proto/route proto/schema client/handle",
     "client/producer": "proto/wire proto/codec proto/schema client/handle",
     "client/reader": "proto/wire proto/codec proto/schema client/handle",
     "client/consumer": "proto/schema client/handle client/reader",
@@ -128,7 +128,7 @@ PARTS = {
 OPEN = ("apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "broker/gateway", "client/cluster", "client/handle", "client/reader",
-        "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/schema")
+        "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",

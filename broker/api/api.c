@@ -45,6 +45,7 @@ void api_free(struct api *api)
     api_free_reads(api);
     limits_free(api->limits);
     loads_free(api->loads);
+    hot_keys_release(&api->hot_keys);
     slots_free(api->slots);
     batch_builder_release(&api->kept);
     coder_release(&api->coder);
@@ -137,6 +138,8 @@ bool api_called(struct api *api, struct session_call *call)
         api_shard_status(api, call);
     } else if (call->method == RPC_HISTORY) {
         api_get_history(api, call);
+    } else if (call->method == RPC_HOT_KEYS) {
+        api_get_hot_keys(api, call);
     } else {
         return false;
     }

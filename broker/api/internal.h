@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/api/api.h"
+#include "broker/api/hot_keys.h"
 #include "broker/api/limits.h"
 #include "broker/api/load.h"
 #include "broker/api/slots.h"
@@ -41,6 +42,7 @@ struct api {
     struct histogram committed; /* puts, from their coming to their commit */
     struct limits *limits;
     struct loads *loads;
+    struct hot_keys hot_keys;
     struct slots *slots;
     struct batch_builder kept; /* of a batch, the records that no limit refuses */
     struct coder coder;        /* of compressed ones, to judge their records */
@@ -63,6 +65,7 @@ uint32_t api_third_copy_ms(const struct api *api, uint64_t shard);
 
 /* metrics.c: what was just put, before anything else is. */
 void api_measure(struct api *api, struct pending_put *p);
+void api_get_hot_keys(struct api *api, struct session_call *call);
 
 /* history.c: one sample each. The gateway records the reads of its own clients for their stream,
  * because one call of theirs may be several reads here. */

@@ -111,7 +111,7 @@ static struct scale scale_of(struct hash_range range)
     return (struct scale){.step = shift_right(width, shift).low / LOAD_BUCKETS, .shift = shift};
 }
 
-static uint32_t bucket_of(struct hash_range range, struct hash_key key)
+uint32_t load_bucket_of(struct hash_range range, struct hash_key key)
 {
     struct scale scale = scale_of(range);
     uint64_t at = shift_right(minus(key, range.first), scale.shift).low;
@@ -146,7 +146,7 @@ void loads_note(struct loads *loads, uint64_t shard, struct hash_range range, st
         return;
     }
     uint64_t weight = bytes + 1;
-    e->bucket[bucket_of(range, key)] += weight;
+    e->bucket[load_bucket_of(range, key)] += weight;
     e->total += weight;
     if (e->top_lead == 0 || hash_key_compare(e->top, key) == 0) {
         e->top = key;
@@ -172,24 +172,24 @@ static uint64_t or_aws(uint64_t limit, uint64_t aws)
     return limit == 0 ? aws : limit;
 }
 
-/* The boundary that divides what was noted most evenly. */
-static void find_split(const struct entry *e, struct hash_range range, struct api_load *out)
+bool load_find_split(const uint64_t buckets[LOAD_BUCKETS], uint64_t total, uint64_t top,
+                     struct hash_range range, struct hash_key *out)
 {
     uint64_t below = 0, best = UINT64_MAX;
-    if (e->total == 0 || e->top_lead * 100 >= e->total * HOT_KEY_PERCENT) {
-        return;
+    if (total == 0 || top * 100 >= total * HOT_KEY_PERCENT) {
+        return false;
     }
     for (uint32_t b = 1; b < LOAD_BUCKETS; b++) {
-        below += e->bucket[b - 1];
-        uint64_t above = e->total - below;
+        below += buckets[b - 1];
+        uint64_t above = total - below;
         uint64_t apart = below > above ? below - above : above - below;
         struct hash_key at;
         if (apart < best && bucket_first(range, b, &at)) {
             best = apart;
-            out->split = at;
-            out->can_split = true;
+            *out = at;
         }
     }
+    return best != UINT64_MAX;
 }
 
 static void forget_half(struct entry *e)
@@ -228,7 +228,7 @@ bool loads_take(struct loads *loads, uint64_t shard, struct hash_range range, ui
     used = max_u64(used, permille(counters->out_bytes - before.out_bytes, elapsed_ms,
                                   or_aws(capacity->read_bytes, AWS_READ_BYTES)));
     *out = (struct api_load){.shard = shard, .permille = (uint32_t)used};
-    find_split(e, range, out);
+    out->can_split = load_find_split(e->bucket, e->total, e->top_lead, range, &out->split);
     forget_half(e);
     return true;
 }

@@ -9,6 +9,12 @@ enum {
     LOAD_SAMPLES_MAX = 64, /* records of one batch that are looked at */
 };
 
+uint32_t load_bucket_of(struct hash_range range, struct hash_key key);
+/* The boundary between buckets that divides their `total` most evenly. False: none helps, as when
+ * `top`, the weight of one key, is most of it. */
+bool load_find_split(const uint64_t buckets[LOAD_BUCKETS], uint64_t total, uint64_t top,
+                     struct hash_range range, struct hash_key *out);
+
 struct loads;
 
 /* NULL when out of memory. */

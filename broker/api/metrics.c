@@ -1,5 +1,7 @@
 /* What is counted of shards, and the limits that hold for them. */
+#include "base/cleanup.h"
 #include "broker/api/internal.h"
+#include "proto/schema/in_arena.h"
 
 enum { FORGET_MS = 60 * 1000 };
 
@@ -69,9 +71,38 @@ void api_measure(struct api *api, struct pending_put *p)
         }
         p->records++;
     }
+    if (api->hot_keys.count > 0) {
+        hot_keys_note(&api->hot_keys, p->shard, p->put.records, p->put.count,
+                      net_now_ms(api->options.loop));
+    }
 }
 
 /* ---- what others ask ---- */
+
+void api_get_hot_keys(struct api *api, struct session_call *call)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    const Weir__GetHotKeys *in =
+        weir__get_hot_keys__unpack(IN_ARENA(&arena), call->body.size, call->body.data);
+    const struct shard *shard = api_shard(api, call, in == NULL ? 0 : in->shard);
+    if (shard == NULL) {
+        return;
+    }
+    const struct route_shard *row = route_shard(api->options.route, shard->id);
+    Weir__HotKeys reply;
+    enum status status = row == NULL || shard->role != REPLICA_LEADING
+                             ? STATUS_NOT_LEADER
+                             : hot_keys_read(&api->hot_keys, shard->id, row->range,
+                                             net_now_ms(api->options.loop), &arena, &reply);
+    if (status == STATUS_OK) {
+        session_reply(call, (struct session_payload){.body = &reply.base});
+    } else {
+        api_refuse(api, call, shard->id, status,
+                   status == STATUS_LIMIT
+                       ? "this broker samples too many shards: try again in a minute"
+                       : status_text(status));
+    }
+}
 
 void api_stats(const struct api *api, struct api_stats *out)
 {

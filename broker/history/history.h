@@ -1,4 +1,4 @@
-/* The recent past of a broker's metrics, for CloudWatch's read calls.
+/* The recent past of a broker's metrics, for CloudWatch's read calls and the console.
  *
  * A series has count, sum, minimum and maximum of its samples for each minute of the last three
  * hours, and for each quarter of an hour of the last day. Minutes without samples take no memory.
@@ -26,7 +26,7 @@ enum history_metric {
     HISTORY_METRICS
 };
 
-enum history_scope { HISTORY_OF_STREAM, HISTORY_OF_CONSUMER, HISTORY_OF_SHARD };
+enum history_scope { HISTORY_OF_STREAM, HISTORY_OF_CONSUMER, HISTORY_OF_SHARD, HISTORY_OF_TRAFFIC };
 
 extern const struct history_definition {
     enum history_scope scope;
@@ -35,7 +35,7 @@ extern const struct history_definition {
 
 /* What a sample is about. */
 struct history_subject {
-    uint64_t resource; /* a stream's id */
+    uint64_t resource; /* a stream's id; 0: the sum of all */
     uint64_t detail;   /* by the metric's scope: 0, a shard's number, or a consumer's created_s */
 };
 

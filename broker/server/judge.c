@@ -9,6 +9,8 @@
 #include "broker/shard/shard.h"
 #include "lib/iam/rights/queue.h"
 #include "proto/schema/data.pb-c.h"
+#include "proto/schema/history.pb-c.h"
+#include "proto/schema/monitor.pb-c.h"
 
 /* What the calls of users are, in the words of policies. */
 static const struct {
@@ -21,13 +23,12 @@ static const struct {
     {RPC_PRODUCER_MARK, "kinesis:PutRecords", NULL, &weir__producer_mark__descriptor},
     {RPC_READ, "kinesis:GetRecords", "kms:Decrypt", &weir__read__descriptor},
     {RPC_SUBSCRIBE, "kinesis:GetRecords", "kms:Decrypt", &weir__subscribe__descriptor},
+    {RPC_HOT_KEYS, "kinesis:GetRecords", "kms:Decrypt", &weir__get_hot_keys__descriptor},
     {RPC_RESOLVE, "kinesis:GetShardIterator", NULL, &weir__resolve__descriptor},
-    {RPC_SHARD_STATUS, "weir:DescribeCluster", NULL, NULL},
     {RPC_PROCESS_METRICS, "weir:DescribeCluster", NULL, NULL},
     {RPC_PROCESS_LOG, "weir:ReadLogs", NULL, NULL},
     {RPC_AUDIT_LOG, "weir:ReadAudit", NULL, NULL},
     {RPC_LOG_LEVEL, "weir:OperateCluster", NULL, NULL},
-    {RPC_HISTORY, "cloudwatch:GetMetricData", NULL, NULL},
 };
 
 /* With the handler's own decoder, so that both see the same shard: fields may come in any order,
@@ -52,22 +53,35 @@ struct asking {
     char arn[RIGHTS_ARN_BYTES], key[RIGHTS_ARN_BYTES], source[NET_SOURCE_BYTES];
 };
 
-/* Who calls, and from where. */
-static void begin(const struct judge *j, const struct session_call *call, struct asking *a)
+static struct rights_caller caller_of(const struct judge *j, const struct session_call *call)
+{
+    if (call->user != NULL) {
+        return rights_connected(j->rights, call->user->principal, session_user_token(call->user));
+    }
+    return call->caller.role == RPC_ROLE_ADMIN
+               ? (struct rights_caller){.kind = RIGHTS_ROOT, .name = ""}
+               : rights_certificate(j->rights, call->caller.name);
+}
+
+struct rights_request judge_caller(const struct judge *j, const struct session_call *call,
+                                   char source[NET_SOURCE_BYTES])
 {
     const Weir__ClusterSettings *settings = route_settings(j->route);
-    session_source(call->session, a->source);
-    a->request = (struct rights_request){
-        .caller = call->caller.role == RPC_ROLE_ADMIN
-                      ? (struct rights_caller){.kind = RIGHTS_ROOT, .name = ""}
-                      : rights_certificate(j->rights, call->caller.name),
-        .resource = "*",
-        .account = settings->account_id,
-        .region = settings->region,
-        .source = a->source,
-        .door = session_door(call->session, j->doors),
-        .is_secure = true,
-        .now_ms = health_cluster_ms(j->health)};
+    session_source(call->session, source);
+    return (struct rights_request){.caller = caller_of(j, call),
+                                   .resource = "*",
+                                   .account = settings->account_id,
+                                   .region = settings->region,
+                                   .source = source,
+                                   .door = session_door(call->session, j->doors),
+                                   .console = call->user != NULL ? call->user->console : NULL,
+                                   .is_secure = true,
+                                   .now_ms = health_cluster_ms(j->health)};
+}
+
+static void begin(const struct judge *j, const struct session_call *call, struct asking *a)
+{
+    a->request = judge_caller(j, call, a->source);
 }
 
 static struct iam_decision decide(const struct judge *j, const struct session_call *call,
@@ -116,32 +130,11 @@ static bool sees(const struct judge *j, const struct rights_request *by,
            rights_see_stream(j->rights, by, stream->name, stream->attributes);
 }
 
-/* A user gets the status of shards only of streams that it is shown. False: it is answered. */
-static bool allows_status(const struct judge *j, struct session_call *call,
-                          const struct rights_request *by)
+bool judge_shows(const struct judge *j, const struct session_call *call,
+                 const struct rights_request *by, const struct route_stream *stream)
 {
-    Weir__ShardStatusRequest *in =
-        call->caller.role != RPC_ROLE_USER
-            ? NULL
-            : weir__shard_status_request__unpack(NULL, call->body.size, call->body.data);
-    bool is_allowed = true;
-    if (in == NULL) {
-        return true; /* an administrator, or malformed: its handler says so */
-    }
-    for (uint32_t i = 0; in->n_shards == 0 && is_allowed && i < route_stream_count(j->route); i++) {
-        is_allowed = sees(j, by, route_stream_at(j->route, i));
-    }
-    for (size_t i = 0; is_allowed && i < in->n_shards; i++) {
-        uint32_t id = (uint32_t)(in->shards[i] >> 32);
-        is_allowed =
-            (i > 0 && id == in->shards[i - 1] >> 32) || sees(j, by, route_stream(j->route, id));
-    }
-    weir__shard_status_request__free_unpacked(in, NULL);
-    if (!is_allowed) {
-        session_reply_error(call, STATUS_DENIED, NULL,
-                            "the status of a shard needs a permission on its stream");
-    }
-    return is_allowed;
+    return stream != NULL && !stream_is_hidden(stream->name) &&
+           (call->caller.role != RPC_ROLE_USER || sees(j, by, stream));
 }
 
 /* False: the call has been rejected. */
@@ -183,6 +176,89 @@ static bool may_use_topics(const struct session_call *call)
            (call->caller.role == RPC_ROLE_WORKER && call->method != RPC_PUT);
 }
 
+/* ---- calls about many streams; false: rejected ---- */
+
+static bool allows_describing_cluster(const struct judge *j, struct session_call *call)
+{
+    struct asking a;
+    struct iam_decision decision = decide(j, call, "weir:DescribeCluster", NULL, false, &a);
+    return decision.is_allowed || deny(call, &a, &decision);
+}
+
+/* A user gets the figures of the streams that it is shown. All else is the cluster's. */
+static bool allows_figures(const struct judge *j, struct session_call *call, uint64_t id)
+{
+    const struct route_stream *stream =
+        id > UINT32_MAX ? NULL : route_stream(j->route, (uint32_t)id);
+    struct asking a;
+    begin(j, call, &a);
+    if (!sees(j, &a.request, stream)) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "the status of a shard needs a permission on its stream");
+        return false;
+    }
+    return (stream != NULL && !stream_is_hidden(stream->name)) ||
+           allows_describing_cluster(j, call);
+}
+
+static bool allows_status(const struct judge *j, struct session_call *call,
+                          const Weir__ShardStatusRequest *in)
+{
+    bool is_allowed = in->n_shards > 0 || allows_describing_cluster(j, call);
+    for (uint32_t i = 0; in->n_shards == 0 && is_allowed && i < route_stream_count(j->route); i++) {
+        is_allowed = allows_figures(j, call, route_stream_at(j->route, i)->id);
+    }
+    for (size_t i = 0; is_allowed && i < in->n_shards; i++) {
+        uint64_t id = in->shards[i] >> 32;
+        is_allowed = (i > 0 && id == in->shards[i - 1] >> 32) || allows_figures(j, call, id);
+    }
+    return is_allowed;
+}
+
+static bool allows_history(const struct judge *j, struct session_call *call,
+                           const Weir__GetHistory *in)
+{
+    bool is_allowed = true;
+    for (size_t i = 0; is_allowed && i < in->n_queries; i++) {
+        uint64_t id = in->queries[i]->resource;
+        is_allowed = (i > 0 && id == in->queries[i - 1]->resource) || allows_figures(j, call, id);
+    }
+    return is_allowed;
+}
+
+static bool allows_listed_streams(const struct judge *j, struct session_call *call)
+{
+    bool is_status = call->method == RPC_SHARD_STATUS;
+    void *in = protobuf_c_message_unpack(is_status ? &weir__shard_status_request__descriptor
+                                                   : &weir__get_history__descriptor,
+                                         NULL, call->body.size, call->body.data);
+    if (in == NULL) {
+        session_reply_error(call, STATUS_INVALID, NULL, "the request is malformed");
+        return false;
+    }
+    bool is_allowed = is_status ? allows_status(j, call, in) : allows_history(j, call, in);
+    protobuf_c_message_free_unpacked(in, NULL);
+    return is_allowed;
+}
+
+/* The methods that need no one action. */
+static bool allows_other(const struct judge *j, struct session_call *call)
+{
+    switch ((unsigned)call->method) {
+    case RPC_SHARD_STATUS:
+    case RPC_HISTORY:
+        return knows_permissions(j, call) && allows_listed_streams(j, call);
+    case RPC_TRAFFIC:
+    case RPC_BROKER_METADATA:
+    case RPC_GET_IDENTITY:
+        return knows_permissions(j, call); /* their handlers filter */
+    default:
+        return true;
+    }
+}
+
+/* ---- all calls ---- */
+
 bool judge_call(const struct judge *j, struct session_call *call)
 {
     size_t i = 0, count = sizeof(actions) / sizeof(actions[0]);
@@ -190,7 +266,7 @@ bool judge_call(const struct judge *j, struct session_call *call)
         i++;
     }
     if (i == count || call->caller.role == RPC_ROLE_BROKER) {
-        return true;
+        return call->caller.role != RPC_ROLE_USER || allows_other(j, call);
     }
     uint64_t shard = 0;
     if (actions[i].request != NULL && !read_shard(call, actions[i].request, &shard)) {
@@ -219,10 +295,7 @@ bool judge_call(const struct judge *j, struct session_call *call)
     if (decision.is_allowed && actions[i].key_action != NULL && has_key(j, stream)) {
         decision = decide(j, call, actions[i].key_action, stream, false, &a);
     }
-    if (decision.is_allowed) {
-        return call->method != RPC_SHARD_STATUS || allows_status(j, call, &a.request);
-    }
-    return deny(call, &a, &decision);
+    return decision.is_allowed || deny(call, &a, &decision);
 }
 
 static struct iam_decision decide_queue(const struct judge *j, const char *name,

@@ -4,11 +4,12 @@
 
 #include "broker/catalog/catalog.h"
 #include "lib/iam/rights/rights.h"
-#include "proto/net/net.h"
+#include "proto/net/act_as.h"
 #include "proto/route/route.h"
 
 struct doubts;
 struct health;
+struct keys;
 struct shards;
 
 /* Filled in by hand. */
@@ -16,6 +17,7 @@ struct judge {
     const struct route *route;
     const struct shards *shards;
     const struct catalog *catalog;
+    const struct keys *keys;
     struct rights *rights;
     const struct doubts *doubts;
     const struct health *health; /* the time that policies speak of */
@@ -38,3 +40,17 @@ bool judge_label(const struct judge *judge, const struct session_call *call, con
                  const char *value);
 /* Whether who reads a shard may go on. */
 bool judge_reader(const struct judge *judge, const struct session_call *call, uint64_t shard);
+
+/* Who calls, and from where. The request borrows `source`. */
+struct rights_request judge_caller(const struct judge *judge, const struct session_call *call,
+                                   char source[NET_SOURCE_BYTES]);
+/* Whether the caller is shown a stream, which may be NULL. `by` is from judge_caller(). */
+bool judge_shows(const struct judge *judge, const struct session_call *call,
+                 const struct rights_request *by, const struct route_stream *stream);
+
+/* judge_identity.c. For struct session_keys: */
+bool judge_key_scope(const struct judge *judge, struct session_key_scope *out);
+NODISCARD enum status judge_find_key(const struct judge *judge, const struct session_user *user,
+                                     const char *date, struct session_key *out);
+/* Answers GET_IDENTITY and BROKER_METADATA, after judge_call(). False: it is another method. */
+bool judge_called(const struct judge *judge, struct session_call *call);

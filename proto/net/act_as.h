@@ -43,6 +43,12 @@ static inline struct bytes session_user_token(const struct session_user *user)
     return bytes_of(user->token, user->token_size);
 }
 
+/* The user's whole name, or the certificate's. */
+static inline const char *session_caller_name(const struct session_call *call)
+{
+    return call->user != NULL ? call->user->principal : call->caller.name;
+}
+
 struct session_key_scope {
     char region[SESSION_REGION_BYTES], date[SIGNING_DATE_BYTES];
     uint64_t version; /* changes whenever a key does */

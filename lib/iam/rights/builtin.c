@@ -14,7 +14,13 @@
         path, name, "Allows nothing here.", ALLOW("\"" action "\""), true \
     }
 
-/* Sorted as by strcmp(); WeirFullAccess is the last. */
+#define VIEWING                                                                                 \
+    "\"cloudwatch:Get*\", \"cloudwatch:List*\", \"dynamodb:Describe*\", \"dynamodb:List*\", "   \
+    "\"firehose:Describe*\", \"firehose:List*\", \"kinesis:Describe*\", \"kinesis:List*\", "    \
+    "\"kinesisanalytics:Describe*\", \"kinesisanalytics:List*\", \"sns:Get*\", \"sns:List*\", " \
+    "\"sqs:Get*\", \"sqs:List*\", \"weir:Describe*\", \"weir:ListEvents\""
+
+/* Sorted as by strcmp(). */
 const struct rights_builtin rights_builtins[] = {
     {"/", "AWSDenyAll", "Denies everything.",
      "{\"Version\": \"2012-10-17\", \"Statement\": [{\"Effect\": \"Deny\", \"Action\": \"*\", "
@@ -162,6 +168,12 @@ const struct rights_builtin rights_builtins[] = {
            "\"iam:PassRole\", \"weir:*Application\", \"weir:DescribeCluster\", \"sqs:*\", "
            "\"sns:*\", \"lambda:InvokeFunction\""),
      false},
+    {"/", "WeirOperator", "Viewing and operating the cluster, without records.",
+     ALLOW(VIEWING ", \"weir:OperateCluster\", \"weir:ReadAudit\", \"weir:ReadLogs\", "
+                   "\"kinesis:MergeShards\", \"kinesis:SplitShard\", \"kinesis:UpdateShardCount\", "
+                   "\"kinesis:IncreaseStreamRetentionPeriod\""),
+     false},
+    {"/", "WeirViewer", "Viewing the cluster, without records.", ALLOW(VIEWING), false},
 };
 
 const size_t rights_builtin_count = sizeof(rights_builtins) / sizeof(rights_builtins[0]);

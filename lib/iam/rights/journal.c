@@ -38,6 +38,7 @@ bool rights_is_change(const char *action)
 {
     static const char *const others[] = {"Get",
                                          "List",
+                                         "Read",
                                          "Describe",
                                          "PutRecord",
                                          "SubscribeToShard",
@@ -139,6 +140,9 @@ static void tell_identity(struct json *json, const struct rights_request *reques
     }
     if (caller->source_identity != NULL && caller->source_identity[0] != '\0') {
         json_string(json, "sourceIdentity", caller->source_identity);
+    }
+    if (request->console != NULL && request->console[0] != '\0') {
+        json_string(json, "invokedBy", request->console);
     }
     json_object_end(json);
 }

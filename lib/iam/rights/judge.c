@@ -329,8 +329,9 @@ static struct iam_decision decide(struct rights *rights, const struct rights_req
 {
     struct asking a = {.rights = rights, .request = request};
     const struct rights_caller *caller = &request->caller;
-    const struct iam_policy *full = rights->builtin[rights_builtin_count - 1]; /* WeirFullAccess */
+    const struct iam_policy *full;
     if (rights->version == 0) {
+        full = rights->builtin[rights_builtin_named("WeirFullAccess") - rights_builtins];
         a.policies.of[IAM_OF_IDENTITY] = (struct iam_list){&full, 1};
     } else if (caller->kind != RIGHTS_ROOT) {
         if (rights->version == RIGHTS_UNKNOWN) {

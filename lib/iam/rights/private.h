@@ -50,6 +50,11 @@ struct rights {
     struct iam_policy **builtin;
     struct remembered *remembered;
     struct document *documents; /* of resources and sessions, as they were last seen */
+    struct last_signer {
+        struct arena arena;
+        struct bytes token; /* of a role */
+        struct rights_caller caller;
+    } signer;
     void (*note)(void *context, const struct rights_request *request,
                  const struct iam_decision *decision);
     void *context; /* its own */

@@ -128,6 +128,7 @@ void rights_free(struct rights *rights)
         }
         free(rights->builtin);
         free(rights->remembered);
+        arena_release(&rights->signer.arena);
         rights_documents_free(rights);
         free(rights);
     }

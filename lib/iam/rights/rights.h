@@ -84,6 +84,11 @@ struct rights_caller {
 NODISCARD bool rights_signer(const char *principal, struct bytes token, struct arena *arena,
                              struct rights_caller *out);
 
+/* The same for a connection, which asks again and again. It is valid until the next call with another
+ * token. Out of memory it is a user who does not exist. */
+struct rights_caller rights_connected(struct rights *rights, const char *principal,
+                                      struct bytes token);
+
 /* Whose a certificate of the role `user` is. */
 struct rights_caller rights_certificate(const struct rights *rights, const char *name);
 
@@ -114,6 +119,7 @@ struct rights_request {
     const char *via_stream, *via_key;
     /* For whoever watches. */
     const char *id;          /* of the request; NULL: it has none */
+    const char *console;     /* that acts for the caller; NULL or empty: none */
     struct bytes parameters; /* JSON; empty: not told */
     bool is_probe;           /* nobody wants to do this, it is only asked whether they might */
 };

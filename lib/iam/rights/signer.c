@@ -45,3 +45,21 @@ bool rights_signer(const char *principal, struct bytes token, struct arena *aren
     }
     return session != NULL;
 }
+
+struct rights_caller rights_connected(struct rights *rights, const char *principal,
+                                      struct bytes token)
+{
+    const struct rights_caller nobody = {.kind = RIGHTS_USER, .name = ""};
+    struct last_signer *last = &rights->signer;
+    struct rights_caller caller;
+    if (!role_token_is(token)) {
+        return rights_signer(principal, token, NULL, &caller) ? caller : nobody;
+    }
+    if (!bytes_equal(last->token, token)) {
+        arena_release(&last->arena);
+        last->token = rights_signer(principal, token, &last->arena, &last->caller)
+                          ? arena_copy(&last->arena, token)
+                          : (struct bytes){0};
+    }
+    return last->token.size > 0 ? last->caller : nobody;
+}
