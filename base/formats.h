@@ -89,3 +89,12 @@ extern const size_t format_count;
  * was written by (or met data from before the first release): "WHAT has format 5, ...". */
 NODISCARD enum status format_refuse(struct error *error, const char *what, uint64_t found,
                                     uint32_t version, uint32_t oldest);
+
+/* What SQL workers store in internal streams. Brokers and controllers do not read it, so it is not
+ * in their list. Both are new in the next release. */
+/* Snapshots (apps/analytics/operator/archive.h), and rows as bytes (codec.h there). */
+#define FORMAT_SQL_STATE 1
+#define OLDEST_SQL_STATE 1
+/* The log of tasks, and the blocks of rows that they exchange. */
+#define FORMAT_SQL_TASKS 1
+#define OLDEST_SQL_TASKS 1

@@ -50,7 +50,7 @@ static void choose(const struct aggregate *a, struct state *state, union cell ce
             return;
         }
     }
-    if (type_has_bytes(a->argument->type)) {
+    if (texts && type_has_bytes(a->argument->type)) {
         cell.text = arena_copy(texts, cell.text);
     }
     state->value = cell;
@@ -114,9 +114,12 @@ void aggregate_remove(const struct aggregate *a, struct state *state, union cell
         return;
     }
     CHECK(state->count > 0);
-    state->count--;
-    if (is_sum(a) &&
-        __builtin_sub_overflow(state->value.integer, cell.integer, &state->value.integer)) {
+    if (--state->count == 0) {
+        *state = (struct state){0};
+    } else if (aggregate_rounds(a)) {
+        add_double(state, -cell.number);
+    } else if (is_sum(a) &&
+               __builtin_sub_overflow(state->value.integer, cell.integer, &state->value.integer)) {
         state->rest -= cell.integer > 0 ? 1 : -1;
     }
 }
@@ -145,6 +148,62 @@ struct state aggregate_merge(const struct aggregate *a, union cell packed, int64
         all.rest += delta * delta * share * (double)count;
     }
     return all;
+}
+
+static bool is_chosen(const struct aggregate *a)
+{
+    return a->kind == AGGREGATE_MIN || a->kind == AGGREGATE_MAX || a->kind == AGGREGATE_FIRST ||
+           a->kind == AGGREGATE_LAST;
+}
+
+void aggregate_combine(const struct aggregate *a, struct state *state, const struct state *later)
+{
+    int64_t count = state->count + later->count;
+    if (later->count == 0) {
+        return;
+    }
+    if (state->count == 0 || a->kind == AGGREGATE_LAST) {
+        *state = *later;
+    } else if (aggregate_rounds(a)) {
+        *state = aggregate_merge(a, aggregate_pack(state), state->count, later);
+    } else if (a->kind != AGGREGATE_FIRST) {
+        aggregate_add(a, state, later->value, false, NULL);
+        state->rest += later->rest;
+    }
+    state->count = count;
+}
+
+bool state_has_text(const struct aggregate *a, const struct state *state)
+{
+    return is_chosen(a) && type_has_bytes(a->argument->type) && state->count > 0 &&
+           state->rest == 0;
+}
+
+static struct type value_type(const struct aggregate *a)
+{
+    if (is_chosen(a) || a->kind == AGGREGATE_PERCENTILE_CONT ||
+        a->kind == AGGREGATE_PERCENTILE_DISC) {
+        return a->argument->type;
+    }
+    return type_of(aggregate_rounds(a) ? TYPE_DOUBLE : TYPE_BIGINT);
+}
+
+void state_encode(struct encoder *out, const struct aggregate *a, const struct state *state)
+{
+    integer_encode(out, state->count);
+    if (a->kind > AGGREGATE_COUNT && state->count > 0) {
+        double_encode(out, state->rest);
+        cell_encode(out, value_type(a), state->value, is_chosen(a) && state->rest != 0);
+    }
+}
+
+void state_decode(struct reader *in, const struct aggregate *a, struct state *out)
+{
+    *out = (struct state){.count = integer_decode(in), .value.exact = {0, 0}};
+    if (a->kind > AGGREGATE_COUNT && out->count > 0) {
+        out->rest = double_decode(in);
+        (void)cell_decode(in, value_type(a), &out->value);
+    }
 }
 
 static bool variance(const struct aggregate *a, const struct state *state, union cell *out)

@@ -1,46 +1,39 @@
 /* Two streams whose times were set apart from each other, brought into one order for a join. Else the
  * one that is ahead would end the other's windows before their rows have come. */
-#include <stdlib.h>
-
 #include "apps/analytics/operator/internal.h"
 
 struct queue {
-    struct kept *first, *last;
-    int64_t latest; /* time of its rows so far */
-    struct batch *out;
+    struct map rows; /* by number: the time and the row */
+    int64_t count;   /* of rows so far */
+    int64_t latest;  /* time of those */
+    struct outlet outlet;
 };
 
 struct align {
     struct op op;
-    const struct join_side *sides;
     struct queue queues[2];
-    size_t bytes;
 };
 
-/* The side whose first row is next; `ends`: no further row will come. -1: none. */
-static int next_side(const struct align *align, bool ends)
+static int64_t first_time(struct queue *queue)
 {
-    const struct kept *left = align->queues[0].first, *right = align->queues[1].first;
-    int side = !left || (right && right->time < left->time);
-    const struct kept *row = side == 0 ? left : right;
-    return row && (ends || row->time <= align->queues[!side].latest) ? side : -1;
+    return map_first(&queue->rows) ? integer_decode(&queue->rows.found) : TIME_NEVER;
 }
 
+/* `ends`: no further row will come. */
 static void give(struct align *align, bool ends)
 {
-    for (int side; (side = next_side(align, ends)) >= 0;) {
+    for (int64_t times[] = {first_time(&align->queues[0]), first_time(&align->queues[1])};;) {
+        unsigned side = times[1] < times[0];
         struct queue *queue = &align->queues[side];
-        struct kept *row = queue->first;
-        queue->first = row->next;
-        queue->last = queue->first ? queue->last : NULL;
-        kept_put(row, align->sides[side].width, queue->out, 0, 0);
-        queue->out->count = 1;
-        align->op.side = (unsigned)side;
-        operator_emit(&align->op, queue->out);
-        align->bytes -= row->bytes;
-        free(row);
+        if (!time_is_due(times[side], ends ? TIME_NEVER : align->queues[!side].latest)) {
+            return;
+        }
+        align->op.side = side;
+        outlet_add(&queue->outlet, queue->rows.found.rest, times[side]);
+        outlet_flush(&queue->outlet);
+        map_delete_found(&queue->rows);
+        times[side] = first_time(queue);
     }
-    operator_count(&align->op, align->bytes);
 }
 
 static void align_rows(struct op *op, unsigned side, const struct rows *rows)
@@ -49,15 +42,12 @@ static void align_rows(struct op *op, unsigned side, const struct rows *rows)
     struct queue *queue = &align->queues[side];
     EACH_ROW(rows, r)
     {
-        struct kept *row = kept_new(rows->batch, r, align->sides[side].types);
-        if (!row) {
-            flow_fail(op->flow, "out of memory");
-            return;
-        }
-        *(queue->last ? &queue->last->next : &queue->first) = row;
-        queue->last = row;
-        queue->latest = row->time > queue->latest ? row->time : queue->latest;
-        align->bytes += row->bytes;
+        int64_t time = batch_time(rows->batch, r);
+        key_encode_integer(map_key(&queue->rows), queue->count++);
+        integer_encode(map_value(&queue->rows), time);
+        row_encode(&queue->rows.value, queue->outlet.types, rows->batch, r);
+        map_put(&queue->rows);
+        queue->latest = time > queue->latest ? time : queue->latest;
         give(align, false);
     }
 }
@@ -78,15 +68,20 @@ static int64_t align_since(struct op *op, struct progress *progress)
     return progress->low;
 }
 
-static void align_release(struct op *op)
+static void align_persist(struct op *op, struct archive *archive)
 {
     struct align *align = CONTAINER_OF(op, struct align, op);
     for (int side = 0; side < 2; side++) {
-        for (struct kept *row = align->queues[side].first, *next; row; row = next) {
-            next = row->next;
-            free(row);
-        }
+        archive_integer(archive, &align->queues[side].count);
+        archive_integer(archive, &align->queues[side].latest);
     }
+}
+
+static void align_release(struct op *op)
+{
+    struct align *align = CONTAINER_OF(op, struct align, op);
+    outlet_release(&align->queues[0].outlet);
+    outlet_release(&align->queues[1].outlet);
 }
 
 struct op *align_new(struct arena *arena, const struct join_side sides[2])
@@ -95,16 +90,21 @@ struct op *align_new(struct arena *arena, const struct join_side sides[2])
                                               .rows = align_rows,
                                               .finish = align_finish,
                                               .since = align_since,
+                                              .persist = align_persist,
                                               .release = align_release};
     struct align *align = arena_take(arena, sizeof(*align));
     if (!align) {
         return NULL;
     }
     for (int side = 0; side < 2; side++) {
-        align->queues[side] =
-            (struct queue){.latest = INT64_MIN, .out = batch_new(arena, sides[side].width)};
+        struct queue *queue = &align->queues[side];
+        queue->latest = INT64_MIN;
+        map_init(&queue->rows, &align->op);
+        if (!outlet_init(&queue->outlet, &align->op, arena, sides[side].types, sides[side].width,
+                         0)) {
+            return NULL;
+        }
     }
     align->op.kind = &kind;
-    align->sides = sides;
-    return align->queues[0].out && align->queues[1].out ? &align->op : NULL;
+    return &align->op;
 }

@@ -96,6 +96,15 @@ static void anomaly_rows(struct op *op, unsigned side, const struct rows *rows)
     operator_count(op, a->bytes);
 }
 
+static void anomaly_persist(struct op *op, struct archive *archive)
+{
+    struct anomaly *a = CONTAINER_OF(op, struct anomaly, op);
+    a->seen = archive_count(archive, a->seen, UINT64_MAX);
+    archive_doubles(archive, a->points, a->options.column_count * a->options.shingle);
+    forest_persist(a->forest, archive);
+    operator_count(op, a->bytes);
+}
+
 static void anomaly_release(struct op *op)
 {
     struct anomaly *a = CONTAINER_OF(op, struct anomaly, op);
@@ -109,6 +118,7 @@ struct op *anomaly_new(struct arena *arena, size_t width, const struct anomaly_o
     static const struct operator_kind kind = {.name = "random cut forest",
                                               .rows = anomaly_rows,
                                               .reach = reach_of_values,
+                                              .persist = anomaly_persist,
                                               .release = anomaly_release};
     struct anomaly *a = arena_take(arena, sizeof(*a));
     if (!a || !(a->out = batch_new(arena, width + 1 + options->explains))) {

@@ -1,5 +1,15 @@
 #include "apps/analytics/operator/internal.h"
 
+bool terms_are_timed(const struct terms *terms)
+{
+    for (size_t i = 0; i < terms->count; i++) {
+        if (terms->kinds[i] == TERM_TIMED) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool edge_init(struct edge *edge, struct arena *arena, const struct terms *terms)
 {
     *edge = (struct edge){.terms = terms,
@@ -8,9 +18,7 @@ bool edge_init(struct edge *edge, struct arena *arena, const struct terms *terms
                           .before = INT64_MIN,
                           .opened = INT64_MIN,
                           .earlier = INT64_MIN};
-    for (size_t i = 0; i < terms->count; i++) {
-        edge->is_timed |= terms->kinds[i] == TERM_TIMED;
-    }
+    edge->is_timed = terms_are_timed(terms);
     edge->values = arena_take(arena, (terms->count + 1) * sizeof(union cell));
     edge->nulls = arena_take(arena, terms->count + 1);
     edge->probe = batch_new(arena, 1);
@@ -20,6 +28,26 @@ bool edge_init(struct edge *edge, struct arena *arena, const struct terms *terms
 void edge_release(struct edge *edge)
 {
     arena_release(&edge->texts);
+}
+
+void edge_persist(struct edge *edge, struct archive *archive)
+{
+    archive_flag(archive, &edge->is_open);
+    archive_integer(archive, &edge->end);
+    archive_integer(archive, &edge->last);
+    archive_integer(archive, &edge->before);
+    archive_integer(archive, &edge->opened);
+    archive_integer(archive, &edge->earlier);
+    for (size_t i = 0; edge->is_open && i < edge->terms->count; i++) {
+        if (edge->terms->kinds[i] != TERM_RISING) {
+            continue;
+        }
+        struct type type = edge->terms->list[i]->type;
+        archive_cell(archive, type, &edge->values[i], &edge->nulls[i]);
+        if (archive_restores(archive) && type_has_bytes(type)) {
+            edge->values[i].text = arena_copy(&edge->texts, edge->values[i].text);
+        }
+    }
 }
 
 bool edge_is_crossed(const struct edge *edge, const struct column *const *terms, int64_t time,

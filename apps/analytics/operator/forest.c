@@ -92,6 +92,41 @@ void forest_free(struct forest *forest)
     }
 }
 
+/* A number below `end`, or NONE. */
+static void persist_index(struct archive *archive, uint32_t *index, size_t end)
+{
+    *index = (uint32_t)archive_count(archive, (uint32_t)(*index + 1), end) - 1;
+}
+
+void forest_persist(struct forest *forest, struct archive *archive)
+{
+    const struct forest_options *o = &forest->options;
+    size_t nodes = 2 * o->sample;
+    forest->added = archive_count(archive, forest->added, UINT64_MAX);
+    for (struct tree *tree = forest->trees; tree < forest->trees + o->trees; tree++) {
+        for (size_t i = 0; i < 4; i++) {
+            tree->rng.state[i] = archive_count(archive, tree->rng.state[i], UINT64_MAX);
+        }
+        for (struct node *node = tree->nodes; node < tree->nodes + nodes; node++) {
+            persist_index(archive, &node->parent, nodes);
+            persist_index(archive, &node->left, nodes);
+            persist_index(archive, &node->right, nodes);
+            persist_index(archive, &node->mass, o->sample + 1);
+            persist_index(archive, &node->cut, o->dimensions);
+            archive_doubles(archive, &node->at, 1);
+        }
+        archive_doubles(archive, tree->boxes, nodes * 2 * o->dimensions);
+        archive_doubles(archive, tree->ranks, o->sample);
+        persist_index(archive, &tree->root, nodes);
+        persist_index(archive, &tree->worst, o->sample);
+        tree->count = (uint32_t)archive_count(archive, tree->count, o->sample);
+        tree->free_count = (uint32_t)archive_count(archive, tree->free_count, o->sample);
+        for (size_t i = 0; i < tree->free_count; i++) {
+            persist_index(archive, &tree->free[i], nodes);
+        }
+    }
+}
+
 /* ---- boxes ---- */
 
 static double *low_of(const struct tree *tree, size_t dimensions, uint32_t node)

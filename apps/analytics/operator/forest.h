@@ -7,6 +7,7 @@
 
 #include <stddef.h>
 
+#include "apps/analytics/operator/archive.h"
 #include "base/rng.h"
 #include "base/status.h"
 
@@ -20,6 +21,7 @@ struct forest *forest_new(const struct forest_options *options,
                           uint64_t seed); /* NULL: no memory */
 void forest_free(struct forest *forest);  /* NULL is fine */
 size_t forest_bytes(const struct forest_options *options);
+void forest_persist(struct forest *forest, struct archive *archive);
 
 /* About 1 for ordinary points, higher for odd ones; 0 while there are too few to say. `shares` (may
  * be NULL) gets what each dimension contributes, twice: for lying too low, and too high. */

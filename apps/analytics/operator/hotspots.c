@@ -124,6 +124,13 @@ static void hotspots_rows(struct op *op, unsigned side, const struct rows *rows)
     output_flush(op, h->out);
 }
 
+static void hotspots_persist(struct op *op, struct archive *archive)
+{
+    struct hotspots *h = CONTAINER_OF(op, struct hotspots, op);
+    h->seen = archive_count(archive, h->seen, SIZE_MAX);
+    archive_doubles(archive, h->points, h->options.window * h->options.column_count);
+}
+
 static void hotspots_release(struct op *op)
 {
     struct hotspots *h = CONTAINER_OF(op, struct hotspots, op);
@@ -136,6 +143,7 @@ struct op *hotspots_new(struct arena *arena, size_t width, const struct hotspot_
     static const struct operator_kind kind = {.name = "hotspots",
                                               .rows = hotspots_rows,
                                               .reach = reach_of_values,
+                                              .persist = hotspots_persist,
                                               .release = hotspots_release};
     struct hotspots *h = arena_take(arena, sizeof(*h));
     if (!h || !(h->out = batch_new(arena, width + 1))) {

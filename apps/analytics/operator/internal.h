@@ -1,13 +1,17 @@
 /* What operators share. Private to apps/analytics/operator. */
 #pragma once
 
-#include "apps/analytics/operator/operator.h"
-#include "apps/analytics/scratch/scratch.h"
+#include "apps/analytics/operator/map.h"
+#include "base/check.h"
 #include "base/list.h"
 
 enum { PROJECT_COLUMNS_MAX = 1024 };
 
-/* Counts the bytes of its state; fails the flow beyond the limit. */
+/* Whether its state outside of maps may have that size. If not, it must move some to a map. */
+bool operator_may_take(const struct op *op, size_t bytes);
+/* Fails the flow with the pager's error, or as out of memory. */
+void operator_fail_storage(struct op *op);
+/* Counts the bytes of its state outside of maps; fails the flow beyond the limit. */
 void operator_count(struct op *op, size_t bytes);
 
 /* All rows of the batch, with the operator's arena and faults. */
@@ -15,6 +19,28 @@ struct rows operator_rows(struct op *op, const struct batch *batch);
 
 /* Reports the rows that failed, and forgets them: the places of the others. */
 size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selection);
+
+/* The same, as rows. */
+static inline struct rows operator_good_rows(struct op *op, const struct rows *rows,
+                                             uint16_t *selection)
+{
+    struct rows good = *rows;
+    if (op->faults.count > 0) {
+        good.count = operator_settle(op, rows, selection);
+        good.selection = selection;
+    }
+    return good;
+}
+
+static inline bool column_is_true(const struct column *column, size_t row)
+{
+    return !column->nulls[row] && column->cells[row].integer != 0;
+}
+
+static inline bool time_is_due(int64_t time, int64_t now)
+{
+    return time <= now && time != TIME_NEVER;
+}
 
 void operator_emit(struct op *op, const struct batch *batch);
 
@@ -36,8 +62,7 @@ struct keyed {
     bool failed;        /* out of memory */
 };
 
-/* The types are copied. */
-bool keyed_init(struct keyed *keyed, struct arena *arena, const struct type *types,
+bool keyed_init(struct keyed *keyed, struct arena *arena, struct expression *const *keys,
                 size_t key_count, size_t payload);
 void keyed_release(struct keyed *keyed);
 void keyed_clear(struct keyed *keyed);
@@ -56,12 +81,14 @@ const void *keyed_guess(const struct keyed *keyed, uint64_t hash);
 /* The entry of the key in that row, made when there is none (zeroed). SIZE_MAX: out of memory. */
 size_t keyed_add(struct keyed *keyed, const struct column *const *columns, size_t row,
                  uint64_t hash, bool *out_is_new);
+/* The payload of a new key. NULL: out of memory. */
+void *keyed_add_cells(struct keyed *keyed, union cell *cells, uint8_t *nulls);
 /* SIZE_MAX: there is none. */
 size_t keyed_find(const struct keyed *keyed, const struct column *const *columns, size_t row,
                   uint64_t hash);
 
-const union cell *keyed_cells(const struct keyed *keyed, size_t entry);
-const uint8_t *keyed_nulls(const struct keyed *keyed, size_t entry);
+union cell *keyed_cells(const struct keyed *keyed, size_t entry);
+uint8_t *keyed_nulls(const struct keyed *keyed, size_t entry);
 void *keyed_payload(const struct keyed *keyed, size_t entry);
 
 /* Keeps the entries for which `keep` says so, in order. */
@@ -80,7 +107,7 @@ struct state {
     double rest;      /* compensation of the sum, how often a whole one wrapped, or squares */
 };
 
-/* Keeps a copy of text in `texts`. */
+/* Keeps a copy of text in `texts`; NULL: it stays borrowed. */
 void aggregate_add(const struct aggregate *aggregate, struct state *state, union cell cell,
                    bool is_null, struct arena *texts);
 /* False: NULL. A sum that does not fit is a fault. */
@@ -88,7 +115,7 @@ bool aggregate_result(const struct aggregate *aggregate, const struct state *sta
                       enum fault *fault);
 /* Whether adding rounds, so that it cannot be undone: VAR, STDDEV, and SUM and AVG of DOUBLE. */
 bool aggregate_rounds(const struct aggregate *aggregate);
-/* The opposite of adding; COUNT, and SUM and AVG that do not round. */
+/* The opposite of adding; COUNT, SUM and AVG. One that rounds may keep an error. */
 void aggregate_remove(const struct aggregate *aggregate, struct state *state, union cell cell,
                       bool is_null);
 /* Of aggregates that round: a state without its count, in the room of a cell. */
@@ -96,46 +123,13 @@ union cell aggregate_pack(const struct state *state);
 /* Of aggregates that round: the state of `count` packed rows and the later ones of `rest`. */
 struct state aggregate_merge(const struct aggregate *aggregate, union cell packed, int64_t count,
                              const struct state *rest);
-
-/* ---- rows that are kept ---- */
-
-/* A copy of a row in one piece of memory. */
-struct kept {
-    struct kept *next;  /* the next younger one */
-    struct kept *chain; /* the next younger one with the same key */
-    int64_t time;
-    size_t bytes;
-    uint32_t entry; /* of its key */
-    bool is_matched;
-    uint8_t *nulls;
-    union cell cells[];
-};
-/* NULL: out of memory. */
-struct kept *kept_new(const struct batch *batch, size_t row, const struct type *types);
-/* Its columns, from `at` of the batch on. */
-void kept_put(const struct kept *kept, size_t width, struct batch *out, size_t row, size_t at);
-
-/* Rows by key, each key's from the oldest to the youngest. */
-struct shelf {
-    const struct type *types;
-    size_t width, key_count;
-    struct keyed keyed; /* the payload: struct drawer */
-    struct kept *oldest, *youngest;
-    size_t count, bytes;
-};
-struct drawer {
-    struct kept *first, *last;
-};
-bool shelf_init(struct shelf *shelf, struct arena *arena, const struct type *types, size_t width,
-                const struct type *keys, size_t key_count);
-void shelf_release(struct shelf *shelf);
-/* NULL: out of memory. */
-struct kept *shelf_add(struct shelf *shelf, const struct batch *batch, size_t row,
-                       const struct column *const *keys);
-/* The oldest with this key; follow `chain`. A key with a NULL equals none. */
-struct kept *shelf_find(const struct shelf *shelf, const struct column *const *keys, size_t row);
-void shelf_drop_oldest(struct shelf *shelf);
-size_t shelf_bytes(const struct shelf *shelf);
+/* Adds the state of later rows; not for DISTINCT, percentiles or LISTAGG. Text stays borrowed. */
+void aggregate_combine(const struct aggregate *aggregate, struct state *state,
+                       const struct state *later);
+bool state_has_text(const struct aggregate *aggregate, const struct state *state);
+void state_encode(struct encoder *out, const struct aggregate *aggregate,
+                  const struct state *state);
+void state_decode(struct reader *in, const struct aggregate *aggregate, struct state *out);
 
 /* ---- windows that end together ---- */
 
@@ -169,76 +163,47 @@ int64_t edge_close(struct edge *edge, int64_t now);
 /* The row opens a window. */
 void edge_open(struct edge *edge, const struct column *const *terms, int64_t time, size_t row);
 
-/* ---- groups ---- */
+/* The row belongs to the open window, or opens one. */
+static inline void edge_enter(struct edge *edge, const struct column *const *terms, int64_t time,
+                              size_t row)
+{
+    if (!edge->is_open) {
+        edge_open(edge, terms, time, row);
+    }
+    edge->last = time;
+}
+void edge_persist(struct edge *edge, struct archive *archive);
+bool terms_are_timed(const struct terms *terms);
 
-/* Groups with their aggregates, and the rows that they give: [time, key, terms…, aggregates…]. */
-struct groups {
-    struct keyed keyed; /* the payload: `head` bytes, then a state for each aggregate */
-    size_t head;
-    const struct terms *terms;
-    const struct aggregate *aggregates;
-    size_t count;
-    struct arena values; /* text that aggregates chose, and that they chose no more */
-    size_t values_kept;  /* after it was last copied */
-    struct arena texts;  /* keys of `out` */
-    struct keyed *seen;  /* of DISTINCT ones: (window, value) */
-    bool is_full;        /* there is no memory for further keys: their rows go to `overflow` */
-    struct overflow *overflow;
-    struct column window_numbers;
-    struct batch *out;
-};
-bool groups_init(struct groups *groups, struct arena *arena, const struct terms *terms,
-                 const struct aggregate *aggregates, size_t count, size_t head);
-void groups_release(struct groups *groups);
-void groups_clear(struct groups *groups);
-/* The group of the row, made when there is none. SIZE_MAX: out of memory. */
-size_t groups_find(struct groups *groups, const struct column *const *terms, size_t row,
-                   uint64_t hash);
-/* `window`: a number that no other window of this or another group has, for DISTINCT. */
-void groups_add(struct groups *groups, size_t group, int64_t window,
-                const struct column *const *arguments, size_t row);
-/* Windows with lower numbers are closed. */
-void groups_forget(struct groups *groups, int64_t oldest);
-struct state *groups_states(const struct groups *groups, size_t group);
-/* Its row, unless an aggregate has a fault. */
-void groups_give(struct op *op, struct groups *groups, size_t group, int64_t time);
-void groups_flush(struct op *op, struct groups *groups); /* behind the last one */
-size_t groups_bytes(const struct groups *groups);
-/* Whether the aggregate's state is text, which lies in `values`. */
-bool state_has_text(const struct aggregate *aggregate, const struct state *state);
-/* Copies the text that is still chosen, when there is much that is not. */
-void groups_compact(struct groups *groups);
+/* ---- keys ---- */
 
-/* ---- groups for which there is no memory ---- */
+void expressions_run(struct expression *const *list, size_t count, const struct rows *rows,
+                     const struct column **out);
+void keys_encode(struct encoder *out, struct expression *const *list, size_t count,
+                 const struct column *const *values, size_t row);
+void sort_terms_run(const struct sort_term *terms, size_t count, const struct rows *rows,
+                    const struct column **out);
+void sort_terms_encode(struct encoder *out, const struct sort_term *terms, size_t count,
+                       const struct column *const *values, size_t row);
 
-/* Their rows wait on disk until the window ends. Then they are summed up, some of the keys at a time,
- * and come in the order of their first rows: as if memory had no limit. A part whose keys do not fit
- * is parted again. So it is with the values of DISTINCT aggregates. */
-struct overflow *overflow_new(struct arena *arena, const struct terms *terms,
-                              const struct aggregate *aggregates, size_t count);
-void overflow_release(struct overflow *overflow);
-/* Sets is_full when the groups' next growth would exceed the limit. */
-void overflow_look(struct op *op, struct groups *groups);
-/* False: the flow has failed. */
-bool overflow_put(struct op *op, struct groups *groups, const struct column *const *terms,
-                  const struct column *const *arguments, size_t row, uint64_t hash);
-/* A value that the window may have seen or not. */
-void overflow_put_value(struct groups *groups, size_t aggregate, int64_t group, uint64_t hash,
-                        const struct column *argument, size_t row);
-/* The values that were put, before results are asked for. */
-void overflow_count_values(struct op *op, struct groups *groups);
-/* When the groups are given and cleared: all others, in order. */
-void overflow_give(struct op *op, struct groups *groups, int64_t time);
+/* For operator_kind.partition: the marked column whose value the expression has; 0: none. */
+size_t partition_source(const struct expression *e, const bool *marked);
 
-/* Runs the terms and the aggregates' arguments; leaves out rows that failed. */
-void groups_run(struct op *op, const struct groups *groups, const struct rows *rows,
-                struct rows *out_rows, uint16_t *selection, const struct column **terms,
-                const struct column **arguments);
+/* Add to op.layout what the encoding of its state depends on. */
+void layout_add_types(struct op *op, const struct type *types, size_t count);
+void layout_add_expressions(struct op *op, struct expression *const *list, size_t count);
+void layout_add_aggregates(struct op *op, const struct aggregate *aggregates, size_t count);
 
 enum { GROUP_TERMS_MAX = 64, AGGREGATES_MAX = 256 };
 
 /* Of a kind of which only values depend on records of any age. */
 int64_t reach_of_values(struct op *op, int64_t time);
+/* Of a kind whose state needs all of its input. */
+int64_t since_the_start(struct op *op, struct progress *progress);
+/* Of a kind whose rows are all due at the end of time. */
+void finish_by_time(struct op *op);
+
+/* ---- output ---- */
 
 /* Rows given one by one: emitted when the batch is full, and by output_flush(). */
 static inline void output_next(struct op *op, struct batch *out)
@@ -255,3 +220,20 @@ static inline void output_flush(struct op *op, struct batch *out)
         out->count = 0;
     }
 }
+/* Also frees the rows' text. */
+void output_flush_texts(struct op *op, struct batch *out, struct arena *texts);
+
+/* Emits rows that were encoded with row_encode(). */
+struct outlet {
+    struct op *op;
+    const struct type *types;
+    size_t width;
+    struct batch *batch;
+    struct arena texts;
+};
+/* The batch has `extra` further columns, which the caller fills before it adds a row. */
+bool outlet_init(struct outlet *outlet, struct op *op, struct arena *arena,
+                 const struct type *types, size_t width, size_t extra);
+void outlet_release(struct outlet *outlet);
+void outlet_add(struct outlet *outlet, struct bytes row, int64_t time);
+void outlet_flush(struct outlet *outlet);

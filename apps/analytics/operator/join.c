@@ -7,7 +7,7 @@
 struct pairs {
     struct expression *on;
     struct batch *out;
-    struct kept *rows[2][BATCH_ROWS]; /* whose partner was found; NULL: nobody asks */
+    uint16_t matched[BATCH_ROWS]; /* the places of those that were emitted last */
     size_t widths[2];
 };
 
@@ -43,105 +43,188 @@ static void put_frame(const struct pairs *pairs, int64_t time, union cell key, u
     out->columns[COLUMN_KEY].nulls[out->count] = key_is_null;
 }
 
-/* Gives the pairs for which the condition holds, and marks their rows. */
-static void pairs_flush(struct op *op, struct pairs *pairs)
+/* Emits the pairs for which the condition holds, and returns how many. */
+static size_t pairs_flush(struct op *op, struct pairs *pairs)
 {
     struct batch *out = pairs->out;
-    if (out->count == 0) {
-        return;
+    uint16_t good[BATCH_ROWS];
+    const struct rows rows = operator_rows(op, out);
+    size_t count = out->count;
+    if (pairs->on && count > 0) {
+        count = expression_choose(pairs->on, &rows, pairs->matched);
+        (void)operator_good_rows(op, &rows, good);
+    } else {
+        memcpy(pairs->matched, rows.selection, count * sizeof(*pairs->matched));
     }
-    uint16_t chosen[BATCH_ROWS], good[BATCH_ROWS];
-    struct rows rows = operator_rows(op, out);
-    if (pairs->on) {
-        size_t count = expression_choose(pairs->on, &rows, chosen);
-        if (op->faults.count > 0) {
-            (void)operator_settle(op, &rows, good);
-        }
-        rows.selection = chosen;
-        rows.count = count;
-    }
-    size_t kept = 0;
-    for (size_t k = 0; k < rows.count; k++, kept++) {
-        size_t r = rows.selection[k];
-        for (int side = 0; side < 2; side++) {
-            if (pairs->rows[side][r]) {
-                pairs->rows[side][r]->is_matched = true;
-            }
-        }
-        if (r != kept) {
-            batch_copy_row(out, r, out, kept, 0);
+    for (size_t i = 0; i < count; i++) {
+        if (pairs->matched[i] != i) {
+            batch_copy_row(out, pairs->matched[i], out, i, 0);
         }
     }
-    out->count = kept;
-    if (kept > 0) {
-        operator_emit(op, out);
-    }
-    out->count = 0;
+    out->count = count;
+    output_flush(op, out);
+    return count;
 }
 
 /* ---- streams ---- */
 
+/* The rows of one side. They are appended and expire in order, so only the small index is accessed at
+ * random. */
+struct history {
+    struct map rows;  /* by number: whether it has met a partner, its time, its key, the row */
+    struct map index; /* key and number, without a value */
+    int64_t count;    /* of rows so far */
+    int64_t end;      /* the last time at which the oldest row meets a partner; TIME_NEVER: none */
+};
+
 struct join {
     struct op op;
     const struct join_side *sides;
-    struct shelf shelves[2];
+    struct history histories[2];
     size_t key_count;
     struct pairs pairs;
+    int64_t partners[BATCH_ROWS]; /* numbers of the pairs' older rows; -1: it need not be marked */
+    struct arena texts;           /* of those */
 };
 
-/* The last time at which the side's oldest row meets a partner; TIME_NEVER: it has no row. */
-static int64_t window_end(const struct join *join, unsigned side)
+struct stored_row {
+    bool is_matched;
+    int64_t time;
+    struct bytes key, row; /* the key in the index; empty: it has a NULL, and equals none */
+};
+
+static struct stored_row found_row(const struct history *history)
 {
-    const struct kept *oldest = join->shelves[side].oldest;
-    return oldest ? oldest->time + join->sides[side].extent_ms : TIME_NEVER;
+    struct reader in = history->rows.found;
+    struct stored_row stored = {.is_matched = integer_decode(&in)};
+    stored.time = integer_decode(&in);
+    stored.key = bytes_decode(&in);
+    stored.row = in.rest;
+    return stored;
 }
 
-/* Rows that no partner can reach any more, in the order of their windows' ends. */
-static void expire(struct join *join, int64_t now)
+static void put_stored(struct join *join, unsigned side, struct bytes row)
 {
-    for (;;) {
-        unsigned side = window_end(join, 1) < window_end(join, 0);
-        int64_t end = window_end(join, side);
-        if (end >= now) {
-            return;
-        }
-        struct shelf *shelf = &join->shelves[side];
-        const struct kept *row = shelf->oldest;
-        if (join->sides[side].keeps && !row->is_matched) {
-            put_frame(&join->pairs, end, row->cells[COLUMN_KEY], row->nulls[COLUMN_KEY]);
-            kept_put(row, shelf->width, join->pairs.out, 0, place_of(&join->pairs, side));
-            put_nulls(&join->pairs, !side);
-            join->pairs.out->count = 1;
-            operator_emit(&join->op, join->pairs.out);
-            join->pairs.out->count = 0;
-        }
-        shelf_drop_oldest(shelf);
+    struct batch *out = join->pairs.out;
+    struct reader in = reader_of(row);
+    row_decode(&in, join->sides[side].types, join->sides[side].width,
+               &out->columns[place_of(&join->pairs, side)], out->count);
+}
+
+static void expire_row(struct join *join, unsigned side, const struct stored_row *stored)
+{
+    struct history *history = &join->histories[side];
+    struct pairs *pairs = &join->pairs;
+    if (join->sides[side].keeps && !stored->is_matched) {
+        const struct column *key = &pairs->out->columns[place_of(pairs, side) + COLUMN_KEY];
+        put_stored(join, side, stored->row);
+        put_frame(pairs, history->end, key->cells[0], key->nulls[0]);
+        put_nulls(pairs, !side);
+        pairs->out->count = 1;
+        output_flush(&join->op, pairs->out);
     }
+    raw_encode(map_key(&history->index), stored->key);
+    map_delete(&history->index);
+    map_delete_found(&history->rows);
 }
 
+/* Drops the rows that no partner can reach any more, in the order of their windows' ends. */
 static void join_time(struct op *op, int64_t now)
 {
     struct join *join = CONTAINER_OF(op, struct join, op);
-    expire(join, now);
-    operator_count(op, shelf_bytes(&join->shelves[0]) + shelf_bytes(&join->shelves[1]));
+    for (bool is_found[2] = {false, false};;) {
+        unsigned side = join->histories[1].end < join->histories[0].end;
+        struct history *history = &join->histories[side];
+        if (history->end >= now || !(is_found[side] || map_first(&history->rows))) {
+            return;
+        }
+        const struct stored_row stored = found_row(history);
+        expire_row(join, side, &stored);
+        is_found[side] = map_first(&history->rows);
+        history->end =
+            is_found[side] ? found_row(history).time + join->sides[side].extent_ms : TIME_NEVER;
+    }
 }
 
-static void meet(struct join *join, struct kept *row, unsigned side, struct kept *partner)
+/* Emits the pairs, and marks their rows in `history`. Returns whether there was one. */
+static bool flush_partners(struct join *join, struct history *history)
 {
-    struct pairs *pairs = &join->pairs;
-    for (; partner; partner = partner->chain) {
-        size_t at = pairs->out->count;
-        put_frame(pairs, row->time > partner->time ? row->time : partner->time,
-                  row->cells[COLUMN_KEY], row->nulls[COLUMN_KEY]);
-        kept_put(row, join->shelves[side].width, pairs->out, at, place_of(pairs, side));
-        kept_put(partner, join->shelves[!side].width, pairs->out, at, place_of(pairs, !side));
-        pairs->rows[side][at] = row;
-        pairs->rows[!side][at] = partner;
-        if (++pairs->out->count == BATCH_ROWS) {
-            pairs_flush(&join->op, pairs);
+    struct map *rows = &history->rows;
+    if (join->texts.failed) {
+        flow_fail(join->op.flow, "out of memory");
+    }
+    size_t count = pairs_flush(&join->op, &join->pairs);
+    arena_reuse(&join->texts);
+    for (size_t i = 0; i < count; i++) {
+        int64_t number = join->partners[join->pairs.matched[i]];
+        if (number < 0) {
+            continue;
+        }
+        key_encode_integer(map_key(rows), number);
+        if (map_get(rows)) {
+            (void)integer_decode(&rows->found);
+            integer_encode(map_value(rows), true);
+            raw_encode(&rows->value, rows->found.rest);
+            map_put(rows);
         }
     }
-    pairs_flush(&join->op, pairs);
+    return count > 0;
+}
+
+/* Pairs a row with those of the other side that have its key. Returns whether one matched. */
+static bool meet(struct join *join, unsigned side, const struct batch *batch, size_t r,
+                 struct bytes key)
+{
+    struct history *other = &join->histories[!side];
+    struct pairs *pairs = &join->pairs;
+    const struct column *partition_key = &batch->columns[COLUMN_KEY];
+    int64_t time = batch_time(batch, r);
+    bool is_matched = false;
+    for (bool has_more = map_seek_to(&other->index, SEEK_AT_LEAST, key, key.size); has_more;) {
+        size_t at = pairs->out->count;
+        struct reader number = reader_of(other->index.tree.key);
+        (void)reader_take(&number, key.size);
+        (void)map_seek_to(&other->rows, SEEK_EQUAL, number.rest, 0);
+        const struct stored_row partner = found_row(other);
+        put_frame(pairs, time > partner.time ? time : partner.time, partition_key->cells[r],
+                  partition_key->nulls[r]);
+        batch_copy_row(batch, r, pairs->out, at, place_of(pairs, side));
+        put_stored(join, !side, arena_copy(&join->texts, partner.row));
+        pairs->out->origins[at] = 0;
+        join->partners[at] =
+            join->sides[!side].keeps && !partner.is_matched ? key_decode_integer(&number) : -1;
+        has_more = map_next(&other->index);
+        if (++pairs->out->count == BATCH_ROWS || !has_more) {
+            is_matched |= flush_partners(join, other);
+        }
+    }
+    return is_matched;
+}
+
+static void join_row(struct join *join, unsigned side, const struct batch *batch, size_t r,
+                     const struct column *const *keys)
+{
+    struct history *own = &join->histories[side];
+    struct encoder *key = map_key(&own->index), *value = map_value(&own->rows);
+    bool has_null = false, is_matched = false;
+    for (size_t i = 0; i < join->key_count; i++) {
+        has_null |= keys[i]->nulls[r];
+    }
+    if (!has_null) {
+        keys_encode(key, join->sides[0].keys, join->key_count, keys, r);
+        is_matched = meet(join, side, batch, r, encoded(key));
+        key_encode_integer(key, own->count);
+        map_put(&own->index);
+    }
+    key_encode_integer(map_key(&own->rows), own->count++);
+    integer_encode(value, is_matched);
+    integer_encode(value, batch_time(batch, r));
+    bytes_encode(value, encoded(key));
+    row_encode(value, join->sides[side].types, batch, r);
+    map_put(&own->rows);
+    if (own->end == TIME_NEVER && join->sides[side].extent_ms != TIME_NEVER) {
+        own->end = batch_time(batch, r) + join->sides[side].extent_ms;
+    }
 }
 
 static void join_rows(struct op *op, unsigned side, const struct rows *given)
@@ -149,52 +232,34 @@ static void join_rows(struct op *op, unsigned side, const struct rows *given)
     struct join *join = CONTAINER_OF(op, struct join, op);
     const struct column *keys[GROUP_TERMS_MAX];
     uint16_t selection[BATCH_ROWS];
-    struct rows rows = *given;
-    for (size_t i = 0; i < join->key_count; i++) {
-        keys[i] = expression_run(join->sides[side].keys[i], given);
-    }
-    if (op->faults.count > 0) {
-        rows.count = operator_settle(op, given, selection);
-        rows.selection = selection;
-    }
+    expressions_run(join->sides[side].keys, join->key_count, given, keys);
+    const struct rows rows = operator_good_rows(op, given, selection);
     EACH_ROW(&rows, r)
     {
-        int64_t time = batch_time(rows.batch, r);
-        expire(join, time);
-        struct kept *row = shelf_add(&join->shelves[side], rows.batch, r, keys);
-        if (!row) {
-            flow_fail(op->flow, "out of memory");
-            return;
-        }
-        meet(join, row, side, shelf_find(&join->shelves[!side], keys, r));
+        join_time(op, batch_time(rows.batch, r));
+        join_row(join, side, rows.batch, r, keys);
     }
-    operator_count(op, shelf_bytes(&join->shelves[0]) + shelf_bytes(&join->shelves[1]));
 }
 
 /* Only rows without a partner come by time alone. */
 static int64_t join_next(struct op *op)
 {
-    struct join *join = CONTAINER_OF(op, struct join, op);
+    const struct join *join = CONTAINER_OF(op, struct join, op);
     int64_t next = TIME_NEVER;
     for (int side = 0; side < 2; side++) {
-        const struct kept *oldest = join->shelves[side].oldest;
-        if (oldest && join->sides[side].keeps) {
-            int64_t time = oldest->time + join->sides[side].extent_ms + 1;
-            next = time < next ? time : next;
-        }
+        int64_t end = join->histories[side].end;
+        next = join->sides[side].keeps && end < next ? end + 1 : next;
     }
     return next;
-}
-
-static void join_finish(struct op *op)
-{
-    join_time(op, TIME_NEVER);
 }
 
 static int64_t join_reach(struct op *op, int64_t time)
 {
     (void)time;
     const struct join_side *sides = CONTAINER_OF(op, struct join, op)->sides;
+    if (op->is_open_ended) {
+        return 0;
+    }
     if (sides[0].keeps || sides[1].keeps) { /* whether an old row had a still older partner */
         return sides[0].extent_ms + sides[1].extent_ms;
     }
@@ -207,21 +272,46 @@ static int64_t join_since(struct op *op, struct progress *progress)
     const struct join *join = CONTAINER_OF(op, struct join, op);
     int64_t oldest = TIME_NEVER;
     for (int side = 0; side < 2; side++) {
-        const struct kept *row = join->shelves[side].oldest;
-        oldest = row && row->time < oldest ? row->time : oldest;
+        int64_t end = join->histories[side].end, time = end - join->sides[side].extent_ms;
+        oldest = end != TIME_NEVER && time < oldest ? time : oldest;
     }
     (void)operator_holds_back(op, progress);
-    if (oldest == TIME_NEVER) {
+    if (oldest == TIME_NEVER || op->is_open_ended) {
         return INT64_MIN;
     }
     return time_before(oldest < progress->low ? oldest : progress->low, join_reach(op, oldest));
 }
 
-static void join_release(struct op *op)
+static bool join_partition(const struct op *op, const bool *const in[2], bool *out)
+{
+    const struct join *join = (const struct join *)op;
+    bool is_keyed = false;
+    for (size_t i = 0; i < join->key_count; i++) {
+        is_keyed |= partition_source(join->sides[0].keys[i], in[0]) >= COLUMN_FIRST &&
+                    partition_source(join->sides[1].keys[i], in[1]) >= COLUMN_FIRST;
+    }
+    for (unsigned side = 0; side < 2; side++) {
+        for (size_t i = COLUMN_FIRST; !join->sides[!side].keeps && i < join->sides[side].width;
+             i++) {
+            out[place_of(&join->pairs, side) + i] = in[side][i];
+        }
+    }
+    out[COLUMN_KEY] = in[0][COLUMN_KEY] && in[1][COLUMN_KEY];
+    return is_keyed && !op->is_open_ended;
+}
+
+static void join_persist(struct op *op, struct archive *archive)
 {
     struct join *join = CONTAINER_OF(op, struct join, op);
-    shelf_release(&join->shelves[0]);
-    shelf_release(&join->shelves[1]);
+    for (int side = 0; side < 2; side++) {
+        archive_integer(archive, &join->histories[side].count);
+        archive_integer(archive, &join->histories[side].end);
+    }
+}
+
+static void join_release(struct op *op)
+{
+    arena_release(&CONTAINER_OF(op, struct join, op)->texts);
 }
 
 struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t key_count,
@@ -231,23 +321,23 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
                                               .rows = join_rows,
                                               .time = join_time,
                                               .next_time = join_next,
-                                              .finish = join_finish,
+                                              .finish = finish_by_time,
                                               .reach = join_reach,
                                               .since = join_since,
+                                              .partition = join_partition,
+                                              .persist = join_persist,
                                               .release = join_release};
     struct join *join = arena_take(arena, sizeof(*join));
-    struct type keys[GROUP_TERMS_MAX];
     if (!join || !pairs_init(&join->pairs, arena, sides[0].width, sides[1].width, on)) {
         return NULL;
     }
-    for (size_t i = 0; i < key_count; i++) {
-        keys[i] = sides[0].keys[i]->type;
-    }
-    for (int i = 0; i < 2; i++) {
-        if (!shelf_init(&join->shelves[i], arena, sides[i].types, sides[i].width, keys,
-                        key_count)) {
-            return NULL;
-        }
+    layout_add_expressions(&join->op, sides[0].keys, key_count);
+    for (int side = 0; side < 2; side++) {
+        map_init(&join->histories[side].rows, &join->op);
+        map_init(&join->histories[side].index, &join->op);
+        layout_add_types(&join->op, sides[side].types, sides[side].width);
+        join->histories[side].end = TIME_NEVER;
+        join->op.is_open_ended |= sides[side].extent_ms == TIME_NEVER;
     }
     join->op.kind = &kind;
     join->sides = sides;
@@ -271,18 +361,12 @@ static void lookup_rows(struct op *op, unsigned side, const struct rows *given)
     struct lookup *lookup = CONTAINER_OF(op, struct lookup, op);
     const struct column *keys[GROUP_TERMS_MAX];
     uint16_t selection[BATCH_ROWS];
-    struct rows rows = *given;
-    for (size_t i = 0; i < lookup->key_count; i++) {
-        keys[i] = expression_run(lookup->left->keys[i], given);
-    }
-    if (op->faults.count > 0) {
-        rows.count = operator_settle(op, given, selection);
-        rows.selection = selection;
-    }
+    expressions_run(lookup->left->keys, lookup->key_count, given, keys);
+    const struct rows rows = operator_good_rows(op, given, selection);
     struct pairs *pairs = &lookup->pairs;
     EACH_ROW(&rows, r)
     {
-        struct kept asking = {0};
+        size_t matches = 0;
         const struct column *key = &rows.batch->columns[COLUMN_KEY];
         struct reference_search search;
         if (!reference_search(lookup->index, keys, r, &search)) {
@@ -294,16 +378,11 @@ static void lookup_rows(struct op *op, unsigned side, const struct rows *given)
             size_t at = pairs->out->count;
             put_frame(pairs, batch_time(rows.batch, r), key->cells[r], key->nulls[r]);
             batch_copy_row(rows.batch, r, pairs->out, at, COLUMN_FIRST);
-            pairs->rows[0][at] = lookup->left->keeps ? &asking : NULL;
             if (++pairs->out->count == BATCH_ROWS) {
-                pairs_flush(op, pairs);
+                matches += pairs_flush(op, pairs);
             }
         }
-        if (!lookup->left->keeps) {
-            continue;
-        }
-        pairs_flush(op, pairs);
-        if (!asking.is_matched) {
+        if (lookup->left->keeps && matches + pairs_flush(op, pairs) == 0) {
             put_frame(pairs, batch_time(rows.batch, r), key->cells[r], key->nulls[r]);
             batch_copy_row(rows.batch, r, pairs->out, 0, COLUMN_FIRST);
             put_nulls(pairs, 1);
@@ -312,7 +391,16 @@ static void lookup_rows(struct op *op, unsigned side, const struct rows *given)
             pairs->out->count = 0;
         }
     }
-    pairs_flush(op, pairs);
+    (void)pairs_flush(op, pairs);
+}
+
+static bool lookup_partition(const struct op *op, const bool *const in[2], bool *out)
+{
+    for (size_t i = COLUMN_FIRST; i < ((const struct lookup *)op)->left->width; i++) {
+        out[COLUMN_FIRST + i] = in[0][i];
+    }
+    out[COLUMN_KEY] = in[0][COLUMN_KEY];
+    return true;
 }
 
 static void lookup_release(struct op *op)
@@ -323,8 +411,11 @@ static void lookup_release(struct op *op)
 struct op *lookup_new(struct arena *arena, struct reference *table, const struct join_side *left,
                       struct expression **table_keys, size_t key_count, struct expression *on)
 {
-    static const struct operator_kind kind = {
-        .name = "lookup", .takes_any_order = true, .rows = lookup_rows, .release = lookup_release};
+    static const struct operator_kind kind = {.name = "lookup",
+                                              .takes_any_order = true,
+                                              .rows = lookup_rows,
+                                              .partition = lookup_partition,
+                                              .release = lookup_release};
     struct lookup *lookup = arena_take(arena, sizeof(*lookup));
     struct reference_index *index = reference_index_new(arena, table, table_keys, key_count);
     if (!lookup || !index ||

@@ -10,7 +10,7 @@ static size_t round_up(size_t size)
     return (size + 7) & ~(size_t)7;
 }
 
-bool keyed_init(struct keyed *keyed, struct arena *arena, const struct type *types,
+bool keyed_init(struct keyed *keyed, struct arena *arena, struct expression *const *keys,
                 size_t key_count, size_t payload)
 {
     *keyed = (struct keyed){.key_count = key_count, .payload = payload};
@@ -18,8 +18,8 @@ bool keyed_init(struct keyed *keyed, struct arena *arena, const struct type *typ
     if (!keyed->types) {
         return false;
     }
-    if (key_count > 0) {
-        memcpy(keyed->types, types, key_count * sizeof(struct type));
+    for (size_t i = 0; i < key_count; i++) {
+        keyed->types[i] = keys[i]->type;
     }
     keyed->stride =
         sizeof(uint64_t) + sizeof(union cell) * key_count + round_up(key_count) + round_up(payload);
@@ -61,14 +61,14 @@ static uint64_t hash_at(const struct keyed *keyed, size_t entry)
     return hash;
 }
 
-const union cell *keyed_cells(const struct keyed *keyed, size_t entry)
+union cell *keyed_cells(const struct keyed *keyed, size_t entry)
 {
-    return (const union cell *)(const void *)(entry_at(keyed, entry) + sizeof(uint64_t));
+    return (union cell *)(void *)(entry_at(keyed, entry) + sizeof(uint64_t));
 }
 
-const uint8_t *keyed_nulls(const struct keyed *keyed, size_t entry)
+uint8_t *keyed_nulls(const struct keyed *keyed, size_t entry)
 {
-    return (const uint8_t *)(keyed_cells(keyed, entry) + keyed->key_count);
+    return (uint8_t *)(keyed_cells(keyed, entry) + keyed->key_count);
 }
 
 void *keyed_payload(const struct keyed *keyed, size_t entry)
@@ -245,6 +245,20 @@ size_t keyed_add(struct keyed *keyed, const struct column *const *columns, size_
     size_t slot = slot_of(keyed, columns, row, hash);
     keyed->index[slot] = slot_for(keyed->count++, hash);
     return keyed->count - 1;
+}
+
+void *keyed_add_cells(struct keyed *keyed, union cell *cells, uint8_t *nulls)
+{
+    struct column row[GROUP_TERMS_MAX];
+    const struct column *columns[GROUP_TERMS_MAX];
+    bool is_new;
+    for (size_t i = 0; i < keyed->key_count; i++) {
+        row[i].cells = &cells[i];
+        row[i].nulls = &nulls[i];
+        columns[i] = &row[i];
+    }
+    size_t entry = keyed_add(keyed, columns, 0, keyed_hash(keyed, columns, 0), &is_new);
+    return is_new ? keyed_payload(keyed, entry) : NULL;
 }
 
 void keyed_sweep(struct keyed *keyed, bool (*keep)(void *payload, void *context), void *context)

@@ -17,16 +17,39 @@ void flow_fail(struct flow *flow, const char *format, ...)
     }
 }
 
+/* A quarter of the limit stays for pages. */
+bool operator_may_take(const struct op *op, size_t bytes)
+{
+    const struct flow *flow = op->flow;
+    return !flow->scratch || flow->limit == 0 || bytes <= op->bytes ||
+           flow->used - op->bytes + bytes <= flow->limit - flow->limit / 4;
+}
+
 void operator_count(struct op *op, size_t bytes)
 {
     struct flow *flow = op->flow;
     flow->used += bytes - op->bytes;
     op->bytes = bytes;
-    if (flow->limit != 0 && flow->used > flow->limit) {
+    if (flow->limit == 0) {
+        return;
+    }
+    if (flow->used + (flow->scratch ? 0 : pager_bytes(flow->pager)) > flow->limit) {
         flow_fail(flow,
                   "%s%sthe %s of line %u needs more memory than the application's limit of %zu MiB",
-                  op->pump, op->pump[0] ? ": " : "", op->kind->name, op->line, flow->used >> 20);
+                  op->pump, op->pump[0] ? ": " : "", op->kind->name, op->line, flow->limit >> 20);
+        return;
     }
+    flow->pager->budget = flow->limit - flow->used;
+    if (!pager_trim(flow->pager)) {
+        operator_fail_storage(op);
+    }
+}
+
+void operator_fail_storage(struct op *op)
+{
+    const char *error = op->flow->pager->error;
+    flow_fail(op->flow, "%s%sthe %s of line %u does not fit into memory: %s", op->pump,
+              op->pump[0] ? ": " : "", op->kind->name, op->line, error ? error : "out of memory");
 }
 
 /* 0, 1, 2, …: all rows of a batch. */
@@ -90,7 +113,7 @@ void operator_push(struct op *op, unsigned side, const struct batch *batch)
         flow_fail(op->flow, "out of memory");
     }
     if (op->texts.chunks) {
-        arena_release(&op->texts);
+        arena_reuse(&op->texts);
     }
 }
 
@@ -128,6 +151,24 @@ int64_t reach_of_values(struct op *op, int64_t time)
     return REACH_OF_VALUES_MS;
 }
 
+int64_t since_the_start(struct op *op, struct progress *progress)
+{
+    if (op->kind->next_time) {
+        (void)operator_holds_back(op, progress);
+    }
+    return INT64_MIN;
+}
+
+void finish_by_time(struct op *op)
+{
+    op->kind->time(op, TIME_NEVER);
+}
+
+size_t partition_source(const struct expression *e, const bool *marked)
+{
+    return !e->run && !e->own.cells && marked[e->index] ? e->index : 0;
+}
+
 int64_t operator_reach(struct op *op, int64_t time)
 {
     return op->kind->reach ? op->kind->reach(op, time) : 0;
@@ -159,6 +200,9 @@ void operator_release(struct op *op)
 {
     if (op->kind->release) {
         op->kind->release(op);
+    }
+    for (struct map *map = op->maps; map; map = map->next) {
+        map_release(map);
     }
     arena_release(&op->texts);
 }
@@ -235,13 +279,34 @@ static void project_rows(struct op *op, unsigned side, const struct rows *rows)
     operator_emit(op, out);
 }
 
+static bool project_partition(const struct op *op, const bool *const in[2], bool *out)
+{
+    const struct project *project = (const struct project *)op;
+    for (size_t i = COLUMN_KEY; i < project->count; i++) {
+        out[i] = partition_source(project->columns[i], in[0]) >=
+                 (i == COLUMN_KEY ? COLUMN_KEY : COLUMN_FIRST);
+    }
+    return true;
+}
+
+static void retimed_persist(struct op *op, struct archive *archive)
+{
+    struct project *project = CONTAINER_OF(op, struct project, op);
+    archive_integer(archive, &project->last);
+    archive_integer(archive, &project->last_in);
+}
+
 struct op *project_new(struct arena *arena, struct expression *const *columns, size_t count,
                        bool retimed)
 {
-    static const struct operator_kind kind = {
-        .name = "projection", .takes_any_order = true, .rows = project_rows};
-    static const struct operator_kind in_order = {
-        .name = "projection with AS ROWTIME", .rows = project_rows, .since = retimed_since};
+    static const struct operator_kind kind = {.name = "projection",
+                                              .takes_any_order = true,
+                                              .rows = project_rows,
+                                              .partition = project_partition};
+    static const struct operator_kind in_order = {.name = "projection with AS ROWTIME",
+                                                  .rows = project_rows,
+                                                  .since = retimed_since,
+                                                  .persist = retimed_persist};
     struct project *project = arena_take(arena, sizeof(*project));
     if (!project) {
         return NULL;
@@ -297,10 +362,28 @@ static int64_t stream_since(struct op *op, struct progress *progress)
     return stream->latest > progress->low ? stream->latest : progress->low;
 }
 
+static void stream_readers(struct op *op, reader_fn *visit, void *context)
+{
+    for (struct subscriber *s = CONTAINER_OF(op, struct stream, op)->first; s; s = s->next) {
+        visit(s->reader, s->side, context);
+    }
+}
+
+static bool stream_partition(const struct op *op, const bool *const in[2], bool *out)
+{
+    (void)op;
+    memcpy(out, in[0], PARTITION_COLUMNS * sizeof(*out));
+    return true;
+}
+
 struct op *stream_op_new(struct arena *arena, size_t index)
 {
-    static const struct operator_kind kind = {
-        .name = "stream", .takes_any_order = true, .rows = stream_rows, .since = stream_since};
+    static const struct operator_kind kind = {.name = "stream",
+                                              .takes_any_order = true,
+                                              .rows = stream_rows,
+                                              .since = stream_since,
+                                              .readers = stream_readers,
+                                              .partition = stream_partition};
     struct stream *stream = arena_take(arena, sizeof(*stream));
     if (!stream) {
         return NULL;
@@ -331,17 +414,32 @@ bool stream_op_subscribe(struct arena *arena, struct op *op, struct op *reader, 
     return true;
 }
 
+void operator_each_edge(struct op *op, reader_fn *visit, void *context)
+{
+    if (op->next) {
+        visit(op->next, op->side, context);
+    }
+    if (op->kind->readers) {
+        op->kind->readers(op, visit, context);
+    }
+}
+
+struct visitor {
+    void (*visit)(struct op *reader, void *context);
+    void *context;
+};
+
+static void on_edge(struct op *reader, unsigned side, void *context)
+{
+    const struct visitor *visitor = context;
+    (void)side;
+    visitor->visit(reader, visitor->context);
+}
+
 void operator_each_reader(struct op *op, void (*visit)(struct op *reader, void *context),
                           void *context)
 {
-    if (op->next) {
-        visit(op->next, context);
-    }
-    if (op->kind->rows == stream_rows) {
-        for (struct subscriber *s = CONTAINER_OF(op, struct stream, op)->first; s; s = s->next) {
-            visit(s->reader, context);
-        }
-    }
+    operator_each_edge(op, on_edge, &(struct visitor){visit, context});
 }
 
 static void pass_state(struct op *op, void *context)

@@ -10,11 +10,14 @@
 
 #define TIME_NEVER INT64_MAX
 
+struct archive;
+struct map;
 struct op;
+struct pager;
 struct scratch;
 
-/* Of what depends on records of any age (docs/using/sql-time.md), so much is read again after a failure:
- * where the number of rows depends on it, and where only their values do. */
+/* Of what depends on records of any age (docs/using/sql-time.md), so much is read again
+ * without a snapshot: where the number of rows depends on it, and where only their values do. */
 #define REACH_OF_ROWS_MS   MS_DAY
 #define REACH_OF_VALUES_MS MS_HOUR
 
@@ -25,13 +28,15 @@ struct flow_fault {
     enum fault fault;
     const struct batch *batch;
     size_t row;
-    int64_t late_ms; /* LATE_ROW: by how much; 0: it is not said */
-    bool lacks_time; /* INVALID_ARGUMENT: what should be its time is NULL, or no time */
+    int64_t late_ms;  /* LATE_ROW: by how much; 0: it is not said */
+    int64_t ahead_ms; /* INVALID_ARGUMENT: its time is so far in the future */
+    bool lacks_time;  /* INVALID_ARGUMENT: what should be its time is NULL, or no time */
 };
 
 /* What the operators of an application share. */
 struct flow {
-    size_t used, limit;      /* bytes of state */
+    size_t used, limit; /* bytes of state: outside of the pager, and in all */
+    struct pager *pager;
     struct scratch *scratch; /* for windows that need more; NULL: they fail */
     bool failed;             /* it cannot go on, because of `reason` */
     char reason[256];
@@ -56,8 +61,12 @@ static inline int64_t time_before(int64_t time, int64_t ms)
     return time < INT64_MIN + ms ? INT64_MIN : time - ms;
 }
 
+enum { PARTITION_COLUMNS = 4096 }; /* the size of the arrays of operator_kind.partition */
+
+typedef void reader_fn(struct op *reader, unsigned side, void *context);
+
 struct operator_kind {
-    const char *name;
+    const char *name;     /* part of the layout of snapshots */
     bool takes_any_order; /* what a row gives depends on no other row */
     void (*rows)(struct op *op, unsigned side, const struct rows *rows);
     void (*time)(struct op *op, int64_t now); /* NULL: it holds nothing back */
@@ -67,6 +76,15 @@ struct operator_kind {
     int64_t (*reach)(struct op *op, int64_t time);
     /* As operator_since(); NULL: it follows from `reach` and `next_time`. */
     int64_t (*since)(struct op *op, struct progress *progress);
+    /* Those that get its rows, other than `next`; NULL: none. */
+    void (*readers)(struct op *op, reader_fn *visit, void *context);
+    /* Whether its input may be spread over tasks by a value: rows with different values never affect
+     * each other, and `reach` rebuilds its state exactly. `in` marks the columns of each side that are
+     * this value (COLUMN_KEY: that contain it); it marks those of its output in `out`, which is zeroed.
+     * NULL: it may not. */
+    bool (*partition)(const struct op *op, const bool *const in[2], bool *out);
+    /* Saves or restores its state outside of maps. NULL only with takes_any_order. */
+    void (*persist)(struct op *op, struct archive *archive);
     void (*release)(struct op *op);
 };
 
@@ -108,6 +126,8 @@ struct op {
     struct arena texts; /* of the present batch */
     struct faults faults;
     size_t bytes; /* as it was last counted */
+    struct map *maps;
+    uint32_t layout; /* checksum of the types in its state */
 };
 
 /* Operators are allocated in the plan's arena. NULL from any *_new(): it has failed. */
@@ -126,6 +146,12 @@ void operator_release(struct op *op);
 /* Calls `visit` with each operator that gets its rows. */
 void operator_each_reader(struct op *op, void (*visit)(struct op *reader, void *context),
                           void *context);
+/* The same, with the side at which it gets them. */
+void operator_each_edge(struct op *op, reader_fn *visit, void *context);
+/* Saves its state, or restores that of a new operator. Only between two records. */
+void operator_persist(struct op *op, struct archive *archive);
+/* Extends a checksum that is equal for plans whose states are encoded alike. */
+uint32_t operator_layout(const struct op *op, uint32_t checksum);
 /* Sets has_state, and passes it on to all that get its rows. */
 void operator_find_state(struct op *op);
 
@@ -142,6 +168,7 @@ struct op *stream_op_new(struct arena *arena, size_t index);
 bool stream_op_subscribe(struct arena *arena, struct op *stream, struct op *reader, unsigned side);
 void stream_op_export(struct op *op, size_t index);
 
+/* The numbers are part of the layout of snapshots. */
 enum aggregate_kind {
     AGGREGATE_COUNT_ALL,
     AGGREGATE_COUNT,

@@ -1,140 +1,96 @@
 /* GROUP_RANK: the rows of one time, with their ranks by a column. */
-#include <stdlib.h>
-
 #include "apps/analytics/operator/internal.h"
-#include "base/array.h"
-
-struct ranked {
-    struct kept *row;
-    size_t number;
-    int64_t rank;
-    struct type type;
-    union cell value;
-    bool is_null, descending;
-};
 
 struct rank_op {
     struct op op;
     struct rank_options options;
-    size_t width;
-    struct ranked *rows;
-    size_t count, capacity, bytes;
+    struct map rows;   /* by the column and number of arrival: the size of the first, and the row */
+    struct map ranked; /* in the order of the output: the rank and the row */
     int64_t time;
-    struct batch *out;
+    struct outlet outlet;
 };
 
-static int by_value(const void *left, const void *right)
+/* Equal rows share a rank, and the next ranks are left out. */
+static void rank_all(struct rank_op *rank)
 {
-    const struct ranked *a = left, *b = right;
-    int order = a->is_null - b->is_null;
-    if (!a->is_null && !b->is_null) {
-        order = cell_compare(a->type, a->value, b->value);
-        order = a->descending ? -order : order;
+    struct map *rows = &rank->rows;
+    int order = rank->options.order;
+    int64_t place = 0, shared = 0;
+    struct encoder *last = map_key(rows);
+    for (bool has_more = map_first(rows); has_more;
+         has_more = (size_t)place != rank->options.most && map_next(rows)) {
+        struct reader key = reader_of(rows->tree.key);
+        struct bytes value = reader_take(&key, (size_t)integer_decode(&rows->found));
+        place++;
+        shared = bytes_equal(value, encoded(last)) ? shared : place;
+        raw_encode(encoder_reset(last), value);
+        key_encode_integer(map_key(&rank->ranked),
+                           order ? order * place : key_decode_integer(&key));
+        integer_encode(map_value(&rank->ranked), shared);
+        raw_encode(&rank->ranked.value, rows->found.rest);
+        map_put(&rank->ranked);
     }
-    return order != 0 ? order : (a->number > b->number) - (a->number < b->number);
+    map_clear(rows);
 }
 
-static int by_number(const void *left, const void *right)
+static void emit_all(struct rank_op *rank)
 {
-    const struct ranked *a = left, *b = right;
-    return (a->number > b->number) - (a->number < b->number);
-}
-
-static bool are_equal(const struct ranked *a, const struct ranked *b)
-{
-    return a->is_null == b->is_null &&
-           (a->is_null || cell_compare(a->type, a->value, b->value) == 0);
-}
-
-static void give(struct rank_op *rank)
-{
-    size_t count = rank->count;
-    if (count == 0) {
-        return;
+    struct map *ranked = &rank->ranked;
+    struct batch *out = rank->outlet.batch;
+    rank_all(rank);
+    for (bool has_more = map_first(ranked); has_more; has_more = map_next(ranked)) {
+        out->columns[out->width - 1].cells[out->count].integer = integer_decode(&ranked->found);
+        outlet_add(&rank->outlet, ranked->found.rest, rank->time);
     }
-    array_sort(rank->rows, count, sizeof(*rank->rows), by_value);
-    for (size_t i = 0; i < count;
-         i++) { /* equal ones share the rank, and the next ones are left out */
-        bool is_same = i > 0 && are_equal(&rank->rows[i - 1], &rank->rows[i]);
-        rank->rows[i].rank = is_same ? rank->rows[i - 1].rank : (int64_t)i + 1;
-    }
-    size_t most =
-        rank->options.most == 0 || rank->options.most > count ? count : rank->options.most;
-    if (rank->options.order == 0) {
-        array_sort(rank->rows, most, sizeof(*rank->rows), by_number);
-    }
-    for (size_t i = 0; i < most; i++) {
-        const struct ranked *ranked = &rank->rows[rank->options.order < 0 ? most - 1 - i : i];
-        kept_put(ranked->row, rank->width, rank->out, rank->out->count, 0);
-        rank->out->columns[rank->width].cells[rank->out->count].integer = ranked->rank;
-        output_next(&rank->op, rank->out);
-    }
-    output_flush(&rank->op, rank->out);
-    for (size_t i = 0; i < count; i++) {
-        free(rank->rows[i].row);
-    }
-    rank->count = rank->bytes = 0;
+    outlet_flush(&rank->outlet);
+    map_clear(ranked);
 }
 
 static void rank_rows(struct op *op, unsigned side, const struct rows *rows)
 {
     (void)side;
     struct rank_op *rank = CONTAINER_OF(op, struct rank_op, op);
+    const struct rank_options *options = &rank->options;
+    const struct column *column = &rows->batch->columns[options->column];
     EACH_ROW(rows, r)
     {
         if (batch_time(rows->batch, r) != rank->time) {
-            give(rank);
+            emit_all(rank);
             rank->time = batch_time(rows->batch, r);
         }
-        if (!ARRAY_ROOM(rank->rows, rank->count, rank->capacity)) {
-            flow_fail(op->flow, "out of memory");
-            return;
+        struct encoder *key = map_key(&rank->rows);
+        key_encode(key, options->types[options->column], column->cells[r], column->nulls[r]);
+        if (options->descending && !column->nulls[r]) { /* NULL stays last */
+            key_reverse(key, 0);
         }
-        struct kept *row = kept_new(rows->batch, r, rank->options.types);
-        if (!row) {
-            flow_fail(op->flow, "out of memory");
-            return;
-        }
-        size_t column = rank->options.column;
-        rank->bytes += row->bytes;
-        rank->rows[rank->count] = (struct ranked){row,
-                                                  rank->count,
-                                                  0,
-                                                  rank->options.types[column],
-                                                  row->cells[column],
-                                                  row->nulls[column],
-                                                  rank->options.descending};
-        rank->count++;
-    }
-    operator_count(op, rank->bytes + rank->capacity * sizeof(*rank->rows));
-}
-
-static void rank_time(struct op *op, int64_t now)
-{
-    struct rank_op *rank = CONTAINER_OF(op, struct rank_op, op);
-    if (rank->time < now) {
-        give(rank);
+        integer_encode(map_value(&rank->rows), (int64_t)key->buf.size);
+        key_encode_integer(key, (int64_t)rank->rows.tree.count);
+        row_encode(&rank->rows.value, options->types, rows->batch, r);
+        map_put(&rank->rows);
     }
 }
 
 static int64_t rank_next(struct op *op)
 {
     const struct rank_op *rank = CONTAINER_OF(op, struct rank_op, op);
-    return rank->count > 0 ? rank->time + 1 : TIME_NEVER;
+    return rank->rows.tree.count > 0 ? rank->time + 1 : TIME_NEVER;
 }
 
-static void rank_finish(struct op *op)
+static void rank_time(struct op *op, int64_t now)
 {
-    give(CONTAINER_OF(op, struct rank_op, op));
+    if (rank_next(op) <= now) {
+        emit_all(CONTAINER_OF(op, struct rank_op, op));
+    }
+}
+
+static void rank_persist(struct op *op, struct archive *archive)
+{
+    archive_integer(archive, &CONTAINER_OF(op, struct rank_op, op)->time);
 }
 
 static void rank_release(struct op *op)
 {
-    struct rank_op *rank = CONTAINER_OF(op, struct rank_op, op);
-    for (size_t i = 0; i < rank->count; i++) {
-        free(rank->rows[i].row);
-    }
-    free(rank->rows);
+    outlet_release(&CONTAINER_OF(op, struct rank_op, op)->outlet);
 }
 
 struct op *rank_new(struct arena *arena, size_t width, const struct rank_options *options)
@@ -143,15 +99,17 @@ struct op *rank_new(struct arena *arena, size_t width, const struct rank_options
                                               .rows = rank_rows,
                                               .time = rank_time,
                                               .next_time = rank_next,
-                                              .finish = rank_finish,
+                                              .finish = finish_by_time,
+                                              .persist = rank_persist,
                                               .release = rank_release};
     struct rank_op *rank = arena_take(arena, sizeof(*rank));
-    if (!rank || !(rank->out = batch_new(arena, width + 1))) {
+    if (!rank || !outlet_init(&rank->outlet, &rank->op, arena, options->types, width, 1)) {
         return NULL;
     }
+    map_init(&rank->rows, &rank->op);
+    map_init(&rank->ranked, &rank->op);
     rank->op.kind = &kind;
     rank->options = *options;
-    rank->width = width;
     rank->time = INT64_MIN;
     return &rank->op;
 }

@@ -29,6 +29,10 @@ struct op *watermark_new(struct arena *arena);
 /* Sides are numbered from 0, in the order of the calls. False: the arena has failed. */
 bool watermark_add_side(struct arena *arena, struct op *op, const struct watermark_side *side);
 
+/* Before the first row: gives the watermark among the operators of a plan its followers, and returns
+ * it. NULL: there is none, or the arena has failed. It must be finished before the others. */
+struct op *watermark_connect(struct arena *arena, struct op *const *operators, size_t count);
+
 /* ---- windows ---- */
 
 /* Both emit [time, key, keys…, aggregates…]; the time is the end of the window. All `keys` are
@@ -54,7 +58,7 @@ struct op *session_new(struct arena *arena, const struct terms *keys, int64_t ga
 /* A retraction is a row that withdraws an equal, earlier one; a BOOLEAN column marks it. An operator
  * that retracts emits the changes that one row causes as a batch of their own. */
 struct changes {
-    struct expression *retracted; /* true for a retraction in the input; NULL: it has none */
+    struct expression *retracted; /* that column of the input; NULL: it has no retractions */
     bool retracts;                /* a result is retracted before it is replaced */
 };
 

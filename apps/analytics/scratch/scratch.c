@@ -2,33 +2,21 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/evp.h>
+#include <openssl/rand.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/array.h"
+#include "base/bytes.h"
 
-/* The file is a pool of blocks; a run is a list of their numbers. */
 struct scratch {
     const char *folder;
     uint64_t most;
     int fd; /* -1: not open yet */
-    uint32_t *free;
-    size_t free_count, free_capacity;
-    uint32_t end; /* blocks so far */
+    EVP_CIPHER_CTX *encrypt, *decrypt;
     char error[256];
-};
-
-struct run {
-    struct scratch *scratch;
-    uint32_t *blocks;
-    size_t count, capacity;
-    bool is_read;
-    size_t next;       /* block to be read */
-    uint64_t left;     /* bytes in all; once it is read: behind the buffer */
-    size_t at, filled; /* of the buffer */
-    uint8_t buffer[RUN_BUFFER_BYTES];
 };
 
 struct scratch *scratch_new(const char *folder, uint64_t most)
@@ -46,7 +34,8 @@ void scratch_free(struct scratch *scratch)
         if (scratch->fd >= 0) {
             (void)close(scratch->fd);
         }
-        free(scratch->free);
+        EVP_CIPHER_CTX_free(scratch->encrypt);
+        EVP_CIPHER_CTX_free(scratch->decrypt);
         free(scratch);
     }
 }
@@ -54,11 +43,6 @@ void scratch_free(struct scratch *scratch)
 const char *scratch_error(const struct scratch *scratch)
 {
     return scratch->error;
-}
-
-uint64_t scratch_bytes(const struct scratch *scratch)
-{
-    return (uint64_t)(scratch->end - scratch->free_count) * RUN_BUFFER_BYTES;
 }
 
 static bool fail(struct scratch *scratch, const char *what, int number)
@@ -84,124 +68,62 @@ static bool open_file(struct scratch *scratch)
     return scratch->fd >= 0 || fail(scratch, "cannot create a file in", errno);
 }
 
-/* ---- blocks ---- */
-
-static bool write_block(struct run *run)
+static bool make_key(struct scratch *scratch)
 {
-    struct scratch *scratch = run->scratch;
-    if (scratch->error[0] != '\0' || (scratch->fd < 0 && !open_file(scratch))) {
+    uint8_t key[64];
+    scratch->encrypt = EVP_CIPHER_CTX_new();
+    scratch->decrypt = EVP_CIPHER_CTX_new();
+    bool is_made = scratch->encrypt && scratch->decrypt && RAND_bytes(key, sizeof(key)) == 1 &&
+                   EVP_EncryptInit_ex(scratch->encrypt, EVP_aes_256_xts(), NULL, key, NULL) == 1 &&
+                   EVP_DecryptInit_ex(scratch->decrypt, EVP_aes_256_xts(), NULL, key, NULL) == 1;
+    OPENSSL_cleanse(key, sizeof(key));
+    return is_made || fail(scratch, "cannot make a key for a file in", EIO);
+}
+
+static bool apply_cipher(struct scratch *scratch, EVP_CIPHER_CTX *cipher, uint32_t page,
+                         const uint8_t *in, uint8_t *out)
+{
+    uint8_t tweak[16] = {0};
+    int size;
+    put_u32(tweak, page);
+    return (EVP_CipherInit_ex(cipher, NULL, NULL, NULL, tweak, -1) == 1 &&
+            EVP_CipherUpdate(cipher, out, &size, in, PAGE_BYTES) == 1) ||
+           fail(scratch, "the cipher failed for a file in", EIO);
+}
+
+bool scratch_write(struct scratch *scratch, uint32_t page, const uint8_t data[PAGE_BYTES])
+{
+    uint8_t encrypted[PAGE_BYTES];
+    if (scratch->error[0] != '\0' ||
+        (scratch->fd < 0 && !(open_file(scratch) && make_key(scratch))) ||
+        !apply_cipher(scratch, scratch->encrypt, page, data, encrypted)) {
         return false;
     }
-    if (scratch_bytes(scratch) + RUN_BUFFER_BYTES > scratch->most) {
+    if (page >= scratch->most / PAGE_BYTES) {
         (void)snprintf(scratch->error, sizeof(scratch->error), "%llu MiB in %s are not enough",
                        (unsigned long long)(scratch->most >> 20), scratch->folder);
         return false;
     }
-    if (!ARRAY_ROOM(run->blocks, run->count, run->capacity)) {
-        return fail(scratch, "out of memory for", ENOMEM);
-    }
-    uint32_t block =
-        scratch->free_count > 0 ? scratch->free[--scratch->free_count] : scratch->end++;
-    run->blocks[run->count++] = block;
-    for (size_t done = 0; done < run->filled;) {
-        ssize_t size = pwrite(scratch->fd, run->buffer + done, run->filled - done,
-                              (off_t)block * RUN_BUFFER_BYTES + (off_t)done);
+    for (size_t done = 0; done < PAGE_BYTES;) {
+        ssize_t size = pwrite(scratch->fd, encrypted + done, PAGE_BYTES - done,
+                              (off_t)page * PAGE_BYTES + (off_t)done);
         if (size < 0 && errno != EINTR) {
             return fail(scratch, "cannot write in", errno);
         }
         done += size > 0 ? (size_t)size : 0;
     }
-    run->filled = 0;
     return true;
 }
 
-/* A block that nobody needs; without memory for the list its place is lost. */
-static void give_back(struct scratch *scratch, uint32_t block)
+bool scratch_read(struct scratch *scratch, uint32_t page, uint8_t out[PAGE_BYTES])
 {
-    if (ARRAY_ROOM(scratch->free, scratch->free_count, scratch->free_capacity)) {
-        scratch->free[scratch->free_count++] = block;
-    }
-}
-
-static bool read_block(struct run *run)
-{
-    struct scratch *scratch = run->scratch;
-    uint32_t block = run->blocks[run->next++];
-    size_t wanted = run->left < RUN_BUFFER_BYTES ? (size_t)run->left : RUN_BUFFER_BYTES;
-    for (size_t done = 0; done < wanted;) {
-        ssize_t size = pread(scratch->fd, run->buffer + done, wanted - done,
-                             (off_t)block * RUN_BUFFER_BYTES + (off_t)done);
+    for (size_t done = 0; done < PAGE_BYTES;) {
+        ssize_t size = pread(scratch->fd, out + done, PAGE_BYTES - done,
+                             (off_t)page * PAGE_BYTES + (off_t)done);
         if (size == 0 || (size < 0 && errno != EINTR)) {
             return fail(scratch, "cannot read in", size == 0 ? EIO : errno);
         }
         done += size > 0 ? (size_t)size : 0;
     }
-    give_back(scratch, block);
-    run->left -= wanted;
-    run->at = 0;
-    run->filled = wanted;
-    return true;
-}
-
-/* ---- runs ---- */
-
-struct run *run_new(struct scratch *scratch)
-{
-    struct run *run = malloc(sizeof(*run));
-    if (run) {
-        memset(run, 0, offsetof(struct run, buffer));
-        run->scratch = scratch;
-    }
-    return run;
-}
-
-void run_free(struct run *run)
-{
-    if (run) {
-        for (; run->next < run->count; run->next++) {
-            give_back(run->scratch, run->blocks[run->next]);
-        }
-        free(run->blocks);
-        free(run);
-    }
-}
-
-bool run_write(struct run *run, const void *data, size_t size)
-{
-    const uint8_t *from = data;
-    run->left += size;
-    while (size > 0) {
-        if (run->filled == RUN_BUFFER_BYTES && !write_block(run)) {
-            return false;
-        }
-        size_t part = RUN_BUFFER_BYTES - run->filled < size ? RUN_BUFFER_BYTES - run->filled : size;
-        memcpy(run->buffer + run->filled, from, part);
-        run->filled += part;
-        from += part;
-        size -= part;
-    }
-    return true;
-}
-
-bool run_read(struct run *run, void *out, size_t size)
-{
-    uint8_t *to = out;
-    if (!run->is_read) { /* a short run never sees the disk */
-        run->is_read = true;
-        if (run->count > 0 && !write_block(run)) {
-            return false;
-        }
-        run->left -= run->filled;
-    }
-    while (size > 0) {
-        if (run->at == run->filled && (run->left == 0 || !read_block(run))) {
-            return false;
-        }
-        size_t part = run->filled - run->at < size ? run->filled - run->at : size;
-        memcpy(to, run->buffer + run->at, part);
-        run->at += part;
-        to += part;
-        size -= part;
-    }
-    return true;
+    return apply_cipher(scratch, scratch->decrypt, page, out, out);
 }

@@ -1,28 +1,22 @@
-/* Bytes that do not fit into memory: written one after another, read back once in the same order.
+/* A file for the pages of state that do not fit into memory.
  *
- * All runs of an application lie in one file without a name, so that nothing stays behind after any
- * death. One thread. What fails once fails from then on, and scratch_error() says why. */
+ * It has no name, and is encrypted with a key that exists only in memory, so nothing readable stays
+ * behind after any death. One thread. */
 #pragma once
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
+
+enum { PAGE_BYTES = 8192 };
 
 struct scratch;
 
-/* Nothing is opened before the first byte is written. `folder` is borrowed; `most`: bytes on disk.
+/* Nothing is opened before the first page is written. `folder` is borrowed; `most`: bytes on disk.
  * NULL: out of memory. */
 struct scratch *scratch_new(const char *folder, uint64_t most);
-void scratch_free(struct scratch *scratch); /* after its runs; NULL is fine */
+void scratch_free(struct scratch *scratch); /* NULL is fine */
+
+/* False: scratch_error() says why. Only pages that were written may be read. */
+bool scratch_write(struct scratch *scratch, uint32_t page, const uint8_t data[PAGE_BYTES]);
+bool scratch_read(struct scratch *scratch, uint32_t page, uint8_t out[PAGE_BYTES]);
 const char *scratch_error(const struct scratch *scratch);
-uint64_t scratch_bytes(const struct scratch *scratch); /* on disk now */
-
-struct run;
-struct run *run_new(struct scratch *scratch); /* NULL: out of memory */
-void run_free(struct run *run);               /* NULL is fine */
-bool run_write(struct run *run, const void *data, size_t size);
-/* False: an error, or there is no more. Nothing may be written after the first call; what was read is
- * no more on disk. */
-bool run_read(struct run *run, void *out, size_t size);
-
-enum { RUN_BUFFER_BYTES = 32 * 1024 }; /* of memory for each run */

@@ -1,4 +1,5 @@
 #include "apps/analytics/task/errors.h"
+#include "apps/analytics/operator/archive.h"
 #include "base/array.h"
 
 #include <stdio.h>
@@ -59,6 +60,28 @@ void errors_release(struct errors *errors)
 void errors_use_tally(struct errors *errors, struct error_tally *tally)
 {
     errors->tally = tally;
+}
+
+void errors_persist(struct errors *errors, struct archive *archive, struct arena *arena)
+{
+    struct error_kind *kinds = errors->tally->kinds;
+    size_t count = 0;
+    errors->first = NULL; /* those of reference tables were emitted before the snapshot */
+    errors->count = 0;
+    while (count < ERROR_KINDS && kinds[count].name) {
+        count++;
+    }
+    count = archive_count(archive, count, ERROR_KINDS);
+    for (struct error_kind *kind = kinds; kind < kinds + count; kind++) {
+        struct bytes name = bytes_of_string(kind->name ? kind->name : "");
+        archive_bytes(archive, &name);
+        if (archive_restores(archive)) {
+            kind->name = (const char *)arena_copy(arena, name).data;
+        }
+        archive_integer(archive, &kind->second);
+        kind->count = archive_count(archive, kind->count, UINT64_MAX);
+        archive_flag(archive, &kind->is_told);
+    }
 }
 
 static struct bytes hex(struct arena *arena, struct bytes data)
@@ -198,10 +221,15 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
         fault_describe(fault->where, fault->batch, fault->row, values);
     }
     const char *text = fault->lacks_time ? "the row has no time" : texts[fault->fault];
-    char late[64];
+    char late[96];
     if (fault->late_ms > 0) {
-        (void)snprintf(late, sizeof(late), "the row is %.3f s later than WITHIN allows",
-                       (double)fault->late_ms / MS_SECOND);
+        (void)snprintf(late, sizeof(late), "the row is %.3f s later than %s allows",
+                       (double)fault->late_ms / MS_SECOND,
+                       strcmp(fault->at->kind->name, "watermark") == 0 ? "WATERMARK" : "WITHIN");
+        text = late;
+    } else if (fault->ahead_ms > 0) {
+        (void)snprintf(late, sizeof(late), "the row's time is %.3f s in the future",
+                       (double)fault->ahead_ms / MS_SECOND);
         text = late;
     }
     struct bytes message = arena_format(&errors->texts, "line %u, column %u: %s%s%s", line, column,

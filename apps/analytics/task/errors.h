@@ -34,5 +34,8 @@ int64_t errors_next_time(const struct errors *errors);
 /* Adds the rows with their number, for the seconds that are over. Else the next error does. */
 void errors_time(struct errors *errors, int64_t now);
 
+/* Saves or restores the tally, after a flush. Restored names lie in the arena. */
+void errors_persist(struct errors *errors, struct archive *archive, struct arena *arena);
+
 /* Errors are counted there from now on, which is borrowed. */
 void errors_use_tally(struct errors *errors, struct error_tally *tally);

@@ -2,7 +2,11 @@
 
 #include <stdlib.h>
 
-#include "apps/analytics/scratch/scratch.h"
+#include "apps/analytics/operator/archive.h"
+#include "apps/analytics/operator/standard.h"
+#include "apps/analytics/store/pager.h"
+#include "base/check.h"
+#include "base/formats.h"
 
 struct feed { /* of an input */
     struct task *task;
@@ -17,6 +21,8 @@ struct task {
     struct arena arena;
     struct feed *feeds;
     struct errors *errors;
+    struct pager pager;
+    struct op *watermark; /* NULL: none */
     int64_t now;
     bool is_by_shard;
     bool is_one_by_one; /* rows do not come in batches */
@@ -77,6 +83,7 @@ struct task *task_new(struct plan *plan, const struct task_limits *limits,
         const struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
         task->feeds[i] = (struct feed){task, i, batch_new(&task->arena, stream->width), {0}, {0}};
     }
+    task->watermark = watermark_connect(&task->arena, plan->operators, plan->operator_count);
     if (limits->scratch) {
         plan->flow.scratch = scratch_new(limits->scratch, limits->scratch_max);
     }
@@ -84,6 +91,9 @@ struct task *task_new(struct plan *plan, const struct task_limits *limits,
         task_free(task);
         return NULL;
     }
+    task->pager.scratch = plan->flow.scratch;
+    task->pager.budget = limits->memory ? limits->memory : SIZE_MAX;
+    plan->flow.pager = &task->pager;
     plan->flow.limit = limits->memory;
     plan->flow.output = on_output;
     plan->flow.fault = on_fault;
@@ -100,6 +110,7 @@ void task_free(struct task *task)
         if (task->errors) {
             errors_release(task->errors);
         }
+        pager_release(&task->pager);
         arena_release(&task->arena);
         free(task);
     }
@@ -200,7 +211,11 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
     task->counts.records++;
     feed->record = *record;
     struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row, on_error, feed};
-    record_read(task->plan->inputs[input].reader, record->data, &sink);
+    if (record->read) {
+        record->read(record->read_context, record->data, &sink);
+    } else {
+        record_read(task->plan->inputs[input].reader, record->data, &sink);
+    }
     if (task->is_one_by_one) { /* their place among other rows must not depend on rounds */
         flush_errors(task);
     }
@@ -232,6 +247,9 @@ void task_turn(struct task *task, struct error_tally *tally)
 void task_finish(struct task *task)
 {
     task_settle(task, task->now);
+    if (task->watermark) {
+        operator_finish(task->watermark);
+    }
     if (task->is_one_by_one) {
         advance(task, TIME_NEVER - 1);
     }
@@ -239,6 +257,76 @@ void task_finish(struct task *task)
         operator_finish(task->plan->operators[i]);
     }
     flush_errors(task);
+}
+
+/* ---- snapshots ---- */
+
+bool task_needs_snapshots(const struct task *task, int64_t budget_ms)
+{
+    for (size_t i = 0; i < task->plan->operator_count; i++) {
+        budget_ms -= operator_reach(task->plan->operators[i], 0);
+        if (budget_ms < 0 || task->plan->operators[i]->is_open_ended) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* All but the caller's own state, which comes last. */
+static void persist(struct task *task, struct archive *archive)
+{
+    struct plan *plan = task->plan;
+    uint32_t layout = 0;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        layout = operator_layout(plan->operators[i], layout);
+    }
+    archive_begin(archive);
+    if (archive_count(archive, layout, UINT32_MAX) != layout) {
+        archive_fail(archive, STATUS_INVALID);
+    }
+    archive_integer(archive, &task->now);
+    archive_integer(archive, &plan->flow.now);
+    errors_persist(task->errors, archive, &task->arena);
+    for (size_t i = 0; i < plan->operator_count && archive_is_good(archive); i++) {
+        operator_persist(plan->operators[i], archive);
+    }
+}
+
+bool task_save(struct task *task, struct bytes extra,
+               bool (*write)(void *context, struct bytes bytes), void *context)
+{
+    struct archive archive = {.write = write, .context = context};
+    task_settle(task, INT64_MIN);
+    if (task_failure(task)) {
+        return false;
+    }
+    persist(task, &archive);
+    archive_bytes(&archive, &extra);
+    return archive_end(&archive) == STATUS_OK;
+}
+
+enum status task_restore(struct task *task, struct buf *extra,
+                         bool (*read)(void *context, void *out, size_t size), void *context)
+{
+    struct archive archive = {.read = read, .context = context};
+    struct bytes own = {0};
+    CHECK(task->counts.records == 0);
+    persist(task, &archive);
+    archive_bytes(&archive, &own);
+    archive_fail(&archive, buf_append(extra, own.data, own.size));
+    enum status status = archive_end(&archive);
+    if (status == STATUS_UNSUPPORTED) {
+        struct error error;
+        status = format_refuse(&error, "the snapshot", archive.version, FORMAT_SQL_STATE,
+                               OLDEST_SQL_STATE);
+        flow_fail(&task->plan->flow, "%s", error.text);
+    } else if (status != STATUS_OK) {
+        flow_fail(&task->plan->flow, "the snapshot %s",
+                  status == STATUS_CORRUPT   ? "is damaged"
+                  : status == STATUS_INVALID ? "is of another query"
+                                             : "cannot be read");
+    }
+    return status == STATUS_NO_MEMORY ? STATUS_IO : status;
 }
 
 /* ---- reference tables ---- */
@@ -290,7 +378,9 @@ const char *task_failure(const struct task *task)
 
 struct task_counts task_counts(const struct task *task)
 {
-    return task->counts;
+    struct task_counts counts = task->counts;
+    counts.spilled_bytes = task->pager.writes * PAGE_BYTES;
+    return counts;
 }
 
 int64_t task_time(const struct task *task)

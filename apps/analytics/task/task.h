@@ -15,10 +15,14 @@ struct task_record {
     uint32_t origin; /* its place among the records of that time, from 1; 0: nobody asks */
     struct bytes key, data;
     struct bytes sequence_number, shard;
+    /* Makes the rows of `data`, in place of the input's format; NULL: that is used. */
+    void (*read)(const void *context, struct bytes data, const struct record_sink *sink);
+    const void *read_context;
 };
 
 struct task_counts {
     uint64_t records, errors;
+    uint64_t spilled_bytes; /* written to the scratch file */
 };
 
 /* What an application's windows may take. */
