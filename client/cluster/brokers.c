@@ -1,4 +1,4 @@
-/* Our sessions with brokers: one each, opened when somebody needs it, dialled again when lost. */
+/* Our sessions with brokers: one for each group, opened when somebody needs it, dialled again when lost. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,11 +41,11 @@ static const struct session_handlers handlers = {.opened = opened,
                                                  .writable = writable,
                                                  .closed = closed};
 
-static struct broker_link *find(struct cluster *cluster, uint32_t id)
+static struct broker_link *find(struct cluster *cluster, uint32_t id, uint32_t disk_gen)
 {
     LIST_FOR_EACH (node, &cluster->brokers) {
         struct broker_link *link = CONTAINER_OF(node, struct broker_link, node);
-        if (link->id == id) {
+        if (link->id == id && link->disk_gen == disk_gen) {
             return link;
         }
     }
@@ -56,7 +56,7 @@ const char *broker_trouble(const struct cluster *cluster, uint32_t id)
 {
     LIST_FOR_EACH (node, &cluster->brokers) {
         const struct broker_link *link = CONTAINER_OF(node, struct broker_link, node);
-        if (link->id == id) {
+        if (link->id == id && link->link != NULL && link->trouble[0] != '\0') {
             return link->trouble;
         }
     }
@@ -72,15 +72,19 @@ static void open_link(struct broker_link *link)
     }
     link->endpoint.port = row->port;
     memcpy(link->endpoint.host, row->host, sizeof(link->endpoint.host));
-    struct session_options options = {
-        .loop = cluster->loop, .tls = cluster->tls, .handlers = &handlers, .data = link};
+    struct session_options options = {.loop = cluster->loop,
+                                      .tls = cluster->tls,
+                                      .disk_gen = link->disk_gen,
+                                      .handlers = &handlers,
+                                      .data = link};
     link->link = net_link_open(&options, link->endpoint.host, link->endpoint.port, RPC_ROLE_BROKER,
                                link->id);
 }
 
-struct session *cluster_broker(struct cluster *cluster, uint32_t broker, uint32_t *out_serial)
+static struct session *session_of(struct cluster *cluster, uint32_t broker, uint32_t disk_gen,
+                                  uint32_t *out_serial)
 {
-    struct broker_link *link = find(cluster, broker);
+    struct broker_link *link = find(cluster, broker, disk_gen);
     if (link == NULL && broker != 0 && !cluster->closing) {
         link = calloc(1, sizeof(*link));
         if (link == NULL) {
@@ -88,6 +92,7 @@ struct session *cluster_broker(struct cluster *cluster, uint32_t broker, uint32_
         }
         link->cluster = cluster;
         link->id = broker;
+        link->disk_gen = disk_gen;
         list_push(&cluster->brokers, &link->node);
     }
     if (link == NULL) {
@@ -104,6 +109,26 @@ struct session *cluster_broker(struct cluster *cluster, uint32_t broker, uint32_
     return session;
 }
 
+struct session *cluster_broker(struct cluster *cluster, uint32_t broker, uint32_t *out_serial)
+{
+    return session_of(cluster, broker, 0, out_serial);
+}
+
+static bool has_group(const struct route_broker *row, uint32_t disk_gen)
+{
+    return row != NULL && row->has_groups && disk_set_has(&row->disks, disk_gen);
+}
+
+struct session *cluster_replica(struct cluster *cluster, const struct route_shard *shard,
+                                uint32_t broker, uint32_t *out_serial)
+{
+    uint32_t disk_gen = shard == NULL                    ? 0
+                        : shard->leader_broker == broker ? shard->leader_disk_gen
+                                                         : route_replica_on(shard, broker).disk_gen;
+    bool is_known = has_group(route_broker(cluster->metadata, broker), disk_gen);
+    return session_of(cluster, broker, is_known ? disk_gen : 0, out_serial);
+}
+
 void brokers_learn(struct cluster *cluster)
 {
     LIST_FOR_EACH (node, &cluster->brokers) {
@@ -112,7 +137,8 @@ void brokers_learn(struct cluster *cluster)
         if (row == NULL || link->link == NULL) {
             continue;
         }
-        if (row->port == 0) { /* it was removed from the cluster */
+        if (row->port == 0 ||
+            (link->disk_gen != 0 && !has_group(row, link->disk_gen))) { /* it was removed */
             net_link_close(link->link);
             link->link = NULL;
             continue;

@@ -72,6 +72,11 @@ void cluster_heard(struct cluster *cluster, uint64_t version);
  * metadata does not know the broker). *out_serial differs for every session there ever was. */
 struct session *cluster_broker(struct cluster *cluster, uint32_t broker, uint32_t *out_serial);
 
+/* The same with the broker's group that has its replica of the shard, so that calls about the shard
+ * pass no other thread there. `shard` may be NULL. */
+struct session *cluster_replica(struct cluster *cluster, const struct route_shard *shard,
+                                uint32_t broker, uint32_t *out_serial);
+
 /* Why a shard whose leader is, or was, `leader` takes nothing: a sentence. */
 enum { CLUSTER_WHY_BYTES = 256 };
 void cluster_why_not(struct cluster *cluster, uint32_t stream, uint32_t shard, uint32_t leader,

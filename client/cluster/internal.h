@@ -33,6 +33,7 @@ struct broker_link {
     struct list node;
     struct cluster *cluster;
     uint32_t id, serial;
+    uint32_t disk_gen; /* of the group; 0: any */
     struct net_link *link;
     bool open;
     struct endpoint endpoint;

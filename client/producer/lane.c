@@ -34,6 +34,14 @@ bool lane_is_quiet(const struct lane *lane)
 
 /* ---- where to ---- */
 
+static struct session *session_with(const struct lane *lane, uint32_t broker, uint32_t *out_serial)
+{
+    struct cluster *cluster = lane->producer->client->cluster;
+    uint64_t shard = (uint64_t)lane->producer->stream << 32 | lane->shard;
+    return cluster_replica(cluster, route_shard(cluster_metadata(cluster), shard), broker,
+                           out_serial);
+}
+
 void lane_route(struct lane *lane)
 {
     struct cluster *cluster = lane->producer->client->cluster;
@@ -50,11 +58,11 @@ void lane_route(struct lane *lane)
         }
         lane->hint = lane->hint_epoch == row->epoch ? lane->hint : 0;
     }
-    struct session *session = cluster_broker(cluster, lane->hint, &lane->serial);
+    struct session *session = session_with(lane, lane->hint, &lane->serial);
     if (session != NULL) {
         lane->leader = lane->hint;
     } else { /* no hint, or to somebody who is gone, by one that did not know that yet */
-        session = cluster_broker(cluster, lane->leader, &lane->serial);
+        session = session_with(lane, lane->leader, &lane->serial);
     }
     uint64_t route = session != NULL ? (uint64_t)lane->serial << 32 | lane->epoch : 0;
     delivery_route(&lane->delivery, route);
@@ -239,7 +247,7 @@ static void send_batch(struct lane *lane, struct producer_batch *batch)
     struct bytes piece = encoded_finish(&batch->encoded, &batch->gathered.builder, &name);
     struct session_payload payload = {.body = &put.base, .pieces = &piece, .piece_count = 1};
     uint32_t serial = 0;
-    struct session *session = cluster_broker(producer->client->cluster, lane->leader, &serial);
+    struct session *session = session_with(lane, lane->leader, &serial);
     enum status status = STATUS_BUSY;
     if (session != NULL && serial == lane->serial) {
         status = session_call(session, RPC_PUT, payload, ATTEMPT_MS, &batch->request, put_done);

@@ -144,7 +144,7 @@ static void ask(struct marks_reading *reading)
         return;
     }
     uint32_t serial;
-    struct session *session = cluster_broker(cluster, row->leader_broker, &serial);
+    struct session *session = cluster_replica(cluster, row, row->leader_broker, &serial);
     Weir__ProducerMark body = WEIR__PRODUCER_MARK__INIT;
     body.shard = (uint64_t)reading->producer->stream << 32 | reading->shard;
     body.producer = reading->producer->id;

@@ -26,7 +26,7 @@ struct session *reader_choose(struct weir_reader *reader)
         return NULL;
     }
     bool trust_leader = reader->failures % 4 != 3; /* one that never answers is not the only one */
-    struct session *session = cluster_broker(cluster, row->leader_broker, &serial);
+    struct session *session = cluster_replica(cluster, row, row->leader_broker, &serial);
     if (session != NULL && trust_leader) {
         reader->target = row->leader_broker;
         return session;
@@ -35,7 +35,7 @@ struct session *reader_choose(struct weir_reader *reader)
     uint32_t count = route_voters(row, voters);
     for (uint32_t i = 0; i < count; i++) {
         uint32_t broker = voters[(reader->turns + i) % count].broker;
-        struct session *other = cluster_broker(cluster, broker, &serial);
+        struct session *other = cluster_replica(cluster, row, broker, &serial);
         if (other != NULL && broker != row->leader_broker) {
             reader->turns += i + 1;
             reader->target = broker;
@@ -178,8 +178,9 @@ void reader_changed(struct cluster_watcher *watcher)
         return;
     }
     uint32_t serial;
-    bool better = row != NULL && row->leader_broker != 0 && row->leader_broker != reader->target &&
-                  cluster_broker(reader->client->cluster, row->leader_broker, &serial) != NULL;
+    bool better =
+        row != NULL && row->leader_broker != 0 && row->leader_broker != reader->target &&
+        cluster_replica(reader->client->cluster, row, row->leader_broker, &serial) != NULL;
     if (reader->asked != ASK_NOTHING && (better || is_deleted(reader))) {
         session_cancel(&reader->request);
     } else if (reader->asked == ASK_NOTHING && net_timer_is_set(&reader->retry)) {
