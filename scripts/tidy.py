@@ -80,10 +80,10 @@ LAYERS = {
     "controller/secret": "",
     "controller/zone": "",
     "controller/balance": "controller/election",
-    "controller/moves": "controller/election",
+    "controller/moves": "controller/election controller/placement",
     "controller/scaling": "controller/reshard",
     "controller/db": "lib/dynamodb proto/schema",
-    "controller/row": "controller/db controller/election controller/moves",
+    "controller/row": "controller/db controller/election controller/moves controller/placement",
     "controller/ring": "proto/schema controller/db",
     "controller/gateway/kms": "lib/aws lib/iam/rights controller/ring",
     "controller/command": "lib/dynamodb proto/wire proto/schema controller/db controller/lease controller/moves controller/placement "

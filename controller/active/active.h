@@ -31,6 +31,8 @@ void brokers_session_lost(struct controller *c, struct client *client);
 void brokers_consent(struct controller *c);
 /* Whether it makes sense to have this broker lead: it is here, and well. */
 bool brokers_may_lead(const struct controller *c, uint32_t broker);
+/* The session of its broker, if the disk is in service; else NULL. */
+struct client *disks_client(const struct controller *c, struct db_replica replica);
 enum fitness_why brokers_fitness(const struct controller *c, uint32_t broker);
 /* Whether a shard that it has a replica of takes no records. */
 bool rejoins_miss(const struct controller *c, uint32_t broker);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
@@ -25,6 +26,7 @@ static void release(struct controller *c)
 {
     balance_free(balancer(c)->core);
     free(balancer(c)->plan.brokers);
+    free(balancer(c)->partial);
 }
 
 /* ---- settings ---- */
@@ -64,8 +66,37 @@ static struct balance_traffic traffic_of(const Weir__Traffic *in)
                : (struct balance_traffic){.in = in->in, .out = in->out, .requests = in->requests};
 }
 
-static void take_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad *in)
+static void add_part(struct controller *c, const struct client *client, uint32_t disk_gen,
+                     const struct balance_report *part)
 {
+    struct balancer *b = balancer(c);
+    size_t at = 0;
+    while (at < b->partial_count && b->partial[at].broker != client->broker) {
+        at++;
+    }
+    if (at == b->partial_count) {
+        if (!ARRAY_ROOM(b->partial, b->partial_count, b->partial_capacity)) {
+            return;
+        }
+        b->partial[b->partial_count++] = (struct partial_report){.broker = client->broker};
+    }
+    struct partial_report *partial = &b->partial[at];
+    if (disk_set_has(&client->disks, disk_gen) && !disk_set_has(&partial->disks, disk_gen)) {
+        disk_set_add(&partial->disks, disk_gen);
+        balance_sum_add(&partial->sum, part);
+    }
+    if (partial->disks.count >= client->disks.count) {
+        partial->sum.report.shards = partial->sum.shards;
+        status_ignore(balance_report(b->core, controller_now(c), &partial->sum.report),
+                      "the next report follows soon");
+        *partial = b->partial[--b->partial_count];
+    }
+}
+
+static void take_report(struct controller *c, const struct client *client,
+                        const Weir__BrokerLoad *in)
+{
+    uint32_t broker = client->broker;
     struct balance_report_shard shards[BALANCE_REPORT_SHARDS_MAX];
     struct balance_report report = {.broker = broker,
                                     .traffic = traffic_of(in->traffic),
@@ -83,8 +114,7 @@ static void take_report(struct controller *c, uint32_t broker, const Weir__Broke
                                           .traffic = traffic_of(in->shards[i]->traffic),
                                           .missing = in->shards[i]->missing};
     }
-    status_ignore(balance_report(balancer(c)->core, controller_now(c), &report),
-                  "the next report follows soon");
+    add_part(c, client, in->disk_gen != 0 ? in->disk_gen : client->disk_gen, &report);
 }
 
 void handle_broker_load(struct controller *c, struct session_call *call, Weir__BrokerLoad *in)
@@ -95,7 +125,7 @@ void handle_broker_load(struct controller *c, struct session_call *call, Weir__B
         return;
     }
     if (broker_counts(client, in->boot)) {
-        take_report(c, client->broker, in);
+        take_report(c, client, in);
         sizes_report(c, client->broker, in);
     }
     reply_empty(call);
@@ -171,6 +201,19 @@ void balance_opened(struct controller *c, uint64_t shard)
 
 /* ---- a look ---- */
 
+static struct disk_set disks_that_may_lead(const struct controller *c, const struct db_broker *row)
+{
+    struct disk_set disks = {0};
+    for (uint32_t i = 0; i < row->disks.in_service.count; i++) {
+        const struct db_replica disk = {.broker = row->id,
+                                        .disk_gen = row->disks.in_service.gen[i]};
+        if (disks_may_lead(c, disk)) {
+            disk_set_add(&disks, disk.disk_gen);
+        }
+    }
+    return disks;
+}
+
 static void fill_brokers(const struct controller *c, struct balance_broker *out,
                          struct balance_input *in)
 {
@@ -184,7 +227,7 @@ static void fill_brokers(const struct controller *c, struct balance_broker *out,
         }
         out[in->broker_count++] = (struct balance_broker){
             .id = rows[i].id,
-            .disk_gen = rows[i].disk_gen,
+            .disks = disks_that_may_lead(c, &rows[i]),
             .boot = rows[i].boot,
             .zone = rows[i].zone,
             .here = rows[i].alive && client != NULL,
@@ -275,6 +318,17 @@ static void begin_leaders(struct controller *c, const struct balance_half *half)
     step_all(c, 0);
 }
 
+/* At the index that the replica has now, if possible. 0: no disk takes it. */
+static uint32_t target_disk(const struct controller *c, const struct balance_move *m)
+{
+    const struct db_broker *from = watch_broker(c->watch, m->from.broker);
+    struct placement_disks disks;
+    disks_describe(c, watch_broker(c->watch, m->to), &disks);
+    const struct placement_disk *disk =
+        placement_choose_disk(&disks, disk_set_find(&from->disks.in_service, m->from.disk_gen));
+    return disk == NULL ? 0 : disk->disk_gen;
+}
+
 static void begin_replicas(struct controller *c, const struct balance_half *half)
 {
     struct plan_move moves[BALANCE_MOVES_MAX];
@@ -285,8 +339,11 @@ static void begin_replicas(struct controller *c, const struct balance_half *half
               "shard %s: its replica goes from broker-%u, which holds %u %% of the mean, to "
               "broker-%u, which holds %u %%",
               SHARD_NAME(m->shard), m->from.broker, m->from_percent, m->to, m->to_percent);
-        moves[plan.count++] = (struct plan_move){
-            .shard = m->shard, .from = m->from, .to = m->to, .reason = "to balance brokers"};
+        moves[plan.count++] = (struct plan_move){.shard = m->shard,
+                                                 .from = m->from,
+                                                 .to = m->to,
+                                                 .to_disk_gen = target_disk(c, m),
+                                                 .reason = "to balance brokers"};
     }
     balancer(c)->replicas_moved += plan.count;
     moves_propose(c, &plan);
@@ -345,7 +402,7 @@ static uint64_t tick(struct controller *c)
 static uint64_t begin(struct controller *c)
 {
     struct balancer *b = balancer(c);
-    b->move_count = b->broker_count = 0;
+    b->move_count = b->broker_count = b->partial_count = 0;
     b->leaders_moved = b->replicas_moved = 0;
     balance_clear(b->core);
     b->look_ms = controller_now(c) + DUTY_PATIENCE_MS;

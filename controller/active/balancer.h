@@ -10,7 +10,16 @@ struct balancer_move { /* of a leadership, under way */
     uint64_t began_ms, asked_ms;
 };
 
+/* A broker's report, until each of its groups has sent its part. */
+struct partial_report {
+    uint32_t broker;
+    struct disk_set disks;
+    struct balance_sum sum;
+};
+
 struct balancer {
+    struct partial_report *partial;
+    size_t partial_count, partial_capacity;
     struct balance *core;
     uint64_t look_ms, looked_ms;
     struct balance_plan plan; /* of the last look */

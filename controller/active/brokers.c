@@ -40,7 +40,11 @@ static void attach(struct controller *c, struct client *client)
         before->broker = 0;
         session_close(before->session, STATUS_STALE, "the broker registered on another session");
     }
-    client->dropped_up_to = 0;
+    struct db_broker row;
+    if (db_broker_get(c->db, client->broker, &row)) {
+        client->disks = row.disks.in_service;
+    }
+    memset(client->dropped_up_to, 0, sizeof(client->dropped_up_to));
     elections_broker_up(c, client);
     replicas_look_again(c);
     drops_send(c);
@@ -60,6 +64,10 @@ static void row_changed(struct controller *c, uint32_t id)
         client->broker = 0;
         session_close(client->session, STATUS_EXPIRED,
                       "the broker was declared dead while reconnecting: register again");
+    } else if (row != NULL && client != NULL && row->boot == client->boot &&
+               row->disks.in_service.count < client->disks.count) {
+        client->disks = row->disks.in_service; /* one has failed */
+        elections_broker_up(c, client);
     }
 }
 
@@ -110,6 +118,7 @@ static bool has_to_wait(struct controller *c, struct session_call *call,
 void handle_register_broker(struct controller *c, struct session_call *call,
                             Weir__RegisterBroker *in)
 {
+    ((struct client *)session_data(call->session))->knows_groups = in->knows_groups;
     if (in->broker != call->caller.id || in->boot != call->caller.boot) {
         session_reply_error(call, STATUS_WRONG_IDENTITY, NULL,
                             "%s with boot %llu registers as broker-%u with boot %llu",
@@ -138,8 +147,12 @@ void handle_register_broker(struct controller *c, struct session_call *call,
         registration.zone = in->zone;
         registration.address = in->address;
         registration.process = in->process;
-        command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,
-                         answer_register);
+        registration.disks = in->disks;
+        registration.n_disks = in->n_disks;
+        if (!disks_reject(c, call, &registration)) {
+            command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,
+                             answer_register);
+        }
     }
 }
 

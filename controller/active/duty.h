@@ -76,6 +76,19 @@ void drops_send(struct controller *c);
 /* What a beat says of whether its broker should lead. */
 void fitness_note_beat(struct controller *c, const struct client *client,
                        const Weir__BrokerBeat *beat);
+/* The voter that could lead instead of the shard's leader: it is there, and well. 0: none. */
+uint32_t fitness_heir_of(const struct controller *c, const struct db_shard *row);
+
+struct placement_disks;
+/* Whether the disk is there, and both it and its broker are well. */
+bool disks_may_lead(const struct controller *c, struct db_replica replica);
+/* A broker's disks with their health, and the replicas that its last heartbeat counted. */
+void disks_describe(const struct controller *c, const struct db_broker *row,
+                    struct placement_disks *out);
+/* True: the registration was rejected, because of a restored disk or of an older version. */
+bool disks_reject(struct controller *c, struct session_call *call,
+                  const Weir__CmdRegisterBroker *in);
+
 /* As rejoins_left_ms(), of a broker that asks to register. */
 uint64_t rejoins_wait_ms(struct controller *c, uint32_t broker, uint64_t boot);
 /* Calls those who wait and are missed. */

@@ -106,7 +106,7 @@ void elections_broker_up(struct controller *c, const struct client *client)
 {
     elections_feed(c, &(struct election_input){.type = ELECTION_BROKER_UP,
                                                .broker = client->broker,
-                                               .disk_gen = client->disk_gen,
+                                               .disks = &client->disks,
                                                .boot = client->boot});
 }
 
@@ -141,7 +141,7 @@ void handle_fence_report(struct controller *c, struct client *client, Weir__Fenc
             continue;
         }
         if (shard->ok && shard->replica->broker == client->broker &&
-            shard->replica->disk_gen == client->disk_gen) {
+            disk_set_has(&client->disks, shard->replica->disk_gen)) {
             replicas_reported(c, shard->shard,
                               (struct db_replica){.broker = shard->replica->broker,
                                                   .disk_gen = shard->replica->disk_gen});
@@ -254,18 +254,17 @@ static void fill_active(const struct controller *c, struct item *item,
 static void fill_fence(const struct controller *c, struct item *item,
                        const struct election_effect *effect)
 {
-    const struct client *client = brokers_client(c, effect->broker);
     const struct db_shard *row = watch_shard(c->watch, effect->shard);
     Weir__FenceShard *out = &item->message.fence;
     weir__fence_shard__init(out);
     item->replica = replica_message(
-        (struct replica_id){.broker = effect->broker, .disk_gen = client->disk_gen});
+        (struct replica_id){.broker = effect->broker, .disk_gen = effect->disk_gen});
     out->shard = effect->shard;
     out->epoch = effect->epoch;
     out->config = config_message(&item->cfg, &effect->cfg);
     out->prev_config = config_message(&item->prev, &effect->prev_cfg);
     out->replica = &item->replica;
-    out->fresh = row != NULL && !replica_is_made(row, effect->broker, client->disk_gen);
+    out->fresh = row != NULL && !replica_is_made(row, effect->broker, effect->disk_gen);
 }
 
 static void fill_grant(const struct controller *c, struct item *item,

@@ -173,15 +173,13 @@ bool brokers_may_lead(const struct controller *c, uint32_t broker)
            fitness_of(own(c), broker) == FITNESS_WELL;
 }
 
-/* Who could lead instead: a voter that is there and well. 0: nobody. */
-static uint32_t heir_of(const struct controller *c, const struct db_shard *row)
+uint32_t fitness_heir_of(const struct controller *c, const struct db_shard *row)
 {
     uint32_t best = 0, best_leads = 0;
     for (uint32_t v = 0; v < row->cfg.voter_count; v++) {
         uint32_t id = row->cfg.voter[v].broker;
         const struct client *client = brokers_client(c, id);
-        if (id == row->leader.broker || !brokers_may_lead(c, id) ||
-            client->disk_gen != row->cfg.voter[v].disk_gen) {
+        if (id == row->leader.broker || !disks_may_lead(c, row->cfg.voter[v])) {
             continue;
         }
         uint32_t leads = id == row->preferred ? 0 : client->beat->leaders + 1;
@@ -215,7 +213,7 @@ static void move_away(struct controller *c, struct fitness_broker *broker)
     }
     for (size_t i = 0; i < count && asked < share; i++) {
         const struct db_shard *row = &rows[(first + i) % count];
-        uint32_t heir = may_move(c, row, broker->id) ? heir_of(c, row) : 0;
+        uint32_t heir = may_move(c, row, broker->id) ? fitness_heir_of(c, row) : 0;
         if (heir != 0 && moves_send_handover(c, row, heir)) {
             broker->asked = row->id;
             asked++;

@@ -75,10 +75,10 @@ static void step_one(struct controller *c, struct leader_call *l)
 static bool is_astray(const struct controller *c, const struct db_shard *row)
 {
     const struct db_broker *preferred = watch_broker(c->watch, row->preferred);
+    uint32_t at = db_config_find(&row->cfg, row->preferred);
     return row->phase == DB_SHARD_ACTIVE && row->leader.broker != row->preferred &&
-           preferred != NULL && preferred->mode == DB_BROKER_NORMAL &&
-           brokers_may_lead(c, row->preferred) &&
-           db_config_voter(&row->cfg, row->preferred, preferred->disk_gen) != NULL;
+           preferred != NULL && preferred->mode == DB_BROKER_NORMAL && at < row->cfg.voter_count &&
+           disks_may_lead(c, row->cfg.voter[at]);
 }
 
 static void step_all(struct controller *c, struct leader_call *l)

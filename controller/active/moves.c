@@ -110,7 +110,9 @@ void moves_propose(struct controller *c, const struct plan_output *plan)
         from[i].disk_gen = move->from.disk_gen;
         items[i].shard = move->shard;
         items[i].from = &from[i];
+        const struct db_broker *to = watch_broker(c->watch, move->to);
         items[i].to = move->to;
+        items[i].to_disk_gen = to != NULL && to->disks.are_listed ? move->to_disk_gen : 0;
         pointers[i] = &items[i];
         if (move->from.broker == 0) {
             trace(TRACE_INFO, "moves", "shard %s: one more replica on broker-%u: %s",
@@ -167,8 +169,8 @@ static uint32_t other_leader(const struct controller *c, const struct db_shard *
     for (uint32_t v = 0; v < row->cfg.voter_count; v++) {
         uint32_t id = row->cfg.voter[v].broker;
         const struct db_broker *broker = watch_broker(c->watch, id);
-        if (id != row->move.from.broker && broker != NULL && brokers_client(c, id) != NULL &&
-            broker->disk_gen == row->cfg.voter[v].disk_gen &&
+        if (id != row->move.from.broker && broker != NULL &&
+            disks_client(c, row->cfg.voter[v]) != NULL &&
             (best == 0 || id == row->preferred || !brokers_may_lead(c, best) ||
              (best != row->preferred && broker->mode == DB_BROKER_NORMAL))) {
             best = id;
@@ -185,10 +187,12 @@ static void feed_one(struct controller *c, const struct db_shard *row)
         return; /* the election goes on by itself */
     }
     const struct db_broker *to = watch_broker(c->watch, move.to.broker);
-    if (to == NULL || to->disk_gen != move.to.disk_gen || !to->alive) {
+    if (!db_broker_has_disk(to, move.to.disk_gen) || !to->alive) {
         propose_end(c, row, "that broker is dead, or its disk is gone");
     } else if (to->mode != DB_BROKER_NORMAL) {
         propose_end(c, row, "that broker is not to have replicas");
+    } else if (disk_set_has(&to->disks.draining, move.to.disk_gen)) {
+        propose_end(c, row, "that disk is drained");
     } else if (move_next(&move, &seen) != MOVE_COPY) {
         propose_end(c, row, "there is nothing left to replace");
     } else {
@@ -211,12 +215,18 @@ static void fill_brokers(const struct controller *c, struct plan_input *in)
     for (size_t i = 0; i < count; i++) {
         const struct db_broker *row = &rows[i];
         bool here = row->alive && brokers_client(c, row->id) != NULL;
+        struct placement_disks disks = {0};
+        disks_describe(c, row, &disks);
+        for (uint32_t d = 0; d < disks.count; d++) {
+            disks.disk[d].replicas = 0; /* counted from the rows */
+        }
         in->brokers[i] = (struct plan_broker){
             .id = row->id,
-            .disk_gen = row->disk_gen,
+            .disks = disks,
             .zone = row->zone,
             .alive = row->alive,
-            .takes = here && row->mode == DB_BROKER_NORMAL && !is_full(c, row->id),
+            .takes = here && row->mode == DB_BROKER_NORMAL && !is_full(c, row->id) &&
+                     placement_choose_disk(&disks, PLACEMENT_ANY_INDEX) != NULL,
             .leaves = row->mode != DB_BROKER_NORMAL,
             .dead_ms = row->alive || row->down_ms == 0 || wall_ms < row->down_ms
                            ? 0
@@ -236,15 +246,6 @@ static struct plan_broker *find(const struct plan_input *in, uint32_t id)
     return NULL;
 }
 
-static void count_replica(const struct plan_input *in, uint32_t broker, bool learner)
-{
-    struct plan_broker *b = find(in, broker);
-    if (b != NULL) {
-        b->replicas++;
-        b->learners += learner ? 1 : 0;
-    }
-}
-
 static void fill_shards(const struct controller *c, struct plan_input *in,
                         struct plan_shard *shards)
 {
@@ -256,21 +257,26 @@ static void fill_shards(const struct controller *c, struct plan_input *in,
             continue;
         }
         bool moves = row->move.state != 0;
-        for (uint32_t v = 0; v < row->cfg.voter_count; v++) {
-            count_replica(in, row->cfg.voter[v].broker, false);
+        const struct replica_config cfg = replica_config_of(&row->cfg);
+        for (uint32_t v = 0; v < cfg.voter_count; v++) {
+            plan_count(in, cfg.voter[v], 1);
         }
-        if (moves) { /* it is as good as there */
-            count_replica(in, row->move.to.broker, true);
-            struct plan_broker *from = find(in, row->move.from.broker);
-            if (from != NULL && from->replicas > 0) {
-                from->replicas--;
+        const struct move move = move_of(row);
+        if (moves && !replica_config_has(&cfg, move.to)) { /* it is as good as there */
+            plan_count(in, move.to, 1);
+            plan_count(in, move.from, -1);
+        }
+        if (moves) {
+            struct plan_broker *to = find(in, move.to.broker);
+            if (to != NULL) {
+                to->learners++;
             }
             in->under_way++;
         }
         shards[used++] = (struct plan_shard){
             .shard = row->id,
             .free = row->phase == DB_SHARD_ACTIVE && row->prev_cfg.voter_count == 0 && !moves,
-            .cfg = replica_config_of(&row->cfg),
+            .cfg = cfg,
         };
     }
     in->shards = shards;

@@ -15,7 +15,7 @@ static bool has_majority(const struct controller *c, const struct db_config *con
 {
     uint32_t here = 0;
     for (uint32_t i = 0; i < config->voter_count; i++) {
-        here += brokers_client(c, config->voter[i].broker) != NULL ? 1 : 0;
+        here += disks_client(c, config->voter[i]) != NULL ? 1 : 0;
     }
     return here > config->voter_count / 2;
 }

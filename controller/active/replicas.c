@@ -51,12 +51,13 @@ struct fence_item {
     struct config_message cfg, prev;
 };
 
-static void fill(struct fence_item *item, const struct db_shard *shard, const struct client *client)
+static void fill(struct fence_item *item, const struct db_shard *shard,
+                 const struct db_replica *voter)
 {
     weir__fence_shard__init(&item->shard);
     struct election_row row = election_row_of(shard);
-    item->self = replica_message(
-        (struct replica_id){.broker = client->broker, .disk_gen = client->disk_gen});
+    item->self =
+        replica_message((struct replica_id){.broker = voter->broker, .disk_gen = voter->disk_gen});
     item->shard.shard = shard->id;
     item->shard.epoch = shard->epoch;
     item->shard.config = config_message(&item->cfg, &row.cfg);
@@ -65,16 +66,21 @@ static void fill(struct fence_item *item, const struct db_shard *shard, const st
     item->shard.fresh = true;
 }
 
-static bool lacks(const struct db_shard *shard, const struct client *client)
+static const struct db_replica *unmade_voter(const struct db_shard *shard,
+                                             const struct client *client)
 {
-    const struct db_replica *voter = voter_of(shard, client->broker, client->disk_gen);
-    return voter != NULL && !voter->made;
+    for (uint32_t i = 0; i < client->disks.count; i++) {
+        const struct db_replica *voter = voter_of(shard, client->broker, client->disks.gen[i]);
+        if (voter != NULL && !voter->made) {
+            return voter;
+        }
+    }
+    return NULL;
 }
 
 static bool can_be_made(const struct controller *c, const struct db_replica *voter)
 {
-    const struct client *client = voter->made ? NULL : brokers_client(c, voter->broker);
-    return client != NULL && client->disk_gen == voter->disk_gen;
+    return !voter->made && disks_client(c, *voter) != NULL;
 }
 
 static bool lacks_any(const struct controller *c, const struct db_shard *shard)
@@ -134,8 +140,9 @@ static bool fence_lacking(const struct controller *c, const struct client *clien
     Weir__FenceShard **pointers = calloc(lacking->count, sizeof(Weir__FenceShard *));
     size_t count = 0;
     for (size_t i = 0; items != NULL && pointers != NULL && i < lacking->count; i++) {
-        if (lacks(lacking->shard[i], client)) {
-            fill(&items[count], lacking->shard[i], client);
+        const struct db_replica *voter = unmade_voter(lacking->shard[i], client);
+        if (voter != NULL) {
+            fill(&items[count], lacking->shard[i], voter);
             pointers[count] = &items[count].shard;
             count++;
         }

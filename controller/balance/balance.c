@@ -177,6 +177,44 @@ static uint64_t minus(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+/* A large idle shard counts as if its log had been written within a day. */
+static uint64_t rank_of(const struct balance_report_shard *s)
+{
+    enum { DAY_S = 24 * 3600 };
+    return 2 * s->traffic.in + s->traffic.out + BALANCE_REQUEST_WEIGHT * s->traffic.requests +
+           s->log_bytes / DAY_S;
+}
+
+static void sum_add_shard(struct balance_sum *sum, const struct balance_report_shard *shard)
+{
+    size_t least = 0;
+    for (size_t i = 0; i < sum->report.shard_count; i++) {
+        if (sum->shards[i].shard == shard->shard) {
+            return;
+        }
+        least = rank_of(&sum->shards[i]) < rank_of(&sum->shards[least]) ? i : least;
+    }
+    if (sum->report.shard_count < BALANCE_REPORT_SHARDS_MAX) {
+        sum->shards[sum->report.shard_count++] = *shard;
+    } else if (rank_of(shard) > rank_of(&sum->shards[least])) {
+        sum->shards[least] = *shard;
+    }
+}
+
+void balance_sum_add(struct balance_sum *sum, const struct balance_report *report)
+{
+    sum->report.broker = report->broker;
+    sum->report.traffic.in += report->traffic.in;
+    sum->report.traffic.out += report->traffic.out;
+    sum->report.traffic.requests += report->traffic.requests;
+    sum->report.led_bytes += report->led_bytes;
+    sum->report.leaders += report->leaders;
+    sum->report.shards = sum->shards;
+    for (size_t i = 0; i < report->shard_count; i++) {
+        sum_add_shard(sum, &report->shards[i]);
+    }
+}
+
 /* What each of the shards carries that the report does not list. */
 static void find_rest(struct known_broker *broker, const struct balance_report *report)
 {

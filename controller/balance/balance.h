@@ -72,8 +72,17 @@ struct balance_report {
     size_t shard_count;                        /* at most BALANCE_REPORT_SHARDS_MAX */
 };
 
+/* The reports of a broker's groups as one, with the busiest and largest of their shards. Zeroed at
+ * first. */
+struct balance_sum {
+    struct balance_report report; /* its shards are valid until the sum is moved */
+    struct balance_report_shard shards[BALANCE_REPORT_SHARDS_MAX];
+};
+void balance_sum_add(struct balance_sum *sum, const struct balance_report *report);
+
 struct balance_broker {
-    uint32_t id, disk_gen;
+    uint32_t id;
+    struct disk_set disks; /* that may lead */
     uint64_t boot;
     const char *zone;                /* borrowed */
     bool here;                       /* alive, and with a session */

@@ -43,7 +43,7 @@ static bool helps(const struct model *m, size_t s, uint32_t v, double gap, doubl
     const struct model_shard *shard = &m->shards[s];
     uint16_t to = shard->voter[v];
     if (to == MODEL_NOBODY || to == shard->leader || m->brokers[to].no_leaders != NULL ||
-        m->in->shards[s].cfg.voter[v].disk_gen != m->in->brokers[to].disk_gen) {
+        !disk_set_has(&m->in->brokers[to].disks, m->in->shards[s].cfg.voter[v].disk_gen)) {
         return false;
     }
     double apart = m->brokers[shard->leader].leading - m->brokers[to].leading;

@@ -181,6 +181,30 @@ static void cancel(struct db *db, struct db_broker *broker)
     }
 }
 
+static void drain_disk(struct db *db, const struct db_broker *broker, const Weir__BrokerControl *in,
+                       struct db_result *result)
+{
+    const struct db_disks *disks = &broker->disks;
+    bool drains = in->action == WEIR__BROKER_CONTROL__ACTION__DRAIN_DISK;
+    if (in->disk_gen == 0) { /* older controllers apply this too, and must get the same status */
+        command_refuse(result, STATUS_INVALID, "disks are numbered from 1");
+    } else if (!db_broker_has_disk(broker, in->disk_gen)) {
+        command_refuse(result, STATUS_NOT_FOUND, "broker-%u has no disk %u in service", broker->id,
+                       in->disk_gen);
+    } else if (drains == disk_set_has(&disks->draining, in->disk_gen)) {
+        return;
+    } else if (drains && disks->draining.count + 1 == disks->in_service.count) {
+        command_refuse(
+            result, STATUS_PLACEMENT,
+            "disk %u is the last one of broker-%u that takes replicas: drain the broker instead",
+            in->disk_gen, broker->id);
+    } else {
+        db_disk_set_draining(db, broker->id, in->disk_gen, drains);
+        db_event(db, DB_TOPIC_MEMBER, "", "disk %u of broker-%u is %s", in->disk_gen, broker->id,
+                 drains ? "drained" : "not drained any more");
+    }
+}
+
 static void control(struct db *db, const Weir__BrokerControl *in, struct db_result *result)
 {
     struct db_broker broker;
@@ -210,6 +234,8 @@ static void control(struct db *db, const Weir__BrokerControl *in, struct db_resu
         return;
     case WEIR__BROKER_CONTROL__ACTION__DRAIN_DISK:
     case WEIR__BROKER_CONTROL__ACTION__CANCEL_DISK:
+        drain_disk(db, &broker, in, result);
+        return;
     case WEIR__BROKER_CONTROL__ACTION__NONE:
     case WEIR__BROKER_CONTROL__ACTION__REBALANCE:
     case WEIR__BROKER_CONTROL__ACTION__STOP_REBALANCE:

@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "controller/db/db.h"
+#include "proto/schema/command.pb-c.h"
 #include "proto/schema/queue_rows.pb-c.h"
 
 enum {
@@ -105,3 +106,8 @@ uint32_t command_topic_slice(const Weir__SubscriptionRow *row, const Weir__Topic
 bool command_topic_is_in(uint64_t topic, const Weir__TopicPlace *place,
                          const struct db_shard *shard);
 bool command_topic_lease_holds(struct db *db, const Weir__TopicCursors *in);
+
+/* A bit for each disk of a registration that has gone back in time, with the reason in result->text.
+ * Changes nothing. */
+uint64_t command_restored_disks(struct db *db, const Weir__CmdRegisterBroker *in,
+                                struct db_result *result);

@@ -12,7 +12,7 @@
 static void drop_replicas(struct db *db, uint64_t shard, const struct db_config *config)
 {
     for (uint32_t v = 0; v < config->voter_count; v++) {
-        db_drop_put(db, config->voter[v].broker, shard);
+        db_drop_put(db, config->voter[v], shard);
     }
 }
 
@@ -27,7 +27,7 @@ void command_drop_shard(struct db *db, const struct db_shard *shard)
     if (shard->move.state != 0) {
         struct db_shard still = *shard;
         still.move = (struct db_move){0};
-        db_drop_put(db, shard->move.to.broker, shard->id);
+        db_drop_put(db, shard->move.to, shard->id);
         db_broker_load_add(db, command_move_other(shard).broker, -1, 0);
         db_shard_move_put(db, &still);
     }

@@ -35,15 +35,17 @@ static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in)
     }
     uint32_t at = db_config_find(&row.cfg, in->from->broker);
     uint32_t there = db_config_find(&row.cfg, in->to);
+    uint32_t disk_gen = in->to_disk_gen != 0 ? in->to_disk_gen : to.disk_gen;
     /* From nobody: after a forced recovery the shard has fewer replicas than it should. */
     bool adds = in->from->broker == 0 && row.cfg.voter_count < REPLICAS_PER_SHARD;
     bool good =
         row.phase == DB_SHARD_ACTIVE && row.prev_cfg.voter_count == 0 && row.move.state == 0 &&
-        to.alive && to.mode == DB_BROKER_NORMAL &&
+        to.alive && to.mode == DB_BROKER_NORMAL && db_broker_has_disk(&to, disk_gen) &&
+        !disk_set_has(&to.disks.draining, disk_gen) &&
         (adds || (at < row.cfg.voter_count && row.cfg.voter[at].disk_gen == in->from->disk_gen));
     /* Another voter's broker is no place for it; its own one is, with another disk. */
     bool fits = there == row.cfg.voter_count ||
-                (!adds && there == at && row.cfg.voter[at].disk_gen != to.disk_gen);
+                (!adds && there == at && row.cfg.voter[at].disk_gen != disk_gen);
     if (!good || !fits || db_moves_to(db, to.id) >= PLAN_LEARNERS_MAX ||
         db_drops_count(db, to.id, row.id) > 0 || !zones_are_kept(db, &row.cfg, at, &to)) {
         return;
@@ -51,7 +53,7 @@ static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in)
     row.move = (struct db_move){
         .state = MOVE_COPYING,
         .from = adds ? (struct db_replica){0} : row.cfg.voter[at],
-        .to = {.broker = to.id, .disk_gen = to.disk_gen},
+        .to = {.broker = to.id, .disk_gen = disk_gen},
         .started_ms = db_meta(db)->time_ms,
     };
     db_shard_move_put(db, &row);
@@ -128,8 +130,8 @@ struct db_replica command_move_other(const struct db_shard *shard)
     return joined ? shard->move.from : shard->move.to;
 }
 
-/* The replica is wanted no longer: its broker is told, for good (R16). A disk that is gone has
- * nothing to delete. */
+/* The replica is wanted no longer: its broker is told, for good (R16). An order that names no
+ * disk would delete whichever replica the broker has now. */
 void command_drop_replica(struct db *db, uint64_t shard, struct db_replica replica,
                           struct db_replica other)
 {
@@ -138,9 +140,10 @@ void command_drop_replica(struct db *db, uint64_t shard, struct db_replica repli
         return; /* the move added one */
     }
     db_broker_load_add(db, replica.broker, -1, 0);
-    if (replica.broker != other.broker && db_broker_get(db, replica.broker, &broker) &&
-        broker.disk_gen == replica.disk_gen) {
-        db_drop_put(db, replica.broker, shard);
+    if (db_broker_get(db, replica.broker, &broker) &&
+        (broker.disks.are_listed ||
+         (replica.broker != other.broker && broker.disk_gen == replica.disk_gen))) {
+        db_drop_put(db, replica, shard);
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "controller/row/row.h"
 
 static void add_alive(const struct db_broker *broker, void *context)
 {
@@ -23,6 +24,23 @@ void place_release(struct place *place)
 {
     free(place->row);
     free(place->broker);
+    free(place->disks);
+}
+
+static struct placement_disks *disks_of(const struct place *place, uint32_t broker)
+{
+    ARRAY_SEARCH(uint32_t, at, place->count, place->row[at].id < broker);
+    return at < place->count && place->row[at].id == broker ? &place->disks[at] : NULL;
+}
+
+static void add_disk_load(const struct db_disk_load *load, void *context)
+{
+    struct placement_disks *disks = disks_of(context, load->broker);
+    struct placement_disk *disk = disks == NULL ? NULL : placement_find_disk(disks, load->disk_gen);
+    if (disk != NULL) {
+        disk->replicas = load->replicas;
+        disk->preferred = load->preferred;
+    }
 }
 
 void place_load(struct db *db, struct place *place)
@@ -30,7 +48,8 @@ void place_load(struct db *db, struct place *place)
     CHECK(place->count == 0); /* zeroed by the caller */
     db_broker_each(db, add_alive, place);
     place->broker = calloc((size_t)place->count + 1, sizeof(*place->broker));
-    place->failed = place->failed || place->broker == NULL;
+    place->disks = calloc((size_t)place->count + 1, sizeof(*place->disks));
+    place->failed = place->failed || place->broker == NULL || place->disks == NULL;
     for (uint32_t i = 0; i < place->count && !place->failed; i++) {
         place->broker[i] = (struct placement_broker){
             .id = place->row[i].id,
@@ -38,17 +57,26 @@ void place_load(struct db *db, struct place *place)
             .replicas = place->row[i].replicas,
             .preferred = place->row[i].preferred,
         };
+        placement_disks_of(&place->row[i], &place->disks[i]);
+    }
+    if (!place->failed && db_has_groups(db)) {
+        db_disk_load_each(db, add_disk_load, place);
     }
 }
 
-static uint32_t disk_gen_of(const struct place *place, uint32_t broker)
+/* *index: that of the shard's first replica on a broker with groups. */
+static uint32_t take_disk(const struct place *place, uint32_t broker, bool leads, uint32_t *index)
 {
-    for (uint32_t i = 0; i < place->count; i++) {
-        if (place->row[i].id == broker) {
-            return place->row[i].disk_gen;
-        }
+    struct placement_disks *disks = disks_of(place, broker);
+    CHECK(disks != NULL);
+    struct placement_disk *disk = placement_choose_disk(disks, *index);
+    disk = disk == NULL ? &disks->disk[0] : disk; /* only draining disks are left: it moves on */
+    disk->replicas++;
+    disk->preferred += leads ? 1 : 0;
+    if (*index == PLACEMENT_ANY_INDEX && disks->count > 1) {
+        *index = (uint32_t)(disk - disks->disk);
     }
-    return 0;
+    return disk->disk_gen;
 }
 
 static void put_new(struct db *db, struct db_shard *shard)
@@ -65,9 +93,11 @@ void place_shard(struct db *db, const struct place *place, const struct placemen
     CHECK(!place->failed && choice->broker[0] != 0);
     shard->preferred = choice->broker[0];
     shard->cfg = (struct db_config){.version = 1, .voter_count = REPLICAS_PER_SHARD};
+    uint32_t index = PLACEMENT_ANY_INDEX;
     for (uint32_t r = 0; r < REPLICAS_PER_SHARD; r++) {
-        shard->cfg.voter[r] = (struct db_replica){
-            .broker = choice->broker[r], .disk_gen = disk_gen_of(place, choice->broker[r])};
+        shard->cfg.voter[r] =
+            (struct db_replica){.broker = choice->broker[r],
+                                .disk_gen = take_disk(place, choice->broker[r], r == 0, &index)};
     }
     put_new(db, shard);
 }

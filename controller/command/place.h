@@ -7,6 +7,7 @@
 struct place {
     struct db_broker *row;
     struct placement_broker *broker; /* what placement_choose() takes, and counts in */
+    struct placement_disks *disks;   /* place_shard() counts in */
     uint32_t count, capacity;
     bool failed; /* out of memory */
 };

@@ -7,7 +7,8 @@ void command_shards_dropped(struct db *db, const Weir__Command *command, struct 
     const Weir__CmdShardsDropped *in = command->shards_dropped;
     bool any = false;
     for (size_t i = 0; i < in->n_shards; i++) {
-        if (in->shards[i] <= INT64_MAX && db_drop_delete(db, in->broker, in->shards[i])) {
+        if (in->shards[i] <= INT64_MAX &&
+            db_drop_delete(db, in->broker, in->disk_gen, in->shards[i])) {
             any = true;
         }
     }

@@ -27,14 +27,18 @@ struct client {
     struct list node;
     struct controller *controller;
     struct session *session;
-    uint32_t broker; /* 0: not registered */
-    uint32_t disk_gen;
+    uint32_t broker;              /* 0: not registered */
+    uint32_t disk_gen;            /* of its first group */
+    struct disk_set disks;        /* in service */
+    struct disk_set unwell_disks; /* as the elections were told last */
+    struct disk_set held_disks;   /* have reported all that they hold since a restore */
+    uint64_t disks_noted_ms;      /* of its last event about an unwell disk */
     uint64_t boot;
-    uint64_t dropped_up_to; /* DROP_SHARDS was sent up to this shard */
-    Weir__BrokerBeat *beat; /* its last one; empty before the first */
-    uint64_t beat_ms;       /* when that came: controller_now() */
-    bool knows_rights;      /* a broker that judges by users and policies */
-    bool knows_queues;
+    uint64_t dropped_up_to[DISKS_MAX]; /* DROP_SHARDS was sent up to this shard, for each disk */
+    Weir__BrokerBeat *beat;            /* its last one; empty before the first */
+    uint64_t beat_ms;                  /* when that came: controller_now() */
+    bool knows_rights;                 /* a broker that judges by users and policies */
+    bool knows_queues, knows_groups;
     uint64_t queues_version; /* of the rows of queues that it has confirmed */
 };
 

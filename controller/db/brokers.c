@@ -7,6 +7,7 @@ static bool read_broker(struct db *db, sqlite3_stmt *row, struct db_broker *out)
                  b.replicas, b.preferred, b.mode, b.label, b.down_ms)) {
         return false;
     }
+    db_disks_read(db, &b);
     *out = b;
     return true;
 }
@@ -37,21 +38,4 @@ void db_broker_each(struct db *db, void (*visit)(const struct db_broker *broker,
 void db_broker_load_add(struct db *db, uint32_t id, int64_t replicas, int64_t preferred)
 {
     DB_RUN(db, DB_BROKER_LOAD, replicas, preferred, id);
-}
-
-bool db_disk_get(struct db *db, const uint8_t id[DB_DISK_ID_BYTES], struct db_disk *out)
-{
-    sqlite3_stmt *get = DB_USE(db, DB_DISK_GET, bytes_of(id, DB_DISK_ID_BYTES));
-    return DB_ONE(db, get, out->id, out->broker, out->disk_gen, out->boot, out->process);
-}
-
-void db_disk_put(struct db *db, const struct db_disk *disk)
-{
-    DB_RUN(db, DB_DISK_PUT, bytes_of(disk->id, sizeof(disk->id)), disk->broker, disk->disk_gen,
-           disk->boot, bytes_of(disk->process, sizeof(disk->process)));
-}
-
-uint32_t db_disk_gen_max(struct db *db, uint32_t broker)
-{
-    return (uint32_t)DB_NUMBER(db, DB_DISK_GEN_MAX, broker);
 }

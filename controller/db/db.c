@@ -284,6 +284,7 @@ enum status db_upgrade(struct db *db, struct error *error)
                                  db_schema_lineage,
                                  db_schema_leases,
                                  db_schema_moves,
+                                 db_schema_disks,
                                  db_schema_balance,
                                  db_schema_definitions,
                                  db_schema_tables,
@@ -321,7 +322,9 @@ static enum status prepare_tables(struct db *db, struct error *error)
     if (format > DB_FORMAT || (format != 0 && format < OLDEST_STATE)) {
         return format_refuse(error, db->path, format, DB_FORMAT, OLDEST_STATE);
     }
-    if (format < DB_FORMAT) {
+    /* An unreleased format may gain tables. */
+    if (format < DB_FORMAT || sqlite3_exec(db->sql, "SELECT 1 FROM broker_disks LIMIT 0", NULL,
+                                           NULL, NULL) != SQLITE_OK) {
         enum status status = db_upgrade(db, error);
         if (status != STATUS_OK) {
             return status;

@@ -23,6 +23,7 @@
 #include "base/limits.h"
 #include "base/replica_id.h"
 #include "base/status.h"
+#include "controller/db/disks.h"
 #include "controller/db/events.h"
 #include "controller/db/file.h"
 #include "controller/db/queues.h"
@@ -36,7 +37,6 @@
 #include "proto/schema/table.pb-c.h"
 
 enum {
-    DB_DISK_ID_BYTES = 16,
     DB_REQUEST_BYTES = 16,
     DB_REQUESTS_MAX = 65536,                 /* results kept for retries … */
     DB_REQUEST_AGE_MS = 24 * 60 * 60 * 1000, /* … and for how long, in cluster time */
@@ -199,8 +199,9 @@ static inline const char *db_broker_mode_name(enum db_broker_mode mode)
 
 struct db_broker {
     uint64_t boot;
-    uint64_t down_ms; /* cluster time when it was found dead; 0: it is alive */
-    uint32_t id, disk_gen;
+    uint64_t down_ms;      /* cluster time when it was found dead; 0: it is alive */
+    uint32_t id, disk_gen; /* of its first group */
+    struct db_disks disks;
     uint32_t replicas;  /* placed on it, over all shards */
     uint32_t preferred; /* shards that it should lead when all is well */
     enum db_broker_mode mode;
@@ -212,12 +213,11 @@ struct db_broker {
     char host[HOST_BYTES];
 };
 
-struct db_disk {
-    uint8_t id[DB_DISK_ID_BYTES];
-    uint32_t broker, disk_gen;
-    uint64_t boot;                     /* the highest that was registered with it */
-    uint8_t process[DB_DISK_ID_BYTES]; /* of that boot: zeros when it did not say */
-};
+/* `broker` may be NULL. */
+static inline bool db_broker_has_disk(const struct db_broker *broker, uint32_t disk_gen)
+{
+    return broker != NULL && disk_set_has(&broker->disks.in_service, disk_gen);
+}
 
 enum db_stream_state {
     DB_STREAM_CREATING = 1,
@@ -307,10 +307,6 @@ void db_broker_plan_put(struct db *db, const struct db_broker *broker);
 /* Whether numbers of replicas are being made even. */
 bool db_rebalancing(struct db *db);
 void db_rebalancing_set(struct db *db, bool rebalancing);
-
-bool db_disk_get(struct db *db, const uint8_t id[DB_DISK_ID_BYTES], struct db_disk *out);
-void db_disk_put(struct db *db, const struct db_disk *disk);
-uint32_t db_disk_gen_max(struct db *db, uint32_t broker); /* 0: it has none */
 
 bool db_stream_get(struct db *db, uint32_t id, struct db_stream *out);
 bool db_stream_find(struct db *db, const char *name, struct db_stream *out); /* never a ledger */
@@ -507,13 +503,14 @@ void db_lease_each(struct db *db, uint64_t application, uint64_t first, uint64_t
 
 /* A broker was told to delete its replica of a shard and has not confirmed it. These rows are the
  * positive record that a deletion needs (docs/internals/replication.md R16): they outlive the shard's. */
-void db_drop_put(struct db *db, uint32_t broker, uint64_t shard);
-bool db_drop_delete(struct db *db, uint32_t broker, uint64_t shard); /* whether it was there */
-void db_drops_forget(struct db *db);                                 /* all of them */
+void db_drop_put(struct db *db, struct db_replica replica, uint64_t shard);
+/* Whether it was there. Here and below, `disk_gen` is 0 unless the broker's disks are listed. */
+bool db_drop_delete(struct db *db, uint32_t broker, uint32_t disk_gen, uint64_t shard);
+void db_drops_forget(struct db *db); /* all of them */
 /* Up to `max` shards that `broker` is to drop, ascending, above `after`. */
-size_t db_drops_get(struct db *db, uint32_t broker, uint64_t after, uint64_t *out_shards,
-                    size_t max);
-/* How many shards `broker` is to drop; with a shard: whether that one. */
+size_t db_drops_get(struct db *db, uint32_t broker, uint32_t disk_gen, uint64_t after,
+                    uint64_t *out_shards, size_t max);
+/* How many shards `broker` is to drop from its disks in service; with a shard: of that one. */
 uint32_t db_drops_count(struct db *db, uint32_t broker, uint64_t shard);
 /* Whether a broker that is alive has still to drop a shard of the stream. */
 bool db_stream_has_drops(struct db *db, uint32_t stream);

@@ -29,6 +29,7 @@ extern const char *const db_schema_account;
 extern const char *const db_schema_lineage;
 extern const char *const db_schema_leases;
 extern const char *const db_schema_moves;
+extern const char *const db_schema_disks;
 extern const char *const db_schema_balance;
 extern const char *const db_schema_definitions;
 extern const char *const db_schema_tables;
@@ -96,3 +97,6 @@ struct db_told *db_told_new(void);
 
 /* The rows have been replaced by others: forgets the changes and reads the meta row again. */
 void db_reload(struct db *db);
+
+/* Fills in broker->disks. */
+void db_disks_read(struct db *db, struct db_broker *broker);

@@ -61,5 +61,6 @@ uint32_t db_moves_to(struct db *db, uint32_t broker)
 
 uint32_t db_drops_count(struct db *db, uint32_t broker, uint64_t shard)
 {
-    return (uint32_t)DB_NUMBER(db, DB_DROPS_COUNT, broker, shard);
+    return (uint32_t)(DB_NUMBER(db, DB_DROPS_COUNT, broker, shard) +
+                      DB_NUMBER(db, DB_DISK_DROPS_COUNT, broker, shard));
 }

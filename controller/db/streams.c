@@ -58,15 +58,20 @@ void db_stream_each(struct db *db, void (*visit)(const struct db_stream *stream,
 
 /* ---- deletions that brokers owe ---- */
 
-void db_drop_put(struct db *db, uint32_t broker, uint64_t shard)
+void db_drop_put(struct db *db, struct db_replica replica, uint64_t shard)
 {
     db->changes.drops = true;
-    DB_RUN(db, DB_DROP_PUT, broker, shard);
+    if (DB_NUMBER(db, DB_DISKS_ARE_LISTED, replica.broker) != 0) {
+        DB_RUN(db, DB_DISK_DROP_PUT, replica.broker, replica.disk_gen, shard);
+    } else {
+        DB_RUN(db, DB_DROP_PUT, replica.broker, shard);
+    }
 }
 
-bool db_drop_delete(struct db *db, uint32_t broker, uint64_t shard)
+bool db_drop_delete(struct db *db, uint32_t broker, uint32_t disk_gen, uint64_t shard)
 {
-    DB_RUN(db, DB_DROP_DELETE, broker, shard);
+    db_run(db, disk_gen == 0 ? DB_USE(db, DB_DROP_DELETE, broker, shard)
+                             : DB_USE(db, DB_DISK_DROP_DELETE, broker, disk_gen, shard));
     bool was_there = db_has_changed_rows(db);
     db->changes.drops = db->changes.drops || was_there;
     return was_there;
@@ -76,12 +81,14 @@ void db_drops_forget(struct db *db)
 {
     db->changes.drops = true;
     DB_RUN(db, DB_DROPS_FORGET);
+    DB_RUN(db, DB_DISK_DROPS_FORGET);
 }
 
-size_t db_drops_get(struct db *db, uint32_t broker, uint64_t after, uint64_t *out_shards,
-                    size_t max)
+size_t db_drops_get(struct db *db, uint32_t broker, uint32_t disk_gen, uint64_t after,
+                    uint64_t *out_shards, size_t max)
 {
-    sqlite3_stmt *get = DB_USE(db, DB_DROPS_GET, broker, after, max);
+    sqlite3_stmt *get = disk_gen == 0 ? DB_USE(db, DB_DROPS_GET, broker, after, max)
+                                      : DB_USE(db, DB_DISK_DROPS_GET, broker, disk_gen, after, max);
     size_t count = 0;
     while (count < max && DB_NEXT(db, get, out_shards[count])) {
         count++;
@@ -93,7 +100,8 @@ size_t db_drops_get(struct db *db, uint32_t broker, uint64_t after, uint64_t *ou
 bool db_stream_has_drops(struct db *db, uint32_t stream)
 {
     uint64_t first = db_shard_id(stream, 0), end = db_shard_id(stream + 1, 0);
-    return DB_NUMBER(db, DB_DROPS_OF_STREAM, first, end) != 0;
+    return DB_NUMBER(db, DB_DROPS_OF_STREAM, first, end) != 0 ||
+           DB_NUMBER(db, DB_DISK_DROPS_OF_STREAM, first, end) != 0;
 }
 
 /* ---- results of requests ---- */

@@ -113,10 +113,10 @@ static bool is_up(const struct election *e, uint32_t id)
     return b != NULL && b->up;
 }
 
-static bool is_unfit(const struct election *e, uint32_t id)
+static bool is_unfit(const struct election *e, struct replica_id id)
 {
-    const struct broker *b = table_broker(e, id);
-    return b != NULL && b->unfit;
+    const struct broker *b = table_broker(e, id.broker);
+    return b != NULL && (b->unfit || disk_set_has(&b->unfit_disks, id.disk_gen));
 }
 
 static uint32_t leading(const struct election *e, uint32_t id)
@@ -140,8 +140,8 @@ static bool suits_better(const struct election *e, const struct shard *s, const 
     if (s->heir != 0 && (a->id.broker == s->heir) != (b->id.broker == s->heir)) {
         return a->id.broker == s->heir;
     }
-    if (is_unfit(e, a->id.broker) != is_unfit(e, b->id.broker)) {
-        return !is_unfit(e, a->id.broker);
+    if (is_unfit(e, a->id) != is_unfit(e, b->id)) {
+        return !is_unfit(e, a->id);
     }
     uint32_t a_leads = leading(e, a->id.broker), b_leads = leading(e, b->id.broker);
     if (a_leads != b_leads) {
@@ -203,8 +203,7 @@ const struct broker *reachable(const struct election *e, struct replica_id id)
     if (b == NULL || !b->up) {
         return NULL;
     }
-    struct replica_id now = {.broker = b->id, .disk_gen = b->disk_gen};
-    return same_replica(now, id) ? b : NULL;
+    return disk_set_has(&b->disks, id.disk_gen) || MUTANT(AMNESIAC_VOTES) ? b : NULL;
 }
 
 static bool majority_is_up(const struct election *e, const struct replica_config *cfg)

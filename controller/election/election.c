@@ -115,10 +115,12 @@ static enum status propose_active(struct election *e, struct shard *s, const str
 
 /* ------------------------------------------------------------ what a shard needs next */
 
-static enum status send_fence(const struct shard *s, uint32_t broker, struct election_effects *out)
+static enum status send_fence(const struct shard *s, struct replica_id to,
+                              struct election_effects *out)
 {
     return emit(out, &(struct election_effect){.type = ELECTION_FENCE,
-                                               .broker = broker,
+                                               .broker = to.broker,
+                                               .disk_gen = to.disk_gen,
                                                .shard = s->row.shard,
                                                .epoch = s->row.epoch,
                                                .cfg = s->row.cfg,
@@ -136,7 +138,7 @@ static enum status fence_voters(struct election *e, struct shard *s, uint64_t no
         bool silent = (!slot->replied || slot->stale) && (again || !slot->asked);
         if (silent && reachable(e, slot->id) != NULL) {
             slot->asked = true;
-            status = send_fence(s, slot->id.broker, out);
+            status = send_fence(s, slot->id, out);
         }
     }
     return status;
@@ -349,13 +351,13 @@ static enum status on_broker_up(struct election *e, uint64_t now_ms,
     if (b == NULL) {
         return STATUS_NO_MEMORY;
     }
-    if (in->disk_gen == b->disk_gen && in->boot < b->boot) {
+    if (disk_set_has(&b->disks, in->disks->gen[0]) && in->boot < b->boot) {
         return STATUS_STALE; /* boots of different disks are not comparable */
     }
     b->up = true;
     b->down = false;
     b->boot = in->boot;
-    b->disk_gen = in->disk_gen;
+    b->disks = *in->disks;
     return pursue_all(e, now_ms, in->broker, out);
 }
 
@@ -381,7 +383,11 @@ static enum status on_broker_fit(struct election *e, const struct election_input
     if (b == NULL) {
         return STATUS_NO_MEMORY;
     }
-    b->unfit = in->unfit;
+    if (in->type == ELECTION_DISKS_FIT) {
+        b->unfit_disks = *in->disks;
+    } else {
+        b->unfit = in->unfit;
+    }
     return STATUS_OK;
 }
 
@@ -538,6 +544,7 @@ enum status election_step(struct election *e, uint64_t now_ms, const struct elec
     case ELECTION_RESIGNED:
         return on_resigned(e, now_ms, in, out);
     case ELECTION_BROKER_FIT:
+    case ELECTION_DISKS_FIT:
         return on_broker_fit(e, in);
     case ELECTION_TICK:
         return on_tick(e, now_ms, out);

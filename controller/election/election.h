@@ -40,6 +40,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/disk_set.h"
 #include "base/replica_id.h"
 #include "base/status.h"
 
@@ -88,7 +89,8 @@ enum election_input_type {
     ELECTION_ACTIVATED,   /* this controller became the active one: .row of every shard follows */
     ELECTION_DEACTIVATED, /* it is no longer: everything is forgotten */
     ELECTION_ROW,         /* .row was loaded, or has committed */
-    ELECTION_BROKER_UP,   /* the control session of .broker, .boot, .disk_gen is established */
+    ELECTION_BROKER_UP,   /* the control session of .broker, .boot is established, or a disk has
+ failed: .disks are in service */
     ELECTION_BROKER_DOWN, /* liveness judges .broker dead (not: one session was lost) */
     ELECTION_REPORT,      /* .broker answers a fence: .shard, .report */
     ELECTION_OPENED,      /* ACTIVE_OK: the leader .broker, .boot has committed EPOCH_START of
@@ -98,17 +100,19 @@ enum election_input_type {
                              but cannot reach a majority; .heir: it hands over to that broker,
                              which has all of the log, 0: it does not */
     ELECTION_BROKER_FIT,  /* .broker should lead nothing if others can (.unfit), or may again */
+    ELECTION_DISKS_FIT,   /* of the disks of .broker, just .disks should lead nothing */
     ELECTION_TICK,        /* election_deadline() has passed */
 };
 
 struct election_input {
     enum election_input_type type;
-    uint32_t broker, disk_gen;
+    uint32_t broker;
     uint64_t boot;
     uint64_t shard;
     uint32_t epoch, promised, heir;
     bool stalled, unfit;
     const struct election_row *row; /* borrowed for the step */
+    const struct disk_set *disks;   /* ditto */
     struct election_report report;
 };
 
@@ -125,13 +129,14 @@ enum election_effect_type {
     ELECTION_PROPOSE_ELECTING, /* .shard, .epoch; configurations stay */
     ELECTION_PROPOSE_ACTIVE,   /* .shard, .epoch, .leader, .boot, .cfg, .prev_cfg */
     ELECTION_PROPOSE_STABLE,   /* .shard, .epoch */
-    ELECTION_FENCE, /* to .broker: .shard, .epoch; names the voters of .cfg and .prev_cfg */
+    ELECTION_FENCE, /* to .broker, .disk_gen: .shard, .epoch; names the voters of .cfg and .prev_cfg */
     ELECTION_GRANT, /* to .broker: .shard, .epoch, .leader, .boot, .cfg, .prev_cfg */
 };
 
 struct election_effect {
     enum election_effect_type type;
-    uint32_t broker; /* FENCE, GRANT */
+    uint32_t broker;   /* FENCE, GRANT */
+    uint32_t disk_gen; /* FENCE */
     uint32_t epoch;
     uint64_t shard, boot, order;
     struct replica_id leader;

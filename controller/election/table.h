@@ -44,7 +44,8 @@ struct shard {
 };
 
 struct broker {
-    uint32_t id, disk_gen;
+    uint32_t id;
+    struct disk_set disks, unfit_disks;
     uint64_t boot; /* of the session that is or was up */
     bool up, down; /* neither: not heard of yet since activation */
     uint32_t leading;

@@ -1,9 +1,11 @@
 #include "controller/moves/plan.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"
+#include "base/check.h"
 #include "base/limits.h"
 
 uint32_t plan_zones(const char *const *zones, uint32_t count)
@@ -60,7 +62,37 @@ static bool is_new_zone(const struct plan_input *in, const struct plan_shard *sh
     return true;
 }
 
-enum urgency { STAYS, LEAVES, DEAD, DISK_LOST };
+static struct placement_disk *find_disk(const struct plan_input *in, struct replica_id id)
+{
+    struct plan_broker *b = find_broker(in, id.broker);
+    return b == NULL ? NULL : placement_find_disk(&b->disks, id.disk_gen);
+}
+
+/* Among the disks of its broker; PLACEMENT_ANY_INDEX if that has no choice. */
+static uint32_t index_of(const struct plan_input *in, struct replica_id id)
+{
+    const struct plan_broker *b = find_broker(in, id.broker);
+    const struct placement_disk *disk = find_disk(in, id);
+    return b == NULL || disk == NULL || b->disks.count == 1 ? PLACEMENT_ANY_INDEX
+                                                            : (uint32_t)(disk - b->disks.disk);
+}
+
+static struct placement_disk *choose_disk(const struct plan_input *in,
+                                          const struct plan_shard *shard, struct replica_id from,
+                                          struct plan_broker *to)
+{
+    uint32_t index = PLACEMENT_ANY_INDEX;
+    for (uint32_t v = 0; v < shard->cfg.voter_count && index == PLACEMENT_ANY_INDEX; v++) {
+        if (shard->cfg.voter[v].broker != from.broker) {
+            index = index_of(in, shard->cfg.voter[v]);
+        }
+    }
+    struct placement_disk *disk = placement_choose_disk(&to->disks, index);
+    CHECK(disk != NULL); /* the broker takes replicas */
+    return disk;
+}
+
+enum urgency { STAYS, DISK_LEAVES, LEAVES, DEAD, DISK_LOST };
 
 static enum urgency urgency_of(const struct plan_input *in, struct replica_id voter)
 {
@@ -68,17 +100,19 @@ static enum urgency urgency_of(const struct plan_input *in, struct replica_id vo
     if (b == NULL) {
         return STAYS; /* it has never registered: there is nothing to move from */
     }
-    if (b->alive && b->disk_gen != voter.disk_gen) {
+    const struct placement_disk *disk = find_disk(in, voter);
+    if (b->alive && disk == NULL) {
         return DISK_LOST;
     }
     if (!b->alive && (b->leaves || (b->dead_ms > 0 && b->dead_ms >= in->replace_after_ms))) {
         return DEAD;
     }
-    return b->alive && b->leaves ? LEAVES : STAYS;
+    return !b->alive ? STAYS : b->leaves ? LEAVES : disk->is_draining ? DISK_LEAVES : STAYS;
 }
 
 static const char *const reasons[] = {
     [STAYS] = "to even out",
+    [DISK_LEAVES] = "its disk is drained",
     [LEAVES] = "its broker is drained",
     [DEAD] = "its broker is dead",
     [DISK_LOST] = "its disk is gone",
@@ -92,9 +126,13 @@ static struct plan_broker *choose_target(const struct plan_input *in,
     struct plan_broker *best = NULL;
     struct plan_broker *own = find_broker(in, shard->cfg.voter[at].broker);
     *out_full = false;
+    if (why == DISK_LEAVES && own != NULL && own->takes) { /* no hurry: brokers stay even */
+        *out_full = own->learners >= PLAN_LEARNERS_MAX;
+        return *out_full ? NULL : own;
+    }
     for (size_t i = 0; i < in->broker_count; i++) {
         struct plan_broker *b = &in->brokers[i];
-        bool here = why == DISK_LOST && b == own; /* the empty disk is the natural place */
+        bool here = why == DISK_LOST && b == own; /* another disk there is the natural place */
         if (!b->alive || !b->takes || (!here && is_voter(shard, b->id)) ||
             !keeps_zones(in, shard, at, b)) {
             continue;
@@ -108,18 +146,42 @@ static struct plan_broker *choose_target(const struct plan_input *in,
     return best;
 }
 
+void plan_count(const struct plan_input *in, struct replica_id replica, int change)
+{
+    struct plan_broker *b = find_broker(in, replica.broker);
+    struct placement_disk *disk = find_disk(in, replica);
+    if (b != NULL && (change > 0 || b->replicas > 0)) {
+        b->replicas += (uint32_t)change;
+    }
+    if (disk != NULL && (change > 0 || disk->replicas > 0)) {
+        disk->replicas += (uint32_t)change;
+    }
+}
+
+static void add_move(const struct plan_input *in, struct plan_output *out,
+                     const struct plan_move *move)
+{
+    struct plan_broker *to = find_broker(in, move->to);
+    CHECK(to != NULL);
+    out->moves[out->count++] = *move;
+    to->learners++;
+    plan_count(in, (struct replica_id){.broker = move->to, .disk_gen = move->to_disk_gen}, 1);
+    plan_count(in, move->from, -1);
+}
+
+/* In the place of voter `at`, or in addition if there is none. */
 static void add(const struct plan_input *in, struct plan_output *out,
                 const struct plan_shard *shard, uint32_t at, struct plan_broker *to,
                 const char *reason)
 {
-    struct plan_broker *from = find_broker(in, shard->cfg.voter[at].broker);
-    out->moves[out->count++] = (struct plan_move){
-        .shard = shard->shard, .from = shard->cfg.voter[at], .to = to->id, .reason = reason};
-    to->replicas++;
-    to->learners++;
-    if (from != NULL && from->replicas > 0) {
-        from->replicas--;
-    }
+    struct replica_id from =
+        at < shard->cfg.voter_count ? shard->cfg.voter[at] : (struct replica_id){0};
+    add_move(in, out,
+             &(struct plan_move){.shard = shard->shard,
+                                 .from = from,
+                                 .to = to->id,
+                                 .to_disk_gen = choose_disk(in, shard, from, to)->disk_gen,
+                                 .reason = reason});
 }
 
 static bool has_room(const struct plan_input *in, const struct plan_output *out)
@@ -226,6 +288,69 @@ static bool even_out(const struct plan_input *in, struct plan_output *out)
     return false;
 }
 
+/* ---- between the disks of a broker ---- */
+
+/* How much a move between these disks brings the shard's replicas to the same index. Among equals,
+ * all brokers favour the same shards for an index. */
+static int affinity(const struct plan_input *in, size_t s, const struct plan_broker *b,
+                    uint32_t from, uint32_t to)
+{
+    const struct replica_config *cfg = &in->shards[s].cfg;
+    int score = s % b->disks.count == to ? 1 : 0;
+    for (uint32_t v = 0; v < cfg->voter_count; v++) {
+        uint32_t index = index_of(in, cfg->voter[v]);
+        score += index == to ? 4 : index == from ? 0 : -2;
+    }
+    return score;
+}
+
+/* While other moves are under way, it waits for the best shard to be free. */
+static bool move_between_disks(const struct plan_input *in, struct plan_output *out,
+                               struct plan_broker *b, uint32_t from, uint32_t to)
+{
+    const struct replica_id id = {.broker = b->id, .disk_gen = b->disks.disk[from].disk_gen};
+    const struct plan_shard *best = NULL;
+    int best_score = INT_MIN;
+    for (size_t s = 0; s < in->shard_count; s++) {
+        const struct plan_shard *shard = &in->shards[s];
+        if (!replica_config_has(&shard->cfg, id)) {
+            continue;
+        }
+        bool is_free = shard->free && !is_planned(out, shard->shard);
+        int score = 2 * affinity(in, s, b, from, to) + (is_free ? 1 : 0);
+        if (score > best_score && (is_free || in->under_way + out->count > 0)) {
+            best = is_free ? shard : NULL;
+            best_score = score;
+        }
+    }
+    if (best != NULL) {
+        add_move(in, out,
+                 &(struct plan_move){.shard = best->shard,
+                                     .from = id,
+                                     .to = b->id,
+                                     .to_disk_gen = b->disks.disk[to].disk_gen,
+                                     .reason = "to even out its disks"});
+    }
+    return best != NULL;
+}
+
+/* A full disk takes nothing, but it may give. */
+static bool even_out_disks(const struct plan_input *in, struct plan_output *out,
+                           struct plan_broker *b)
+{
+    const struct placement_disk *disk = b->disks.disk;
+    const struct placement_disk *least = placement_choose_disk(&b->disks, PLACEMENT_ANY_INDEX);
+    uint32_t most = 0;
+    for (uint32_t i = 1; i < b->disks.count; i++) {
+        most = disk[i].replicas > disk[most].replicas ? i : most;
+    }
+    return b->alive && b->takes && b->learners < PLAN_LEARNERS_MAX && least != NULL &&
+           disk[most].replicas >= least->replicas + 2 &&
+           move_between_disks(in, out, b, most, (uint32_t)(least - disk));
+}
+
+/* ---- the plan ---- */
+
 /* Shards that a forced recovery left with fewer replicas than they should have. */
 static void plan_missing(const struct plan_input *in, struct plan_output *out)
 {
@@ -251,10 +376,7 @@ static void plan_missing(const struct plan_input *in, struct plan_output *out)
             }
         }
         if (best != NULL && has_room(in, out) && !is_planned(out, shard->shard)) {
-            out->moves[out->count++] = (struct plan_move){
-                .shard = shard->shard, .to = best->id, .reason = "it has too few replicas"};
-            best->replicas++;
-            best->learners++;
+            add(in, out, shard, shard->cfg.voter_count, best, "it has too few replicas");
         }
     }
 }
@@ -266,10 +388,15 @@ void plan_moves(const struct plan_input *in, struct plan_output *out)
     out->even = false;
     out->waits_for[0] = '\0';
     plan_missing(in, out);
-    for (int urgency = DISK_LOST; urgency >= LEAVES; urgency--) {
+    for (int urgency = DISK_LOST; urgency >= DISK_LEAVES; urgency--) {
         plan_urgent(in, (enum urgency)urgency, out);
     }
     while (in->rebalance && out->missing == 0 && has_room(in, out) && even_out(in, out)) {
+    }
+    /* Between the disks of each broker, once no more replicas change brokers. */
+    for (size_t i = 0; out->even && i < in->broker_count; i++) {
+        while (has_room(in, out) && even_out_disks(in, out, &in->brokers[i])) {
+        }
     }
     out->even = out->even && in->under_way + out->count == 0;
 }

@@ -1,8 +1,8 @@
 /* Which replicas should move, and where to (docs/operating/moves.md).
  *
  * In this order: replicas whose disk is gone from a broker that is back; those of brokers that have
- * been dead for too long, or are to be replaced; those of brokers that are drained; and, when it
- * was asked for, those that make brokers carry uneven numbers. A shard has one move at a time, a
+ * been dead for too long, or are to be replaced; those of drained brokers and disks; and, when it
+ * was asked for, those that make brokers, then their disks, carry uneven numbers. A shard has one move at a time, a
  * broker takes PLAN_LEARNERS_MAX at a time, and a move never leaves a shard's replicas in fewer
  * zones.
  *
@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "controller/election/election.h"
+#include "controller/placement/placement.h"
 
 enum {
     PLAN_LEARNERS_MAX = 2, /* on their way to one broker */
@@ -21,14 +22,15 @@ enum {
 };
 
 struct plan_broker {
-    uint32_t id, disk_gen;
+    uint32_t id;
     const char *zone; /* borrowed */
     bool alive;
-    bool takes;        /* replicas: neither drained, replaced, removed nor full */
+    bool takes;        /* replicas: it stays, and one of its disks takes them */
     bool leaves;       /* its replicas are to go, now */
     uint64_t dead_ms;  /* for so long; 0: it is alive */
     uint32_t replicas; /* placed on it, those on their way included; plan_moves() counts on */
     uint32_t learners; /* on their way to it; ditto */
+    struct placement_disks disks; /* ditto, their replicas */
 };
 
 struct plan_shard {
@@ -40,7 +42,7 @@ struct plan_shard {
 struct plan_move {
     uint64_t shard;
     struct replica_id from;
-    uint32_t to;
+    uint32_t to, to_disk_gen;
     const char *reason; /* of static life */
 };
 
@@ -61,6 +63,9 @@ struct plan_output {
     bool even;                       /* rebalancing has nothing left to do */
     char waits_for[PLAN_TEXT_BYTES]; /* why the first of the missing ones waits; "": it does not */
 };
+
+/* Adds 1 or -1 to the replicas of its broker and its disk, as far as those are in the input. */
+void plan_count(const struct plan_input *in, struct replica_id replica, int change);
 
 /* out->moves is set by the caller. */
 void plan_moves(const struct plan_input *input, struct plan_output *out);

@@ -119,3 +119,40 @@ enum status placement_choose(struct placement_broker *brokers, uint32_t broker_c
     }
     return STATUS_OK;
 }
+
+/* ---- the disk within a broker ---- */
+
+struct placement_disk *placement_find_disk(struct placement_disks *disks, uint32_t disk_gen)
+{
+    for (uint32_t i = 0; i < disks->count; i++) {
+        if (disks->disk[i].disk_gen == disk_gen) {
+            return &disks->disk[i];
+        }
+    }
+    return NULL;
+}
+
+/* The replica that comes first is the preferred leader, and leaders need spreading too. */
+static uint32_t load_of(const struct placement_disk *disk, uint32_t index)
+{
+    enum { LEADER_WEIGHT = 2 };
+    return disk->replicas + (index == PLACEMENT_ANY_INDEX ? LEADER_WEIGHT * disk->preferred : 0);
+}
+
+struct placement_disk *placement_choose_disk(struct placement_disks *disks, uint32_t index)
+{
+    enum { SLACK = 2 /* replicas */ };
+    struct placement_disk *best = NULL;
+    for (uint32_t i = 0; i < disks->count; i++) {
+        struct placement_disk *disk = &disks->disk[i];
+        if (placement_disk_takes(disk) &&
+            (best == NULL || load_of(disk, index) < load_of(best, index))) {
+            best = disk;
+        }
+    }
+    if (best != NULL && index < disks->count && placement_disk_takes(&disks->disk[index]) &&
+        disks->disk[index].replicas <= best->replicas + SLACK) {
+        return &disks->disk[index];
+    }
+    return best;
+}

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/disk_set.h"
 #include "base/limits.h"
 #include "base/status.h"
 
@@ -33,3 +34,33 @@ struct placement_choice {
 NODISCARD enum status placement_choose(struct placement_broker *brokers, uint32_t broker_count,
                                        uint32_t shard_count, bool fewer_zones,
                                        struct placement_choice *out_choices, struct error *error);
+
+/* ---- the disk within a broker ---- */
+
+struct placement_disk {
+    uint32_t disk_gen;
+    uint32_t replicas, preferred; /* as of a broker */
+    bool is_draining;
+    bool is_unwell; /* full, slow or failing */
+};
+
+/* Those in service, in the order of the broker's groups. */
+struct placement_disks {
+    uint32_t count;
+    struct placement_disk disk[DISKS_MAX];
+};
+
+enum { PLACEMENT_ANY_INDEX = DISKS_MAX };
+
+static inline bool placement_disk_takes(const struct placement_disk *disk)
+{
+    return !disk->is_draining && !disk->is_unwell;
+}
+
+/* NULL: it is not in service. */
+struct placement_disk *placement_find_disk(struct placement_disks *disks, uint32_t disk_gen);
+
+/* The least loaded disk that takes replicas, or NULL. The one at `index`, where the shard's other
+ * replicas are on their brokers, wins unless it has clearly more: equal brokers then need one link
+ * for each group, not one for each pair of groups. */
+struct placement_disk *placement_choose_disk(struct placement_disks *disks, uint32_t index);

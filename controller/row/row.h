@@ -1,9 +1,10 @@
-/* A shard's committed row as the pure cores see it. */
+/* Committed rows as the pure cores see them. */
 #pragma once
 
 #include "controller/db/db.h"
 #include "controller/election/election.h"
 #include "controller/moves/move.h"
+#include "controller/placement/placement.h"
 
 static inline struct replica_config replica_config_of(const struct db_config *config)
 {
@@ -38,4 +39,15 @@ static inline struct move move_of(const struct db_shard *shard)
         .from = {.broker = move->from.broker, .disk_gen = move->from.disk_gen},
         .to = {.broker = move->to.broker, .disk_gen = move->to.disk_gen},
     };
+}
+
+/* Without their loads. */
+static inline void placement_disks_of(const struct db_broker *broker, struct placement_disks *out)
+{
+    out->count = broker->disks.in_service.count;
+    for (uint32_t i = 0; i < out->count; i++) {
+        uint32_t disk_gen = broker->disks.in_service.gen[i];
+        out->disk[i] = (struct placement_disk){
+            .disk_gen = disk_gen, .is_draining = disk_set_has(&broker->disks.draining, disk_gen)};
+    }
 }

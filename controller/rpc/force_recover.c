@@ -15,8 +15,8 @@ static struct voters count(const struct controller *c, const struct db_shard *ro
     for (uint32_t v = 0; v < row->cfg.voter_count; v++) {
         const struct db_replica *voter = &row->cfg.voter[v];
         const struct db_broker *broker = watch_broker(c->watch, voter->broker);
-        bool gone = broker == NULL || broker->disk_gen != voter->disk_gen ||
-                    broker->mode == DB_BROKER_REMOVED;
+        bool gone =
+            !db_broker_has_disk(broker, voter->disk_gen) || broker->mode == DB_BROKER_REMOVED;
         bool here = !gone && brokers_client(c, voter->broker) != NULL;
         out.gone += gone ? 1 : 0;
         out.here += here ? 1 : 0;

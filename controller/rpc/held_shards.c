@@ -86,13 +86,29 @@ static void propose(struct controller *c, uint32_t broker, const Weir__HeldShard
                      (uint32_t)(held.n_streams + held.n_configs) + 1, answer_told);
 }
 
-static void take(struct controller *c, const struct client *client, const Weir__HeldShards *in,
+/* Notes the last part of a group's report, and returns whether all groups have sent theirs. News may
+ * fail to commit, so a part with news counts only when it ends the report. It is sent again. */
+static bool completes(const struct controller *c, struct client *client, const Weir__HeldShards *in)
+{
+    uint32_t disk_gen = in->disk_gen != 0 ? in->disk_gen : client->disk_gen;
+    if (!any_news(c, in)) {
+        disk_set_add(&client->held_disks, disk_gen);
+    }
+    bool all = true;
+    for (uint32_t i = 0; i < client->disks.count; i++) {
+        all = all && (client->disks.gen[i] == disk_gen ||
+                      disk_set_has(&client->held_disks, client->disks.gen[i]));
+    }
+    return all;
+}
+
+static void take(struct controller *c, struct client *client, const Weir__HeldShards *in,
                  struct session_call *call)
 {
     uint64_t version = 0;
     bool counts = broker_counts(client, in->boot);
     bool waits = counts && db_restored_waits(c->db, client->broker, &version);
-    bool last = waits && !in->more && in->version >= version;
+    bool last = waits && !in->more && in->version >= version && completes(c, client, in);
     if (!counts || (!last && !any_news(c, in))) {
         reply_empty(call);
     } else {

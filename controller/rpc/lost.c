@@ -55,11 +55,14 @@ static bool reach_init(struct reach *reach, const struct controller *c)
     return true;
 }
 
-static bool may_commit(const struct reach *reach, const struct db_shard *shard)
+static bool may_commit(const struct controller *c, const struct reach *reach,
+                       const struct db_shard *shard)
 {
     size_t voter[REPLICA_VOTERS_MAX];
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
-        voter[v] = index_of(reach, shard->cfg.voter[v].broker);
+        voter[v] = disks_client(c, shard->cfg.voter[v]) == NULL
+                       ? reach->count
+                       : index_of(reach, shard->cfg.voter[v].broker);
     }
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
         uint32_t reached = 0;
@@ -80,7 +83,7 @@ uint32_t lost_shards(const struct controller *c, const struct db_shard *shard, s
     uint32_t lost = 0;
     bool is_known = reach_init(&reach, c);
     for (size_t i = 0; is_known && i < count; i++) {
-        lost += shard[i].phase != DB_SHARD_DELETED && !may_commit(&reach, &shard[i]);
+        lost += shard[i].phase != DB_SHARD_DELETED && !may_commit(c, &reach, &shard[i]);
     }
     free(reach.id);
     free(reach.reaches);

@@ -51,7 +51,7 @@ static void add_shard(const struct controller *c, struct moves_message *m,
             plan->replicas++;
         }
         lacks = lacks || broker == NULL || !broker->alive ||
-                broker->disk_gen != row->cfg.voter[v].disk_gen;
+                !db_broker_has_disk(broker, row->cfg.voter[v].disk_gen);
     }
     m->status.under_replicated += lacks ? 1 : 0;
     Weir__BrokerPlan *leader = plan_of(m, row->leader.broker);

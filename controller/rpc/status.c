@@ -103,6 +103,17 @@ static void show_beat(const Weir__BrokerBeat *beat, Weir__BrokerStatus *out)
     }
 }
 
+/* The controller's own fields are written into the heartbeat's messages. */
+static void show_disks(const struct db_broker *row, Weir__BrokerBeat *beat, Weir__BrokerStatus *out)
+{
+    out->disks = beat->disks;
+    out->n_disks = beat->n_disks;
+    for (size_t i = 0; i < out->n_disks; i++) {
+        out->disks[i]->draining = disk_set_has(&row->disks.draining, out->disks[i]->disk_gen);
+        out->disks[i]->assigned_replicas = 0;
+    }
+}
+
 static void fill_broker(const struct controller *c, struct broker_message *out,
                         const struct db_broker *row)
 {
@@ -129,6 +140,7 @@ static void fill_broker(const struct controller *c, struct broker_message *out,
         (void)snprintf(out->unfit, sizeof(out->unfit), "%s",
                        fitness_text(brokers_fitness(c, row->id)));
         show_beat(client->beat, &out->status);
+        show_disks(row, client->beat, &out->status);
     }
 }
 
@@ -140,18 +152,34 @@ static Weir__BrokerStatus *broker_of(const Weir__ClusterStatus *status, uint32_t
                                                                          : NULL;
 }
 
-static void count_replicas(const struct db_shard *shard, Weir__ClusterStatus *out)
+static void count_on_disk(const Weir__ClusterStatus *status, struct db_replica replica)
 {
+    const Weir__BrokerStatus *broker = broker_of(status, replica.broker);
+    for (size_t i = 0; broker != NULL && i < broker->n_disks; i++) {
+        broker->disks[i]->assigned_replicas += broker->disks[i]->disk_gen == replica.disk_gen;
+    }
+}
+
+static void count_replicas(const struct controller *c, const struct db_shard *shard,
+                           Weir__ClusterStatus *out)
+{
+    if (shard->move.state != 0) {
+        const struct db_move *move = &shard->move;
+        bool has_joined = db_config_voter(&shard->cfg, move->to.broker, move->to.disk_gen) != NULL;
+        count_on_disk(out, has_joined ? move->from : move->to);
+    }
     bool lacks = shard->cfg.voter_count < REPLICAS_PER_SHARD;
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
         Weir__BrokerStatus *broker = broker_of(out, shard->cfg.voter[v].broker);
         if (broker != NULL) {
+            count_on_disk(out, shard->cfg.voter[v]);
             broker->assigned_replicas++;
             broker->assigned_leaders += shard->leader.broker == broker->info->id ? 1 : 0;
         }
         lacks = lacks || broker == NULL || !broker->info->alive ||
                 (out->active_controller != 0 && !broker->session) ||
-                broker->info->disk_gen != shard->cfg.voter[v].disk_gen;
+                !db_broker_has_disk(watch_broker(c->watch, broker->info->id),
+                                    shard->cfg.voter[v].disk_gen);
     }
     out->shards_under_replicated += lacks ? 1 : 0;
 }
@@ -166,7 +194,7 @@ static void count_shards(const struct controller *c, Weir__ClusterStatus *out)
         out->shards += wanted ? 1 : 0;
         out->shards_without_leader += wanted && shard[i].leader.broker == 0 ? 1 : 0;
         if (wanted) {
-            count_replicas(&shard[i], out);
+            count_replicas(c, &shard[i], out);
         }
     }
     out->has_assignments = true;

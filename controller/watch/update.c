@@ -122,6 +122,7 @@ struct broker_message {
     Weir__BrokerInfo info;
     Weir__Address address;
     char name[NODE_NAME_BYTES], zone[ZONE_BYTES], host[HOST_BYTES], mode[16];
+    struct disk_set disks;
 };
 
 struct stream_message {
@@ -240,6 +241,9 @@ static void fill_broker(struct broker_message *message, const struct db_broker *
     info->address = &message->address;
     info->boot = broker->boot;
     info->disk_gen = broker->disk_gen;
+    message->disks = broker->disks.in_service;
+    info->disk_gens = message->disks.gen;
+    info->n_disk_gens = broker->disks.has_groups ? message->disks.count : 0;
     info->alive = broker->alive;
     (void)snprintf(message->mode, sizeof(message->mode), "%s", db_broker_mode_name(broker->mode));
     info->mode = message->mode;

@@ -135,10 +135,11 @@ static void ask(struct question *q, const struct world *w)
      */
     for (uint32_t s = 0; s < bounds.replicas; s++) {
         if (w->report[s].epoch > 0) {
-            feed(q, &(struct election_input){.type = ELECTION_BROKER_UP,
-                                             .broker = s + 1,
-                                             .boot = w->report[s].boot,
-                                             .disk_gen = w->report[s].replica.disk_gen});
+            feed(q, &(struct election_input){
+                        .type = ELECTION_BROKER_UP,
+                        .broker = s + 1,
+                        .boot = w->report[s].boot,
+                        .disks = &(struct disk_set){1, {w->report[s].replica.disk_gen}}});
         }
     }
 }
@@ -224,7 +225,7 @@ bool controllers_settle(struct world *w)
     feed(&q, &(struct election_input){.type = ELECTION_BROKER_UP,
                                       .broker = w->row.leader.broker,
                                       .boot = w->row.leader_boot,
-                                      .disk_gen = w->row.leader.disk_gen});
+                                      .disks = &(struct disk_set){1, {w->row.leader.disk_gen}}});
     feed(&q, &(struct election_input){.type = ELECTION_ROW, .shard = w->row.shard, .row = &w->row});
     if (w->opened) {
         feed(&q, &(struct election_input){.type = ELECTION_OPENED,

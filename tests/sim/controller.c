@@ -200,7 +200,7 @@ static void look_at(struct world *w, uint32_t index, struct broker *b)
                  &(struct election_input){.type = ELECTION_BROKER_UP,
                                           .broker = b->id,
                                           .boot = b->boot,
-                                          .disk_gen = b->disk_gen});
+                                          .disks = &(struct disk_set){1, {b->disk_gen}}});
         }
         return;
     }

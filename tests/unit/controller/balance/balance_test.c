@@ -31,7 +31,7 @@ static int set_up(void **state)
     memset(loads, 0, sizeof(loads));
     for (uint32_t i = 0; i < BROKERS; i++) {
         brokers[i] = (struct balance_broker){.id = i + 1,
-                                             .disk_gen = 1,
+                                             .disks = {1, {1}},
                                              .boot = 1,
                                              .zone = zones[i],
                                              .here = true,
@@ -193,7 +193,7 @@ TEST_IN(set_up, tear_down, nothing_goes_to_who_is_unfit)
 
 TEST_IN(set_up, tear_down, nothing_goes_to_a_replica_on_another_disk)
 {
-    brokers[1].disk_gen = 2;
+    brokers[1].disks.gen[0] = 2;
     all_loaded(MIB);
     look_for(60);
     for (size_t i = 0; i < plan.leaders.count; i++) {

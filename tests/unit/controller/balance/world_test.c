@@ -67,7 +67,7 @@ static void begin(struct world *w, uint64_t seed, uint32_t brokers)
         .brokers = w->brokers, .broker_count = brokers, .shards = w->rows, .shard_count = SHARDS};
     for (uint32_t i = 0; i < BROKERS; i++) {
         w->brokers[i] = (struct balance_broker){.id = i + 1,
-                                                .disk_gen = 1,
+                                                .disks = {1, {1}},
                                                 .boot = 1,
                                                 .zone = zones[i % 3],
                                                 .here = true,

@@ -382,7 +382,7 @@ TEST(a_closed_shard_goes_when_its_records_have_expired)
     assert_int_equal(rows_shard(0).phase, DB_SHARD_DELETED);
     assert_int_equal(rows_shard(1).phase, DB_SHARD_ACTIVE); /* open */
     uint64_t owed;
-    assert_int_equal(db_drops_get(rows.db, 1, 0, &owed, 1), 1);
+    assert_int_equal(db_drops_get(rows.db, 1, 0, 0, &owed, 1), 1);
     assert_int_equal(owed, db_shard_id(1, 0));
     assert_int_equal(split(0), STATUS_NOT_FOUND);
     rows_close();

@@ -405,7 +405,7 @@ static void show(struct script *script, struct line *line)
     } else if (strcmp(what, "drops") == 0) {
         for (uint32_t broker = 1; broker < 16; broker++) {
             uint64_t shards[LIST_MAX];
-            size_t count = db_drops_get(script->db, broker, 0, shards, LIST_MAX);
+            size_t count = db_drops_get(script->db, broker, 0, 0, shards, LIST_MAX);
             struct db_ids ids = {.id = shards, .count = count};
             if (count > 0) {
                 say(script, "broker %u owes", broker);

@@ -80,8 +80,9 @@ static inline struct election_input row_input(const struct election_row *row)
 
 static inline struct election_input up(uint32_t broker, uint64_t boot)
 {
+    static const struct disk_set first = {1, {1}};
     return (struct election_input){
-        .type = ELECTION_BROKER_UP, .broker = broker, .boot = boot, .disk_gen = 1};
+        .type = ELECTION_BROKER_UP, .broker = broker, .boot = boot, .disks = &first};
 }
 
 static inline struct election_input down(uint32_t broker)

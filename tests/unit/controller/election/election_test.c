@@ -210,7 +210,7 @@ TEST_IN(start, stop, a_voter_with_a_new_disk_is_neither_fenced_nor_counted)
 {
     all_up();
     struct election_input wiped = up(3, 31);
-    wiped.disk_gen = 2;
+    wiped.disks = &(struct disk_set){1, {2}};
     EXPECT(STATUS_OK, (wiped), "");
     EXPECT(STATUS_OK, (ROW(new_row(1, ELECTION_ELECTING, 5))),
            "fence to 1 shard 1 epoch 5\n"

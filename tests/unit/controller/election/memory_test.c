@@ -33,8 +33,9 @@ void *__wrap_realloc(void *old, size_t size)
 
 static struct election_input up(uint32_t broker)
 {
+    static const struct disk_set first = {1, {1}};
     return (struct election_input){
-        .type = ELECTION_BROKER_UP, .broker = broker, .boot = 10, .disk_gen = 1};
+        .type = ELECTION_BROKER_UP, .broker = broker, .boot = 10, .disks = &first};
 }
 
 /* Feeds it, once more if memory was short the first time. True if it was. */

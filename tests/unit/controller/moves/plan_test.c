@@ -14,8 +14,8 @@ static struct plan_output out;
 
 static void add_broker(uint32_t id, const char *zone)
 {
-    broker[in.broker_count++] =
-        (struct plan_broker){.id = id, .disk_gen = 1, .zone = zone, .alive = true, .takes = true};
+    broker[in.broker_count++] = (struct plan_broker){
+        .id = id, .disks = {1, {{.disk_gen = 1}}}, .zone = zone, .alive = true, .takes = true};
 }
 
 static void add_shard(uint32_t a, uint32_t b, uint32_t c)
@@ -94,7 +94,7 @@ TEST_IN(set_up, NULL, zones_are_kept_and_the_reason_for_waiting_is_told)
 
 TEST_IN(set_up, NULL, an_empty_disk_gets_its_own_replicas_back)
 {
-    broker[2].disk_gen = 2;
+    broker[2].disks.disk[0].disk_gen = 2;
     plan();
     assert_int_equal(out.count, PLAN_LEARNERS_MAX);
     assert_int_equal(moves[0].from.broker, 3);

@@ -1,0 +1,215 @@
+/* Single disks of brokers that have several, as their heartbeats describe them. One that has failed
+ * goes out of service, so its replicas are rebuilt. One that is full or slow loses its leaderships. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "controller/active/duty.h"
+#include "controller/row/row.h"
+
+enum {
+    COMMAND_WITH_GROUPS = 4,
+    EVERY_MS = 500,
+    HANDOVERS_MAX = 64,        /* in one tick */
+    NOTE_EVERY_MS = 60 * 1000, /* a disk that hovers at its reserve must not flood the events */
+};
+
+struct disks {
+    uint64_t asked; /* the last shard whose leader was asked to hand over */
+};
+
+struct client *disks_client(const struct controller *c, struct db_replica replica)
+{
+    struct client *client = brokers_client(c, replica.broker);
+    return client != NULL && disk_set_has(&client->disks, replica.disk_gen) ? client : NULL;
+}
+
+/* NULL for a broker's only disk, which is the business of fitness.c. */
+static const Weir__DiskStatus *status_of(const struct client *client, uint32_t disk_gen)
+{
+    for (size_t i = 0; client != NULL && client->beat->n_disks > 1 && i < client->beat->n_disks;
+         i++) {
+        if (client->beat->disks[i]->disk_gen == disk_gen) {
+            return client->beat->disks[i];
+        }
+    }
+    return NULL;
+}
+
+static bool is_unwell(const Weir__DiskStatus *status)
+{
+    return status != NULL && (status->slow || strcmp(status->state, "ok") != 0);
+}
+
+bool disks_may_lead(const struct controller *c, struct db_replica replica)
+{
+    const struct client *client = disks_client(c, replica);
+    return client != NULL && brokers_may_lead(c, replica.broker) &&
+           !is_unwell(status_of(client, replica.disk_gen));
+}
+
+/* If all its disks are slow, they still take replicas, as a broker's only disk does. */
+void disks_describe(const struct controller *c, const struct db_broker *row,
+                    struct placement_disks *out)
+{
+    const struct client *client = brokers_client(c, row->id);
+    placement_disks_of(row, out);
+    for (uint32_t i = 0; client != NULL && i < out->count; i++) {
+        const Weir__DiskStatus *status = status_of(client, out->disk[i].disk_gen);
+        if (status != NULL) {
+            out->disk[i].replicas = status->replicas;
+            out->disk[i].is_unwell =
+                strcmp(status->state, "ok") != 0 || (status->slow && client->beat->unfit == 0);
+        }
+    }
+}
+
+/* ---- registration ---- */
+
+/* Also of a broker that waits to register, as all do when they are restarted together. */
+static bool knows_groups(const struct controller *c, uint32_t broker)
+{
+    LIST_FOR_EACH (node, &c->clients) {
+        const struct client *client = CONTAINER_OF(node, struct client, node);
+        if (client->knows_groups && session_peer(client->session)->id == broker) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An older broker would send the appends of all groups to the first. */
+static bool reject_for_older(struct controller *c, struct session_call *call)
+{
+    char why[GATE_TEXT_BYTES];
+    if (command_is_held_back(c, COMMAND_WITH_GROUPS, why)) {
+        session_reply_error(call, STATUS_BUSY, "wait-1000",
+                            "several groups are not possible yet: %s", why);
+        return true;
+    }
+    size_t count = 0;
+    const struct db_broker *rows = watch_brokers(c->watch, &count);
+    for (size_t i = 0; !db_has_groups(c->db) && i < count; i++) {
+        if (knows_groups(c, rows[i].id)) {
+            continue;
+        }
+        if (brokers_client(c, rows[i].id) != NULL) {
+            session_reply_error(
+                call, STATUS_UNSUPPORTED, NULL,
+                "broker-%u runs an older version, which does not know several groups: upgrade all controllers and brokers first",
+                rows[i].id);
+            return true;
+        }
+        if (rows[i].alive) {
+            session_reply_error(
+                call, STATUS_BUSY, "wait-500",
+                "several groups are not possible yet: broker-%u has not connected, and may run an older version",
+                rows[i].id);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool disks_reject(struct controller *c, struct session_call *call,
+                  const Weir__CmdRegisterBroker *in)
+{
+    const struct client *client = session_data(call->session);
+    if (!c->active) {
+        return false;
+    }
+    if (!client->knows_groups && db_has_groups(c->db)) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster has brokers with several groups, which the older version of broker-%u cannot replicate to: upgrade it",
+            in->broker);
+        return true;
+    }
+    struct db_result result = {0};
+    uint64_t restored = command_restored_disks(c->db, in, &result);
+    if (restored != 0) {
+        char hint[32];
+        (void)snprintf(hint, sizeof(hint), "restored-%llx", (unsigned long long)restored);
+        session_reply_error(call, STATUS_STALE, hint, "%s", result.text);
+        return true;
+    }
+    return in->n_disks > 0 && reject_for_older(c, call);
+}
+
+/* ---- health ---- */
+
+static void propose_failure(struct controller *c, const struct client *client, uint32_t disk_gen)
+{
+    Weir__CmdBrokerDown down = WEIR__CMD_BROKER_DOWN__INIT;
+    down.broker = client->broker;
+    down.boot = client->boot;
+    down.disk_gen = disk_gen;
+    command_of_ours(c, &COMMAND(BROKER_DOWN, broker_down, &down), 1);
+}
+
+static void note_unwell(struct controller *c, struct client *client, const Weir__DiskStatus *status)
+{
+    if (!disk_set_has(&client->unwell_disks, status->disk_gen) &&
+        (client->disks_noted_ms == 0 ||
+         controller_now(c) >= client->disks_noted_ms + NOTE_EVERY_MS)) {
+        client->disks_noted_ms = controller_now(c);
+        command_note(c, "disk %u of broker-%u is %s: other replicas lead its shards",
+                     status->disk_gen, client->broker, status->slow ? "slow" : status->state);
+    }
+}
+
+/* Whether any is unwell. */
+static bool check_disks(struct controller *c, struct client *client)
+{
+    struct disk_set unwell = {0};
+    for (uint32_t i = 0; client->disks.count > 1 && i < client->disks.count; i++) {
+        const Weir__DiskStatus *status = status_of(client, client->disks.gen[i]);
+        if (!is_unwell(status)) {
+            continue;
+        }
+        if (strcmp(status->state, "out") == 0) {
+            propose_failure(c, client, status->disk_gen);
+        } else {
+            note_unwell(c, client, status);
+            disk_set_add(&unwell, status->disk_gen);
+        }
+    }
+    client->unwell_disks = unwell;
+    elections_feed(c, &(struct election_input){
+                          .type = ELECTION_DISKS_FIT, .broker = client->broker, .disks = &unwell});
+    return unwell.count > 0;
+}
+
+/* Begins behind the last one that was asked: one that cannot move does not hold up the others. */
+static void move_leaders(struct controller *c)
+{
+    struct disks *own = duty_state(c, DUTY_DISKS);
+    size_t count = 0;
+    const struct db_shard *rows = watch_shards(c->watch, &count);
+    ARRAY_SEARCH(size_t, first, count, rows[first].id <= own->asked);
+    for (size_t i = 0, asked = 0; i < count && asked < HANDOVERS_MAX; i++) {
+        const struct db_shard *row = &rows[(first + i) % count];
+        const struct client *leader = disks_client(c, row->leader);
+        if (leader != NULL && disk_set_has(&leader->unwell_disks, row->leader.disk_gen) &&
+            elections_is_open(c, row->id) && moves_send_handover(c, row, fitness_heir_of(c, row))) {
+            own->asked = row->id;
+            asked++;
+        }
+    }
+}
+
+static uint64_t tick(struct controller *c)
+{
+    bool any_unwell = false;
+    for (size_t i = 0; i < c->liveness.count; i++) {
+        if (c->liveness.broker[i].here) {
+            any_unwell = check_disks(c, c->liveness.broker[i].session) || any_unwell;
+        }
+    }
+    if (any_unwell) {
+        move_leaders(c);
+    }
+    return controller_now(c) + EVERY_MS;
+}
+
+const struct duty disks_duty = {.state_bytes = sizeof(struct disks), .begin = tick, .tick = tick};
