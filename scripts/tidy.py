@@ -92,7 +92,7 @@ LAYERS = {
     "controller/raft": "proto/rpc proto/net proto/schema",
     "controller/backup": "proto/rpc",
     "controller/pipeline": "proto/net proto/schema controller/command controller/raft",
-    "controller/context": "lib/iam/rights proto/net proto/route proto/schema controller/command controller/db controller/liveness controller/pipeline "
+    "controller/context": "lib/iam lib/iam/rights proto/net proto/route proto/schema controller/command controller/db controller/liveness controller/pipeline "
                           "controller/raft controller/scaling controller/watch",
     "controller/active": "lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
                          "controller/fitness controller/lag controller/layout controller/lease controller/moves controller/rejoin controller/ring "

@@ -4,6 +4,7 @@
 
 #include <weir/admin.h>
 
+#include "base/arena.h"
 #include "client/handle/handle.h"
 
 struct admin_job;
@@ -23,6 +24,8 @@ struct admin_question {
     /* Goes on after an OK reply, instead of take(), until admin_finish(). */
     void (*then)(struct admin_job *job, struct bytes reply);
     const struct admin_wait *wait; /* for admin_wait() */
+    bool is_cached; /* nobody is asked: `then` gets no reply, once the handle has metadata */
+    void *data;     /* for `then` */
 };
 
 /* A `give` that passes the result on, which is the callback's from then on. */
@@ -51,6 +54,17 @@ struct admin_way {
 /* With a callback: OK says that it will come, from the loop. INVALID for a bad name, NO_MEMORY. */
 enum weir_status admin_ask(struct weir_client *client, const struct admin_question *question,
                            const struct admin_way *way);
+
+/* Blocks for a read whose reply is unpacked into an arena. */
+struct admin_read {
+    enum rpc_method method;
+    ProtobufCMessage *body;
+    const ProtobufCMessageDescriptor *reply_type;
+    struct arena *arena;
+    void *reply; /* set on OK */
+};
+NODISCARD enum weir_status admin_read(struct weir_client *client, struct admin_read *read,
+                                      uint32_t timeout_ms, struct weir_error *error);
 
 /* ---- for `then`: a question that goes on ---- */
 
@@ -87,6 +101,47 @@ bool admin_is_active(const Weir__StreamInfo *stream);
 void admin_finish(struct admin_job *job, enum status status, const char *text, void *result);
 /* At least 1. */
 uint32_t admin_left_ms(const struct admin_job *job);
+
+/* ---- the cached metadata, and brokers (brokers.c) ---- */
+
+struct broker_call {
+    uint32_t broker;
+    const ProtobufCMessage *body;
+    struct error error; /* status OK: `reply` is set */
+    void *reply;        /* in the arena */
+    struct broker_calls *all;
+    struct session_request request;
+    enum { BROKER_UNSENT, BROKER_SENT, BROKER_OVER } state;
+};
+
+/* Calls that are each tried once, at the same time. Embedded in their owner, who sets the first part. */
+struct broker_calls {
+    const char *stream; /* must exist; or NULL */
+    /* On the loop: reads the metadata, and adds any number of calls. */
+    enum status (*prepare)(struct broker_calls *all, const struct cluster *cluster,
+                           const struct route_stream *stream, struct error *error);
+    enum rpc_method method;
+    const ProtobufCMessageDescriptor *reply_type;
+    bool needs_one; /* the first good reply ends the others */
+    struct arena *arena;
+
+    struct broker_call *calls;
+    size_t count;
+    struct admin_job *job;
+    bool is_enough;
+};
+/* For `prepare`, once: room for `count` calls; or the same call to every broker. NO_MEMORY. */
+NODISCARD enum status broker_calls_make(struct broker_calls *all, size_t count);
+NODISCARD enum status broker_calls_to_all(struct broker_calls *all, const struct cluster *cluster,
+                                          const ProtobufCMessage *body);
+/* Blocks. OK though calls have failed, unless one was denied. A broker that cannot be connected to is
+ * not waited for. */
+NODISCARD enum weir_status broker_calls_run(struct weir_client *client, struct broker_calls *all,
+                                            uint32_t timeout_ms, struct weir_error *error);
+
+/* describe.c: all but its shards. */
+void admin_fill_stream(const struct route *metadata, const struct route_stream *row,
+                       struct weir_stream *out);
 
 /* ---- what several files need ---- */
 

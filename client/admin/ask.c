@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/stream_name.h"
 #include "client/admin/admin.h"
+#include "proto/schema/in_arena.h"
 
 uint32_t admin_left_ms(const struct admin_job *job)
 {
@@ -62,9 +63,48 @@ static void call(struct admin_job *job, enum rpc_method method, const ProtobufCM
     }
 }
 
+static void on_cache_changed(struct cluster_watcher *watcher)
+{
+    struct admin_job *job = CONTAINER_OF(watcher, struct admin_job, watcher);
+    const struct cluster *cluster = job->client->cluster;
+    const char *rejection = cluster_rejection(cluster);
+    if (!cluster_is_closing(cluster) && rejection == NULL &&
+        route_version(cluster_metadata(cluster)) == 0) {
+        return;
+    }
+    cluster_unwatch(watcher);
+    net_timer_stop(job->client->loop, &job->timer);
+    if (cluster_is_closing(cluster)) {
+        admin_finish(job, STATUS_CLOSING, "the client is being closed", NULL);
+    } else if (rejection != NULL) {
+        admin_finish(job, STATUS_DENIED, rejection, NULL);
+    } else {
+        job->question.then(job, (struct bytes){0});
+    }
+}
+
+static void on_cache_late(struct net_timer *timer)
+{
+    struct admin_job *job = CONTAINER_OF(timer, struct admin_job, timer);
+    char text[ERROR_TEXT_BYTES];
+    const char *trouble = cluster_trouble(job->client->cluster);
+    (void)snprintf(text, sizeof(text), "%s",
+                   trouble[0] != '\0' ? trouble : "no controller answered in time");
+    (void)cluster_why_no_controller(job->client->cluster, text);
+    cluster_unwatch(&job->watcher);
+    admin_finish(job, STATUS_UNAVAILABLE, text, NULL);
+}
+
 static void ask(struct net_mail *mail)
 {
     struct admin_job *job = CONTAINER_OF(mail, struct admin_job, mail);
+    if (job->question.is_cached) {
+        job->watcher.changed = on_cache_changed;
+        cluster_watch(job->client->cluster, &job->watcher);
+        handle_timer(job->client, &job->timer, job->deadline_ms, on_cache_late);
+        on_cache_changed(&job->watcher);
+        return;
+    }
     call(job, job->question.method, job->question.body, job->question.changes, answered);
 }
 
@@ -153,6 +193,23 @@ enum weir_status admin_ask(struct weir_client *client, const struct admin_questi
         question->drop(result);
     }
     return status;
+}
+
+static void unpack_read(struct admin_job *job, struct bytes reply)
+{
+    struct admin_read *read = job->question.data;
+    read->reply =
+        protobuf_c_message_unpack(read->reply_type, IN_ARENA(read->arena), reply.size, reply.data);
+    admin_finish(job, read->reply != NULL ? STATUS_OK : STATUS_INTERNAL,
+                 "the controller's answer is malformed, or memory ran out", NULL);
+}
+
+enum weir_status admin_read(struct weir_client *client, struct admin_read *read,
+                            uint32_t timeout_ms, struct weir_error *error)
+{
+    const struct admin_question question = {
+        .method = read->method, .body = read->body, .then = unpack_read, .data = read};
+    return admin_ask(client, &question, ADMIN_WAIT(timeout_ms, NULL, error));
 }
 
 /* ---- until a change has happened ---- */

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <weir/metadata.h>
+
 #include "base/clock.h"
 #include "base/gaps.h"
 #include "client/admin/admin.h"
@@ -137,8 +139,8 @@ static void fill_shard(const struct route *metadata, const struct route_shard *r
     }
 }
 
-static void fill_stream(const struct route *metadata, const struct route_stream *row,
-                        struct weir_stream *out)
+void admin_fill_stream(const struct route *metadata, const struct route_stream *row,
+                       struct weir_stream *out)
 {
     out->id = row->id;
     memcpy(out->name, row->name, sizeof(out->name));
@@ -158,7 +160,7 @@ static struct weir_stream *make_stream(const struct route *metadata, const struc
         return NULL;
     }
     struct weir_stream *stream = &described->stream;
-    fill_stream(metadata, row, stream);
+    admin_fill_stream(metadata, row, stream);
     stream->shards = calloc(row->shard_count + (size_t)1, sizeof(*stream->shards));
     described->gaps = calloc(row->shard_count + (size_t)1, sizeof(*described->gaps));
     if (stream->shards == NULL || described->gaps == NULL) {
@@ -391,8 +393,13 @@ static const char no_stream[] =
 NODISCARD static enum status take_image(struct describe *describe, struct bytes reply,
                                         bool ask_leaders)
 {
-    struct route *metadata = route_new(NULL);
-    enum status status = metadata == NULL ? STATUS_NO_MEMORY : parse_image(reply, metadata);
+    bool is_cached = describe->job->question.is_cached;
+    struct route *parsed = is_cached ? NULL : route_new(NULL);
+    enum status status = is_cached        ? STATUS_OK
+                         : parsed == NULL ? STATUS_NO_MEMORY
+                                          : parse_image(reply, parsed);
+    const struct route *metadata =
+        is_cached ? cluster_metadata(describe->job->client->cluster) : parsed;
     const struct route_stream *row =
         status == STATUS_OK ? route_stream_by_name(metadata, describe->job->stream) : NULL;
     if (status == STATUS_OK && row == NULL) {
@@ -405,7 +412,7 @@ NODISCARD static enum status take_image(struct describe *describe, struct bytes 
     if (status == STATUS_OK && ask_leaders) {
         status = make_asks(describe, metadata, row);
     }
-    route_free(metadata);
+    route_free(parsed);
     return status;
 }
 
@@ -444,7 +451,8 @@ static void drop(void *stream)
 ADMIN_GIVE(give, weir_stream_fn)
 
 static enum weir_status describe_stream(struct weir_client *client, const char *name,
-                                        bool ask_leaders, const struct admin_way *way)
+                                        bool ask_leaders, bool is_cached,
+                                        const struct admin_way *way)
 {
     Weir__GetMetadata body = WEIR__GET_METADATA__INIT;
     body.stream = admin_text(name);
@@ -452,6 +460,7 @@ static enum weir_status describe_stream(struct weir_client *client, const char *
                                             .body = &body.base,
                                             .stream = name,
                                             .then = ask_leaders ? with_leaders : without_leaders,
+                                            .is_cached = is_cached,
                                             .drop = drop,
                                             .give = give};
     return admin_ask(client, &question, way);
@@ -461,12 +470,19 @@ enum weir_status weir_stream_describe_async(struct weir_client *client, const ch
                                             bool ask_leaders, uint32_t timeout_ms,
                                             weir_stream_fn *got, void *context)
 {
-    return describe_stream(client, name, ask_leaders, ADMIN_CALL(timeout_ms, got, context));
+    return describe_stream(client, name, ask_leaders, false, ADMIN_CALL(timeout_ms, got, context));
 }
 
 enum weir_status weir_stream_describe(struct weir_client *client, const char *name,
                                       bool ask_leaders, uint32_t timeout_ms,
                                       struct weir_stream **out, struct weir_error *error)
 {
-    return describe_stream(client, name, ask_leaders, ADMIN_WAIT(timeout_ms, out, error));
+    return describe_stream(client, name, ask_leaders, false, ADMIN_WAIT(timeout_ms, out, error));
+}
+
+enum weir_status weir_stream_describe_cached(struct weir_client *client, const char *name,
+                                             bool ask_leaders, uint32_t timeout_ms,
+                                             struct weir_stream **out, struct weir_error *error)
+{
+    return describe_stream(client, name, ask_leaders, true, ADMIN_WAIT(timeout_ms, out, error));
 }

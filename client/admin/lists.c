@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <weir/metadata.h>
+
 #include "client/admin/admin.h"
 
 /* ---- streams ---- */
@@ -90,6 +92,34 @@ enum weir_status weir_stream_list_all(struct weir_client *client, uint32_t timeo
                                       struct weir_stream_list **out, struct weir_error *error)
 {
     return ask_list(client, true, ADMIN_WAIT(timeout_ms, out, error));
+}
+
+static void list_cache(struct admin_job *job, struct bytes none)
+{
+    (void)none;
+    const struct route *route = cluster_metadata(job->client->cluster);
+    struct weir_stream_list *list = calloc(1, sizeof(*list));
+    if (list == NULL || (list->streams = calloc(route_stream_count(route) + (size_t)1,
+                                                sizeof(*list->streams))) == NULL) {
+        free(list);
+        admin_finish(job, STATUS_NO_MEMORY, "out of memory", NULL);
+        return;
+    }
+    list->version = route_version(route);
+    for (uint32_t i = 0; i < route_stream_count(route); i++) {
+        admin_fill_stream(route, route_stream_at(route, i), &list->streams[list->count++]);
+    }
+    qsort(list->streams, list->count, sizeof(*list->streams), compare_names);
+    admin_finish(job, STATUS_OK, "", list);
+}
+
+enum weir_status weir_stream_list_cached(struct weir_client *client, uint32_t timeout_ms,
+                                         struct weir_stream_list **out, struct weir_error *error)
+{
+    Weir__Empty body = WEIR__EMPTY__INIT;
+    const struct admin_question question = {
+        .body = &body.base, .is_cached = true, .then = list_cache, .drop = drop_list};
+    return admin_ask(client, &question, ADMIN_WAIT(timeout_ms, out, error));
 }
 
 /* ---- the cluster ---- */

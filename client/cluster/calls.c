@@ -1,5 +1,6 @@
 /* Calls to the active controller: whoever is asked first, redirected, tried again with back-off. */
 #include "client/cluster/internal.h"
+#include "proto/net/act_as.h"
 
 static void step(struct cluster_call *call);
 
@@ -196,9 +197,11 @@ static void refuse(struct cluster_call *call, enum status status)
     status_ignore(error_set(&error, status, "%s", status_text(status)), "reported below");
     if (status == STATUS_DENIED) {
         const struct rpc_identity *self = net_tls_identity(call->cluster->tls);
+        bool has_key = net_tls_has_credentials(call->cluster->tls);
         status_ignore(error_set(&error, status,
-                                "this takes a certificate of the role admin, not of the role %s",
-                                rpc_role_name(self->role)),
+                                "this takes a certificate of the role admin, not %s%s",
+                                has_key ? "an access key" : "of the role ",
+                                has_key ? "" : rpc_role_name(self->role)),
                       "reported below");
     }
     struct cluster_reply reply = {.status = status, .text = error.text};
@@ -272,6 +275,11 @@ static void step(struct cluster_call *call)
     if (call->tries >= cluster->peer_count && all_refuse(cluster, &refused)) {
         struct cluster_reply reply = {.status = refused, .text = cluster_trouble(cluster)};
         finish(call, &reply);
+        return;
+    }
+    if (call->tries >= cluster->peer_count && cluster_rejection(cluster) != NULL) {
+        finish(call, &(struct cluster_reply){.status = STATUS_DENIED,
+                                             .text = cluster_rejection(cluster)});
         return;
     }
     if (call->tries == 0 && !call->anybody) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "client/cluster/internal.h"
+#include "proto/net/act_as.h"
 
 static void tell(struct net_turn *turn)
 {
@@ -32,7 +33,8 @@ struct cluster *cluster_open(const struct cluster_options *options)
     net_turn_init(&cluster->tell, tell);
     controllers_open(cluster, options->bootstrap, options->bootstrap_count);
     cluster->metadata = route_new(NULL);
-    if (cluster->peer_count == 0 || cluster->metadata == NULL) {
+    if (cluster->peer_count == 0 || cluster->metadata == NULL ||
+        !fallback_open(cluster, options->brokers, options->broker_count)) {
         cluster_free(cluster);
         return NULL;
     }
@@ -46,6 +48,7 @@ void cluster_close(struct cluster *cluster)
     tell(&cluster->tell);
     net_turn_cancel(&cluster->tell);
     watch_close(cluster);
+    fallback_close(cluster);
     calls_close(cluster);
     brokers_close(cluster);
     controllers_close(cluster);
@@ -62,6 +65,7 @@ void cluster_free(struct cluster *cluster)
     while (!list_empty(&cluster->brokers)) {
         free(CONTAINER_OF(list_pop(&cluster->brokers), struct broker_link, node));
     }
+    free(cluster->fallback);
     route_free(cluster->metadata);
     free(cluster);
 }
@@ -89,6 +93,32 @@ const struct route *cluster_metadata(const struct cluster *cluster)
 const char *cluster_trouble(const struct cluster *cluster)
 {
     return cluster->trouble.text;
+}
+
+void cluster_note_error(struct cluster *cluster, const struct error *error)
+{
+    if (error->status == STATUS_DENIED && net_tls_has_credentials(cluster->tls)) {
+        cluster->rejection = *error;
+        cluster_changed(cluster);
+    }
+}
+
+/* One controller may not have a new key yet, so each has had its turn. */
+const char *cluster_rejection(const struct cluster *cluster)
+{
+    bool is_rejected =
+        cluster->rejection.status != STATUS_OK && cluster->watch.failures >= cluster->peer_count;
+    return is_rejected ? cluster->rejection.text : NULL;
+}
+
+bool cluster_has_controller(const struct cluster *cluster)
+{
+    return cluster->watch.asking;
+}
+
+const char *cluster_broker_trouble(const struct cluster *cluster, uint32_t id)
+{
+    return broker_trouble(cluster, id);
 }
 
 void cluster_watch(struct cluster *cluster, struct cluster_watcher *watcher)

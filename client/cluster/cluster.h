@@ -22,6 +22,8 @@ struct cluster_options {
     struct net_tls *tls; /* borrowed for the cluster's life */
     const struct endpoint *bootstrap;
     size_t bootstrap_count;
+    const struct endpoint *brokers; /* asked for the first metadata if no controller gives them */
+    size_t broker_count;
     uint64_t seed; /* for jitter, and for whom to ask first */
 };
 
@@ -44,6 +46,13 @@ const struct route *cluster_metadata(const struct cluster *cluster);
 
 /* Why no controller could be reached lately; "" when one could. */
 const char *cluster_trouble(const struct cluster *cluster);
+
+/* Why the cluster rejects our access key; NULL if it does not. Watchers hear when it begins to. */
+const char *cluster_rejection(const struct cluster *cluster);
+/* Whether a controller is being watched. */
+bool cluster_has_controller(const struct cluster *cluster);
+/* Why there is no session with a broker; "" when there is one, or the first is being dialled. */
+const char *cluster_broker_trouble(const struct cluster *cluster, uint32_t id);
 
 /* True if no controller can be connected to: then `out` names them all, and says what to do. */
 bool cluster_why_no_controller(const struct cluster *cluster, char out[ERROR_TEXT_BYTES]);

@@ -129,6 +129,7 @@ static void closed(struct session *session, const struct error *why)
     if (!peer->open) {
         peer->refused = is_refusal(why->status) ? why->status : STATUS_OK;
         cluster->trouble = *why; /* kept for whoever fails because of it */
+        cluster_note_error(cluster, why);
     }
     peer->session = NULL;
     peer->open = false;

@@ -62,7 +62,9 @@ struct cluster {
     size_t peer_count;
     uint32_t active_hint; /* id of the controller that should be active; 0: unknown */
     struct error trouble;
+    struct error rejection; /* of our access key, since the last metadata */
     struct list calls;
+    struct fallback *fallback; /* or NULL */
 
     struct route *metadata;
     struct metadata_watch watch;
@@ -93,6 +95,13 @@ void controllers_learn(struct cluster *cluster); /* from new metadata */
 bool controller_want(struct controller_peer *peer, struct peer_waiter *waiter);
 size_t controller_of_id(const struct cluster *cluster, uint32_t id); /* peer_count: none */
 size_t controller_next(struct cluster *cluster, size_t peer);
+
+/* fallback.c. False: out of memory. */
+bool fallback_open(struct cluster *cluster, const struct endpoint *brokers, size_t count);
+void fallback_close(struct cluster *cluster);
+
+/* Notes it if it is the rejection of our access key. */
+void cluster_note_error(struct cluster *cluster, const struct error *error);
 
 /* calls.c */
 void calls_close(struct cluster *cluster);

@@ -60,6 +60,7 @@ static enum taken take(struct cluster *cluster, struct bytes body)
     weir__metadata_update__free_unpacked(update, NULL);
     if (taken == TAKEN) {
         cluster->watch.failures = 0;
+        cluster->rejection.status = STATUS_OK;
         controllers_learn(cluster);
         brokers_learn(cluster);
         cluster_changed(cluster);
@@ -85,6 +86,7 @@ static void on_reply(struct session_request *request, const struct session_reply
     if (watch->asking) {
         return;
     }
+    cluster_note_error(cluster, &reply->error);
     uint32_t id = reply->hint != NULL ? cluster_node_id(reply->hint, "controller") : 0;
     size_t hinted = controller_of_id(cluster, id);
     if (hinted < cluster->peer_count && hinted != watch->peer) {

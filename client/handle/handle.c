@@ -6,8 +6,11 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include <weir/identity.h>
+
 #include "base/clock.h"
 #include "base/trace.h"
+#include "proto/net/act_as.h"
 
 void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t at_ms,
                   void (*fire)(struct net_timer *timer))
@@ -134,6 +137,27 @@ void waiter_done(const struct weir_error *error, void *context)
 
 /* ---- opening and closing ---- */
 
+/* NULL if it is empty. */
+static const char *variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value == NULL || value[0] == '\0' ? NULL : value;
+}
+
+/* Its access_key_id is NULL if there are none. */
+static struct weir_credentials credentials_from_env(bool has_certificate)
+{
+    if (variable("WEIR_ACCESS_KEY_ID") != NULL || has_certificate) {
+        return (struct weir_credentials){variable("WEIR_ACCESS_KEY_ID"),
+                                         variable("WEIR_SECRET_ACCESS_KEY"),
+                                         variable("WEIR_SESSION_TOKEN"),
+                                         variable("WEIR_SOURCE_ADDRESS"), variable("WEIR_BROKERS")};
+    }
+    return (struct weir_credentials){variable("AWS_ACCESS_KEY_ID"),
+                                     variable("AWS_SECRET_ACCESS_KEY"),
+                                     variable("AWS_SESSION_TOKEN"), NULL, variable("WEIR_BROKERS")};
+}
+
 enum weir_status weir_options_from_env(struct weir_options *out, struct weir_error *error)
 {
     struct weir_options options = {0};
@@ -143,9 +167,11 @@ enum weir_status weir_options_from_env(struct weir_options *out, struct weir_err
                      {"WEIR_CA", &options.ca_file},
                      {"WEIR_CERT", &options.cert_file},
                      {"WEIR_KEY", &options.key_file}};
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
-        *variables[i].value = getenv(variables[i].name);
-        if (*variables[i].value == NULL || **variables[i].value == '\0') {
+    bool has_key_only = variable("WEIR_CERT") == NULL && variable("WEIR_KEY") == NULL &&
+                        credentials_from_env(false).access_key_id != NULL;
+    for (size_t i = 0; i < (has_key_only ? 2 : 4); i++) {
+        *variables[i].value = variable(variables[i].name);
+        if (*variables[i].value == NULL) {
             return handle_error(error, STATUS_INVALID,
                                 "%s is not set in the environment (for a local cluster: "
                                 "eval \"$(weir-local env --dir DIR)\")",
@@ -201,17 +227,35 @@ static void release(struct weir_client *client)
     free(client);
 }
 
+NODISCARD static enum status open_tls(const struct weir_options *options,
+                                      const struct weir_credentials *given, struct net_tls **out,
+                                      struct error *error)
+{
+    if (given->access_key_id == NULL) {
+        return net_tls_open(options->ca_file, options->cert_file, options->key_file, out, error);
+    }
+    const struct net_credentials credentials = {
+        given->access_key_id, given->secret_access_key,
+        given->session_token != NULL ? given->session_token : "",
+        given->source_address != NULL ? given->source_address : ""};
+    return net_tls_open_as(options->ca_file, options->cert_file, options->key_file, &credentials,
+                           out, error);
+}
+
 NODISCARD static enum weir_status start(struct weir_client *client,
                                         const struct weir_options *options,
+                                        const struct weir_credentials *credentials,
                                         struct weir_error *error)
 {
-    struct endpoint endpoints[BOOTSTRAP_MAX];
-    size_t count;
+    struct endpoint endpoints[BOOTSTRAP_MAX], brokers[BOOTSTRAP_MAX];
+    size_t count, broker_count = 0;
     struct error why = {0};
     enum status status = bootstrap_parse(options->bootstrap, endpoints, &count, &why);
+    if (status == STATUS_OK && credentials->brokers != NULL && credentials->brokers[0] != '\0') {
+        status = bootstrap_parse(credentials->brokers, brokers, &broker_count, &why);
+    }
     if (status == STATUS_OK) {
-        status = net_tls_open(options->ca_file, options->cert_file, options->key_file, &client->tls,
-                              &why);
+        status = open_tls(options, credentials, &client->tls, &why);
     }
     if (status != STATUS_OK) {
         return handle_error(error, status, "%s",
@@ -227,6 +271,8 @@ NODISCARD static enum weir_status start(struct weir_client *client,
                                           .tls = client->tls,
                                           .bootstrap = endpoints,
                                           .bootstrap_count = count,
+                                          .brokers = brokers,
+                                          .broker_count = broker_count,
                                           .seed = seed};
         client->cluster = cluster_open(&cluster);
     }
@@ -239,25 +285,49 @@ NODISCARD static enum weir_status start(struct weir_client *client,
     return WEIR_OK;
 }
 
-enum weir_status weir_client_open(const struct weir_options *options, struct weir_client **out,
-                                  struct weir_error *error)
+NODISCARD static enum weir_status open_client(const struct weir_options *options,
+                                              const struct weir_credentials *credentials,
+                                              struct weir_client **out, struct weir_error *error)
 {
-    if (options->bootstrap == NULL || options->ca_file == NULL || options->cert_file == NULL ||
-        options->key_file == NULL) {
-        return handle_error(error, STATUS_INVALID,
-                            "the bootstrap list, CA, certificate and key must all be given");
+    bool has_certificate = options->cert_file != NULL;
+    if (options->bootstrap == NULL || options->ca_file == NULL ||
+        has_certificate != (options->key_file != NULL) ||
+        (!has_certificate && credentials->access_key_id == NULL)) {
+        return handle_error(
+            error, STATUS_INVALID,
+            "the bootstrap list, CA, certificate and key must all be given, or an access key for the last two");
     }
     struct weir_client *client = calloc(1, sizeof(*client));
     if (client == NULL) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }
-    enum weir_status status = start(client, options, error);
+    enum weir_status status = start(client, options, credentials, error);
     if (status != WEIR_OK) {
         release(client);
         return status;
     }
     *out = client;
     return WEIR_OK;
+}
+
+enum weir_status weir_client_open(const struct weir_options *options, struct weir_client **out,
+                                  struct weir_error *error)
+{
+    const struct weir_credentials credentials = credentials_from_env(options->cert_file != NULL);
+    return credentials.access_key_id != NULL
+               ? weir_client_open_as(options, &credentials, out, error)
+               : open_client(options, &credentials, out, error);
+}
+
+enum weir_status weir_client_open_as(const struct weir_options *options,
+                                     const struct weir_credentials *credentials,
+                                     struct weir_client **out, struct weir_error *error)
+{
+    if (credentials->access_key_id == NULL || credentials->secret_access_key == NULL) {
+        return handle_error(error, STATUS_INVALID,
+                            "an access key needs both its id and its secret");
+    }
+    return open_client(options, credentials, out, error);
 }
 
 void weir_client_close(struct weir_client *client)

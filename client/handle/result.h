@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "base/list.h"
+#include "client/handle/handle.h"
 
 struct result {
     struct arena arena;
@@ -34,4 +35,20 @@ static inline void result_free(void *value)
         arena_release(result_arena(value));
         free(CONTAINER_OF(value, struct result, value));
     }
+}
+
+/* The end of a call that has built `value`: stores it at `out`, the address of a pointer, or frees it
+ * if the call or its arena has failed. */
+static inline enum weir_status result_give(void *value, enum weir_status status, void *out,
+                                           struct weir_error *error)
+{
+    if (status == WEIR_OK && result_arena(value)->failed) {
+        status = handle_error(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    if (status == WEIR_OK) {
+        memcpy(out, (const void *)&value, sizeof(value));
+    } else {
+        result_free(value);
+    }
+    return status;
 }

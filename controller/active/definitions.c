@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "controller/active/duty.h"
+#include "controller/context/definitions.h"
 #include "controller/secret/secret.h"
 
 enum {
@@ -181,7 +182,18 @@ static bool add_row(struct controller *c, struct reply *reply, Weir__Definition 
     return there;
 }
 
-static bool add_reports(struct controller *c, struct reply *reply, uint64_t of)
+/* A user gets the reports of the definitions in its reply, and the workers' own. */
+static bool shows_report(const struct session_call *call, const struct reply *reply, uint64_t id)
+{
+    bool is_shown = call->caller.role != RPC_ROLE_USER || id == UINT64_MAX;
+    for (size_t i = 0; i < reply->count && !is_shown; i++) {
+        is_shown = reply->rows[i]->id == id;
+    }
+    return is_shown;
+}
+
+static bool add_reports(struct controller *c, const struct session_call *call, struct reply *reply,
+                        uint64_t of)
 {
     struct definitions *all = own(c);
     drop_old_reports(c);
@@ -193,7 +205,8 @@ static bool add_reports(struct controller *c, struct reply *reply, uint64_t of)
     size_t count = 0;
     for (size_t i = 0; i < all->count; i++) {
         struct report *report = &all->reports[i];
-        if (of == 0 || report->definition == of) {
+        if ((of == 0 || report->definition == of) &&
+            shows_report(call, reply, report->definition)) {
             Weir__DefinitionReport *to = &reply->reports[count];
             weir__definition_report__init(to);
             to->definition = report->definition;
@@ -230,13 +243,18 @@ static void list(struct controller *c, struct session_call *call, const Weir__De
     Weir__Definition *row = news ? db_definition_next(c->db, kind, "") : NULL;
     while (row != NULL && good && (kind[0] == '\0' || strcmp(row->kind, kind) == 0) &&
            reply.count < LISTED_MAX) {
+        Weir__Definition *next = db_definition_next(c->db, row->kind, row->name);
         hide_secrets(row);
-        good = add_row(c, &reply, row, in->bodies);
-        row = good ? db_definition_next(c->db, row->kind, row->name) : NULL;
+        if (definition_is_shown(c, call, row)) {
+            good = add_row(c, &reply, row, in->bodies);
+        } else {
+            weir__definition__free_unpacked(row, NULL);
+        }
+        row = next;
     }
     weir__definition__free_unpacked(row, NULL);
     uint64_t of = in->definition != NULL ? in->definition->id : 0;
-    good = good && (!in->want_reports || add_reports(c, &reply, of));
+    good = good && (!in->want_reports || add_reports(c, call, &reply, of));
     if (good) {
         send(c, call, &reply);
     } else {
@@ -269,7 +287,7 @@ static void get(struct controller *c, struct session_call *call, const Weir__Def
                             "the secrets of %s %s cannot be opened with the cluster key of "
                             "controller-%u",
                             in->definition->kind, in->definition->name, c->options.id);
-    } else if (in->want_reports && !add_reports(c, &reply, reply.rows[0]->id)) {
+    } else if (in->want_reports && !add_reports(c, call, &reply, reply.rows[0]->id)) {
         reply_no_memory(call);
     } else {
         send(c, call, &reply);

@@ -1,17 +1,24 @@
 /* What leaders say of their shards' sizes, and what follows from it: how large streams are, and how far
- * applications are behind. For metrics. */
+ * applications are behind. For metrics, SIZES and LAG_HISTORY. */
 #include <stdio.h>
 
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/idmap.h"
 #include "base/metrics.h"
+#include "base/minmax.h"
+#include "base/sha256.h"
 #include "base/stream_name.h"
 #include "controller/active/duty.h"
 #include "controller/active/kcl.h"
+#include "controller/context/rights.h"
 #include "controller/lag/lag.h"
 
 enum { LEASES_SHOWN_MAX = 1000 /* of an application */, FIRST_REPORT_S = 5 };
 
 struct sizes {
     struct lag *lag;
+    struct idmap trends; /* of struct app_trend */
 };
 
 static struct lag *lag_of(const struct controller *c)
@@ -245,6 +252,247 @@ void sizes_metrics(const struct controller *c, struct metrics *m)
     write_applications(c, m);
 }
 
+/* ---- the lag of each application in each of its streams ---- */
+
+struct lags {
+    const struct controller *c;
+    struct arena arena;
+    Weir__Sizes__Lag **rows; /* those of an application are adjacent, and share its name */
+    size_t count, capacity;
+    char *application;
+    bool is_kcl;
+};
+
+static void lags_release(struct lags *lags)
+{
+    free((void *)lags->rows);
+    arena_release(&lags->arena);
+}
+
+/* NULL: out of memory. */
+static Weir__Sizes__Lag *lag_row(struct lags *lags, uint32_t stream)
+{
+    for (size_t i = lags->count; i > 0 && lags->rows[i - 1]->application == lags->application;
+         i--) {
+        if (lags->rows[i - 1]->stream == stream) {
+            return lags->rows[i - 1];
+        }
+    }
+    Weir__Sizes__Lag *row = arena_take(&lags->arena, sizeof(*row));
+    if (lags->arena.failed || !ARRAY_ROOM(lags->rows, lags->count, lags->capacity)) {
+        lags->arena.failed = true;
+        return NULL;
+    }
+    weir__sizes__lag__init(row);
+    row->application = lags->application;
+    row->is_kcl = lags->is_kcl;
+    row->stream = stream;
+    row->known = true;
+    lags->rows[lags->count++] = row;
+    return row;
+}
+
+static void lags_add(struct lags *lags, uint64_t shard, uint32_t type, uint64_t offset)
+{
+    const struct lag_family sums = {.c = lags->c};
+    struct app_lag one = {.family = &sums, .now_ms = controller_clock_ms(lags->c)};
+    Weir__Sizes__Lag *row = lag_row(lags, (uint32_t)(shard >> 32));
+    add_checkpoint(&one, shard, type, offset);
+    if (row != NULL) {
+        row->known = row->known && !one.is_unknown;
+        row->records += one.records;
+        row->ms = max_u64(row->ms, one.ms);
+    }
+}
+
+static bool lags_add_lease(const struct db_lease *lease, void *context)
+{
+    lags_add(context, lease->shard, lease->checkpoint.type, lease->checkpoint.offset);
+    return true;
+}
+
+static void lags_add_native(const struct db_application *row, void *context)
+{
+    struct lags *lags = context;
+    lags->application =
+        (char *)(uintptr_t)arena_copy(&lags->arena, bytes_of_string(row->name)).data;
+    db_lease_each(lags->c->db, row->id, 0, INT64_MAX, lags_add_lease, lags);
+}
+
+/* Out of memory, the arena has failed. */
+static void lags_gather(struct lags *lags)
+{
+    size_t count = 0;
+    db_application_each(lags->c->db, lags_add_native, lags);
+    const Weir__AppReply *kcl = describe_kcl_applications(lags->c, &lags->arena, &count);
+    lags->is_kcl = true;
+    for (size_t i = 0; i < count; i++) {
+        lags->application = kcl[i].applications[0]->name;
+        for (size_t k = 0; k < kcl[i].n_leases; k++) {
+            const Weir__LeaseInfo *lease = kcl[i].leases[k];
+            lags_add(lags, lease->shard, lease->checkpoint->type, lease->checkpoint->offset);
+        }
+    }
+}
+
+static bool shows_stream(struct controller *c, const struct session_call *call, uint32_t id)
+{
+    const struct db_stream *stream = watch_stream(c->watch, id);
+    return stream != NULL && rights_see(c, call, stream->name, watch_attributes(c->watch, id));
+}
+
+void handle_sizes(struct controller *c, struct session_call *call, Weir__Empty *in)
+{
+    (void)in;
+    AUTO(lags_release) struct lags lags = {.c = c};
+    Weir__Sizes reply = WEIR__SIZES__INIT;
+    size_t count = 0;
+    const struct db_stream *streams = watch_streams(c->watch, &count);
+    Weir__Sizes__Stream *rows = arena_take(&lags.arena, (count + 1) * sizeof(*rows));
+    reply.streams = arena_take(&lags.arena, (count + 1) * sizeof(Weir__Sizes__Stream *));
+    lags_gather(&lags);
+    if (lags.arena.failed) {
+        reply_no_memory(call);
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (shows_stream(c, call, streams[i].id)) {
+            const struct stream_size size = size_of(c, &streams[i]);
+            weir__sizes__stream__init(&rows[i]);
+            rows[i].stream = streams[i].id;
+            rows[i].known = !size.is_unknown;
+            rows[i].bytes = size.bytes;
+            rows[i].records = size.records;
+            rows[i].written_ms = size.written_ms;
+            reply.streams[reply.n_streams++] = &rows[i];
+        }
+    }
+    reply.lags = lags.rows;
+    for (size_t i = 0; i < lags.count; i++) {
+        if (shows_stream(c, call, lags.rows[i]->stream) &&
+            rights_see_application(c, call, lags.rows[i]->application)) {
+            reply.lags[reply.n_lags++] = lags.rows[i];
+        }
+    }
+    reply_message(call, &reply.base);
+}
+
+/* ---- its history ---- */
+
+enum { SAMPLE_MS = 20 * 1000, MINUTE_MS = 60 * 1000, TRENDS_MAX = 4000 /* of 7 KB each */ };
+
+struct app_trend {
+    struct idmap_node node;
+    bool exists; /* at the last sample */
+    struct trend trend;
+};
+
+static struct idmap *trends_of(const struct controller *c)
+{
+    return &((struct sizes *)duty_state(c, DUTY_SIZES))->trends;
+}
+
+static uint64_t trend_key(const char *application, bool is_kcl)
+{
+    uint8_t digest[SHA256_BYTES];
+    sha256_of(bytes_of_string(application), digest);
+    return get_u64(digest) + is_kcl;
+}
+
+/* NULL: there is no room for another. */
+static struct app_trend *trend_for(struct idmap *trends, uint64_t key)
+{
+    struct idmap_node *node = idmap_find(trends, key);
+    if (node != NULL) {
+        return CONTAINER_OF(node, struct app_trend, node);
+    }
+    struct app_trend *app = trends->count < TRENDS_MAX ? calloc(1, sizeof(*app)) : NULL;
+    if (app != NULL) {
+        app->node.key = key;
+    }
+    if (app == NULL || !idmap_add(trends, &app->node)) {
+        free(app);
+        return NULL;
+    }
+    return app;
+}
+
+/* Frees those that were not marked as existing since the last call. */
+static void sweep_trends(struct idmap *trends)
+{
+    IDMAP_FOR_EACH (node, trends) {
+        struct app_trend *app = CONTAINER_OF(node, struct app_trend, node);
+        if (app->exists) {
+            app->exists = false;
+        } else {
+            idmap_remove(trends, node);
+            free(app);
+        }
+    }
+}
+
+static uint64_t next_sample(struct controller *c)
+{
+    return controller_now(c) + SAMPLE_MS;
+}
+
+static uint64_t sample(struct controller *c)
+{
+    AUTO(lags_release) struct lags lags = {.c = c};
+    lags_gather(&lags);
+    if (lags.arena.failed) {
+        return next_sample(c);
+    }
+    for (size_t i = 0; i < lags.count;) {
+        const Weir__Sizes__Lag *first = lags.rows[i];
+        struct trend_point sum = {.minute = (uint32_t)(controller_clock_ms(c) / MINUTE_MS)};
+        bool is_known = true;
+        for (; i < lags.count && lags.rows[i]->application == first->application; i++) {
+            is_known = is_known && lags.rows[i]->known;
+            sum.records += lags.rows[i]->records;
+            sum.ms = max_u64(sum.ms, lags.rows[i]->ms);
+        }
+        struct app_trend *app =
+            trend_for(trends_of(c), trend_key(first->application, first->is_kcl));
+        if (app != NULL) {
+            app->exists = true;
+        }
+        if (app != NULL && is_known) {
+            trend_record(&app->trend, sum);
+        }
+    }
+    sweep_trends(trends_of(c));
+    return next_sample(c);
+}
+
+void handle_lag_history(struct controller *c, struct session_call *call, Weir__GetLagHistory *in)
+{
+    struct trend_point points[TREND_POINTS];
+    uint32_t minutes[TREND_POINTS];
+    uint64_t records[TREND_POINTS], ms[TREND_POINTS];
+    if (!rights_see_application(c, call, in->application)) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "the lag of an application needs weir:DescribeApplication");
+        return;
+    }
+    struct idmap_node *node = idmap_find(trends_of(c), trend_key(in->application, in->is_kcl));
+    size_t count = node == NULL
+                       ? 0
+                       : trend_read(&CONTAINER_OF(node, struct app_trend, node)->trend,
+                                    (uint32_t)(controller_clock_ms(c) / MINUTE_MS), points);
+    for (size_t i = 0; i < count; i++) {
+        minutes[i] = points[i].minute;
+        records[i] = points[i].records;
+        ms[i] = points[i].ms;
+    }
+    Weir__LagHistory reply = WEIR__LAG_HISTORY__INIT;
+    reply.minute = minutes;
+    reply.records = records;
+    reply.ms = ms;
+    reply.n_minute = reply.n_records = reply.n_ms = count;
+    reply_message(call, &reply.base);
+}
+
 /* ---- life ---- */
 
 static bool make(struct controller *c)
@@ -257,6 +505,7 @@ static bool make(struct controller *c)
 static void release(struct controller *c)
 {
     lag_free(lag_of(c));
+    sweep_trends(trends_of(c));
 }
 
 static void end(struct controller *c)
@@ -267,4 +516,6 @@ static void end(struct controller *c)
 const struct duty sizes_duty = {.state_bytes = sizeof(struct sizes),
                                 .make = make,
                                 .release = release,
+                                .begin = next_sample,
+                                .tick = sample,
                                 .end = end};

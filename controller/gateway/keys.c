@@ -1,4 +1,4 @@
-/* Access keys: made and switched by administrators, known to brokers by what is derived from them.
+/* Access keys: made and switched by native clients, known to brokers by what is derived from them.
  * Secrets are in clear only here, while they are made, told once, or derived from. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,13 +8,33 @@
 #include "base/credentials.h"
 #include "base/limits.h"
 #include "base/trace.h"
+#include "controller/context/rights.h"
 #include "controller/gateway/keys.h"
 #include "controller/gateway/roles.h"
 #include "controller/secret/secret.h"
 
 enum { SIGNING_DATES_MAX = 4, DATE_BYTES = 9, DAYS_AROUND = 2 };
 
-/* ---- administrators ---- */
+/* ---- native clients ---- */
+
+/* As in IAM, the resource is the key's user. False without `is_probe`: the call has been rejected. */
+static bool allows(struct controller *c, struct session_call *call, const char *action,
+                   const char *user, bool is_probe)
+{
+    char source[NET_SOURCE_BYTES], arn[4 * RIGHTS_ARN_BYTES];
+    struct rights_request request = {.action = action, .resource = arn, .is_probe = is_probe};
+    if (call->caller.role == RPC_ROLE_ADMIN) {
+        return true;
+    }
+    const Weir__RightsRow *row = rights_find(rights_now(c), WEIR__RIGHTS_ROW__KIND__USER, user);
+    rights_add_caller(c, call, &request, source);
+    (void)snprintf(arn, sizeof(arn), "arn:aws:iam::%s:user%s%.64s", request.account,
+                   row == NULL ? "/" : row->path, user);
+    request.resource_tags = row == NULL ? NULL : row->tags;
+    request.resource_tag_count = row == NULL ? 0 : row->n_tags;
+    return is_probe ? rights_decide(rights_now(c), &request).is_allowed
+                    : rights_require(c, call, request, action, arn);
+}
 
 static void free_answer(Weir__CmdKeyCreate **answer)
 {
@@ -78,6 +98,7 @@ static void create(struct controller *c, struct session_call *call, Weir__KeyCon
     made.sealed.data = sealed;
     made.id = id;
     made.name = in->name;
+    made.needs_user = call->caller.role != RPC_ROLE_ADMIN; /* a new one would get WeirFullAccess */
     Weir__Command command = COMMAND(KEY_CREATE, key_create, &made);
     command.request = in->request;
     command_for_call(c, call, &command, 1, answer_key);
@@ -88,7 +109,14 @@ static void switch_key(struct controller *c, struct session_call *call, Weir__Ke
     Weir__CmdKeyEnable enable = WEIR__CMD_KEY_ENABLE__INIT;
     Weir__CmdKeyDelete delete = WEIR__CMD_KEY_DELETE__INIT;
     Weir__Command command;
-    if (in->action == WEIR__KEY_CONTROL__ACTION__DELETE) {
+    struct db_key row;
+    bool deletes = in->action == WEIR__KEY_CONTROL__ACTION__DELETE;
+    bool exists = strlen(in->id) < sizeof(row.id) && db_key_get(c->db, in->id, &row);
+    if (!allows(c, call, deletes ? "iam:DeleteAccessKey" : "iam:UpdateAccessKey",
+                exists ? row.name : "*", false)) {
+        return;
+    }
+    if (deletes) {
         delete.id = in->id;
         command = COMMAND(KEY_DELETE, key_delete, &delete);
     } else {
@@ -141,10 +169,11 @@ static void list(struct controller *c, struct session_call *call)
             key[i].name = listing.row[i].name;
             key[i].enabled = listing.row[i].enabled;
             key[i].created_ms = listing.row[i].created_ms;
-            keys[i] = &key[i];
+            if (allows(c, call, "iam:ListAccessKeys", key[i].name, true)) {
+                keys[reply.n_keys++] = &key[i];
+            }
         }
         reply.keys = keys;
-        reply.n_keys = listing.count;
         reply_message(call, &reply.base);
     }
     free(listing.row);
@@ -155,7 +184,8 @@ void handle_key_control(struct controller *c, struct session_call *call, Weir__K
     if (has_cluster_key(c, call)) {
         switch (in->action) {
         case WEIR__KEY_CONTROL__ACTION__CREATE:
-            if (!sealing_refuses(c, call)) {
+            if (allows(c, call, "iam:CreateAccessKey", in->name, false) &&
+                !sealing_refuses(c, call)) {
                 create(c, call, in);
             }
             break;

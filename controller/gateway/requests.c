@@ -8,6 +8,7 @@
 #include "base/dev_cluster.h"
 #include "base/sha256.h"
 #include "controller/context/engine.h"
+#include "controller/context/rights.h"
 #include "controller/gateway/keys.h"
 #include "controller/gateway/roles.h"
 #include "controller/secret/secret.h"
@@ -67,6 +68,35 @@ static enum sigv4_key look_up(const char *access_key, const char *date, struct b
     return token.size == 0 ? keys_signing_key(at->c, access_key, date, at->service, key, principal)
                            : session_key_of(at, access_key, date, token, key, principal);
 }
+
+static bool native_scope(struct session *session, struct session_key_scope *out)
+{
+    const struct controller *c = ((struct client *)session_data(session))->controller;
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    if (settings == NULL || settings->region[0] == '\0') {
+        return false;
+    }
+    (void)snprintf(out->region, sizeof(out->region), "%s", settings->region);
+    sigv4_date(controller_clock_ms(c), out->date);
+    out->version = settings->keys_version;
+    return true;
+}
+
+static enum status native_key(struct session *session, const struct session_user *user,
+                              const char *date, struct session_key *out)
+{
+    struct controller *c = ((struct client *)session_data(session))->controller;
+    struct lookup at = {c, watch_settings(c->watch)->region, signing_services[SIGNING_KINESIS]};
+    enum sigv4_key found = c->options.secrets == NULL
+                               ? SIGV4_KEY_UNKNOWN
+                               : look_up(user->access_key, date, session_user_token(user), out->key,
+                                         out->principal, &at);
+    return found == SIGV4_KEY_FOUND         ? STATUS_OK
+           : found == SIGV4_KEY_UNAVAILABLE ? STATUS_UNAVAILABLE
+                                            : STATUS_DENIED;
+}
+
+const struct session_keys controller_session_keys = {native_scope, native_key};
 
 static struct bytes bytes_of_binary(ProtobufCBinaryData data)
 {

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "controller/context/rights.h"
 #include "controller/gateway/requests.h"
+#include "controller/gateway/roles.h"
 #include "controller/secret/secret.h"
 #include "lib/aws/xml.h"
 
@@ -481,6 +482,21 @@ static void add_explained(const struct controller *c, const struct rights_ask *a
     }
 }
 
+/* For native clients with an access key, which may have no way to STS. */
+static void assume(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
+{
+    struct json *json = &call->answer.json;
+    json_object_begin(json, NULL);
+    role_assume(c, call);
+    if (call->http != 0) {
+        refuse(ask->call, NULL, call->http, call->code, call->text);
+        return;
+    }
+    json_object_end(json);
+    reply_body(ask->call, json->failed ? 500 : 200, buf_bytes(&json->out));
+    secret_wipe(json->out.data, json->out.size);
+}
+
 void rights_ask(struct controller *c, const struct rights_ask *ask)
 {
     char why[GATE_TEXT_BYTES];
@@ -523,7 +539,9 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
         reply_no_memory(ask->call);
         return;
     }
-    run(c, ask, &call);
+    bool assumes =
+        ask->call->user != NULL && bytes_equal(ask->operation, bytes_of_string("AssumeRole"));
+    (assumes ? assume : run)(c, ask, &call);
     answer_release(&call.answer);
 }
 
@@ -543,8 +561,6 @@ void handle_rights_control(struct controller *c, struct session_call *call, Weir
         rights_add_caller(c, call, &by, source);
         if (is_root) {
             by.door = NULL; /* an administrator can change the policy of any endpoint */
-        } else {
-            by.caller = rights_certificate(rights_now(c), call->caller.name);
         }
         const struct rights_ask ask = {.call = call,
                                        .by = by,

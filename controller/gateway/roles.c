@@ -224,107 +224,111 @@ static size_t counted_size(const Weir__RoleSession *session)
 }
 
 /* *out_text: the session token. */
-static enum status make_token(struct aws_request *r, Weir__RoleSession *session,
-                              char secret[TEMPORARY_SECRET_BYTES], struct bytes *out_text)
+static enum status make_token(const struct controller *c, struct arena *arena,
+                              Weir__RoleSession *session, char secret[TEMPORARY_SECRET_BYTES],
+                              struct bytes *out_text)
 {
     uint8_t noise[TEMPORARY_NOISE_BYTES], seed[SECRET_KEY_BYTES];
     char unused[SESSION_TOKEN_BYTES];
     struct session_token named = {.owner = "-", .date = "-"};
-    struct sealed_keys *sealed = arena_take(&r->arena, sizeof(*sealed));
+    struct sealed_keys *sealed = arena_take(arena, sizeof(*sealed));
     enum status status = secret_random(noise, sizeof(noise));
     if (sealed == NULL || status != STATUS_OK) {
         return STATUS_NO_MEMORY;
     }
     session_token_make(&named, noise, unused); /* its access key's id is what is wanted */
     session->access_key =
-        (char *)(uintptr_t)arena_copy(&r->arena, bytes_of_string(named.access_key)).data;
+        (char *)(uintptr_t)arena_copy(arena, bytes_of_string(named.access_key)).data;
     status = session->access_key == NULL
                  ? STATUS_NO_MEMORY
-                 : secret_derive(r->c->options.secrets, 0, SIGNING, &session->key, seed);
-    status = status == STATUS_OK ? make_secret(r->c, 0, session->access_key, secret) : status;
-    status = status == STATUS_OK ? seal_keys(r->c, session, secret, sealed) : status;
+                 : secret_derive(c->options.secrets, 0, SIGNING, &session->key, seed);
+    status = status == STATUS_OK ? make_secret(c, 0, session->access_key, secret) : status;
+    status = status == STATUS_OK ? seal_keys(c, session, secret, sealed) : status;
     if (status == STATUS_OK && counted_size(session) > MESSAGE_MAX) {
         status = STATUS_LIMIT;
     }
     if (status == STATUS_OK) {
         size_t size = weir__role_session__get_packed_size(session);
-        uint8_t *packed = arena_take(&r->arena, size);
+        uint8_t *packed = arena_take(arena, size);
         status = packed == NULL ? STATUS_NO_MEMORY : STATUS_OK;
         if (status == STATUS_OK) {
             (void)weir__role_session__pack(session, packed);
-            status = role_token_sign(bytes_of(packed, size), seed, &r->arena, out_text);
+            status = role_token_sign(bytes_of(packed, size), seed, arena, out_text);
         }
     }
     secret_wipe(seed, sizeof(seed));
     return status;
 }
 
-static void answer_session(struct aws_request *r, const Weir__RoleSession *session,
-                           const char *role_id, const char *secret, struct bytes token)
+static void write_session(struct iam_call *call, const Weir__RoleSession *session,
+                          const char *secret, struct bytes token)
 {
-    struct answer answer = {0};
+    struct answer *answer = &call->answer;
+    const Weir__RightsRow *role =
+        rights_find(call->rights, WEIR__RIGHTS_ROW__KIND__ROLE, session->role);
     char arn[RIGHTS_ARN_BYTES];
     const struct rights_caller caller = {
         .kind = RIGHTS_SESSION, .name = session->role, .session = session->name};
-    rights_caller_arn(&caller, r->account, arn);
-    answer_object(&answer, "Credentials");
-    answer_text(&answer, "AccessKeyId", session->access_key);
-    answer_text(&answer, "SecretAccessKey", secret);
-    answer_text(&answer, "SessionToken", (const char *)token.data);
-    answer_time(&answer, "Expiration", session->expires_ms);
-    answer_end(&answer);
-    answer_object(&answer, "AssumedRoleUser");
-    answer_text(&answer, "AssumedRoleId",
-                (const char *)arena_format(&r->arena, "%s:%s", role_id, session->name).data);
-    answer_text(&answer, "Arn", arn);
-    answer_end(&answer);
-    answer_number(&answer, "PackedPolicySize", 100 * counted_size(session) / MESSAGE_MAX);
+    rights_caller_arn(&caller, call->by.account, arn);
+    answer_object(answer, "Credentials");
+    answer_text(answer, "AccessKeyId", session->access_key);
+    answer_text(answer, "SecretAccessKey", secret);
+    answer_text(answer, "SessionToken", (const char *)token.data);
+    answer_time(answer, "Expiration", session->expires_ms);
+    answer_end(answer);
+    answer_object(answer, "AssumedRoleUser");
+    answer_text(answer, "AssumedRoleId",
+                (const char *)arena_format(call->arena, "%s:%s", role == NULL ? "" : role->id,
+                                           session->name)
+                    .data);
+    answer_text(answer, "Arn", arn);
+    answer_end(answer);
+    answer_number(answer, "PackedPolicySize", 100 * counted_size(session) / MESSAGE_MAX);
     if (session->source[0] != '\0') {
-        answer_text(&answer, "SourceIdentity", session->source);
+        answer_text(answer, "SourceIdentity", session->source);
     }
-    if (answer.failed) {
-        aws_refuse(r, 500, "InternalFailure", "The controller is out of memory.");
-    } else {
-        sts_answer(r, "AssumeRole", buf_bytes(&answer.xml));
-    }
-    if (answer.xml.data != NULL) {
-        secret_wipe(answer.xml.data, answer.xml.size);
-    }
-    answer_release(&answer);
 }
 
-void assume_role(struct aws_request *r)
+void role_assume(const struct controller *c, struct iam_call *call)
 {
     Weir__RoleSession session = WEIR__ROLE_SESSION__INIT;
     char secret[TEMPORARY_SECRET_BYTES];
     struct bytes token = {0};
-    struct iam_call call = {.arena = &r->arena,
-                            .rights = rights_now(r->c),
-                            .by = {.caller = r->who,
-                                   .source = r->source,
-                                   .door = r->door.id[0] == '\0' ? NULL : &r->door,
-                                   .is_secure = r->is_secure,
-                                   .user_agent = r->user_agent,
-                                   .id = r->id,
-                                   .account = r->account,
-                                   .region = r->region,
-                                   .now_ms = controller_clock_ms(r->c)},
-                            .form = &r->form};
-    iam_assume_role(&call, &session);
-    if (call.http != 0) {
-        aws_refuse(r, call.http, call.code, call.text);
+    iam_assume_role(call, &session);
+    if (call->http != 0) {
         return;
     }
-    enum status status = make_token(r, &session, secret, &token);
+    enum status status = make_token(c, call->arena, &session, secret, &token);
     if (status == STATUS_OK) {
-        const Weir__RightsRow *role =
-            rights_find(call.rights, WEIR__RIGHTS_ROW__KIND__ROLE, session.role);
-        answer_session(r, &session, role == NULL ? "" : role->id, secret, token);
-    } else if (status == STATUS_LIMIT) {
-        aws_refuse(r, 400, "PackedPolicyTooLarge",
-                   "Policies and tags of a session must be shorter: a token has at most 3 KiB.");
-    } else {
-        aws_refuse(r, 500, "InternalFailure", status_text(status));
+        write_session(call, &session, secret, token);
+        status = call->answer.failed ? STATUS_NO_MEMORY : STATUS_OK;
     }
     secret_wipe(secret, sizeof(secret));
+    if (status != STATUS_OK) {
+        bool is_long = status == STATUS_LIMIT;
+        call->http = is_long ? 400 : 500;
+        call->code = is_long ? "PackedPolicyTooLarge" : "InternalFailure";
+        (void)snprintf(
+            call->text, sizeof(call->text), "%s",
+            is_long ? "Policies and tags of a session must be shorter: a token has at most 3 KiB."
+                    : status_text(status));
+    }
+}
+
+void assume_role(struct aws_request *r)
+{
+    struct iam_call call = {.arena = &r->arena,
+                            .rights = rights_now(r->c),
+                            .by = aws_rights_request(r),
+                            .form = &r->form};
+    role_assume(r->c, &call);
+    if (call.http != 0) {
+        aws_refuse(r, call.http, call.code, call.text);
+    } else {
+        sts_answer(r, "AssumeRole", buf_bytes(&call.answer.xml));
+    }
+    if (call.answer.xml.data != NULL) {
+        secret_wipe(call.answer.xml.data, call.answer.xml.size);
+    }
+    answer_release(&call.answer);
 }

@@ -22,5 +22,7 @@ enum sigv4_key role_signing_key(const struct controller *c, const char *access_k
                                 uint8_t out[SIGNING_KEY_BYTES],
                                 char principal[SIGV4_PRINCIPAL_BYTES]);
 
-/* The operation AssumeRole. */
+/* The operation AssumeRole: into call->answer, unless it sets call->http. And as STS serves it. */
+struct iam_call;
+void role_assume(const struct controller *c, struct iam_call *call);
 void assume_role(struct aws_request *r);

@@ -1,1 +1,1 @@
-weir_library(controller_lag SOURCES lag.c LINK base)
+weir_library(controller_lag SOURCES lag.c trend.c LINK base)

@@ -39,3 +39,28 @@ uint64_t lag_behind_records(const struct lag_shard *shard, uint64_t offset);
 /* For how long the record at `offset` has waited at `now_ms` at least; 0: there is none yet, or
  * nothing is known of it. */
 uint64_t lag_behind_ms(const struct lag *lag, uint64_t shard, uint64_t offset, uint64_t now_ms);
+
+/* ---- the history of one application's lag ---- */
+
+enum {
+    TREND_MINUTES = 3 * 60 + 15,
+    TREND_QUARTER = 15,
+    TREND_QUARTERS = 24 * 4 + 1,
+    TREND_POINTS = TREND_MINUTES + TREND_QUARTERS
+};
+
+struct trend_point {
+    uint32_t minute; /* since 1970; 0: none */
+    uint64_t records, ms;
+};
+
+/* Maxima, in two rings. Zeroed at first. */
+struct trend {
+    struct trend_point minutes[TREND_MINUTES], quarters[TREND_QUARTERS];
+};
+
+void trend_record(struct trend *trend, struct trend_point sample);
+/* Oldest first: quarters of an hour for a day, and minutes for at least the last three hours. Returns
+ * how many have samples. */
+size_t trend_read(const struct trend *trend, uint32_t now_minute,
+                  struct trend_point out[TREND_POINTS]);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/trace.h"
+#include "controller/context/rights.h"
 #include "controller/lease/lease.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/rights/rights.h"
@@ -194,6 +195,7 @@ static const struct session_handlers session_handlers_of_ours = {
     .called = dispatch_call,
     .messaged = dispatch_message,
     .closed = on_closed,
+    .keys = &controller_session_keys,
 };
 
 /* ---- life ---- */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "controller/rpc/internal.h"
+#include "proto/net/act_as.h"
 
 enum who { ANY, ACTIVE };
 
@@ -60,7 +61,7 @@ static void take_by(struct controller *c, const struct session_call *call, Proto
     char **by = field == NULL ? NULL : (char **)(void *)((char *)in + field->offset);
     bool for_another = by != NULL && **by != '\0' && call->caller.role == RPC_ROLE_BROKER;
     (void)snprintf(c->engine->by, sizeof(c->engine->by), "%s",
-                   for_another ? *by : call->caller.name);
+                   for_another ? *by : session_caller_name(call));
     if (by != NULL && **by != '\0') {
         free(*by);
         *by = (char *)(uintptr_t)protobuf_c_empty_string;

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/stream_name.h"
+#include "controller/context/rights.h"
 #include "controller/rpc/internal.h"
 #include "proto/schema/event.pb-c.h"
 
@@ -18,6 +20,9 @@ struct event_page {
     Weir__Event *event[PAGE_EVENTS];
     size_t count;
     bool more, failed;
+    struct controller *c;
+    const struct session_call *call;
+    bool shows_all;
 };
 
 static Weir__Event *copy_of(const Weir__Event *event)
@@ -32,9 +37,20 @@ static Weir__Event *copy_of(const Weir__Event *event)
     return copy;
 }
 
+static bool is_shown(const struct event_page *page, const char *stream)
+{
+    return page->shows_all ||
+           (stream[0] != '\0' && !stream_is_hidden(stream) &&
+            (rights_probe(page->c, page->call, "kinesis:DescribeStream", stream) ||
+             rights_probe(page->c, page->call, "kinesis:DescribeStreamSummary", stream)));
+}
+
 static bool add(const Weir__Event *event, void *context)
 {
     struct event_page *page = context;
+    if (!is_shown(page, event->stream)) {
+        return true;
+    }
     if (page->count == PAGE_EVENTS) {
         page->more = true;
         return false;
@@ -104,6 +120,9 @@ void handle_events(struct controller *c, struct session_call *call, Weir__GetEve
         reply_no_memory(call);
         return;
     }
+    page->c = c;
+    page->call = call;
+    page->shows_all = rights_probe(c, call, "weir:ListEvents", NULL);
     if (in->before == 0) {
         struct leaderless leaderless = {
             .c = c, .page = page, .in = in, .now_ms = controller_clock_ms(c)};

@@ -5,6 +5,7 @@
 #include "controller/context/calls.h"
 #include "controller/context/engine.h"
 #include "controller/rpc/agreement.h"
+#include "controller/rpc/judge.h"
 #include "controller/rpc/rpc.h"
 #include "controller/rpc/starts.h"
 #include "lib/iam/rights/journal.h"
@@ -46,19 +47,6 @@ struct node {
 void dispatch_call(struct session *session, struct session_call *call);
 void dispatch_message(struct session *session, enum rpc_method method, struct bytes body,
                       struct bytes attachment);
-
-/* judge.c: whether the caller may ask this. False: answered. */
-bool judge_call(struct controller *c, struct session_call *call, const ProtobufCMessage *in);
-/* The same of one action, and of a QUEUE_CONTROL (judge_queues.c). */
-bool judge_request(struct controller *c, struct session_call *call, struct rights_request request,
-                   const char *action, const char *resource);
-bool judge_queue_control(struct controller *c, struct session_call *call,
-                         const Weir__QueueControl *in);
-/* Whether a list shows the caller this kind of queues. Never replies. */
-bool judge_queue_list(struct controller *c, struct session_call *call, bool over_streams);
-/* Whether a user is shown metrics with this label; for struct process_options. */
-bool judge_label(void *controller, const struct session_call *call, const char *label,
-                 const char *value);
 
 bool backup_under_way(const struct controller *c);
 void backup_release(struct controller *c);

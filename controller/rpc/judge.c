@@ -59,8 +59,9 @@ static const char *control_action(struct controller *c, const Weir__StreamContro
     case WEIR__STREAM_CONTROL__KIND_DELETE_STREAM:
         return "kinesis:DeleteStream";
     case WEIR__STREAM_CONTROL__KIND_ACCOUNT:
-    case WEIR__STREAM_CONTROL__KIND_LIMITS:
         return "kinesis:UpdateAccountSettings";
+    case WEIR__STREAM_CONTROL__KIND_LIMITS:
+        return "weir:OperateCluster";
     default: /* what Kinesis does not have is part of how a stream works */
         return "kinesis:UpdateStreamMode";
     }
@@ -128,7 +129,7 @@ static struct judged judged_as(struct controller *c, enum rpc_method method,
         return (struct judged){"weir:ReadLogs", CLUSTER, ""};
     case RPC_AUDIT_LOG:
         return (struct judged){"weir:ReadAudit", CLUSTER, ""};
-    default:
+    default: /* KEY_CONTROL, EVENTS, SIZES and the metadata: their handlers decide row by row */
         return (struct judged){0};
     }
 }
@@ -154,50 +155,19 @@ static void write_resource(const struct asking *a, enum about about, const char 
     }
 }
 
-bool judge_request(struct controller *c, struct session_call *call, struct rights_request request,
-                   const char *action, const char *resource)
-{
-    request.action = action;
-    request.resource = resource;
-    struct iam_decision decision = rights_decide(rights_now(c), &request);
-    if (!decision.is_allowed) {
-        char text[RIGHTS_TEXT_BYTES];
-        rights_refusal(&request, &decision, text);
-        session_reply_error(call, STATUS_DENIED, NULL, "%s", text);
-    }
-    return decision.is_allowed;
-}
-
 static bool allows(const struct asking *a, struct rights_request request, const char *action,
                    const char *resource)
 {
-    return judge_request(a->c, a->call, request, action, resource);
+    return rights_require(a->c, a->call, request, action, resource);
 }
 
-/* What brokers will ask of a worker: it must not get leases of a stream that it cannot read. */
-static bool allows_reading(const struct asking *a, const char *name)
-{
-    char arn[RIGHTS_ARN_BYTES], key[RIGHTS_ARN_BYTES];
-    const Weir__StreamAttributes *stream = rights_stream(a->c, name);
-    struct rights_request request = a->by, of_key = a->by;
-    write_resource(a, STREAM, name, arn);
-    if (stream != NULL) {
-        rights_add_stream(&request, stream);
-        of_key.via_stream = arn;
-        of_key.via_key = stream->key_id;
-    }
-    return allows(a, request, "kinesis:GetShardIterator", arn) &&
-           allows(a, request, "kinesis:GetRecords", arn) &&
-           (stream == NULL || !rights_key_arn(stream, a->by.account, a->by.region, key) ||
-            allows(a, of_key, "kms:Decrypt", key));
-}
-
+/* A worker must not get leases of a stream that it cannot read. */
 static bool allows_streams_of(const struct asking *a, const Weir__LeaseSync *sync)
 {
     bool is_allowed = true;
     /* A call with more streams is rejected by its handler. */
     for (size_t i = 0; i < sync->n_streams && i < LEASE_STREAMS_MAX && is_allowed; i++) {
-        is_allowed = allows_reading(a, sync->streams[i]->name);
+        is_allowed = rights_require_reading(a->c, a->call, sync->streams[i]->name);
     }
     return is_allowed;
 }
@@ -295,12 +265,11 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
                             "a certificate of the role console only reads status and metrics");
         return false;
     }
-    if (call->caller.role == RPC_ROLE_USER &&
-        (call->method == RPC_KEY_CONTROL || call->method == RPC_EVENTS ||
-         call->method == RPC_TOPIC_CONTROL || call->method == RPC_DEFINITION_CONTROL)) {
-        session_reply_error(call, STATUS_DENIED, NULL,
-                            "this takes a certificate of the role admin");
-        return false;
+    if (call->caller.role == RPC_ROLE_USER && call->method == RPC_DEFINITION_CONTROL) {
+        return judge_definition_control(c, call, body);
+    }
+    if (call->caller.role == RPC_ROLE_USER && call->method == RPC_TOPIC_CONTROL) {
+        return judge_topic_control(c, call, body);
     }
     if (call->caller.role == RPC_ROLE_USER && call->method == RPC_QUEUE_CONTROL) {
         return judge_queue_control(c, call, body);

@@ -36,8 +36,8 @@ static void aim(struct asking *a, const Weir__QueueRow *row, const char *name)
 
 static bool allows(struct asking *a, const char *of_sqs, const char *of_kinesis)
 {
-    return judge_request(a->c, a->call, a->request, a->is_over_stream ? of_kinesis : of_sqs,
-                         a->arn);
+    return rights_require(a->c, a->call, a->request, a->is_over_stream ? of_kinesis : of_sqs,
+                          a->arn);
 }
 
 static bool allows_sqs(struct asking *a, const char *action)
@@ -86,7 +86,7 @@ static bool allows_stream(const struct asking *a)
     if (stream != NULL) {
         rights_add_stream(&request, stream);
     }
-    return judge_request(a->c, a->call, request, "kinesis:AssociateStreamsWithQueue", arn);
+    return rights_require(a->c, a->call, request, "kinesis:AssociateStreamsWithQueue", arn);
 }
 
 static bool allows_creating(struct asking *a)
@@ -162,6 +162,6 @@ bool judge_queue_control(struct controller *c, struct session_call *call,
         aim(&a, NULL, "*");
         return judge_queue_list(c, call, true) || allows_sqs(&a, "sqs:ListQueues");
     default: /* LEDGERS. The handler leaves the others to administrators. */
-        return judge_request(c, call, a.by, "weir:DescribeCluster", "*");
+        return rights_require(c, call, a.by, "weir:DescribeCluster", "*");
     }
 }

@@ -41,6 +41,7 @@ static void reply_image(struct controller *c, struct session_call *call, const c
                         bool wants_ledgers)
 {
     bool inspects_ledger = stream_is_hidden(stream) && (call->caller.role == RPC_ROLE_ADMIN ||
+                                                        call->caller.role == RPC_ROLE_CONSOLE ||
                                                         call->caller.role == RPC_ROLE_BROKER);
     struct image image = {c, call, wants_ledgers || inspects_ledger};
     struct watch_request request = {.stream = stream[0] == '\0' ? NULL : stream,

@@ -154,7 +154,8 @@ static enum status check_control(struct controller *c, const struct session_call
     if (in->kind_case == WEIR__STREAM_CONTROL__KIND__NOT_SET) {
         return STATUS_UNSUPPORTED; /* a newer caller's: it must not get into the log */
     }
-    if (in->kind_case == WEIR__STREAM_CONTROL__KIND_LIMITS && call->caller.role != RPC_ROLE_ADMIN) {
+    if (in->kind_case == WEIR__STREAM_CONTROL__KIND_LIMITS && call->caller.role != RPC_ROLE_ADMIN &&
+        call->caller.role != RPC_ROLE_USER) {
         return STATUS_DENIED;
     }
     return in->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION ? own_data_key(c, in) : STATUS_OK;

@@ -389,10 +389,14 @@ enum weir_status program_connect(const struct program *program, struct weir_clie
         const char *value = all[i].given != NULL ? all[i].given : getenv(all[i].variable);
         if (value == NULL || value[0] == '\0') {
             first = missing++ == 0 ? i : first;
+            value = NULL;
         }
         *all[i].value = value;
     }
-    if (missing > 0 && (missing < SETTINGS || !program_find_dev(&options))) {
+    bool has_key_only =
+        missing == 2 && options.cert_file == NULL && options.key_file == NULL &&
+        (getenv("WEIR_ACCESS_KEY_ID") != NULL || getenv("AWS_ACCESS_KEY_ID") != NULL);
+    if (missing > 0 && !has_key_only && (missing < SETTINGS || !program_find_dev(&options))) {
         (void)snprintf(error->text, sizeof(error->text),
                        "%s is not given, and %s is not set in the environment (for a local "
                        "cluster, run 'weir dev', or eval \"$(weir-local env --dir DIR)\")",

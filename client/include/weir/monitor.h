@@ -100,9 +100,9 @@ struct weir_history_query {
 struct weir_history_point {
     uint64_t time_ms; /* the beginning of the step */
     bool known;       /* some process has recorded some of this step; else it is a gap */
-    bool complete;    /* every broker (for lag: the controller) has recorded all of it so far */
+    bool complete;    /* every broker has recorded all of it so far; for lag as `known` */
     struct weir_counters counters; /* within the step */
-    uint64_t lag_records, lag_ms;  /* the greatest within the step */
+    uint64_t lag_records, lag_ms;  /* the greatest of the samples, three a minute */
 };
 
 struct weir_history {

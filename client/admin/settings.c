@@ -1,0 +1,73 @@
+/* A stream's settings, from the cached metadata. */
+#include <weir/metadata.h>
+
+#include "client/admin/admin.h"
+#include "client/handle/result.h"
+#include "proto/schema/in_arena.h"
+
+void weir_stream_settings_free(struct weir_stream_settings *settings)
+{
+    result_free(settings);
+}
+
+struct asking {
+    struct broker_calls calls;
+    struct weir_stream_settings *result;
+};
+
+static const char *copy(struct arena *arena, const char *text)
+{
+    return (const char *)arena_copy(arena, bytes_of_string(text)).data;
+}
+
+static enum status fill(struct broker_calls *all, const struct cluster *cluster,
+                        const struct route_stream *stream, struct error *error)
+{
+    (void)cluster;
+    const Weir__StreamAttributes *from = stream->attributes;
+    struct arena *arena = all->arena;
+    struct weir_stream_tag *tags = in_arena_take(arena, from->n_tags * sizeof(*tags));
+    struct weir_stream_consumer *consumers =
+        in_arena_take(arena, from->n_consumers * sizeof(*consumers));
+    uint64_t *created_ms = in_arena_take(arena, stream->shard_count * sizeof(*created_ms));
+    if (arena->failed) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    for (size_t i = 0; i < from->n_tags; i++) {
+        tags[i] = (struct weir_stream_tag){copy(arena, from->tags[i]->key),
+                                           copy(arena, from->tags[i]->value)};
+    }
+    for (size_t i = 0; i < from->n_consumers; i++) {
+        const Weir__Consumer *one = from->consumers[i];
+        consumers[i] =
+            (struct weir_stream_consumer){copy(arena, one->name), one->created_s * 1000,
+                                          one->state == WEIR__CONSUMER_STATE__CONSUMER_ACTIVE};
+    }
+    for (uint32_t i = 0; i < stream->shard_count; i++) {
+        created_ms[i] = stream->shards[i].created_s * 1000;
+    }
+    *CONTAINER_OF(all, struct asking, calls)->result = (struct weir_stream_settings){
+        .on_demand = from->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND,
+        .encryption_key = from->encrypted ? copy(arena, from->key_id) : "",
+        .max_record_kib = from->max_record_kib == 0 ? 1024 : from->max_record_kib,
+        .tag_count = from->n_tags,
+        .tags = tags,
+        .consumer_count = from->n_consumers,
+        .consumers = consumers,
+        .shard_count = stream->shard_count,
+        .shard_created_ms = created_ms};
+    return STATUS_OK;
+}
+
+enum weir_status weir_stream_settings_cached(struct weir_client *client, const char *name,
+                                             uint32_t timeout_ms, struct weir_stream_settings **out,
+                                             struct weir_error *error)
+{
+    struct weir_stream_settings *result = result_new(sizeof(*result));
+    if (result == NULL) {
+        return handle_error(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    struct asking a = {{.stream = admin_text(name), .prepare = fill, .arena = result_arena(result)},
+                       result};
+    return result_give(result, broker_calls_run(client, &a.calls, timeout_ms, error), out, error);
+}
