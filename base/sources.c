@@ -94,7 +94,7 @@ bool source_is(const struct source *source, const char *address)
 
 static void free_if_idle(struct source *source)
 {
-    if (source->connections == 0 && source->unverified == 0) {
+    if (source->connections == 0 && source->holders == 0) {
         list_remove(&source->node);
         free(source);
     }
@@ -107,15 +107,16 @@ void sources_disconnect(struct source *source)
     free_if_idle(source);
 }
 
-void sources_charge(struct source *source, size_t bytes)
+struct source *sources_hold(struct source *source)
 {
-    source->unverified += bytes;
+    source->holders++;
+    return source;
 }
 
-void sources_discharge(struct source *source, size_t bytes)
+void sources_drop(struct source *source)
 {
-    CHECK(source->unverified >= bytes);
-    source->unverified -= bytes;
+    CHECK(source->holders > 0);
+    source->holders--;
     free_if_idle(source);
 }
 

@@ -15,8 +15,8 @@ enum { SOURCE_NAME_BYTES = 65 }; /* an address, or an owner of access keys, whol
 struct source {
     struct list node; /* in its bucket */
     char name[SOURCE_NAME_BYTES];
-    uint32_t connections;
-    size_t unverified;
+    uint32_t connections, holders;
+    _Atomic size_t unverified; /* any holder's thread */
     /* For whoever admits connections (proto/net/admission.h). */
     struct list strangers;
     uint32_t stranger_count;
@@ -37,8 +37,10 @@ NODISCARD enum status sources_connect(struct sources *sources, const char *addre
                                       uint32_t connections_max, struct source **out);
 /* Whether that is the source's address, or one that counts as it. */
 bool source_is(const struct source *source, const char *address);
-/* The source goes with its last connection and its last unverified byte. */
+/* The source goes with its last connection and its last holder. */
 void sources_disconnect(struct source *source);
+struct source *sources_hold(struct source *source);
+void sources_drop(struct source *source);
 /* One of `slots` for an address, the same for all that count as one source. */
 uint32_t source_slot(uint64_t seed, const char *address, uint32_t slots);
 
@@ -56,6 +58,3 @@ struct source_rates {
 /* Whether the address may do it now. `now_ms` never goes back. */
 bool source_rates_take(struct source_rates *rates, uint64_t seed, const char *address,
                        uint64_t now_ms, uint32_t per_second);
-
-void sources_charge(struct source *source, size_t bytes);
-void sources_discharge(struct source *source, size_t bytes);

@@ -215,32 +215,31 @@ static void turn_away(struct http_server *server, const char *address, const cha
     turned_away_log(&server->turned_away, net_now_ms(server->loop), "http", address, why);
 }
 
+static void on_evicted(struct ticket *ticket)
+{
+    static const char why[] = "unauthenticated connection closed at the connection limit";
+    struct http_connection *connection = CONTAINER_OF(ticket, struct http_connection, ticket);
+    turn_away(connection->server, stream_source(connection->stream), why);
+    connection_abort(connection, STATUS_BUSY, why);
+}
+
 /* Gives it a place, for which a stranger may have to go. */
 static bool admit(struct http_server *server, struct http_connection *connection)
 {
-    static const char late[] = "unauthenticated connection closed at the connection limit";
     const char *address = stream_source(connection->stream);
-    uint64_t now_ms = net_now_ms(server->loop);
-    struct guest *leaves = NULL;
-    const char *why =
-        server->limits.never_evicts && admission_is_full(&server->admission)
-            ? "no place is left"
-            : admission_take(&server->admission, address, now_ms, &connection->guest, &leaves);
+    connection->ticket = (struct ticket){.loop = server->loop, .on_evicted = on_evicted};
+    const char *why = server->limits.never_evicts && gate_is_full(server->gate)
+                          ? "no place is left"
+                          : gate_enter(server->gate, address, &connection->ticket);
     if (why != NULL) {
         turn_away(server, address, why);
         return false;
     }
-    connection->source = connection->guest.source;
-    if (admission_knows(&server->admission, address, now_ms)) {
+    if (connection->ticket.is_from_known) {
         stream_prefer(connection->stream);
     }
     if (server->limits.never_evicts) {
-        admission_know(&server->admission, &connection->guest, now_ms);
-    }
-    if (leaves != NULL) {
-        struct http_connection *stranger = CONTAINER_OF(leaves, struct http_connection, guest);
-        turn_away(server, stream_source(stranger->stream), late);
-        connection_abort(stranger, STATUS_BUSY, late);
+        (void)gate_know(&connection->ticket, UINT32_MAX);
     }
     return true;
 }
@@ -363,10 +362,7 @@ static void on_closed(struct stream *stream, const struct error *why)
     http2_close(connection);
     http1_release(&connection->http1);
     list_remove(&connection->node);
-    admission_leave(&server->admission, &connection->guest);
-    if (connection->principal != NULL) {
-        sources_disconnect(connection->principal);
-    }
+    gate_leave(&connection->ticket);
     server->stats.connections--;
     free(connection);
     server_free_if_over(server);

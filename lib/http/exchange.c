@@ -41,16 +41,18 @@ static bool charge(struct http_exchange *exchange, size_t bytes)
 {
     struct http_connection *connection = exchange->connection;
     const struct http_limits *limits = &exchange->server->limits;
-    struct http_stats *stats = &exchange->server->stats;
-    if (bytes > limits->unverified_per_connection - connection->unverified ||
-        bytes > limits->unverified_per_source - connection->source->unverified ||
-        bytes > limits->unverified_total - stats->unverified) {
+    struct ticket *ticket = &connection->ticket;
+    /* Loops that check at the same moment may each exceed the shared limits by one piece. */
+    if (connection->unverified + bytes > limits->unverified_per_connection ||
+        ticket->source->unverified + bytes > limits->unverified_per_source ||
+        ticket->gate->unverified + bytes > limits->unverified_total) {
         return false;
     }
-    connection->unverified += bytes;
-    stats->unverified += bytes;
     exchange->charged += bytes;
-    sources_charge(connection->source, bytes);
+    connection->unverified += bytes;
+    exchange->server->stats.unverified += bytes;
+    ticket->source->unverified += bytes;
+    ticket->gate->unverified += bytes;
     return true;
 }
 
@@ -62,43 +64,26 @@ static void discharge(struct http_exchange *exchange)
         exchange->charged = 0;
         connection->unverified -= bytes;
         exchange->server->stats.unverified -= bytes;
-        sources_discharge(connection->source, bytes);
+        connection->ticket.source->unverified -= bytes;
+        connection->ticket.gate->unverified -= bytes;
     }
-}
-
-/* So that no one of them can take all places: as many as are free, unless a limit says less. */
-static uint32_t connections_of_one(const struct http_server *server)
-{
-    const struct admission *admission = &server->admission;
-    uint32_t most = server->limits.connections_per_principal_max;
-    uint32_t room = admission->places - admission->taken + 1;
-    return most == 0 || room < most ? room : most;
 }
 
 enum status http_request_verified(struct http_request *request, const char *principal)
 {
     struct http_exchange *exchange = CONTAINER_OF(request, struct http_exchange, request);
     struct http_connection *connection = exchange->connection;
-    struct source *theirs = NULL;
     discharge(exchange);
-    if (connection != NULL) {
-        admission_know(&exchange->server->admission, &connection->guest, http_now(connection));
-    }
-    if (connection == NULL ||
-        (connection->principal != NULL && source_is(connection->principal, principal))) {
+    if (connection == NULL) {
         return STATUS_OK;
     }
-    enum status status = sources_connect(&exchange->server->principals, principal,
-                                         connections_of_one(exchange->server), &theirs);
+    (void)gate_know(&connection->ticket, UINT32_MAX);
+    enum status status = gate_sign(&connection->ticket, principal,
+                                   exchange->server->limits.connections_per_principal_max);
     if (status != STATUS_OK) {
         connection_leave(connection);
-        return status;
     }
-    if (connection->principal != NULL) {
-        sources_disconnect(connection->principal);
-    }
-    connection->principal = theirs;
-    return STATUS_OK;
+    return status;
 }
 
 void exchange_expect(struct http_exchange *exchange, uint64_t bytes)

@@ -141,6 +141,8 @@ struct http_options {
     void *data;
     const struct networks *relays; /* as struct stream_options has them */
     const struct doors *doors;
+    /* A server on another loop, or NULL: limits on connections and bodies hold for both together. */
+    const struct http_server *first;
 };
 
 /* NULL when out of memory. */
@@ -154,6 +156,10 @@ NODISCARD enum status http_server_listen(struct http_server *server, const char 
                                          uint16_t port, struct net_tls *tls,
                                          const struct door *door, uint16_t *out_port,
                                          struct error *error);
+
+/* Takes a socket that was accepted elsewhere (proto/net/pool.h), for the `listener`th call of
+ * http_server_listen(), counted from 0, whose host may be NULL. */
+void http_server_adopt(struct http_server *server, uint32_t listener, int fd);
 
 /* Asks the clients there are to come by another connection, and goes on serving them and whoever
  * comes: the next answer of HTTP/1.1 has Connection: close, HTTP/2 gets a GOAWAY that refuses

@@ -5,7 +5,7 @@
 #include "base/list.h"
 #include "lib/http/http.h"
 #include "lib/http/http1.h"
-#include "proto/net/admission.h"
+#include "proto/net/gate.h"
 #include "proto/net/stream.h"
 #include "proto/net/turned_away.h"
 
@@ -28,8 +28,7 @@ struct http_server {
     const struct doors *doors;
     struct stream_listener *listeners[HTTP_LISTENERS_MAX];
     uint32_t listener_count;
-    struct admission admission;
-    struct sources principals; /* who signs, and on how many connections */
+    struct gate *gate;
     struct turned_away turned_away;
     struct list connections;
     struct http_stats stats;
@@ -98,9 +97,7 @@ struct http_connection {
     struct list node; /* in the server's */
     struct http_server *server;
     struct stream *stream;
-    struct guest guest;
-    struct source *source;    /* its address; charged for bodies */
-    struct source *principal; /* whose requests came here last; NULL: nobody is known */
+    struct ticket ticket;
     enum http_kind kind;
     struct list exchanges;
     uint32_t exchange_count;

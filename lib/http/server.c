@@ -1,7 +1,7 @@
 #include <stdlib.h>
 
-#include <openssl/rand.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "lib/http/internal.h"
@@ -72,9 +72,7 @@ static uint32_t places_of(const struct http_limits *limits)
 struct http_server *http_server_open(const struct http_options *options)
 {
     struct http_server *server = calloc(1, sizeof(*server));
-    uint64_t seed;
-    if (server == NULL || RAND_bytes((unsigned char *)&seed, sizeof(seed)) != 1) {
-        free(server);
+    if (server == NULL) {
         return NULL;
     }
     CHECK(options->limits.body_rate > 0);
@@ -90,8 +88,12 @@ struct http_server *http_server_open(const struct http_options *options)
         .connections = options->limits.connections_per_source_max,
         .handshakes = options->limits.handshakes_per_source,
     };
-    admission_init(&server->admission, places_of(&options->limits), &sources, seed);
-    sources_init(&server->principals, seed);
+    server->gate = options->first != NULL ? gate_hold(options->first->gate)
+                                          : gate_new(places_of(&options->limits), &sources);
+    if (server->gate == NULL) {
+        free(server);
+        return NULL;
+    }
     return server;
 }
 
@@ -126,6 +128,15 @@ enum status http_server_listen(struct http_server *server, const char *host, uin
     return STATUS_OK;
 }
 
+void http_server_adopt(struct http_server *server, uint32_t listener, int fd)
+{
+    if (listener < server->listener_count) {
+        stream_adopt(server->listeners[listener], fd);
+    } else {
+        (void)close(fd); /* it is draining */
+    }
+}
+
 static void stop_listening(struct http_server *server)
 {
     while (server->listener_count > 0) {
@@ -140,8 +151,7 @@ void server_free_if_over(struct http_server *server)
     }
     if (server->is_closed && server->stats.requests == 0) {
         net_turn_cancel(&server->ended);
-        admission_release(&server->admission);
-        sources_release(&server->principals);
+        gate_drop(server->gate);
         free(server);
         return;
     }

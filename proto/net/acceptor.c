@@ -1,65 +1,82 @@
 #include "proto/net/acceptor.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include <netinet/in.h>
 
 #include "base/check.h"
 
-enum { BACKLOG = 1024 };
+enum { BACKLOG = 1024, ACCEPTS_IN_TURN = 256, PAUSE_MS = 50 };
 
-static void tell_if_closed(struct acceptor *acceptor)
+/* ---- connections ---- */
+
+static void on_readable(uv_poll_t *poll, int status, int events);
+
+static void on_pause_over(struct net_timer *timer)
 {
-    if (acceptor->is_tcp_closed && !acceptor->is_spare_busy) {
+    struct acceptor *acceptor = CONTAINER_OF(timer, struct acceptor, pause);
+    CHECK(uv_poll_start(&acceptor->poll, UV_READABLE, on_readable) == 0);
+}
+
+/* Without descriptors the socket stays readable, and the loop would spin. */
+static void pause_accepting(struct acceptor *acceptor, int error)
+{
+    struct net_loop *loop = acceptor->loop;
+    net_trace(loop, "cannot accept a connection: %s", uv_strerror(uv_translate_sys_error(error)));
+    if (net_timer_start(loop, &acceptor->pause, net_now_ms(loop) + PAUSE_MS, on_pause_over) ==
+        STATUS_OK) {
+        CHECK(uv_poll_stop(&acceptor->poll) == 0);
+    }
+}
+
+/* Not uv_accept(), which binds a connection to this loop. */
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    struct acceptor *acceptor = CONTAINER_OF(poll, struct acceptor, poll);
+    (void)status;
+    (void)events;
+    for (int i = 0; i < ACCEPTS_IN_TURN && !acceptor->is_closing; i++) {
+        int fd = accept4(acceptor->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (fd >= 0) {
+            acceptor->connected(acceptor, fd);
+        } else if (errno == EAGAIN) {
+            return;
+        } else if (errno != ECONNABORTED && errno != EINTR) {
+            pause_accepting(acceptor, errno);
+            return;
+        }
+    }
+}
+
+/* ---- the socket ---- */
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    struct acceptor *acceptor = handle->data;
+    if (--acceptor->handles == 0) {
         acceptor->loop->objects--;
         acceptor->closed(acceptor);
     }
 }
 
-/* ---- connections ---- */
-
-static void on_connection(uv_stream_t *stream, int rc)
+static int start_listening(struct acceptor *acceptor)
 {
-    struct acceptor *acceptor = CONTAINER_OF(stream, struct acceptor, tcp);
-    if (rc < 0) {
-        net_trace(acceptor->loop, "cannot accept a connection: %s", uv_strerror(rc));
-        return;
+    struct sockaddr_storage address;
+    int size = sizeof(address);
+    /* uv_tcp_bind() defers "address already in use" to the next call. */
+    int rc = uv_tcp_getsockname(&acceptor->tcp, (struct sockaddr *)&address, &size);
+    rc = rc == 0 ? uv_fileno((uv_handle_t *)&acceptor->tcp, &acceptor->fd) : rc;
+    if (rc == 0 && listen(acceptor->fd, BACKLOG) != 0) {
+        rc = uv_translate_sys_error(errno);
     }
-    acceptor->connected(acceptor);
-}
-
-static void on_turned_away(uv_handle_t *handle)
-{
-    struct acceptor *acceptor = CONTAINER_OF(handle, struct acceptor, spare);
-    acceptor->is_spare_busy = false;
-    if (acceptor->is_waiting && !acceptor->is_closing) {
-        acceptor->is_waiting = false;
-        acceptor->connected(acceptor);
+    rc = rc == 0 ? uv_poll_init(acceptor->loop->uv, &acceptor->poll, acceptor->fd) : rc;
+    if (rc == 0) {
+        acceptor->handles++;
+        acceptor->poll.data = acceptor;
+        on_pause_over(&acceptor->pause);
     }
-    tell_if_closed(acceptor);
-}
-
-/* As long as a connection is not taken, uv accepts no other. */
-bool acceptor_turn_away(struct acceptor *acceptor)
-{
-    if (acceptor->is_spare_busy) {
-        acceptor->is_waiting = true;
-        return false;
-    }
-    acceptor->is_spare_busy = true;
-    CHECK(uv_tcp_init(acceptor->loop->uv, &acceptor->spare) == 0);
-    (void)uv_accept((uv_stream_t *)&acceptor->tcp, (uv_stream_t *)&acceptor->spare);
-    uv_close((uv_handle_t *)&acceptor->spare, on_turned_away);
-    return true;
-}
-
-/* ---- the socket ---- */
-
-static void on_tcp_closed(uv_handle_t *handle)
-{
-    struct acceptor *acceptor = CONTAINER_OF(handle, struct acceptor, tcp);
-    acceptor->is_tcp_closed = true;
-    tell_if_closed(acceptor);
+    return rc;
 }
 
 /* uv's own error numbers, for a sentence. */
@@ -94,12 +111,17 @@ enum status acceptor_open(struct acceptor *acceptor, const char *host, uint16_t 
     struct sockaddr_storage address = {0};
     CHECK(uv_tcp_init(acceptor->loop->uv, &acceptor->tcp) == 0);
     acceptor->loop->objects++;
+    acceptor->handles = 1;
+    acceptor->tcp.data = acceptor;
+    if (host == NULL) {
+        return STATUS_OK;
+    }
     int rc = find_address(acceptor->loop, host, port, &address);
     if (rc == 0) {
         rc = uv_tcp_bind(&acceptor->tcp, (const struct sockaddr *)&address, 0);
     }
     if (rc == 0) {
-        rc = uv_listen((uv_stream_t *)&acceptor->tcp, BACKLOG, on_connection);
+        rc = start_listening(acceptor);
     }
     if (rc != 0) {
         acceptor_close(acceptor);
@@ -124,6 +146,10 @@ void acceptor_close(struct acceptor *acceptor)
 {
     if (!acceptor->is_closing) {
         acceptor->is_closing = true;
-        uv_close((uv_handle_t *)&acceptor->tcp, on_tcp_closed);
+        net_timer_stop(acceptor->loop, &acceptor->pause);
+        if (acceptor->handles == 2) {
+            uv_close((uv_handle_t *)&acceptor->poll, on_handle_closed);
+        }
+        uv_close((uv_handle_t *)&acceptor->tcp, on_handle_closed);
     }
 }

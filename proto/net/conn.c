@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "proto/net/handshakes.h"
+#include "proto/net/pool_member.h"
 
 enum {
     IOV_MAX_PER_WRITE = 64,
@@ -85,7 +86,7 @@ int conn_bio_write(BIO *bio, const char *data, int size)
 
 static bool make_ssl(struct conn *conn)
 {
-    conn->ssl = SSL_new(conn->tls->ctx);
+    conn->ssl = tls_new_ssl(conn->tls);
     BIO *bio = BIO_new(conn->tls->bio);
     if (conn->ssl == NULL || bio == NULL) {
         BIO_free(bio);
@@ -439,6 +440,9 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 {
     struct conn *conn = CONTAINER_OF(stream, struct conn, tcp);
+    if (conn->loop->member != NULL) {
+        pool_catch_up(conn->loop->member);
+    }
     if (conn->is_closing || size == 0) {
         return;
     }
@@ -533,6 +537,7 @@ static void closed_if_done(struct conn *conn)
 {
     if (conn->is_tcp_closed && !conn->is_resolving) {
         conn->loop->objects--;
+        pool_count_connection(conn->loop, conn->is_dialer ? 0 : -1);
         conn->events->closed(conn);
     }
 }

@@ -84,7 +84,9 @@ struct conn {
 void conn_dial(struct conn *conn, struct net_loop *loop, struct net_tls *tls,
                const struct conn_events *events, const char *host, uint16_t port);
 void conn_accept(struct conn *conn, struct net_loop *loop, struct net_tls *tls,
-                 const struct conn_events *events, uv_stream_t *from);
+                 const struct conn_events *events, int fd);
+/* Gives a connection that has no socket the accepted `fd`, on conn->loop. False: it has failed. */
+bool conn_attach(struct conn *conn, int fd);
 /* Takes a PROXY header, as it comes: then the address is the client's, and is_relayed is false.
  * False: more has to come, or it has failed. `endpoint` may stay empty. */
 bool conn_take_header(struct conn *conn, char endpoint[DOOR_NAME_BYTES]);

@@ -8,6 +8,8 @@
 
 #include "base/check.h"
 #include "proto/net/conn.h"
+#include "proto/net/pool_member.h"
+#include <unistd.h>
 
 enum { KEEPALIVE_S = 15 };
 
@@ -203,14 +205,23 @@ bool conn_take_header(struct conn *conn, char endpoint[DOOR_NAME_BYTES])
     return true;
 }
 
+bool conn_attach(struct conn *conn, int fd)
+{
+    pool_count_connection(conn->loop, 1);
+    CHECK(uv_tcp_init(conn->loop->uv, &conn->tcp) == 0);
+    int rc = uv_tcp_open(&conn->tcp, fd);
+    if (rc != 0) {
+        (void)close(fd);
+        conn_fail(conn, STATUS_UNAVAILABLE, "cannot accept: %s", uv_strerror(rc));
+    }
+    return rc == 0;
+}
+
 void conn_accept(struct conn *conn, struct net_loop *loop, struct net_tls *tls,
-                 const struct conn_events *events, uv_stream_t *from)
+                 const struct conn_events *events, int fd)
 {
     conn_init(conn, loop, tls, events, false);
-    CHECK(uv_tcp_init(loop->uv, &conn->tcp) == 0);
-    int rc = uv_accept(from, (uv_stream_t *)&conn->tcp);
-    if (rc != 0) {
-        conn_fail(conn, STATUS_UNAVAILABLE, "cannot accept: %s", uv_strerror(rc));
+    if (!conn_attach(conn, fd)) {
         return;
     }
     struct sockaddr_storage address = {0};

@@ -16,8 +16,9 @@ static struct incoming *incoming_of(struct session_call *call)
 
 static void note_answer(const struct session_call *call, const struct incoming *incoming, bool ok)
 {
-    if (call->session == NULL || (unsigned)call->method >= NET_METHODS_MAX) {
-        return; /* nobody waits for it any more */
+    if (call->session == NULL || call->session->pipe != NULL ||
+        (unsigned)call->method >= NET_METHODS_MAX) {
+        return; /* nobody waits for it any more, or it is counted where it came in */
     }
     struct net_stats *stats = &call->session->options.loop->stats;
     stats->method[call->method].calls++;
@@ -29,7 +30,7 @@ static void note_answer(const struct session_call *call, const struct incoming *
 static enum status put_reply(struct session *session, struct frame_header *h,
                              struct session_payload payload)
 {
-    if (conn_queued(&session->conn) / REPLIES_QUEUE_MAX_FACTOR > SESSION_QUEUE_MAX) {
+    if (session_queued(session) / REPLIES_QUEUE_MAX_FACTOR > SESSION_QUEUE_MAX) {
         session_close(session, STATUS_BUSY, "it calls, but does not read its replies");
         return STATUS_UNAVAILABLE;
     }
@@ -125,7 +126,7 @@ enum status session_reply_more(struct session_call *call, struct session_payload
         return STATUS_UNAVAILABLE;
     }
     struct session *session = call->session;
-    if (conn_queued(&session->conn) > SESSION_QUEUE_MAX) {
+    if (session_queued(session) > SESSION_QUEUE_MAX) {
         session->is_busy = true;
         return STATUS_BUSY;
     }
@@ -191,6 +192,14 @@ struct frame {
     struct bytes body, attachment;
 };
 
+/* What passes a pipe is checked at the socket before or behind it. */
+static enum status check_method(const struct session *session, unsigned method, enum rpc_kind kind)
+{
+    return session->pipe != NULL ? STATUS_OK
+                                 : rpc_method_check(method, kind, session->peer.role,
+                                                    net_tls_identity(session->options.tls)->role);
+}
+
 static void on_call(struct session *session, const struct frame *frame)
 {
     struct net_loop *loop = session->options.loop;
@@ -199,8 +208,7 @@ static void on_call(struct session *session, const struct frame *frame)
         session_put_error(session, h->call, h->method, STATUS_DENIED, NULL, session_revoked_text);
         return;
     }
-    enum status status = rpc_method_check(h->method, RPC_CALL, session->peer.role,
-                                          net_tls_identity(session->options.tls)->role);
+    enum status status = check_method(session, h->method, RPC_CALL);
     if (status == STATUS_OK && session->options.handlers->called == NULL) {
         status = STATUS_UNSUPPORTED;
     }
@@ -282,8 +290,7 @@ static void on_cancel(struct session *session, const struct frame *frame)
 
 static void on_message(struct session *session, const struct frame *frame)
 {
-    enum status status = rpc_method_check(frame->h.method, RPC_MESSAGE, session->peer.role,
-                                          net_tls_identity(session->options.tls)->role);
+    enum status status = check_method(session, frame->h.method, RPC_MESSAGE);
     if (status == STATUS_OK && session->options.handlers->messaged == NULL) {
         status = STATUS_UNSUPPORTED;
     }
@@ -318,6 +325,14 @@ static void dispatch_open(struct session *session, const struct frame *frame)
     UNREACHABLE();
 }
 
+void session_dispatch(struct session *session, const struct frame_header *h, const uint8_t *bytes)
+{
+    dispatch_open(session, &(struct frame){
+                               .h = *h,
+                               .body = bytes_of(bytes, h->body_bytes),
+                               .attachment = bytes_of(bytes + h->body_bytes, h->attachment_bytes)});
+}
+
 static void dispatch(struct session *session, const struct frame *frame)
 {
     bool is_dialer = session->conn.is_dialer;
@@ -343,6 +358,10 @@ static enum status take_frame(struct session *session, struct frame *out)
 {
     struct chunk *rx = session->conn.rx;
     struct bytes in = bytes_of(rx->data + rx->begin, rx->end - rx->begin);
+    if (session->state == SESSION_MOVING) { /* it is parsed on the other loop */
+        session->conn.rx_wanted = in.size + 1;
+        return STATUS_MORE;
+    }
     struct frame frame;
     enum status status = frame_parse(in, &frame.h);
     if (status != STATUS_OK) {

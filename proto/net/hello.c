@@ -139,6 +139,9 @@ static void fill_hello(const struct session *session, struct hello_fields *field
 
 void session_opened(struct session *session)
 {
+    if (session->listener != NULL && listener_send_home(session->listener, session)) {
+        return;
+    }
     session->state = SESSION_OPEN;
     net_timer_stop(session->options.loop, &session->deadline);
     act_as_schedule_check(session);

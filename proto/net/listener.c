@@ -1,8 +1,8 @@
 #include <stdlib.h>
-
-#include <sys/random.h>
+#include <unistd.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "proto/net/acceptor.h"
 #include "proto/net/handshakes.h"
 #include "proto/net/session.h"
@@ -19,19 +19,20 @@ struct net_listener {
     struct acceptor acceptor;
     struct session_options options;
     struct list sessions;
-    uint32_t session_count, known_count;
+    uint32_t session_count;
     bool is_acceptor_closed;
     struct list unfinished; /* of session, by its unfinished frame: the one that began first */
     size_t unfinished_bytes, unfinished_max;
 
-    struct admission admission;
+    struct gate *gate;
+    struct session_home (*find_home)(struct session *session); /* NULL: sessions stay */
     struct turned_away turned_away;
 };
 
 static void free_if_done(struct net_listener *listener)
 {
     if (listener->is_acceptor_closed && listener->session_count == 0) {
-        admission_release(&listener->admission);
+        gate_drop(listener->gate);
         free(listener);
     }
 }
@@ -49,17 +50,35 @@ static void set_unfinished(struct net_listener *listener, struct session *sessio
     }
 }
 
-void listener_session_ended(struct net_listener *listener, struct session *session)
+void listener_add(struct net_listener *listener, struct session *session)
+{
+    session->listener = listener;
+    session->options.handlers = listener->options.handlers;
+    session->options.data = listener->options.data;
+    list_push(&listener->sessions, &session->listener_node);
+    listener->session_count++;
+}
+
+void listener_remove(struct net_listener *listener, struct session *session)
 {
     set_unfinished(listener, session, 0, false);
-    if (session->peer.name[0] == '\0') {
-        listener->options.loop->stats.refused++;
-    }
-    admission_leave(&listener->admission, &session->guest);
     list_remove(&session->listener_node);
+    session->listener = NULL;
     listener->session_count--;
-    listener->known_count -= session->is_known;
     free_if_done(listener);
+}
+
+bool listener_send_home(struct net_listener *listener, struct session *session)
+{
+    if (listener->find_home == NULL || session->state == SESSION_MOVING) {
+        return false;
+    }
+    const struct session_home home = listener->find_home(session);
+    if (home.loop == NULL || home.loop == listener->options.loop) {
+        return false;
+    }
+    session_move(session, home);
+    return true;
 }
 
 static void tell_turned_away(struct net_listener *listener, const char *address, const char *why)
@@ -76,22 +95,20 @@ static void turn_away(struct net_listener *listener, struct session *session, co
     conn_close(&session->conn); /* at once, if it was refused and may still read why */
 }
 
+static void on_evicted(struct ticket *ticket)
+{
+    struct session *session = CONTAINER_OF(ticket, struct session, ticket);
+    turn_away(session->listener, session, "connections-max is near, and it had not said who it is");
+}
+
 /* The address is known only after accepting; nothing costly has happened by then. */
 static void admit(struct net_listener *listener, struct session *session)
 {
-    struct admission *admission = &listener->admission;
-    uint64_t now_ms = net_now_ms(listener->options.loop);
-    struct guest *leaves;
-    const char *why =
-        admission_take(admission, session->conn.source, now_ms, &session->guest, &leaves);
+    session->ticket = (struct ticket){.loop = listener->options.loop, .on_evicted = on_evicted};
+    const char *why = gate_enter(listener->gate, session->conn.source, &session->ticket);
+    session->conn.is_from_known = session->ticket.is_from_known;
     if (why != NULL) {
         turn_away(listener, session, why);
-        return;
-    }
-    session->conn.is_from_known = admission_knows(admission, session->conn.source, now_ms);
-    if (leaves != NULL) {
-        turn_away(listener, CONTAINER_OF(leaves, struct session, guest),
-                  "connections-max is near, and it had not said who it is");
     }
 }
 
@@ -100,19 +117,16 @@ static void admit(struct net_listener *listener, struct session *session)
 enum status listener_admit(struct net_listener *listener, struct session *session,
                            struct error *error)
 {
-    uint32_t places = listener->admission.places;
+    uint32_t places = listener->gate->admission.places;
     enum rpc_role role = session->peer.role;
     uint32_t kept = role == RPC_ROLE_USER ? 2 : role == RPC_ROLE_ADMIN || role == RPC_ROLE_CONSOLE;
     uint32_t most = places - places / 8 * kept;
-    if (kept > 0 && listener->known_count >= most) {
+    if (!gate_know(&session->ticket, kept > 0 ? most : UINT32_MAX)) {
         tell_turned_away(listener, session->conn.address, "connections-max leaves no room for it");
         return error_set(error, STATUS_BUSY,
                          "%u connections are open, and connections-max keeps the rest for others",
-                         listener->known_count);
+                         most);
     }
-    admission_know(&listener->admission, &session->guest, net_now_ms(listener->options.loop));
-    session->is_known = true;
-    listener->known_count++;
     return STATUS_OK;
 }
 
@@ -135,24 +149,23 @@ void listener_note_unfinished(struct net_listener *listener, struct session *ses
     }
 }
 
-static void on_connected(struct acceptor *acceptor)
+void net_listener_adopt(struct net_listener *listener, int fd)
 {
-    struct net_listener *listener = CONTAINER_OF(acceptor, struct net_listener, acceptor);
-    bool is_full = admission_is_full(&listener->admission);
-    struct session *session =
-        is_full ? NULL
-                : session_accept(&listener->options, listener, (uv_stream_t *)&acceptor->tcp);
+    bool is_full = gate_is_full(listener->gate);
+    struct session *session = is_full ? NULL : session_accept(&listener->options, listener, fd);
     if (session == NULL) {
-        if (acceptor_turn_away(acceptor)) {
-            tell_turned_away(listener, "somebody",
-                             is_full ? "connections-max is reached" : "out of memory");
-        }
+        (void)close(fd);
+        tell_turned_away(listener, "somebody",
+                         is_full ? "connections-max is reached" : "out of memory");
         return;
     }
-    list_push(&listener->sessions, &session->listener_node);
-    listener->session_count++;
     listener->options.loop->stats.accepted++;
     admit(listener, session);
+}
+
+static void on_connected(struct acceptor *acceptor, int fd)
+{
+    net_listener_adopt(CONTAINER_OF(acceptor, struct net_listener, acceptor), fd);
 }
 
 static void on_acceptor_closed(struct acceptor *acceptor)
@@ -167,13 +180,11 @@ enum status net_listener_open(const struct session_options *options, const char 
                               struct error *error)
 {
     struct net_listener *listener = calloc(1, sizeof(*listener));
-    uint64_t seed = 0;
     if (listener == NULL || handshakes_open(options->loop) != STATUS_OK ||
-        getrandom(&seed, sizeof(seed), 0) != (ssize_t)sizeof(seed)) {
+        (listener->gate = gate_new(connections_max, &(struct net_source_limits){0})) == NULL) {
         free(listener);
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    admission_init(&listener->admission, connections_max, &(struct net_source_limits){0}, seed);
     listener->options = *options;
     listener->unfinished_max = (size_t)connections_max * UNFINISHED_EACH;
     if (listener->unfinished_max < UNFINISHED_LEAST) {
@@ -193,8 +204,19 @@ enum status net_listener_open(const struct session_options *options, const char 
 enum status net_listener_limit(struct net_listener *listener,
                                const struct net_source_limits *limits)
 {
-    listener->admission.limits = *limits;
+    listener->gate->admission.limits = *limits;
     return STATUS_OK;
+}
+
+void net_listener_share(struct net_listener *listener, const struct net_listener *first,
+                        uint32_t count, struct session_home (*find_home)(struct session *session))
+{
+    if (listener != first) {
+        gate_drop(listener->gate);
+        listener->gate = gate_hold(first->gate);
+    }
+    listener->find_home = find_home;
+    listener->unfinished_max = max_u64(listener->unfinished_max / count, UNFINISHED_LEAST);
 }
 
 void net_listener_close(struct net_listener *listener)

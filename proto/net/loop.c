@@ -22,6 +22,7 @@ void net_turn_init(struct net_turn *turn, void (*fire)(struct net_turn *turn))
 
 void net_turn_schedule(struct net_loop *loop, struct net_turn *turn)
 {
+    CHECK_HOME(loop->home);
     if (list_empty(&turn->node)) {
         list_push(&loop->turns, &turn->node);
     }
@@ -208,6 +209,7 @@ void net_loop_free(struct net_loop *loop)
 
 uint64_t net_now_ms(const struct net_loop *loop)
 {
+    CHECK_HOME(loop->home);
     return uv_now(loop->uv);
 }
 

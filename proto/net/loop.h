@@ -3,6 +3,7 @@
 
 #include <uv.h>
 
+#include "base/home.h"
 #include "base/metrics.h"
 #include "proto/net/net.h"
 
@@ -45,6 +46,9 @@ struct net_loop {
     uint64_t process; /* random; for HELLOs */
     uint32_t handles; /* of the loop itself that are not closed yet */
     uint32_t objects; /* sessions, watches, ... not closed yet */
+
+    struct home home;           /* set for the loops of a pool */
+    struct pool_member *member; /* NULL: it is the only loop */
 
     struct heap timers;
     uint64_t armed_at_ms; /* UINT64_MAX: the uv timer is not running */

@@ -217,6 +217,7 @@ struct session_payload {
     const ProtobufCMessage *body;
     const struct bytes *pieces;
     uint32_t piece_count;
+    struct bytes packed; /* in place of body: a message that is packed already */
 };
 
 /* BUSY         more than SESSION_QUEUE_MAX is queued: wait for `writable`

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "proto/schema/common.pb-c.h"
@@ -39,7 +40,7 @@ bool session_is_open(const struct session *session)
 
 size_t session_queued(const struct session *session)
 {
-    return conn_queued(&session->conn);
+    return session->pipe != NULL ? pipe_queued(session) : conn_queued(&session->conn);
 }
 
 void session_label(const struct session *session, char out[SESSION_LABEL_BYTES])
@@ -56,7 +57,7 @@ void session_label(const struct session *session, char out[SESSION_LABEL_BYTES])
 
 static enum status measure(struct session_payload payload, struct frame_header *h)
 {
-    size_t body = payload.body == NULL ? 0 : protobuf_c_message_get_packed_size(payload.body);
+    size_t body = session_body_size(payload);
     size_t attachment = 0;
     for (uint32_t i = 0; i < payload.piece_count; i++) {
         if (payload.pieces[i].size > FRAME_ATTACHMENT_MAX - attachment) {
@@ -74,7 +75,7 @@ static enum status measure(struct session_payload payload, struct frame_header *
 
 /* Header and body of a frame whose body does not fit a chunk. */
 static enum status put_large_head(struct session *session, const struct frame_header *h,
-                                  const ProtobufCMessage *body)
+                                  struct session_payload payload)
 {
     size_t size = FRAME_HEADER_BYTES + (size_t)h->body_bytes;
     uint8_t *head = malloc(size);
@@ -82,27 +83,25 @@ static enum status put_large_head(struct session *session, const struct frame_he
         return STATUS_NO_MEMORY;
     }
     frame_encode(h, head);
-    (void)protobuf_c_message_pack(body, head + FRAME_HEADER_BYTES);
+    (void)session_pack_body(payload, head + FRAME_HEADER_BYTES);
     conn_send(&session->conn, bytes_of(head, size));
     free(head);
     return STATUS_OK;
 }
 
 static enum status put_head(struct session *session, const struct frame_header *h,
-                            const ProtobufCMessage *body)
+                            struct session_payload payload)
 {
     size_t size = FRAME_HEADER_BYTES + (size_t)h->body_bytes;
     if (size > CHUNK_BYTES) {
-        return put_large_head(session, h, body);
+        return put_large_head(session, h, payload);
     }
     uint8_t *at = conn_reserve(&session->conn, size);
     if (at == NULL) {
         return STATUS_NO_MEMORY;
     }
     frame_encode(h, at);
-    if (body != NULL) {
-        (void)protobuf_c_message_pack(body, at + FRAME_HEADER_BYTES);
-    }
+    (void)session_pack_body(payload, at + FRAME_HEADER_BYTES);
     conn_commit(&session->conn, size);
     return STATUS_OK;
 }
@@ -110,9 +109,13 @@ static enum status put_head(struct session *session, const struct frame_header *
 enum status session_put_frame(struct session *session, struct frame_header *h,
                               struct session_payload payload)
 {
+    CHECK_HOME(session->options.loop->home);
     enum status status = measure(payload, h);
+    if (status == STATUS_OK && session->pipe != NULL) {
+        return pipe_put_frame(session, h, payload);
+    }
     if (status == STATUS_OK) {
-        status = put_head(session, h, payload.body);
+        status = put_head(session, h, payload);
     }
     if (status != STATUS_OK) {
         return status;
@@ -130,9 +133,12 @@ static enum status check_sendable(struct session *session, enum rpc_method metho
     if (session->state != SESSION_OPEN) {
         return STATUS_UNAVAILABLE;
     }
-    if (conn_queued(&session->conn) > SESSION_QUEUE_MAX) {
+    if (session_queued(session) > SESSION_QUEUE_MAX) {
         session->is_busy = true;
         return STATUS_BUSY;
+    }
+    if (session->pipe != NULL) {
+        return STATUS_OK;
     }
     const struct net_tls *tls = session->options.tls;
     return rpc_method_check(method, kind,
@@ -289,8 +295,14 @@ static void begin_closing(struct session *session, enum status status, const cha
 
 void session_close(struct session *session, enum status status, const char *why)
 {
-    if (session->state != SESSION_CLOSING) {
-        begin_closing(session, status, why);
+    CHECK_HOME(session->options.loop->home);
+    if (session->state == SESSION_CLOSING) {
+        return;
+    }
+    begin_closing(session, status, why);
+    if (session->pipe != NULL) {
+        net_turn_schedule(session->options.loop, &session->transition);
+    } else {
         conn_close(&session->conn);
     }
 }
@@ -304,7 +316,8 @@ static void on_linger_end(struct net_timer *timer)
 static void close_gently(struct session *session, enum status status, const char *why)
 {
     struct net_loop *loop = session->options.loop;
-    if (session->state == SESSION_CLOSING) {
+    if (session->state == SESSION_CLOSING || session->pipe != NULL) {
+        session_close(session, status, why);
         return;
     }
     begin_closing(session, status, why);
@@ -352,11 +365,11 @@ static void on_drained(struct conn *conn)
     }
 }
 
-static void on_closed(struct conn *conn)
+void session_end(struct session *session)
 {
-    struct session *session = session_of(conn);
     struct net_loop *loop = session->options.loop;
     net_timer_stop(loop, &session->deadline);
+    net_turn_cancel(&session->transition);
     end_calls(session);
     session_end_incoming(session);
     if (session->link != NULL) {
@@ -366,12 +379,21 @@ static void on_closed(struct conn *conn)
         session->options.handlers->closed(session, &session->why);
     }
     if (session->listener != NULL) {
-        listener_session_ended(session->listener, session);
+        loop->stats.refused += session->peer.name[0] == '\0';
+        listener_remove(session->listener, session);
     }
+    gate_leave(&session->ticket);
     rpc_calls_release(&session->calls);
-    conn_release(conn);
+    if (session->pipe == NULL) {
+        conn_release(&session->conn);
+    }
     free(session->acting.user);
     free(session);
+}
+
+static void on_closed(struct conn *conn)
+{
+    session_end(session_of(conn));
 }
 
 static const struct conn_events conn_events = {
@@ -402,7 +424,7 @@ static void on_opening_late(struct net_timer *timer)
     session_close(session, STATUS_TIMEOUT, why);
 }
 
-static struct session *session_new(const struct session_options *options, bool is_dialer)
+struct session *session_alloc(const struct session_options *options)
 {
     struct session *session = calloc(1, sizeof(*session));
     if (session == NULL) {
@@ -414,8 +436,16 @@ static struct session *session_new(const struct session_options *options, bool i
     list_init(&session->listener_node);
     list_init(&session->unfinished_node);
     net_turn_init(&session->tell_cancelled, on_tell_cancelled);
+    net_turn_init(&session->transition, NULL);
+    return session;
+}
+
+static struct session *session_new(const struct session_options *options, bool is_dialer)
+{
+    struct session *session = session_alloc(options);
     uint64_t at_ms = net_now_ms(options->loop) + opening_ms(is_dialer);
-    if (net_timer_start(options->loop, &session->deadline, at_ms, on_opening_late) != STATUS_OK) {
+    if (session == NULL ||
+        net_timer_start(options->loop, &session->deadline, at_ms, on_opening_late) != STATUS_OK) {
         free(session);
         return NULL;
     }
@@ -443,12 +473,12 @@ struct session *session_dial(const struct session_options *options, const char *
 }
 
 struct session *session_accept(const struct session_options *options, struct net_listener *listener,
-                               uv_stream_t *from)
+                               int fd)
 {
     struct session *session = session_new(options, false);
     if (session != NULL) {
-        session->listener = listener;
-        conn_accept(&session->conn, options->loop, options->tls, &conn_events, from);
+        listener_add(listener, session);
+        conn_accept(&session->conn, options->loop, options->tls, &conn_events, fd);
     }
     return session;
 }

@@ -4,8 +4,9 @@
 
 #include "base/formats.h"
 #include "proto/net/act_as.h"
-#include "proto/net/admission.h"
 #include "proto/net/conn.h"
+#include "proto/net/gate.h"
+#include "proto/net/pool.h"
 #include "proto/rpc/calls.h"
 #include "proto/wire/frame.h"
 
@@ -22,6 +23,7 @@ enum {
 enum session_state {
     SESSION_CONNECTING, /* until the handshake is over */
     SESSION_HELLO,      /* and ACT_AS */
+    SESSION_MOVING,     /* to another loop, where it opens */
     SESSION_OPEN,
     SESSION_CLOSING,
 };
@@ -58,12 +60,20 @@ struct session {
     bool is_busy; /* BUSY was told, `writable` is due */
 
     struct net_listener *listener; /* or NULL */
-    struct guest guest;            /* its place there */
+    struct ticket ticket;          /* its place there */
     struct list listener_node;
-    bool is_known;               /* to the listener: its HELLO was good */
     struct list unfinished_node; /* in the listener's, while a user's frame has come in part */
     size_t unfinished;           /* bytes of it */
     struct net_link *link;       /* or NULL */
+
+    struct pipe_end *pipe;           /* NULL: it has a socket */
+    char reached[CONN_SOURCE_BYTES]; /* of a pipe: conn_name_here() of the session it stands for */
+    struct net_turn transition;      /* ends a pipe, or begins a move */
+    struct {
+        struct net_mail mail;
+        struct session_home home;
+        int fd;
+    } move;
 };
 
 struct incoming {
@@ -74,7 +84,7 @@ struct incoming {
 
 /* Both are for listener.c and link.c; no callback from inside. NULL: out of memory. */
 struct session *session_accept(const struct session_options *options, struct net_listener *listener,
-                               uv_stream_t *from);
+                               int fd);
 struct session *session_dial_for(const struct session_options *options, const char *host,
                                  uint16_t port, enum rpc_role role, uint32_t id,
                                  struct net_link *link);
@@ -104,7 +114,22 @@ void session_put_error(struct session *session, uint64_t call, unsigned method, 
 void session_finish(struct session *session, struct session_request *request, enum status status,
                     const char *text);
 
+/* For pipe.c: a session without a connection, and its last callbacks, after which it is freed. */
+struct session *session_alloc(const struct session_options *options);
+void session_end(struct session *session);
+/* Returns the size. */
+size_t session_pack_body(struct session_payload payload, uint8_t *out);
+
+/* pipe.c */
+NODISCARD enum status pipe_put_frame(struct session *session, const struct frame_header *h,
+                                     struct session_payload payload);
+size_t pipe_queued(const struct session *session);
+
+/* move.c: in place of session_opened(), which follows on the other loop. */
+void session_move(struct session *session, struct session_home home);
+
 /* dispatch.c */
+void session_dispatch(struct session *session, const struct frame_header *h, const uint8_t *bytes);
 void session_received(struct conn *conn);
 void session_end_incoming(struct session *session);
 /* Ends the calls that wait for data. Changes that are under way get their true outcome. */
@@ -131,6 +156,9 @@ NODISCARD enum status listener_admit(struct net_listener *listener, struct sessi
  * may close sessions, this one too. */
 void listener_note_unfinished(struct net_listener *listener, struct session *session, size_t bytes,
                               bool is_another);
-void listener_session_ended(struct net_listener *listener, struct session *session);
+void listener_add(struct net_listener *listener, struct session *session);
+void listener_remove(struct net_listener *listener, struct session *session);
+/* True: the session belongs on another loop, and is on its way there. */
+bool listener_send_home(struct net_listener *listener, struct session *session);
 void link_session_opened(struct net_link *link, struct session *session);
 void link_session_ended(struct net_link *link, struct session *session);

@@ -15,10 +15,16 @@ void session_source(const struct session *session, char out[NET_SOURCE_BYTES])
     }
 }
 
+static bool name_reached(const struct session *session, char out[CONN_SOURCE_BYTES])
+{
+    memcpy(out, session->reached, CONN_SOURCE_BYTES);
+    return session->pipe != NULL ? out[0] != '\0' : conn_name_here(&session->conn, out);
+}
+
 const struct door *session_door(const struct session *session, const struct doors *doors)
 {
     char here[CONN_SOURCE_BYTES];
-    return doors->count > 0 && session != NULL && conn_name_here(&session->conn, here)
+    return doors->count > 0 && session != NULL && name_reached(session, here)
                ? doors_at(doors, here)
                : NULL;
 }

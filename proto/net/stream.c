@@ -1,6 +1,7 @@
 #include "proto/net/stream.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "proto/net/acceptor.h"
@@ -298,13 +299,12 @@ static void wait_for_header(struct stream *stream, struct stream_listener *liste
     }
 }
 
-static void on_connected(struct acceptor *acceptor)
+void stream_adopt(struct stream_listener *listener, int fd)
 {
-    struct stream_listener *listener = CONTAINER_OF(acceptor, struct stream_listener, acceptor);
     const struct stream_options *options = &listener->options;
     struct stream *stream = calloc(1, sizeof(*stream));
     if (stream == NULL) {
-        (void)acceptor_turn_away(acceptor);
+        (void)close(fd);
         return;
     }
     stream->handlers = options->handlers;
@@ -312,13 +312,18 @@ static void on_connected(struct acceptor *acceptor)
     stream->door = options->door;
     net_turn_init(&stream->again, on_again);
     list_init(&stream->relayed);
-    conn_accept(&stream->conn, options->loop, options->tls, &events, (uv_stream_t *)&acceptor->tcp);
+    conn_accept(&stream->conn, options->loop, options->tls, &events, fd);
     if (!stream->is_ending && options->relays != NULL &&
         networks_have(options->relays, stream->conn.source)) {
         wait_for_header(stream, listener);
     } else {
         begin(stream, options);
     }
+}
+
+static void on_connected(struct acceptor *acceptor, int fd)
+{
+    stream_adopt(CONTAINER_OF(acceptor, struct stream_listener, acceptor), fd);
 }
 
 static void on_acceptor_closed(struct acceptor *acceptor)

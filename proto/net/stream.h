@@ -62,6 +62,8 @@ struct stream_options {
 NODISCARD enum status stream_listen(const struct stream_options *options, const char *host,
                                     uint16_t port, struct stream_listener **out,
                                     struct error *error);
+/* Takes a socket that was accepted elsewhere (pool.h). Such a listener needs no host. */
+void stream_adopt(struct stream_listener *listener, int fd);
 uint16_t stream_listener_port(const struct stream_listener *listener);
 /* Accepts no more; its streams live on. */
 void stream_listener_close(struct stream_listener *listener);

@@ -170,6 +170,7 @@ enum status net_tls_open(const char *ca_file, const char *cert_file, const char 
     if (tls == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    lock_init(&tls->lock);
     tls->ctx = SSL_CTX_new(TLS_method());
     tls->bio = tls_bio_method();
     if (tls->ctx == NULL || tls->bio == NULL || !set_options(tls->ctx)) {

@@ -4,6 +4,7 @@
 #include <openssl/bio.h>
 #include <openssl/ssl.h>
 
+#include "base/lock.h"
 #include "proto/net/act_as.h"
 
 /* What a file was when it was read: another one is read again. */
@@ -19,9 +20,10 @@ struct tls_credentials {
 };
 
 struct net_tls {
-    SSL_CTX *ctx;                        /* of new connections; those that are open keep theirs */
-    BIO_METHOD *bio;                     /* of conn_bio_new() in conn.c */
-    struct rpc_identity identity;        /* a user without a name if there is no certificate */
+    struct lock lock;             /* for `ctx`, which a reload replaces while other loops use it */
+    SSL_CTX *ctx;                 /* of new connections; those that are open keep theirs */
+    BIO_METHOD *bio;              /* of conn_bio_new() in conn.c */
+    struct rpc_identity identity; /* a user without a name if there is no certificate */
     struct tls_credentials *credentials; /* NULL: sessions send no ACT_AS */
     bool is_public;                      /* of net_tls_open_public(): no authority, no identity */
     char *file[TLS_FILES];
@@ -33,6 +35,9 @@ enum { TLS_REASON_BYTES = 160 };
 /* What a certificate says: its one SAN URI of our form. INVALID with a sentence. */
 NODISCARD enum status tls_identity_of(X509 *certificate, struct rpc_identity *out,
                                       struct error *error);
+
+/* For a new connection, on any thread. NULL when out of memory. */
+SSL *tls_new_ssl(struct net_tls *tls);
 
 /* Why the last OpenSSL call of this thread failed; empties its queue of errors. */
 void tls_reason(char out[TLS_REASON_BYTES]);

@@ -58,6 +58,7 @@ enum status net_tls_open_public(const char *cert_file, const char *key_file, str
     if (tls == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    lock_init(&tls->lock);
     tls->ctx = SSL_CTX_new(TLS_server_method());
     tls->bio = tls_bio_method();
     if (tls->ctx == NULL || tls->bio == NULL || !set_options(tls->ctx)) {

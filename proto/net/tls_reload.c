@@ -106,6 +106,14 @@ static bool is_early(const char *cert_file)
     return early;
 }
 
+SSL *tls_new_ssl(struct net_tls *tls)
+{
+    lock_acquire(&tls->lock);
+    SSL *ssl = SSL_new(tls->ctx);
+    lock_release(&tls->lock);
+    return ssl;
+}
+
 enum status net_tls_reload(struct net_tls *tls, struct error *error)
 {
     struct net_tls *new = NULL;
@@ -121,7 +129,9 @@ enum status net_tls_reload(struct net_tls *tls, struct error *error)
     if (status == STATUS_OK) {
         /* Open connections hold the old one; it goes with the last of them. */
         SSL_CTX *old = tls->ctx;
+        lock_acquire(&tls->lock);
         tls->ctx = new->ctx;
+        lock_release(&tls->lock);
         new->ctx = old;
         memcpy(tls->stamp, new->stamp, sizeof(tls->stamp));
     } else if (!is_early(tls->file[TLS_CERT])) {

@@ -77,11 +77,11 @@ TEST(a_source_stays_until_its_bytes_are_gone)
     struct sources sources;
     sources_init(&sources, 0);
     struct source *a = connect_from(&sources, "10.0.0.1");
-    sources_charge(a, 100);
+    sources_hold(a)->unverified = 100;
     sources_disconnect(a);
     assert_int_equal(a->unverified, 100);
     assert_ptr_equal(connect_from(&sources, "10.0.0.1"), a);
-    sources_discharge(a, 100);
+    sources_drop(a);
     sources_disconnect(a);
     sources_release(&sources);
 }

@@ -1,0 +1,53 @@
+/* What a loop has as a member of a pool. Private to the folder. */
+#pragma once
+
+#include <stdatomic.h>
+
+#include <pthread.h>
+#include <semaphore.h>
+
+#include "proto/net/loop.h"
+#include "proto/net/pool.h"
+
+/* Mails are chained by node.next, the newest first. */
+struct outbox {
+    struct list *newest, *oldest;
+};
+
+struct pool_member {
+    struct net_pool *pool;
+    struct net_loop *loop;
+    uint32_t index; /* the owner's is the pool's count */
+    pthread_t thread;
+    uv_async_t wake;
+    _Atomic(struct list *) inbox;
+    atomic_uint connections; /* accepted ones, and those on their way here */
+
+    struct outbox outbox[NET_POOL_MAX + 1]; /* by the receiver's index */
+    struct net_turn flush;
+    uint64_t visits;
+    uint64_t sent, received, wakeups;
+};
+
+struct net_pool {
+    struct net_loop *owner;
+    uint32_t count;
+    struct pool_member *members; /* count + 1; NULL if count is 1 */
+
+    _Atomic uint64_t visits;
+    net_visit_fn *visit;
+    void *context;
+    atomic_uint unvisited;
+    sem_t visited, may_end;
+};
+
+/* Runs a visit that is due. */
+void pool_catch_up(struct pool_member *member);
+
+static inline void pool_count_connection(struct net_loop *loop, int change)
+{
+    if (loop->member != NULL) {
+        atomic_fetch_add_explicit(&loop->member->connections, (unsigned)change,
+                                  memory_order_relaxed);
+    }
+}
