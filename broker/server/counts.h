@@ -8,7 +8,7 @@
 
 struct metrics;
 
-enum { COUNTS_STREAMS_MAX = 2000 };
+enum { COUNTS_STREAMS_MAX = 20000 };
 
 struct stream_counts {
     uint32_t stream;

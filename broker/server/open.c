@@ -178,6 +178,7 @@ void server_connect_parts(struct server *s)
                               .rights = s->rights,
                               .shards = s->shards,
                               .catalog = s->catalog,
+                              .keys = s->keys,
                               .doubts = &s->doubts,
                               .health = &s->health,
                               .doors = &s->entrances.native};

@@ -9,6 +9,7 @@
 #include "broker/repair/retention.h"
 #include "broker/server/queue_transfers.h"
 #include "broker/server/server_internal.h"
+#include "broker/server/traffic.h"
 
 enum { HOUSEKEEPING_MS = 1000 };
 
@@ -229,7 +230,8 @@ void server_serve(struct server *s, struct session_call *call)
     if (!process_called(&s->process, call) && !repairs_called(s->mend.repairs, call) &&
         !tips_called(s->tips, call) && !api_called(s->api, call) &&
         !ledgers_called(s->ledgers, call) && !queue_transfers_called(&s->queue_calls, call) &&
-        !queue_calls_called(&s->queue_calls, call)) {
+        !queue_calls_called(&s->queue_calls, call) && !judge_called(&s->judge, call) &&
+        !traffic_called(&(struct traffic_source){&s->counts, s->api, &s->judge, s->boot}, call)) {
         session_reply_error(call, STATUS_UNSUPPORTED, NULL, "brokers do not answer this method");
     }
 }
@@ -266,7 +268,20 @@ static void closed(struct session *session, const struct error *why)
     peers_incoming_closed(s->peers, session);
 }
 
-static const struct session_handlers handlers = {.opened = opened,
+static bool key_scope(struct session *session, struct session_key_scope *out)
+{
+    return judge_key_scope(&((struct server *)session_data(session))->judge, out);
+}
+
+static enum status find_key(struct session *session, const struct session_user *user,
+                            const char *date, struct session_key *out)
+{
+    return judge_find_key(&((struct server *)session_data(session))->judge, user, date, out);
+}
+
+static const struct session_keys signing_keys = {key_scope, find_key};
+static const struct session_handlers handlers = {.keys = &signing_keys,
+                                                 .opened = opened,
                                                  .called = called,
                                                  .messaged = messaged,
                                                  .closed = closed};
