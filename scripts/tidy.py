@@ -47,7 +47,7 @@ LAYERS = {
     "proto/route": "proto/schema",
     "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
     "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt broker/history proto/route broker/shard",
-    "broker/route": "proto/net proto/route proto/schema",
+    "broker/route": "broker/kept proto/net proto/route proto/schema",
     "broker/history": "proto/schema",
     "broker/queue": "proto/wire proto/schema",
     "broker/catalog": "lib/iam lib/iam/rights proto/schema",

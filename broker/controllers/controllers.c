@@ -40,10 +40,10 @@ static void measure_controller_gap(struct controllers *c)
 
 static void beat(struct controllers *c)
 {
-    if (c->active == NULL || c->active->session == NULL ||
-        !c->options.before_beat(c->options.context)) {
+    if (c->active == NULL || c->active->session == NULL) {
         return;
     }
+    c->options.before_beat(c->options.context);
     uint32_t reachable[BEAT_PEERS_MAX], reset[BEAT_PEERS_MAX];
     Weir__BrokerBeat message;
     disks_fill_beat(c->options.disks, &message);
@@ -56,9 +56,10 @@ static void beat(struct controllers *c)
     measure_controller_gap(c);
     message.controller_gap_ms = c->gap_ms;
     message.time_ms = net_wall_ms();
-    message.rights_version =
-        rights_version(c->options.rights) == RIGHTS_UNKNOWN ? 0 : rights_version(c->options.rights);
-    message.keys_version = c->options.keys == NULL ? UINT64_MAX : keys_version(c->options.keys);
+    message.rights_version = rights_version(c->options.view.rights) == RIGHTS_UNKNOWN
+                                 ? 0
+                                 : rights_version(c->options.view.rights);
+    message.keys_version = keys_version(c->options.view.keys);
     status_ignore(session_send(c->active->session, RPC_BROKER_BEAT,
                                (struct session_payload){.body = &message.base}),
                   "the next beat follows soon");
@@ -177,7 +178,8 @@ static void take_update(struct controllers *c, struct bytes body)
     enum status status = STATUS_INVALID;
     uint32_t active = 0;
     if (update != NULL) {
-        status = route_apply(c->options.route, update, &error);
+        const struct view_update change = {VIEW_METADATA, .metadata = update};
+        status = c->options.writer.write(c->options.writer.context, &change, &error);
         active = update->active_controller;
         if (status == STATUS_OK) {
             learn_controllers(c, update);
@@ -194,7 +196,6 @@ static void take_update(struct controllers *c, struct bytes body)
         return;
     }
     c->none_is_active = active == 0;
-    c->options.route_changed(c->options.context);
     signing_look(&c->signing, c->active == NULL ? NULL : c->active->session);
     rights_fetch_look(&c->rights, c->active == NULL ? NULL : c->active->session);
     queue_feed_poll(&c->queues);
@@ -230,7 +231,7 @@ static void watch_at(struct controllers *c, struct controller *at)
         return;
     }
     Weir__Watch message = WEIR__WATCH__INIT;
-    message.from_version = route_version(c->options.route);
+    message.from_version = route_version(c->options.view.route);
     if (session_call(at->session, RPC_WATCH, (struct session_payload){.body = &message.base}, 0,
                      &c->watch, watch_done) == STATUS_OK) {
         c->watched = at;
@@ -513,9 +514,7 @@ static void keys_taken(struct signing *signing)
 
 static void rights_taken(struct rights_fetch *fetch)
 {
-    struct controllers *c = CONTAINER_OF(fetch, struct controllers, rights);
-    c->options.rights_changed(c->options.context);
-    beat(c);
+    beat(CONTAINER_OF(fetch, struct controllers, rights));
 }
 
 enum status controllers_open(const struct controllers_options *options, const char *addresses,
@@ -527,13 +526,15 @@ enum status controllers_open(const struct controllers_options *options, const ch
     }
     c->options = *options;
     c->signing = (struct signing){.loop = options->loop,
-                                  .keys = options->keys,
-                                  .route = options->route,
+                                  .keys = options->view.keys,
+                                  .route = options->view.route,
                                   .clock = options->clock,
+                                  .writer = options->writer,
                                   .taken = keys_taken};
     c->rights = (struct rights_fetch){.loop = options->loop,
-                                      .rights = options->rights,
-                                      .route = options->route,
+                                      .rights = options->view.rights,
+                                      .route = options->view.route,
+                                      .writer = options->writer,
                                       .taken = rights_taken};
     c->beat_every_ms = BEAT_EVERY_MS;
     enum status status = take_addresses(c, addresses, error);

@@ -14,6 +14,7 @@
 
 #include "broker/controllers/data_keys.h"
 #include "broker/controllers/orders.h"
+#include "broker/controllers/view.h"
 #include "broker/disks/disks.h"
 #include "broker/health/clock.h"
 #include "broker/keys/keys.h"
@@ -31,8 +32,6 @@ enum {
     CONTROLLER_HEARD_MS = 2 * CLUSTER_CLOCK_EVERY_MS, /* one that answers is heard for so long */
 };
 
-struct catalog;
-
 struct controllers_options {
     struct net_loop *loop;
     struct net_tls *tls;
@@ -43,18 +42,14 @@ struct controllers_options {
     uint16_t port;
     struct disks *disks;
     struct presence *presence;
-    struct route *route;
-    struct keys *keys;           /* NULL: no signatures are checked here */
-    struct rights *rights;       /* of users and policies: kept as the controllers have them */
-    struct catalog *catalog;     /* of queues: the same; may be NULL */
+    struct cluster_view view; /* this thread's; only `writer` changes it */
+    struct view_writer writer;
     struct cluster_clock *clock; /* is told what the controllers' clocks say */
     void *context;
     /* For orders_obey() of every group, in the order of the calls. */
     void (*on_order)(void *context, enum rpc_method method, struct bytes body);
-    /* The time for disks_note_beat(). False: this heartbeat is not to be sent. */
-    bool (*before_beat)(void *context);
-    void (*route_changed)(void *context);
-    void (*rights_changed)(void *context);
+    /* The time for disks_note_beat(). */
+    void (*before_beat)(void *context);
     /* A registration is done, and `disks` has the disk generations. */
     void (*registered)(void *context);
     /* The controllers refuse this broker for good: the process must end with this sentence. */

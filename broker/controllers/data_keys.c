@@ -11,6 +11,9 @@ static void want(void *context, uint32_t stream)
     if (!f->told) {
         f->not_before_ms = 0; /* the next look asks */
     }
+    if (f->on_wanted != NULL) {
+        f->on_wanted(f);
+    }
 }
 
 enum status data_key_fetch_open(struct data_key_fetch *f, struct net_loop *loop,

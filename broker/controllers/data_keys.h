@@ -22,6 +22,7 @@ struct data_key_fetch {
     struct vault *vault;
     const struct route *route;
     struct shards *shards;
+    void (*on_wanted)(struct data_key_fetch *f); /* a key is missing: look soon. May be NULL */
     struct session_request request;
     uint64_t asked_ms, not_before_ms; /* on net_now_ms() */
     bool asking, told;

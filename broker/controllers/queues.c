@@ -13,7 +13,7 @@ enum {
 
 static struct catalog *catalog_of(const struct queue_feed *feed)
 {
-    return feed->controllers->options.catalog;
+    return feed->controllers->options.view.catalog;
 }
 
 static uint64_t now_ms(const struct queue_feed *feed)
@@ -24,7 +24,7 @@ static uint64_t now_ms(const struct queue_feed *feed)
 /* Some controller does not know GET_QUEUES, so there are no queues. */
 static bool is_before_queues(const struct queue_feed *feed)
 {
-    const struct route *route = feed->controllers->options.route;
+    const struct route *route = feed->controllers->options.view.route;
     const Weir__ClusterSettings *settings = route_settings(route);
     return route_version(route) != 0 && !settings->has_queues &&
            settings->command_version < QUEUES_COMMAND;
@@ -34,7 +34,8 @@ static bool is_before_queues(const struct queue_feed *feed)
 static struct session *session_of(const struct queue_feed *feed)
 {
     const struct controllers *c = feed->controllers;
-    bool may_ask = !c->closing && route_version(c->options.route) != 0 && !is_before_queues(feed);
+    bool may_ask =
+        !c->closing && route_version(c->options.view.route) != 0 && !is_before_queues(feed);
     return may_ask ? controllers_session(c) : NULL;
 }
 
@@ -119,6 +120,12 @@ static void on_sync(struct catalog_source *source, struct catalog_sync *sync)
 
 /* ---- rows ---- */
 
+static enum status apply(const struct queue_feed *feed, const Weir__QueueRows *rows)
+{
+    return cluster_view_write(&feed->controllers->options.writer,
+                              (struct view_update){VIEW_QUEUES, .queues = rows});
+}
+
 static void on_poll_reply(struct session_request *request, const struct session_reply *reply)
 {
     struct queue_feed *feed = CONTAINER_OF(request, struct queue_feed, poll);
@@ -128,7 +135,7 @@ static void on_poll_reply(struct session_request *request, const struct session_
         return; /* the next heartbeat polls again */
     }
     const Weir__QueueRows *rows = unpack(reply, &arena);
-    enum status status = rows == NULL ? STATUS_INVALID : catalog_apply(catalog_of(feed), rows);
+    enum status status = rows == NULL ? STATUS_INVALID : apply(feed, rows);
     if (status == STATUS_OK) {
         queue_feed_poll(feed);
         on_timer(&feed->timer);
@@ -142,12 +149,9 @@ static void on_poll_reply(struct session_request *request, const struct session_
 void queue_feed_poll(struct queue_feed *feed)
 {
     struct session *session = session_of(feed);
-    if (catalog_of(feed) == NULL) {
-        return;
-    }
     if (is_before_queues(feed) && !catalog_is_loaded(catalog_of(feed))) {
         const Weir__QueueRows none = WEIR__QUEUE_ROWS__INIT;
-        status_ignore(catalog_apply(catalog_of(feed), &none), "only a row can fail");
+        status_ignore(apply(feed, &none), "only a row can fail");
     }
     if (session != NULL && !feed->is_polling) {
         Weir__GetQueues message = WEIR__GET_QUEUES__INIT;
@@ -168,9 +172,7 @@ void queue_feed_open(struct queue_feed *feed, struct controllers *controllers)
     *feed = (struct queue_feed){.controllers = controllers, .source.on_sync = on_sync};
     list_init(&feed->waiting);
     list_init(&feed->probed);
-    if (catalog_of(feed) != NULL) {
-        catalog_set_source(catalog_of(feed), &feed->source);
-    }
+    catalog_set_source(catalog_of(feed), &feed->source);
 }
 
 void queue_feed_close(struct queue_feed *feed)

@@ -34,28 +34,6 @@ static enum status keep_part(struct rights_fetch *fetch, struct bytes body)
     return STATUS_OK;
 }
 
-/* What fails in the middle leaves nothing, and nobody may do anything until it is here. */
-static enum status take_parts(struct rights_fetch *fetch)
-{
-    enum status status = STATUS_OK;
-    if (fetch->parts[0]->full) {
-        rights_clear(fetch->rights);
-    }
-    for (size_t i = 0; i < fetch->part_count; i++) {
-        const Weir__RightsRows *part = fetch->parts[i];
-        for (size_t k = 0; k < part->n_rows && status == STATUS_OK; k++) {
-            status = rights_take(fetch->rights, part->rows[k]);
-        }
-    }
-    uint64_t version = fetch->parts[0]->version;
-    if (status != STATUS_OK) {
-        rights_clear(fetch->rights);
-        version = RIGHTS_UNKNOWN;
-    }
-    rights_set_version(fetch->rights, version);
-    return status;
-}
-
 static void done(struct session_request *request, const struct session_reply *reply)
 {
     struct rights_fetch *fetch = CONTAINER_OF(request, struct rights_fetch, request);
@@ -69,7 +47,9 @@ static void done(struct session_request *request, const struct session_reply *re
     }
     fetch->asking = false;
     if (status == STATUS_OK) {
-        status = take_parts(fetch);
+        status = cluster_view_write(&fetch->writer,
+                                    (struct view_update){VIEW_RIGHTS, .rights = fetch->parts,
+                                                         .rights_count = fetch->part_count});
     }
     drop_parts(fetch);
     fetch->not_before_ms = net_now_ms(fetch->loop) + (status == STATUS_OK ? BEHIND_MS : RETRY_MS);
@@ -85,8 +65,10 @@ static void done(struct session_request *request, const struct session_reply *re
 
 void rights_fetch_look(struct rights_fetch *fetch, struct session *session)
 {
-    if (route_version(fetch->route) != 0 && route_settings(fetch->route)->rights_version == 0) {
-        rights_set_version(fetch->rights, 0);
+    if (route_version(fetch->route) != 0 && route_settings(fetch->route)->rights_version == 0 &&
+        rights_version(fetch->rights) != 0) {
+        status_ignore(cluster_view_write(&fetch->writer, (struct view_update){.kind = VIEW_RIGHTS}),
+                      "only a row can fail");
     }
     uint64_t known = rights_version(fetch->rights);
     if (fetch->asking || session == NULL || route_version(fetch->route) == 0 ||

@@ -4,15 +4,16 @@
  * One home thread, that of the loop. */
 #pragma once
 
-#include "lib/iam/rights/rights.h"
+#include "broker/controllers/view.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
 
-/* Embedded in who watches the controllers; zeroed but for the first four. */
+/* Embedded in who watches the controllers; zeroed but for the first five. */
 struct rights_fetch {
     struct net_loop *loop;
     struct rights *rights;
     const struct route *route;
+    struct view_writer writer;
     void (*taken)(struct rights_fetch *fetch); /* what the controllers wait for is there */
 
     struct session_request request;

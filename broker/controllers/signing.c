@@ -6,7 +6,10 @@
 static void take(struct signing *s, struct bytes body)
 {
     Weir__SigningKeys *reply = weir__signing_keys__unpack(NULL, body.size, body.data);
-    enum status status = reply == NULL ? STATUS_INVALID : keys_take(s->keys, reply);
+    enum status status =
+        reply == NULL
+            ? STATUS_INVALID
+            : cluster_view_write(&s->writer, (struct view_update){VIEW_KEYS, .keys = reply});
     if (status == STATUS_OK) {
         trace(TRACE_DEBUG, "signing", "%zu access keys, version %llu", reply->n_keys,
               (unsigned long long)reply->version);
@@ -33,7 +36,8 @@ static void done(struct session_request *request, const struct session_reply *re
     }
     bool without = reply->status == STATUS_UNSUPPORTED;
     if (without) {
-        keys_take_none(s->keys);
+        status_ignore(cluster_view_write(&s->writer, (struct view_update){.kind = VIEW_KEYS}),
+                      "only a key can fail");
     }
     s->retry_ms = s->not_before_ms = now + (without ? SIGNING_WITHOUT_MS : SIGNING_RETRY_MS);
     if (!s->told) {

@@ -3,8 +3,8 @@
  * One home thread, that of the loop. */
 #pragma once
 
+#include "broker/controllers/view.h"
 #include "broker/health/clock.h"
-#include "broker/keys/keys.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
 
@@ -17,12 +17,13 @@ enum {
     SIGNING_STRANGER_MS = 1000, /* between two questions because of unknown keys */
 };
 
-/* Embedded in who watches the controllers; zeroed but for the first five. */
+/* Embedded in who watches the controllers; zeroed but for the first six. */
 struct signing {
     struct net_loop *loop;
     struct keys *keys; /* NULL: nobody needs them */
     const struct route *route;
     const struct cluster_clock *clock;
+    struct view_writer writer;
     void (*taken)(struct signing *signing); /* what the controllers wait for is there */
     struct session_request request;
     bool asking, told;

@@ -13,6 +13,17 @@ const struct gateway_options *gateway_options(const struct gateway *g)
     return &g->options;
 }
 
+void *gateway_first_state(const struct gateway *g, const struct gateway_service *service)
+{
+    const struct gateway *first = g->options.first;
+    for (uint32_t i = 0; first != NULL && i < GATEWAY_ENTRIES; i++) {
+        if (first->entries[i].service == service) {
+            return first->entries[i].state;
+        }
+    }
+    return NULL;
+}
+
 const char *gateway_account(const struct gateway *g)
 {
     const char *account = route_settings(g->options.route)->account_id;
@@ -97,6 +108,7 @@ NODISCARD static enum status open_server(struct gateway *g, struct error *error)
                                 .data = g,
                                 .relays = g->options.relays,
                                 .doors = g->options.doors};
+    http.first = g->options.first == NULL ? NULL : g->options.first->server;
     http.limits.connections_per_source_max = g->options.source_connections;
     http.limits.handshakes_per_source = g->options.source_handshakes;
     g->server = http_server_open(&http);
@@ -137,6 +149,11 @@ enum status gateway_listen(struct gateway *g, const char *host, uint16_t port, s
 {
     CHECK(!gateway_is_stopping(g));
     return http_server_listen(g->server, host, port, tls, door, NULL, error);
+}
+
+void gateway_adopt(struct gateway *g, uint32_t listener, int fd)
+{
+    http_server_adopt(g->server, listener, fd);
 }
 
 /* ---- events ---- */

@@ -21,7 +21,7 @@ struct catalog;
 struct front;
 struct gateway;
 struct gateway_service;
-struct kept;
+struct route_exit;
 
 /* What the gateway and its services need of the broker. Every pointer is borrowed until
  * gateway_free(). */
@@ -32,17 +32,20 @@ struct gateway_options {
     bool neighbours; /* serve those with `is_neighbour`, too */
 
     struct net_loop *loop;
+    /* The gateway of the broker's first loop, whose limits and client metrics this one shares. NULL:
+     * this is it. Both must be closed before either is freed. */
+    const struct gateway *first;
     uint32_t broker; /* our id */
-    struct api *api; /* serves the shards that this broker leads */
+    struct api *api; /* for the limits of shards and the history; it need not have shards */
     const struct route *route;
     struct rights *rights;
     struct catalog *catalog; /* the rows of queues */
     struct front *front;     /* their data path */
-    struct kept *kept; /* for batches that go to leaders which we follow; NULL: none are kept */
+    bool keeps_batches;      /* that go to leaders which we follow (broker/kept) */
     struct verify_source signatures;
 
-    /* An open session to that broker; NULL while there is none. */
-    struct session *(*broker_session)(void *context, uint32_t broker);
+    /* As struct router_options has it. */
+    const struct route_exit *(*find_exit)(void *context, uint64_t shard, uint32_t broker);
     /* To the active controller, or to one that knows which it is; NULL while there is none. */
     struct session *(*controller_session)(void *context);
     /* There are other brokers that the controllers suppose alive, and none of them is heard. */
@@ -70,6 +73,9 @@ NODISCARD enum status gateway_open(const struct gateway_options *options, struct
 NODISCARD enum status gateway_listen(struct gateway *gateway, const char *host, uint16_t port,
                                      struct net_tls *tls, const struct door *door,
                                      struct error *error);
+
+/* As http_server_adopt(). */
+void gateway_adopt(struct gateway *gateway, uint32_t listener, int fd);
 
 /* ---- events ---- */
 

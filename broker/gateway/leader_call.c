@@ -28,6 +28,8 @@ void gateway_call_leader(struct leader_call *call, const ProtobufCMessage *messa
         .router = &r->gateway->router,
         .arena = call->arena == NULL ? &r->arena : call->arena,
         .shard = call->shard,
+        .broker = call->broker,
+        .kept = call->kept,
         .method = call->method,
         .deadline_ms = call->deadline_ms == 0 ? r->deadline_ms : call->deadline_ms,
         .patience_ms = call->patience_ms,
@@ -69,31 +71,12 @@ void leader_call_cancel(struct leader_call *call)
 
 /* ---- the gateway's router ---- */
 
-static struct session *broker_session(void *context, uint32_t broker)
-{
-    const struct gateway_options *options = context;
-    return options->broker_session(options->context, broker);
-}
-
-static bool cut_off(void *context)
-{
-    const struct gateway_options *options = context;
-    return options->cut_off(options->context);
-}
-
-static void serve(void *context, struct session_call *call)
-{
-    const struct gateway_options *options = context;
-    (void)api_called(options->api, call);
-}
-
 void leader_calls_open(struct gateway *g)
 {
     router_init(&g->router, &(struct router_options){.loop = g->options.loop,
                                                      .route = g->options.route,
                                                      .broker = g->options.broker,
-                                                     .broker_session = broker_session,
-                                                     .cut_off = cut_off,
-                                                     .serve = serve,
-                                                     .context = &g->options});
+                                                     .find_exit = g->options.find_exit,
+                                                     .cut_off = g->options.cut_off,
+                                                     .context = g->options.context});
 }

@@ -58,6 +58,8 @@ struct gateway_service {
 };
 
 const struct gateway_options *gateway_options(const struct gateway *gateway);
+/* The service's state at the first loop's gateway, for what a broker has once; NULL at that one. */
+void *gateway_first_state(const struct gateway *gateway, const struct gateway_service *service);
 /* "000000000000" and "us-east-1", unless the cluster has others. */
 const char *gateway_account(const struct gateway *gateway);
 const char *gateway_region(const struct gateway *gateway);

@@ -41,7 +41,7 @@ void kept_release(struct kept *kept)
     }
 }
 
-struct kept_batch *kept_add(struct kept *kept, struct buf *batch)
+struct kept_batch *kept_new(struct buf *batch)
 {
     if (batch->size < BATCH_HEADER_BYTES + (size_t)KEPT_PAYLOAD_MIN ||
         batch->size > KEPT_BYTES_MAX) {
@@ -51,16 +51,49 @@ struct kept_batch *kept_add(struct kept *kept, struct buf *batch)
     if (b == NULL) {
         return NULL;
     }
-    while (kept->count == KEPT_BATCHES_MAX || kept->bytes + batch->size > KEPT_BYTES_MAX) {
-        kept_forget(oldest(kept));
-    }
-    *b = (struct kept_batch){.buf = *batch, .holders = 2, .kept = kept};
+    *b = (struct kept_batch){.buf = *batch, .holders = 1};
     *batch = (struct buf){0};
-    list_init(&b->node);
-    list_push(&kept->batches, &b->node);
-    kept->count++;
-    kept->bytes += b->buf.size;
+    memcpy(b->header, b->buf.data, sizeof(b->header));
     return b;
+}
+
+bool kept_claim(struct kept_batch *batch, const struct kept *kept)
+{
+    if (batch->claimed == NULL) {
+        batch->claimed = kept;
+    }
+    return batch->claimed == kept;
+}
+
+void kept_copy(const struct kept_batch *batch, uint8_t *out)
+{
+    memcpy(out, batch->header, BATCH_HEADER_BYTES);
+    memcpy(out + BATCH_HEADER_BYTES, batch->buf.data + BATCH_HEADER_BYTES,
+           batch->buf.size - BATCH_HEADER_BYTES);
+}
+
+void kept_abandon(struct kept_batch *batch)
+{
+    batch->is_abandoned = true;
+}
+
+void kept_insert(struct kept *kept, struct kept_batch *batch)
+{
+    if (batch->kept != NULL || batch->is_abandoned) {
+        return;
+    }
+    LIST_FOR_EACH_SAFE (node, &kept->batches) {
+        struct kept_batch *old = CONTAINER_OF(node, struct kept_batch, node);
+        if (old->is_abandoned || kept->count == KEPT_BATCHES_MAX ||
+            kept->bytes + batch->buf.size > KEPT_BYTES_MAX) {
+            kept_forget(old);
+        }
+    }
+    batch->holders++;
+    batch->kept = kept;
+    list_push(&kept->batches, &batch->node);
+    kept->count++;
+    kept->bytes += batch->buf.size;
 }
 
 struct kept_batch *kept_find(const struct kept *kept, const struct batch_header *h)

@@ -3,8 +3,8 @@
  * taken from here (docs/internals/replication.md, "Normal operation"). Each is known by its token, and
  * believed by its checksum, which is computed over the bytes here again.
  *
- * A help only: what is not here any more is sent whole. Bounded: the oldest go. Pure; one thread,
- * of the shards. */
+ * A help only: what is not here any more is sent whole. Bounded: the oldest go. Pure. A table
+ * belongs to the thread of its shards; the sender of a batch may run on another. */
 #pragma once
 
 #include "base/list.h"
@@ -22,23 +22,38 @@ struct kept {
     size_t bytes;
 };
 
-/* Counts its holders: the table, and whoever has it from kept_add(). */
+/* Counts its holders: the table, and its sender. */
 struct kept_batch {
     struct list node; /* in the table, or nowhere */
     struct buf buf;   /* header and payload */
-    uint32_t holders;
-    struct kept *kept; /* NULL: not in the table any more */
+    _Atomic uint32_t holders;
+    _Atomic bool is_abandoned;
+    const struct kept *claimed;         /* the sender's: the only table that may get it */
+    uint8_t header[BATCH_HEADER_BYTES]; /* as it was sent */
+    struct kept *kept;                  /* NULL: not in the table any more */
 };
 
 void kept_init(struct kept *kept);
 /* What others hold stays. */
 void kept_release(struct kept *kept);
 
-/* Takes the memory of a whole batch with a token; the caller holds the result too, until
- * kept_let_go(). NULL, and *batch is as before: no memory, or it is not worth it. */
-struct kept_batch *kept_add(struct kept *kept, struct buf *batch);
+/* ---- the sender's thread ---- */
+
+/* Takes the memory of a whole batch with a token; the caller holds the result until kept_let_go().
+ * NULL, and *batch is as before: no memory, or it is not worth it. */
+struct kept_batch *kept_new(struct buf *batch);
+/* Reserves it for one table. False: another has it, whose thread may be writing into its header. */
+bool kept_claim(struct kept_batch *batch, const struct kept *kept);
+/* The batch as it was sent: buf.size bytes. */
+void kept_copy(const struct kept_batch *batch, uint8_t *out);
+/* It will not come back: the table drops it at its next insertion. */
+void kept_abandon(struct kept_batch *batch);
 void kept_let_go(struct kept_batch *batch);
-/* It will not come back: the table lets it go, too. */
+
+/* ---- the table's thread ---- */
+
+/* Harmless twice. */
+void kept_insert(struct kept *kept, struct kept_batch *batch);
 void kept_forget(struct kept_batch *batch);
 
 /* The batch with that header, but for what its leader filled in; NULL: it is not here. */

@@ -369,7 +369,9 @@ static bool leads(const struct relays *set, const Weir__QueueRow *entrance)
             ? NULL
             : route_shard(options->route,
                           entrance->layouts[entrance->n_layouts - 1]->parts[0]->ledger);
-    return ledger != NULL && ledger->leader_broker == options->broker;
+    return ledger != NULL && ledger->leader_broker == options->broker &&
+           options->find_exit(options->context, ledger->shard, options->broker)->loop ==
+               options->loop;
 }
 
 static void on_round_timer(struct net_timer *timer)

@@ -1,7 +1,7 @@
 /* Moves the messages of FIFO topics from their entrances into their streams, once and in order
  * (docs/decisions/0032-topics-into-queues.md).
  *
- * The broker that leads an entrance receives from it, puts, and deletes. Each put names the sequence
+ * The loop that leads an entrance receives from it, puts, and deletes. Each put names the sequence
  * number of its last message, its mark, and succeeds only if it follows the put whose mark was read.
  * So a second relay of the same topic does no harm.
  *

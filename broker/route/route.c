@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "broker/route/hop.h"
 #include "proto/schema/in_arena.h"
 
 enum {
@@ -104,6 +105,20 @@ static void check_later(struct routed_call *call)
                   "without it the attempt ends at its own limit");
 }
 
+static void cancel_attempt(struct routed_call *call)
+{
+    if (call->hop != NULL) {
+        hop_cancel(call->hop);
+    } else if (call->is_remote) {
+        session_cancel(&call->remote);
+    } else {
+        call->local.gone = true;
+        if (call->local.cancelled != NULL) {
+            call->local.cancelled(&call->local);
+        }
+    }
+}
+
 /* False: the attempt goes on. */
 static bool cancel_stale_attempt(struct routed_call *call, enum attempt_next next)
 {
@@ -111,7 +126,7 @@ static bool cancel_stale_attempt(struct routed_call *call, enum attempt_next nex
         return false;
     }
     call->next = next;
-    session_cancel(&call->remote);
+    cancel_attempt(call);
     return true;
 }
 
@@ -126,7 +141,8 @@ static void on_check_timer(struct net_timer *timer)
     struct routed_call *call = CONTAINER_OF(timer, struct routed_call, timer);
     const struct attempt attempt = attempt_of(call);
     enum attempt_next next = attempt_judge(&attempt);
-    if (call->is_local && next == ATTEMPT_OVER) {
+    if (call->is_local && next == ATTEMPT_OVER &&
+        (call->hop == NULL || hop_has_arrived(call->hop))) {
         call->is_last = true; /* a local attempt cannot be called back */
         call->stalled(call,
                       &(struct leader_reply){.status = STATUS_UNAVAILABLE, .text = cut_off_text});
@@ -169,11 +185,12 @@ static void retry_or_fail(struct routed_call *call, enum status status, const ch
 
 /* ---- at another broker ---- */
 
-static void on_remote_reply(struct session_request *request, const struct session_reply *reply)
+static void on_reply(void *context, const struct session_reply *reply)
 {
-    struct routed_call *call = CONTAINER_OF(request, struct routed_call, remote);
+    struct routed_call *call = context;
     enum attempt_next next = call->next;
-    call->is_remote = false;
+    call->is_remote = call->is_local = false;
+    call->hop = NULL;
     call->next = ATTEMPT_WAIT;
     net_timer_stop(loop_of(call), &call->timer);
     if (next == ATTEMPT_AGAIN && reply->status != STATUS_OK) {
@@ -194,7 +211,12 @@ static void on_remote_reply(struct session_request *request, const struct sessio
                                         .piece_count = reply->attachment.size > 0});
 }
 
-static void send_remote(struct routed_call *call, struct session *session)
+static void on_remote_reply(struct session_request *request, const struct session_reply *reply)
+{
+    on_reply(CONTAINER_OF(request, struct routed_call, remote), reply);
+}
+
+static uint32_t remote_timeout_ms(const struct routed_call *call)
 {
     uint64_t now_ms = net_now_ms(loop_of(call));
     uint64_t left_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 1;
@@ -202,15 +224,25 @@ static void send_remote(struct routed_call *call, struct session *session)
     if (call->any_replica && timeout_ms > IMPATIENCE_MS) {
         timeout_ms = IMPATIENCE_MS;
     }
-    if (call->patience_ms > timeout_ms) {
-        timeout_ms = call->patience_ms;
+    return call->patience_ms > timeout_ms ? call->patience_ms : timeout_ms;
+}
+
+static void send_remote(struct routed_call *call, const struct route_exit *exit)
+{
+    struct session *session = exit->link(exit->context, call->shard, call->asked);
+    if (session == NULL) {
+        retry_or_fail(call, STATUS_UNAVAILABLE, ROUTE_UNREACHABLE, NULL);
+        return;
+    }
+    if (call->kept != NULL) {
+        kept_insert(exit->kept, call->kept);
     }
     enum status status =
         session_call(session, call->method,
                      (struct session_payload){.body = call->message,
                                               .pieces = &call->attachment,
                                               .piece_count = call->attachment.size > 0},
-                     timeout_ms, &call->remote, on_remote_reply);
+                     remote_timeout_ms(call), &call->remote, on_remote_reply);
     if (status == STATUS_OK) {
         call->is_remote = true;
         if (!call->is_idle) {
@@ -243,7 +275,8 @@ static void on_local_reply(struct session_call *local, const struct session_payl
         retry_or_fail(call, error->status, error->text, hint);
         return;
     }
-    struct leader_reply reply = {.pieces = payload->pieces, .piece_count = payload->piece_count};
+    struct leader_reply reply = {
+        .body = payload->packed, .pieces = payload->pieces, .piece_count = payload->piece_count};
     if (payload->body != NULL && !pack(call, payload->body, &reply.body)) {
         fail(call, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
         return;
@@ -251,13 +284,13 @@ static void on_local_reply(struct session_call *local, const struct session_payl
     finish(call, &reply);
 }
 
-static void send_local(struct routed_call *call)
+/* At this broker, or through another of its loops. */
+static void send_inside(struct routed_call *call, const struct route_exit *exit, bool is_local)
 {
     if (call->body.data == NULL && !pack(call, call->message, &call->body)) {
         fail(call, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
         return;
     }
-    call->is_local = true;
     call->local = (struct session_call){
         .caller = {.role = RPC_ROLE_BROKER, .id = call->router->options.broker},
         .method = call->method,
@@ -266,10 +299,29 @@ static void send_local(struct routed_call *call)
         .deadline_ms = call->deadline_ms,
         .local = on_local_reply,
     };
-    if (call->stalled != NULL) {
+    if (exit->loop != loop_of(call)) {
+        call->hop =
+            hop_send(loop_of(call), &(struct hop_request){.exit = exit,
+                                                          .shard = call->shard,
+                                                          .broker = is_local ? 0 : call->asked,
+                                                          .timeout_ms = remote_timeout_ms(call),
+                                                          .call = call->local,
+                                                          .kept = call->kept,
+                                                          .on_reply = on_reply,
+                                                          .context = call});
+        if (call->hop == NULL) {
+            fail(call, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
+            return;
+        }
+    }
+    call->is_local = is_local;
+    call->is_remote = !is_local;
+    if (is_local ? call->stalled != NULL : !call->is_idle) {
         check_later(call);
     }
-    call->router->options.serve(call->router->options.context, &call->local);
+    if (call->hop == NULL) {
+        exit->serve(exit->context, &call->local);
+    }
 }
 
 /* ---- either ---- */
@@ -278,7 +330,7 @@ static void send_local(struct routed_call *call)
  * will do and the leader has failed once. 0: nobody is known. */
 static uint32_t choose(const struct routed_call *call, const struct route_shard *shard)
 {
-    uint32_t leader = call->leader;
+    uint32_t leader = call->broker != 0 ? call->broker : call->leader;
     if (leader == 0 && shard != NULL) {
         leader = shard->leader_broker;
     }
@@ -293,6 +345,21 @@ static uint32_t choose(const struct routed_call *call, const struct route_shard 
     return broker == leader && count > 1 ? shard->config.broker[(turn + 1) % count] : broker;
 }
 
+/* The exit that keeps a batch writes into its header, so any other gets a copy. False: no memory. */
+static bool claim_batch(struct routed_call *call, const struct route_exit *exit)
+{
+    if (call->kept == NULL || kept_claim(call->kept, exit->kept)) {
+        return true;
+    }
+    uint8_t *copy = arena_take_bytes(call->arena, call->attachment.size);
+    if (copy != NULL) {
+        kept_copy(call->kept, copy);
+        call->attachment.data = copy;
+        call->kept = NULL;
+    }
+    return copy != NULL;
+}
+
 static void send_attempt(struct routed_call *call)
 {
     const struct router_options *options = &call->router->options;
@@ -300,18 +367,19 @@ static void send_attempt(struct routed_call *call)
     uint32_t leader = choose(call, shard);
     call->attempts++;
     note_asked(call, leader, shard);
-    if (leader == options->broker) {
-        send_local(call);
-        return;
-    }
-    struct session *session =
-        leader == 0 ? NULL : options->broker_session(options->context, leader);
-    if (session == NULL) {
+    if (leader == 0) {
         retry_or_fail(call, shard == NULL ? STATUS_NOT_FOUND : STATUS_UNAVAILABLE,
-                      "the shard's leader cannot be reached", NULL);
+                      ROUTE_UNREACHABLE, NULL);
         return;
     }
-    send_remote(call, session);
+    const struct route_exit *exit = options->find_exit(options->context, call->shard, leader);
+    if (!claim_batch(call, exit)) {
+        fail(call, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
+    } else if (leader == options->broker || exit->loop != options->loop) {
+        send_inside(call, exit, leader == options->broker);
+    } else {
+        send_remote(call, exit);
+    }
 }
 
 void routed_call_start(struct routed_call *call, const ProtobufCMessage *message,
@@ -319,6 +387,7 @@ void routed_call_start(struct routed_call *call, const ProtobufCMessage *message
 {
     CHECK(call->done != NULL && !call->is_local && !call->is_remote && !call->is_pausing);
     call->began_ms = net_now_ms(loop_of(call));
+    call->is_last = call->is_last || call->broker != 0;
     call->message = message;
     call->attachment = attachment;
     send_attempt(call);
@@ -327,14 +396,9 @@ void routed_call_start(struct routed_call *call, const ProtobufCMessage *message
 void routed_call_cancel(struct routed_call *call)
 {
     call->is_last = true;
-    if (call->is_remote) {
+    if (call->is_remote || call->is_local) {
         call->next = ATTEMPT_WAIT;
-        session_cancel(&call->remote);
-    } else if (call->is_local) {
-        call->local.gone = true;
-        if (call->local.cancelled != NULL) {
-            call->local.cancelled(&call->local);
-        }
+        cancel_attempt(call);
     } else if (call->is_pausing) {
         end_pause(call);
         fail(call, STATUS_CANCELLED, status_text(STATUS_CANCELLED));

@@ -7,21 +7,33 @@
 #pragma once
 
 #include "base/arena.h"
+#include "broker/kept/kept.h"
 #include "broker/route/attempt.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
+
+#define ROUTE_UNREACHABLE "the shard's leader cannot be reached"
+
+/* A part of this broker that serves calls or sends them on. It may run on another event loop than
+ * the router; its callbacks and `kept` belong to its own. */
+struct route_exit {
+    struct net_loop *loop;
+    void (*serve)(void *context, struct session_call *call);
+    /* An open session to that broker's replica of the shard; NULL while there is none. */
+    struct session *(*link)(void *context, uint64_t shard, uint32_t broker);
+    struct kept *kept;
+    void *context;
+};
 
 /* Every pointer is borrowed. */
 struct router_options {
     struct net_loop *loop;
     const struct route *route;
     uint32_t broker; /* our id */
-    /* An open session to that broker; NULL while there is none. */
-    struct session *(*broker_session)(void *context, uint32_t broker);
+    /* For a call to that broker, which may be this one. Never NULL. */
+    const struct route_exit *(*find_exit)(void *context, uint64_t shard, uint32_t broker);
     /* There are other brokers that the controllers suppose alive, and none of them is heard. */
     bool (*cut_off)(void *context);
-    /* Serves a call for a shard that this broker leads. */
-    void (*serve)(void *context, struct session_call *call);
     void *context;
 };
 
@@ -52,6 +64,9 @@ struct routed_call {
     struct router *router;
     struct arena *arena; /* for the packed request and reply of local attempts */
     uint64_t shard;
+    uint32_t broker; /* in place of a shard: one attempt at this broker as a whole */
+    struct kept_batch
+        *kept; /* has the attachment, which the exit keeps if it sends it on; or NULL */
     enum rpc_method method;
     uint64_t deadline_ms; /* on net_now_ms() */
     uint32_t patience_ms; /* how long one attempt may take, if longer than usual */
@@ -74,6 +89,7 @@ struct routed_call {
     struct bytes body, attachment;
     struct session_call local;
     struct session_request remote;
+    struct hop *hop; /* the attempt is made by another loop */
     struct net_timer timer;
     struct list node; /* while it pauses */
     uint32_t leader;  /* from a hint; 0: as the metadata say */

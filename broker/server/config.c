@@ -5,10 +5,12 @@
 #include "base/address.h"
 #include "base/config.h"
 #include "base/limits.h"
+#include "base/minmax.h"
 #include "broker/server/entrances.h"
 #include "broker/server/quarantine.h"
 #include "broker/server/server.h"
 #include "lib/process/config.h"
+#include "lib/process/memory.h"
 
 #define KEY(name, type, field, fallback, help)                            \
     {                                                                     \
@@ -18,7 +20,12 @@
 static const struct config_key keys[] = {
     KEY("id", CONFIG_U32, id, NULL, "ID of this broker; must match broker-ID in its certificate"),
     KEY("data-dir", CONFIG_STRING, data_dir, NULL,
-        "directory for the journal and segments; created if its parent exists"),
+        "directory for the journal and segments, or one per disk, separated by commas; created if "
+        "its parent exists"),
+    KEY("groups-per-dir", CONFIG_U32, groups_per_dir, "1",
+        "groups of replicas in each data directory, each with its own journal and on one event loop"),
+    KEY("loops", CONFIG_STRING, loops, "1",
+        "event loops, 1 to 64; auto: one per core that the process may use"),
     KEY("zone", CONFIG_STRING, zone, NULL,
         "failure domain; a shard's replicas are placed in different zones"),
     KEY("controllers", CONFIG_STRING, controllers, NULL,
@@ -171,11 +178,35 @@ NODISCARD static enum status check_addresses(const struct server_config *c, stru
     return STATUS_OK;
 }
 
+uint32_t server_config_loops(const struct server_config *config)
+{
+    uint32_t count = 0;
+    struct error why;
+    if (strcmp(config->loops, "auto") == 0) {
+        return (uint32_t)min_u64(process_cores(""), SERVER_LOOPS_MAX);
+    }
+    bool is_number = config_value_parse(CONFIG_U32, config->loops, &count, &why) == STATUS_OK;
+    return is_number && count <= SERVER_LOOPS_MAX ? count : 0;
+}
+
+NODISCARD static enum status check_threads(const struct server_config *c, struct error *error)
+{
+    if (server_config_loops(c) == 0) {
+        return error_set(error, STATUS_INVALID, "loops: '%s' is not auto or a number from 1 to %d",
+                         c->loops, SERVER_LOOPS_MAX);
+    }
+    if (c->groups_per_dir == 0 || c->groups_per_dir > DISKS_MAX) {
+        return error_set(error, STATUS_INVALID, "groups-per-dir: not 1 to %d", DISKS_MAX);
+    }
+    return STATUS_OK;
+}
+
 NODISCARD static enum status check(const void *config, struct error *error)
 {
     const struct server_config *c = config;
     enum status status = check_addresses(c, error);
     struct entrances entrances = {0};
+    status = status == STATUS_OK ? check_threads(c, error) : status;
     status = status == STATUS_OK ? entrances_read(&entrances, c, error) : status;
     if (status != STATUS_OK) {
         return status;

@@ -2,7 +2,7 @@
 
 #include "base/trace.h"
 #include "broker/controllers/controllers.h"
-#include "broker/peers/peers.h"
+#include "broker/peers/presence.h"
 
 enum { LOOK_EVERY_MS = 100 };
 
@@ -50,7 +50,7 @@ static bool hears_most_brokers(const struct doubts *d)
         const struct route_broker *broker = route_broker_at(d->route, i);
         bool is_own = broker->id == d->broker;
         living += is_own || broker->alive;
-        heard += is_own || (broker->alive && peers_is_heard(d->peers, broker->id));
+        heard += is_own || (broker->alive && presence_is_heard(d->presence, broker->id, now(d)));
     }
     return living != 0 && 2 * heard > living;
 }

@@ -7,7 +7,7 @@
 
 struct controllers;
 struct keys;
-struct peers;
+struct presence;
 struct rights;
 struct route;
 
@@ -20,7 +20,7 @@ struct doubts {
     struct rights *rights;
     struct keys *keys;
     struct route *route;
-    struct peers *peers;
+    struct presence *presence;
     struct controllers *controllers;
     void (*changed)(void *context);
     void *context;
@@ -30,6 +30,7 @@ struct doubts {
     enum doubt_why logged;
 };
 
+/* On the control thread. Other loops get a copy of `doubt`. */
 NODISCARD enum status doubts_begin(struct doubts *doubts);
 
 /* It has rights, and may go by them. */

@@ -51,18 +51,11 @@ NODISCARD static enum status open_certificate(struct entrances *e, uint32_t i, s
     return net_tls_open_public(path, path, &e->tls[i], error);
 }
 
-enum status entrances_listen(struct entrances *e, struct gateway *gateway, struct net_tls *tls,
-                             struct error *error)
+enum status entrances_open(struct entrances *e, struct error *error)
 {
     enum status status = STATUS_OK;
     for (uint32_t i = 0; status == STATUS_OK && i < e->kinesis.count; i++) {
-        const struct address *at = &e->kinesis.at[i];
         status = open_certificate(e, i, error);
-        if (status == STATUS_OK) {
-            status =
-                gateway_listen(gateway, at->host, at->port, e->tls[i] != NULL ? e->tls[i] : tls,
-                               &e->kinesis.door[i], error);
-        }
     }
     return status;
 }

@@ -19,9 +19,8 @@ struct entrances {
 /* What is configured; also to check it. INVALID with a sentence that names the key. */
 NODISCARD enum status entrances_read(struct entrances *entrances,
                                      const struct server_config *config, struct error *error);
-/* Opens those to the Kinesis interface. `tls` (borrowed) is for doors without a certificate. */
-NODISCARD enum status entrances_listen(struct entrances *entrances, struct gateway *gateway,
-                                       struct net_tls *tls, struct error *error);
+/* Reads the certificates. */
+NODISCARD enum status entrances_open(struct entrances *entrances, struct error *error);
 void entrances_close(struct entrances *entrances);
 
 /* How many came by each door, and are there. */

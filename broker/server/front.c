@@ -3,27 +3,19 @@
 #include "broker/server/server_internal.h"
 #include "proto/net/stream.h"
 
-bool server_knows_metadata(struct server *s)
-{
-    uint64_t floor = s->controllers == NULL ? 0 : controllers_floor_version(s->controllers);
-    s->image_known = s->image_known || (floor != 0 && route_version(s->route) >= floor);
-    return s->image_known && doubts_none(&s->doubts);
-}
-
 static bool knows_metadata(void *context)
 {
-    return server_knows_metadata(context);
+    return loop_knows_metadata(context);
 }
 
 static struct session *controller_session(void *context)
 {
-    const struct server *s = context;
-    return s->controllers == NULL ? NULL : controllers_session(s->controllers);
+    return uplink_controller(context);
 }
 
 static uint64_t wall_ms(void *context)
 {
-    return health_cluster_ms(&((const struct server *)context)->health);
+    return health_cluster_ms(&((const struct server_loop *)context)->time);
 }
 
 static enum sigv4_key signing_key(enum signing_service service, const char *access_key,
@@ -31,66 +23,37 @@ static enum sigv4_key signing_key(enum signing_service service, const char *acce
                                   uint8_t key[SIGV4_KEY_BYTES],
                                   char principal[SIGV4_PRINCIPAL_BYTES], void *context)
 {
-    const struct server *s = context;
+    const struct server_loop *l = context;
     if (token.size == 0) {
-        return keys_signing_key(s->keys, service, access_key, date, key, principal);
+        return keys_signing_key(l->view.keys, service, access_key, date, key, principal);
     }
     const struct session_scope scope = {.service = service,
                                         .access_key = access_key,
                                         .date = date,
-                                        .region = route_settings(s->route)->region,
+                                        .region = route_settings(l->view.route)->region,
                                         .token = token,
                                         .now_ms = wall_ms(context)};
-    return keys_session_key(s->keys, &scope, key, principal);
+    return keys_session_key(l->view.keys, &scope, key, principal);
 }
 
 static bool ask_keys(void *context)
 {
-    const struct server *s = context;
-    return s->controllers != NULL && controllers_ask_keys(s->controllers);
+    return uplink_ask_keys(context);
 }
 
 static const struct token_keys *token_keys(void *context)
 {
-    const struct server *s = context;
-    return keys_tokens(s->keys);
-}
-
-size_t server_tell_calls(void *context, Weir__CallCount ***out)
-{
-    struct server *s = context;
-    return s->gateway == NULL ? 0 : gateway_call_counts(s->gateway, out);
-}
-
-void server_hear_calls(void *context, uint32_t broker, uint64_t boot, Weir__CallCount *const *list,
-                       size_t count)
-{
-    struct server *s = context;
-    if (s->gateway != NULL) {
-        gateway_on_call_counts(s->gateway, broker, boot, list, count);
-    }
-}
-
-NODISCARD static enum status listen_tls(struct server *s, const char *host, struct error *error)
-{
-    const struct server_config *c = s->config;
-    const char *cert = c->kinesis_cert_file[0] == '\0' ? c->cert_file : c->kinesis_cert_file;
-    const char *key = c->kinesis_cert_file[0] == '\0' ? c->key_file : c->kinesis_key_file;
-    enum status status = net_tls_open_public(cert, key, &s->public_tls, error);
-    if (status == STATUS_OK && c->kinesis_listen_port != 0) {
-        status =
-            gateway_listen(s->gateway, host, c->kinesis_listen_port, s->public_tls, NULL, error);
-    }
-    return status == STATUS_OK ? entrances_listen(&s->entrances, s->gateway, s->public_tls, error)
-                               : status;
+    const struct server_loop *l = context;
+    return keys_tokens(l->view.keys);
 }
 
 #define SERVICE(ID, folder, scope) extern const struct gateway_service folder##_service;
 #include "lib/aws/services.def"
 #undef SERVICE
 
-NODISCARD static enum status open_gateway(struct server *s, struct error *error)
+NODISCARD static enum status open_gateway(struct server_loop *l, struct error *error)
 {
+    const struct server *s = l->server;
     const struct server_config *c = s->config;
     const struct gateway_options options = {
         .services =
@@ -100,26 +63,27 @@ NODISCARD static enum status open_gateway(struct server *s, struct error *error)
 #undef SERVICE
             },
         .neighbours = c->neighbours,
-        .loop = s->loop,
+        .loop = l->net,
+        .first = s->loops[0].gateway,
         .broker = c->id,
-        .api = s->api,
-        .route = s->route,
-        .rights = s->rights,
-        .catalog = s->catalog,
+        .api = l->api,
+        .route = l->view.route,
+        .rights = l->view.rights,
+        .catalog = l->view.catalog,
         .sqs_url_base = s->config->sqs_url_base,
-        .front = s->front,
-        .kept = shards_kept(s->shards),
+        .front = l->front,
+        .keeps_batches = true,
         .signatures = {.wall_ms = wall_ms,
                        .signing_key = signing_key,
                        .knows_metadata = knows_metadata,
                        .ask_keys = ask_keys,
                        .skew_ms = (uint32_t)c->kinesis_clock_skew_ms,
-                       .context = s},
-        .broker_session = server_broker_session,
+                       .context = l},
+        .find_exit = routing_find_exit,
         .controller_session = controller_session,
-        .cut_off = server_is_cut_off,
+        .cut_off = routing_is_cut_off,
         .token_keys = token_keys,
-        .context = s,
+        .context = l,
         .deduplicate = c->kinesis_deduplicate,
         .operation_limits = c->limit_operations,
         .client_metrics = c->client_metrics,
@@ -128,32 +92,79 @@ NODISCARD static enum status open_gateway(struct server *s, struct error *error)
         .relays = &s->entrances.relays,
         .doors = &s->entrances.kinesis,
     };
-    return gateway_open(&options, &s->gateway, error);
+    return gateway_open(&options, &l->gateway, error);
 }
 
-enum status server_open_front(struct server *s, struct error *error)
+enum status aws_open(struct server_loop *l, struct error *error)
 {
-    const struct server_config *c = s->config;
-    enum status status = entrances_read(&s->entrances, c, error);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    bool is_tls = c->kinesis_listen_port != 0 || s->entrances.kinesis.count > 0;
-    if (!is_tls && c->kinesis_cleartext_port == 0) {
-        return STATUS_OK;
-    }
-    status = open_gateway(s, error);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    const char *host = c->kinesis_listen_host[0] == '\0' ? c->listen_host : c->kinesis_listen_host;
-    if (is_tls) {
-        status = listen_tls(s, host, error);
-    }
-    if (status == STATUS_OK && c->kinesis_cleartext_port != 0) {
-        trace(TRACE_WARNING, "server", "the Kinesis interface is served in the clear on port %u",
-              c->kinesis_cleartext_port);
-        status = gateway_listen(s->gateway, host, c->kinesis_cleartext_port, NULL, NULL, error);
+    const struct server *s = l->server;
+    enum status status = s->aws_port_count == 0 ? STATUS_OK : open_gateway(l, error);
+    for (uint32_t i = 0; status == STATUS_OK && i < s->aws_port_count; i++) {
+        status =
+            gateway_listen(l->gateway, NULL, 0, s->aws_ports[i].tls, s->aws_ports[i].door, error);
     }
     return status;
+}
+
+/* ---- ports ---- */
+
+static void add_port(struct server *s, const char *host, uint16_t number, struct net_tls *tls,
+                     const struct door *door)
+{
+    s->aws_ports[s->aws_port_count++] =
+        (struct aws_port){.server = s, .host = host, .number = number, .tls = tls, .door = door};
+}
+
+enum status aws_prepare(struct server *s, struct error *error)
+{
+    const struct server_config *c = s->config;
+    const char *host = c->kinesis_listen_host[0] == '\0' ? c->listen_host : c->kinesis_listen_host;
+    const char *cert = c->kinesis_cert_file[0] == '\0' ? c->cert_file : c->kinesis_cert_file;
+    const char *key = c->kinesis_cert_file[0] == '\0' ? c->key_file : c->kinesis_key_file;
+    struct entrances *e = &s->entrances;
+    enum status status = entrances_read(e, c, error);
+    if (status == STATUS_OK && (c->kinesis_listen_port != 0 || e->kinesis.count > 0)) {
+        status = net_tls_open_public(cert, key, &s->public_tls, error);
+    }
+    status = status == STATUS_OK ? entrances_open(e, error) : status;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (c->kinesis_listen_port != 0) {
+        add_port(s, host, c->kinesis_listen_port, s->public_tls, NULL);
+    }
+    for (uint32_t i = 0; i < e->kinesis.count; i++) {
+        add_port(s, e->kinesis.at[i].host, e->kinesis.at[i].port,
+                 e->tls[i] != NULL ? e->tls[i] : s->public_tls, &e->kinesis.door[i]);
+    }
+    if (c->kinesis_cleartext_port != 0) {
+        trace(TRACE_WARNING, "server", "the Kinesis interface is served in the clear on port %u",
+              c->kinesis_cleartext_port);
+        add_port(s, host, c->kinesis_cleartext_port, NULL, NULL);
+    }
+    return STATUS_OK;
+}
+
+static void on_connection(void *context, uint32_t index, int fd)
+{
+    const struct aws_port *at = context;
+    gateway_adopt(at->server->loops[index].gateway, (uint32_t)(at - at->server->aws_ports), fd);
+}
+
+enum status aws_listen(struct server *s, struct error *error)
+{
+    enum status status = STATUS_OK;
+    for (uint32_t i = 0; status == STATUS_OK && i < s->aws_port_count; i++) {
+        struct aws_port *at = &s->aws_ports[i];
+        status = net_port_open(s->pool, at->host, at->number, on_connection, at, &at->port, error);
+    }
+    return status;
+}
+
+void aws_stop_listening(struct server *s)
+{
+    for (uint32_t i = 0; i < s->aws_port_count; i++) {
+        net_port_close(s->aws_ports[i].port);
+        s->aws_ports[i].port = NULL;
+    }
 }

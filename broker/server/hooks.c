@@ -1,30 +1,29 @@
-/* What shards ask of their broker. */
+/* What shards ask of their group. */
 #include <sys/random.h>
 
 #include "broker/server/server_internal.h"
 
 static uint64_t hook_now_ms(void *context)
 {
-    return net_now_ms(((struct server *)context)->loop);
+    return net_now_ms(((struct group *)context)->loop->net);
 }
 
 static uint64_t hook_wall_ms(void *context)
 {
-    return health_append_ms(&((const struct server *)context)->health);
+    return health_append_ms(&((const struct group *)context)->health);
 }
 
 static uint32_t hook_retention_hours(void *context, uint64_t shard)
 {
-    const struct server *s = context;
-    const struct route_stream *stream =
-        s->route != NULL ? route_stream(s->route, (uint32_t)(shard >> 32)) : NULL;
+    const struct group *g = context;
+    const struct route_stream *stream = route_stream(g->loop->view.route, (uint32_t)(shard >> 32));
     return stream != NULL ? stream->retention_hours : 0;
 }
 
 /* Never by this machine's clock alone: a reader does not come back for what it has skipped. */
 static uint64_t hook_expiry_ms(void *context)
 {
-    const struct health *health = &((const struct server *)context)->health;
+    const struct health *health = &((const struct group *)context)->health;
     return health->clock->known ? health_retention_ms(health) : 0;
 }
 
@@ -36,73 +35,73 @@ static bool hook_random(void *context, uint8_t *to, size_t size)
 
 static void hook_wake(void *context, struct shard_peer *peer)
 {
-    peers_wake(((struct server *)context)->peers, peer);
+    peers_wake(((struct group *)context)->peers, peer);
 }
 
 static void hook_forget(void *context, struct shard_peer *peer)
 {
-    peers_forget(((struct server *)context)->peers, peer);
+    peers_forget(((struct group *)context)->peers, peer);
 }
 
 static void hook_answer(void *context, const struct shard *shard, struct replica_id to,
                         const struct replica_answer *answer)
 {
-    peers_answer(((struct server *)context)->peers, shard, to, answer);
+    peers_answer(((struct group *)context)->peers, shard, to, answer);
 }
 
 static void hook_report(void *context, const struct shard *shard, uint32_t epoch,
                         const struct replica_report *report)
 {
-    orders_report(&((struct server *)context)->orders, shard, epoch, report);
+    orders_report(&((struct group *)context)->orders, shard, epoch, report);
 }
 
 static void hook_leading(void *context, const struct shard *shard, uint32_t epoch)
 {
     (void)epoch; /* the shard's */
-    orders_leading(&((struct server *)context)->orders, shard);
+    orders_leading(&((struct group *)context)->orders, shard);
 }
 
 static void hook_sealed(void *context, const struct shard *shard, uint64_t end, uint64_t time_ms)
 {
-    orders_sealed(&((struct server *)context)->orders, shard, end, time_ms);
+    orders_sealed(&((struct group *)context)->orders, shard, end, time_ms);
 }
 
 static void hook_resign(void *context, const struct shard *shard, uint32_t epoch, uint32_t promised,
                         uint32_t heir)
 {
-    orders_resign(&((struct server *)context)->orders, shard->id, epoch, promised, heir);
+    orders_resign(&((struct group *)context)->orders, shard->id, epoch, promised, heir);
 }
 
 static void hook_learned(void *context, const struct shard *shard, struct replica_id learner)
 {
-    orders_learned(&((struct server *)context)->orders, shard, learner);
+    orders_learned(&((struct group *)context)->orders, shard, learner);
 }
 
 static void hook_dropped(void *context, uint64_t shard)
 {
-    orders_dropped(&((struct server *)context)->orders, shard);
+    orders_dropped(&((struct group *)context)->orders, shard);
 }
 
 static enum status hook_seal(void *context, const struct shard *shard, bool must,
                              struct batch_header *h, struct bytes *payload, struct error *error)
 {
-    return data_key_seal(&((struct server *)context)->data_keys, shard, must, h, payload, error);
+    return data_key_seal(&((struct group *)context)->data_keys, shard, must, h, payload, error);
 }
 
 static bool hook_is_connected(void *context, struct replica_id peer)
 {
-    return peers_link(((struct server *)context)->peers, peer) != NULL;
+    return peers_link(((struct group *)context)->peers, peer) != NULL;
 }
 
 static void hook_repair(void *context, const struct shard *shard, uint64_t offset)
 {
-    const struct server *s = context;
-    if (s->mend.repairs != NULL) { /* not while the shards are opened */
-        repairs_damaged(s->mend.repairs, shard->log, offset);
+    const struct group *g = context;
+    if (g->mend.repairs != NULL) { /* not while the shards are opened */
+        repairs_damaged(g->mend.repairs, shard->log, offset);
     }
 }
 
-const struct shards_hooks server_shards_hooks = {
+const struct shards_hooks group_shards_hooks = {
     .now_ms = hook_now_ms,
     .wall_ms = hook_wall_ms,
     .retention_hours = hook_retention_hours,
@@ -120,5 +119,5 @@ const struct shards_hooks server_shards_hooks = {
     .dropped = hook_dropped,
     .seal = hook_seal,
     .is_connected = hook_is_connected,
-    .schedule = server_schedule,
+    .schedule = group_schedule,
 };

@@ -1,9 +1,7 @@
 #include "broker/server/leave.h"
 
 #include "base/trace.h"
-#include "broker/controllers/controllers.h"
-#include "broker/front/front.h"
-#include "broker/gateway/gateway.h"
+#include "broker/server/server_internal.h"
 
 enum {
     LEAVE_EVERY_MS = 10,
@@ -14,21 +12,22 @@ enum {
     LEAVE_SILENT_MS = 50,   /* for the last bytes on their way, before sockets are closed */
 };
 
-static void leave_fired(struct net_timer *timer);
+/* What all loops are to do, and what they report. */
+struct step {
+    bool warns, drains, hands_over;
+    bool settles; /* writes what closing the store would have to write while nobody is served */
+    _Atomic uint32_t leading, handing_over, clients;
+    _Atomic bool is_sending;
+};
 
-static void look_again(struct leave *l)
+/* Asked again, a hand-over that is under way changes nothing. */
+static uint32_t hand_over(struct group *g)
 {
-    status_ignore(
-        net_timer_start(l->loop, &l->timer, net_now_ms(l->loop) + LEAVE_EVERY_MS, leave_fired),
-        "a timer that has just fired has its room");
-}
-
-static uint32_t hand_over(struct leave *l)
-{
+    uint64_t most = server_share(g->loop->server, LEAVE_AT_ONCE);
     uint32_t led = 0;
-    for (struct shard *shard = shards_next(l->shards, NULL); shard != NULL;
-         shard = shards_next(l->shards, shard)) {
-        if (shard->open && led < LEAVE_AT_ONCE) {
+    for (struct shard *shard = shards_next(g->shards, NULL); shard != NULL;
+         shard = shards_next(g->shards, shard)) {
+        if (shard->open && led < most) {
             enum status status = shard_hand_over(shard, (struct replica_id){0});
             led += status != STATUS_NOT_LEADER; /* anything else is tried again */
         }
@@ -36,45 +35,50 @@ static uint32_t hand_over(struct leave *l)
     return led;
 }
 
-/* True: no leadership is left to hand over, or there is no time for it. */
-static bool has_handed_over(struct leave *l, uint64_t now_ms)
+static void take_step(struct server_loop *l, void *context)
 {
-    /* Asked again, a hand-over that is under way changes nothing. */
-    bool can = l->handover_ms != 0 && !shards_are_out(l->shards) &&
-               controllers_session(l->controllers) != NULL;
-    uint32_t led = can ? hand_over(l) : 0, leading = 0;
-    (void)shards_count(l->shards, &leading);
-    if (leading != l->leading) {
-        l->leading = leading;
-        l->progress_ms = now_ms;
+    struct step *step = context;
+    FOR_EACH_GROUP (l) {
+        uint32_t leading = 0;
+        if (step->settles) {
+            store_settle(g->store);
+        }
+        if (step->hands_over && !shards_are_out(g->shards)) {
+            step->handing_over += hand_over(g);
+        }
+        (void)shards_count(g->shards, &leading);
+        step->leading += leading;
     }
-    return led == 0 || now_ms >= l->until_ms || now_ms >= l->progress_ms + LEAVE_STUCK_MS;
-}
-
-/* What closing the store would have to write while nobody is served. */
-static void settle(struct leave *l, uint64_t now_ms)
-{
-    if (now_ms >= l->settle_ms) {
-        l->settle_ms = now_ms + LEAVE_SETTLE_MS;
-        store_settle(l->store);
+    if (l->gateway == NULL) {
+        return;
     }
-}
-
-static void stop(struct leave *l)
-{
-    trace(l->leading == 0 ? TRACE_INFO : TRACE_WARNING, "server", "stops, leading %u shards",
-          l->leading); /* those left elect somebody when we are gone */
-    net_loop_stop(l->loop);
-}
-
-static void drain(struct leave *l, uint64_t now_ms)
-{
-    if (l->drain_until_ms == 0) {
-        l->drain_until_ms = now_ms + l->drain_ms;
+    if (step->warns) {
+        gateway_warn(l->gateway);
+    }
+    if (step->drains) {
         gateway_drain(l->gateway);
         front_drain(l->front);
     }
-    if (l->silent_ms == 0 && gateway_is_drained(l->gateway)) {
+    step->clients += gateway_connections(l->gateway);
+    if (!gateway_is_drained(l->gateway)) {
+        step->is_sending = true;
+    }
+}
+
+/* True: no leadership is left to hand over, or there is no time for it. */
+static bool has_handed_over(struct leave *l, const struct step *step, uint64_t now_ms)
+{
+    if (step->leading != l->leading) {
+        l->leading = step->leading;
+        l->progress_ms = now_ms;
+    }
+    return step->handing_over == 0 || now_ms >= l->until_ms ||
+           now_ms >= l->progress_ms + LEAVE_STUCK_MS;
+}
+
+static bool has_drained(struct leave *l, const struct step *step, uint64_t now_ms)
+{
+    if (l->silent_ms == 0 && !step->is_sending) {
         l->silent_ms = now_ms;
     }
     bool is_silent = l->silent_ms != 0 && now_ms >= l->silent_ms + LEAVE_SILENT_MS;
@@ -83,55 +87,70 @@ static void drain(struct leave *l, uint64_t now_ms)
               "requests of Kinesis clients are broken off: they take "
               "longer than shutdown-drain");
     }
-    if (is_silent || now_ms >= l->drain_until_ms) {
-        stop(l);
-    } else {
-        look_again(l);
-    }
+    return is_silent || now_ms >= l->drain_until_ms;
 }
 
-static void leave_fired(struct net_timer *timer)
+/* True: it may stop now. */
+static bool advance(struct server *s, uint64_t now_ms)
 {
-    struct leave *l = CONTAINER_OF(timer, struct leave, timer);
-    uint64_t now_ms = net_now_ms(l->loop);
-    settle(l, now_ms);
-    if (l->drain_until_ms != 0) {
-        drain(l, now_ms);
-        return;
-    }
-    bool has_clients =
-        l->gateway != NULL && l->drain_ms != 0 && gateway_connections(l->gateway) > 0;
+    struct leave *l = &s->leave;
     /* Leaderships may come back as long as we are there. */
-    if (!has_handed_over(l, now_ms) || (has_clients && now_ms < l->notice_ms)) {
-        look_again(l);
-    } else if (has_clients) {
-        drain(l, now_ms);
+    struct step step = {.settles = now_ms >= l->settle_ms,
+                        .hands_over = l->drain_until_ms == 0 &&
+                                      s->config->shutdown_handover_ms != 0 &&
+                                      controllers_session(s->controllers) != NULL};
+    l->settle_ms = step.settles ? now_ms + LEAVE_SETTLE_MS : l->settle_ms;
+    control_visit(s, take_step, &step);
+    if (l->drain_until_ms != 0) {
+        return has_drained(l, &step, now_ms);
+    }
+    bool has_clients = s->config->shutdown_drain_ms != 0 && step.clients > 0;
+    if (!has_handed_over(l, &step, now_ms) || (has_clients && now_ms < l->notice_ms)) {
+        return false;
+    }
+    if (has_clients) {
+        l->drain_until_ms = now_ms + s->config->shutdown_drain_ms;
+        aws_stop_listening(s);
+        control_visit(s, take_step, &(struct step){.drains = true});
+    }
+    return !has_clients;
+}
+
+static void on_timer(struct net_timer *timer)
+{
+    struct server *s = CONTAINER_OF(timer, struct server, leave.timer);
+    struct net_loop *net = s->control->net;
+    if (advance(s, net_now_ms(net))) {
+        trace(s->leave.leading == 0 ? TRACE_INFO : TRACE_WARNING, "server",
+              "stops, leading %u shards",
+              s->leave.leading); /* those left elect somebody when we are gone */
+        server_stop(s);
     } else {
-        stop(l);
+        status_ignore(net_timer_start(net, timer, net_now_ms(net) + LEAVE_EVERY_MS, on_timer),
+                      "a timer that has just fired has its room");
     }
 }
 
-void leave_begin(struct leave *l)
+void leave_begin(struct server *s)
 {
-    uint32_t leading = 0;
-    (void)shards_count(l->shards, &leading);
-    uint64_t now_ms = net_now_ms(l->loop);
+    struct leave *l = &s->leave;
+    uint64_t now_ms = net_now_ms(s->control->net);
     if (l->until_ms != 0) { /* asked twice */
-        net_loop_stop(l->loop);
+        server_stop(s);
         return;
     }
-    l->leading = leading;
+    /* Without controllers the whole cluster ends, and nobody has anywhere to go. */
+    struct step step = {.warns = s->config->shutdown_drain_ms != 0 &&
+                                 controllers_session(s->controllers) != NULL};
+    control_visit(s, take_step, &step);
+    l->leading = step.leading;
     l->progress_ms = now_ms;
-    l->until_ms = now_ms + l->handover_ms;
-    if (l->gateway != NULL && l->drain_ms != 0 && controllers_session(l->controllers) != NULL) {
-        /* Without controllers the whole cluster ends, and nobody has anywhere to go. */
-        l->notice_ms = now_ms + LEAVE_NOTICE_MS;
-        gateway_warn(l->gateway);
+    l->until_ms = now_ms + s->config->shutdown_handover_ms;
+    l->notice_ms = step.warns ? now_ms + LEAVE_NOTICE_MS : 0;
+    if (l->leading > 0) {
+        trace(TRACE_INFO, "server", "transferring leadership of %u shards", l->leading);
     }
-    if (leading > 0) {
-        trace(TRACE_INFO, "server", "transferring leadership of %u shards", leading);
-    }
-    if (net_timer_start(l->loop, &l->timer, now_ms, leave_fired) != STATUS_OK) {
-        net_loop_stop(l->loop);
+    if (net_timer_start(s->control->net, &l->timer, now_ms, on_timer) != STATUS_OK) {
+        server_stop(s);
     }
 }

@@ -1,27 +1,14 @@
 /* Leaving in good order: before this broker stops it hands its leaderships to other voters, so that
  * a rolling restart costs each shard a pause of milliseconds instead of a failover; then it lets
  * requests of Kinesis clients end, each with the word that the connection is over. Thread: the
- * loop's. */
+ * control thread. */
 #pragma once
 
 #include "proto/net/net.h"
 
-struct controllers;
-struct front;
-struct gateway;
-struct shards;
-struct store;
+struct server;
 
-/* Filled in by hand: who leaves, and how long that may take; the rest is its own. */
 struct leave {
-    struct net_loop *loop;
-    struct store *store;
-    struct shards *shards;
-    struct controllers *controllers;
-    struct front *front;
-    struct gateway *gateway;        /* NULL: not served here */
-    uint64_t handover_ms, drain_ms; /* as configured */
-
     struct net_timer timer;
     uint64_t until_ms, progress_ms; /* 0: it stays; when `leading` changed last */
     uint64_t notice_ms;             /* clients are warned until then */
@@ -31,6 +18,6 @@ struct leave {
     uint32_t leading;
 };
 
-/* Stops the loop when that is done, or when `shutdown-handover` and then `shutdown-drain` have
+/* Stops the server when that is done, or when `shutdown-handover` and then `shutdown-drain` have
  * passed. A second call stops at once. */
-void leave_begin(struct leave *leave);
+void leave_begin(struct server *server);

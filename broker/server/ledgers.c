@@ -1,9 +1,9 @@
-#include "broker/server/ledgers.h"
-
+/* The ledgers of a group: what they need of the rest. */
 #include <string.h>
 #include <sys/random.h>
 
 #include "base/config.h"
+#include "base/minmax.h"
 #include "broker/repair/retention.h"
 #include "broker/server/server_internal.h"
 #include "lib/process/memory.h"
@@ -12,64 +12,53 @@ enum { CACHE_BYTES_MIN = 1024 * 1024 };
 
 static uint64_t cluster_ms(void *context)
 {
-    return health_cluster_ms(&((const struct server *)context)->health);
-}
-
-static void confirm(void *context, struct api_tip *tip)
-{
-    tips_confirm(((struct server *)context)->tips, tip);
-}
-
-static struct session *controller(void *context)
-{
-    const struct server *s = context;
-    return s->controllers == NULL ? NULL : controllers_session(s->controllers);
+    return health_cluster_ms(&((const struct group *)context)->health);
 }
 
 /* Followers cannot tell a send from a delete, so the leader keeps sends out of their reserves. */
 static struct ledger_replicas replicas(void *context, const struct shard *shard)
 {
-    const struct server *s = context;
+    const struct group *g = context;
     struct store_status own;
     struct shard_lack others;
-    store_status(s->store, &own);
+    store_status(g->store, &own);
     shard_lack(shard, &others);
     bool is_any_low = own.low, is_any_full = false;
     uint32_t with_space = 1;
     for (uint32_t i = 0; i < others.count; i++) {
-        const struct peer_disk disk = peers_disk(s->peers, others.voters[i]);
+        const struct peer_disk disk = peers_disk(g->peers, others.voters[i]);
         is_any_low = is_any_low || disk.low;
         is_any_full = is_any_full || disk.full;
-        with_space += !disk.full && peers_is_heard(s->peers, others.voters[i].broker);
+        with_space += !disk.full && peers_is_heard(g->peers, others.voters[i].broker);
     }
     return (struct ledger_replicas){
-        .clock_confirmed = retention_clock_is_confirmed(shard, s->peers, cluster_ms(context)),
+        .clock_confirmed = retention_clock_is_confirmed(shard, g->peers, cluster_ms(context)),
         .disk_low = is_any_low,
         .disk_full = own.full || (is_any_full && 2 * with_space <= others.count + 1)};
 }
 
-enum status server_open_ledgers(struct server *s, struct error *error)
+enum status group_open_ledgers(struct group *g, struct error *error)
 {
-    const struct server_config *config = s->config;
+    const struct server_config *config = g->loop->server->config;
     uint64_t memory = process_memory_bytes("");
-    struct ledgers_options options = {.loop = s->loop,
-                                      .shards = s->shards,
-                                      .route = s->route,
-                                      .catalog = s->catalog,
-                                      .router = &s->router,
-                                      .vault = s->data_keys.vault,
+    struct ledgers_options options = {.loop = g->loop->net,
+                                      .shards = g->shards,
+                                      .route = g->loop->view.route,
+                                      .catalog = g->loop->view.catalog,
+                                      .router = &g->loop->router,
+                                      .vault = g->data_keys.vault,
                                       .broker = config->id,
                                       .memory_bytes = memory == 0 ? UINT64_MAX : memory / 4,
                                       .cache_bytes = config->queue_cache_bytes,
                                       .segment_bytes = config->segment_bytes,
                                       .carry_bytes_per_second = config->copy_bandwidth,
                                       .third_copy_ms = (uint32_t)config->third_copy_wait_ms,
-                                      .context = s,
+                                      .context = g,
                                       .cluster_ms = cluster_ms,
-                                      .confirm = confirm,
+                                      .confirm = group_confirm,
                                       .replicas = replicas,
-                                      .controller = controller,
-                                      .schedule = server_schedule};
+                                      .controller = group_controller,
+                                      .schedule = group_schedule};
     struct error why;
     if (strcmp(config->queue_memory, "auto") != 0 &&
         config_value_parse(CONFIG_BYTES, config->queue_memory, &options.memory_bytes, &why) !=
@@ -82,9 +71,9 @@ enum status server_open_ledgers(struct server *s, struct error *error)
     if (getrandom(&options.seed, sizeof(options.seed), 0) != sizeof(options.seed)) {
         return error_set(error, STATUS_IO, "the system gives no random bytes");
     }
-    s->ledgers = ledgers_new(&options);
-    s->relays = relays_new(&s->router, s->catalog, s->front);
-    return s->ledgers == NULL || s->relays == NULL
-               ? error_set(error, STATUS_NO_MEMORY, "out of memory")
-               : STATUS_OK;
+    options.memory_bytes = server_share(g->loop->server, options.memory_bytes);
+    options.cache_bytes =
+        max_u64(server_share(g->loop->server, options.cache_bytes), CACHE_BYTES_MIN);
+    g->ledgers = ledgers_new(&options);
+    return g->ledgers == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory") : STATUS_OK;
 }

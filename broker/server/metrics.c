@@ -167,7 +167,9 @@ static void write_api(const struct measured *of, struct metrics *m)
 
 void measured_write(const struct measured *of, struct metrics *m)
 {
-    write_links(of, m);
+    if (of->controllers != NULL) {
+        write_links(of, m);
+    }
     write_replication(of, m);
     write_disk(of, m);
     mend_metrics(of->mend, m);

@@ -15,7 +15,7 @@ struct measured {
     const struct shards *shards;
     const struct route *route;
     const struct peers *peers;
-    struct controllers *controllers;
+    struct controllers *controllers; /* NULL: another group reports the links */
     const Weir__BrokerBeat *beat;
     const struct api *api;
     const struct counts *counts;

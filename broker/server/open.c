@@ -1,7 +1,6 @@
-/* Steps of opening a broker: who it is, its disk, how others reach it, what its parts need. */
+/* Steps of opening a broker: who it is, its disks, how others reach it, its budgets. */
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/config.h"
@@ -47,7 +46,24 @@ static uint64_t auto_cache_bytes(void)
     return memory < MEMORY_MIN ? 0 : min_u64(memory / PART, CACHE_MAX);
 }
 
-enum status server_open_store(struct server *s, struct error *error)
+static void trace_store(const struct group_disk *group)
+{
+    struct store_info info;
+    struct store_status disk;
+    store_info(group->store, &info);
+    store_status(group->store, &disk);
+    trace(TRACE_INFO, "server",
+          "%s: boot %llu, %u shards (%u uncertain, %u in quarantine), journal by %s%s", group->path,
+          (unsigned long long)info.boot_id, info.shards, info.uncertain_shards, info.quarantined,
+          disk.journal.uring ? "io_uring" : "a thread", disk.journal.direct ? ", direct" : "");
+    if (info.recovery.damaged_blocks > 0) {
+        trace(TRACE_ERROR, "server",
+              "%llu blocks of the journal were damaged after they had been synced",
+              (unsigned long long)info.recovery.damaged_blocks);
+    }
+}
+
+enum status server_open_disks(struct server *s, struct error *error)
 {
     const struct server_config *config = s->config;
     struct store_options options;
@@ -71,44 +87,30 @@ enum status server_open_store(struct server *s, struct error *error)
         status = parse_size("cache-bytes", config->cache_bytes, &options.cache_bytes, error);
     }
     if (status == STATUS_OK) {
-        const struct disks_options all = {
-            .data_dirs = config->data_dir, .groups_per_dir = 1, .store = options};
+        const struct disks_options all = {.data_dirs = config->data_dir,
+                                          .groups_per_dir = config->groups_per_dir,
+                                          .store = options};
         status = disks_open(&all, &s->disks, error);
     }
     if (status != STATUS_OK) {
         return status;
     }
-    s->store = s->disks->disk[0].store;
+    s->boot = s->disks->boot;
+    s->group_count = s->disks->count;
     s->presence = presence_new(s->disks->count);
     if (s->presence == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     struct store_status disk;
-    store_status(s->store, &disk);
+    store_status(s->disks->disk[0].store, &disk);
     if (strcmp(config->io_backend, "uring") == 0 && !disk.journal.uring) {
         return error_set(error, STATUS_UNSUPPORTED,
                          "io-backend: this machine does not allow io_uring; use auto or threads");
     }
-    return STATUS_OK;
-}
-
-void server_trace_store(struct server *s)
-{
-    struct store_info info;
-    struct store_status disk;
-    store_info(s->store, &info);
-    store_status(s->store, &disk);
-    s->boot = info.boot_id;
-    trace(TRACE_INFO, "server",
-          "%s: boot %llu, %u shards (%u uncertain, %u in quarantine), journal by %s%s",
-          s->config->data_dir, (unsigned long long)info.boot_id, info.shards, info.uncertain_shards,
-          info.quarantined, disk.journal.uring ? "io_uring" : "a thread",
-          disk.journal.direct ? ", direct" : "");
-    if (info.recovery.damaged_blocks > 0) {
-        trace(TRACE_ERROR, "server",
-              "%llu blocks of the journal were damaged after they had been synced",
-              (unsigned long long)info.recovery.damaged_blocks);
+    for (uint32_t i = 0; i < s->group_count; i++) {
+        trace_store(&s->disks->disk[i]);
     }
+    return STATUS_OK;
 }
 
 /* How others reach us. */
@@ -127,82 +129,18 @@ void server_choose_host(struct server *s)
     (void)snprintf(s->advertised_host, sizeof(s->advertised_host), "%s", host);
 }
 
-void server_check_space(struct server *s)
+uint64_t server_share(const struct server *s, uint64_t budget)
 {
-    struct statvfs fs;
-    store_check_space(s->store);
-    if (statvfs(s->config->data_dir, &fs) == 0) {
-        s->orders.beat.disk_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
-    }
+    return budget == 0 ? 0 : max_u64(budget / s->group_count, 1);
 }
 
-void server_rights_changed(void *context)
+struct api_limits server_api_limits(const struct server *s)
 {
-    struct server *s = context;
-    api_rights_changed(s->api);
-    if (s->gateway != NULL) {
-        gateway_on_rights_changed(s->gateway);
-    }
-}
-
-static struct session *active_controller(void *context)
-{
-    return controllers_session(((const struct server *)context)->controllers);
-}
-
-void server_connect_parts(struct server *s)
-{
-    orders_init(&s->orders, &(struct orders_options){.boot = s->boot,
-                                                     .broker = s->config->id,
-                                                     .has_groups = s->disks->count > 1,
-                                                     .shards = s->shards,
-                                                     .route = s->route,
-                                                     .context = s,
-                                                     .schedule = server_schedule,
-                                                     .controller = active_controller});
-    s->health.store = s->store;
-    s->health.peers = s->peers;
-    s->health.orders = &s->orders;
-    s->health.tls = s->tls;
-    s->doubts = (struct doubts){.broker = s->config->id,
-                                .life_ms = s->config->rights_life_ms,
-                                .loop = s->loop,
-                                .rights = s->rights,
-                                .keys = s->keys,
-                                .route = s->route,
-                                .peers = s->peers,
-                                .controllers = s->controllers,
-                                .changed = server_rights_changed,
-                                .context = s};
-    s->judge = (struct judge){.route = s->route,
-                              .rights = s->rights,
-                              .shards = s->shards,
-                              .catalog = s->catalog,
-                              .keys = s->keys,
-                              .doubts = &s->doubts,
-                              .health = &s->health,
-                              .doors = &s->entrances.native};
-    s->counts = (struct counts){.shards = s->shards, .route = s->route};
-    s->leave = (struct leave){.loop = s->loop,
-                              .store = s->store,
-                              .shards = s->shards,
-                              .controllers = s->controllers,
-                              .gateway = s->gateway,
-                              .front = s->front,
-                              .handover_ms = s->config->shutdown_handover_ms,
-                              .drain_ms = s->config->shutdown_drain_ms};
-    s->loads =
-        (struct loads){.api = s->api, .shards = s->shards, .orders = &s->orders, .boot = s->boot};
-    s->quarantine = (struct quarantine){
-        .broker = s->config->id,
-        .data_dir = s->config->data_dir,
-        .after_ms = s->config->quarantine_after_ms,
-        .keep_ms = s->config->quarantine_keep_ms,
-        .store = s->store,
-        .shards = s->shards,
-        .route = s->route,
-        .peers = s->peers,
-        .orders = &s->orders,
-        .held = {.route = s->route, .orders = &s->orders, .boot = s->boot},
-    };
+    const struct server_config *config = s->config;
+    return (struct api_limits){.write_bytes = config->limit_write_bytes,
+                               .write_records = config->limit_write_records,
+                               .read_bytes = config->limit_read_bytes,
+                               .read_calls = config->limit_read_calls,
+                               .iterator_calls = config->limit_iterator_calls,
+                               .subscription_bytes = config->limit_subscription_bytes};
 }

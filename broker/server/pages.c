@@ -3,34 +3,60 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/metrics_merge.h"
 #include "base/trace.h"
 #include "broker/server/metrics.h"
 #include "broker/server/server_internal.h"
 
 /* ---- readiness ---- */
 
+struct readiness {
+    _Atomic uint32_t working; /* groups */
+};
+
+/* Leaves the reason in l->error. The replicas of a failed disk are rebuilt elsewhere. */
+static void check_groups(struct server_loop *l, void *context)
+{
+    struct readiness *all = context;
+    l->error.status = STATUS_OK;
+    FOR_EACH_GROUP (l) {
+        if (shards_are_out(g->shards)) {
+            continue;
+        }
+        all->working++;
+        if (l->error.status == STATUS_OK &&
+            !peers_are_whole(g->peers, l->error.text, sizeof(l->error.text))) {
+            l->error.status = STATUS_UNAVAILABLE;
+        }
+    }
+}
+
 static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
 {
     struct server *s = context;
     const char *text = NULL;
-    if (s->closing || s->leave.until_ms != 0) {
+    struct readiness all = {0};
+    control_visit(s, check_groups, &all);
+    if (s->leave.until_ms != 0) {
         text = "it is stopping";
-    } else if (shards_are_out(s->shards)) {
+    } else if (all.working == 0) {
         text = "its disk has failed";
-    } else if (health_certificate_expired(&s->health)) {
+    } else if (health_certificate_expired(&s->control->time)) {
         text = "its certificate has expired";
     } else if (controllers_floor_version(s->controllers) == 0 ||
                controllers_session(s->controllers) == NULL) {
         text = "it is not registered with the active controller";
     } else if (!controllers_is_watching(s->controllers) ||
-               route_version(s->route) < controllers_floor_version(s->controllers)) {
+               route_version(s->control->view.route) < controllers_floor_version(s->controllers)) {
         text = "its metadata is stale";
     }
-    if (text != NULL) {
-        (void)snprintf(why, PROCESS_WHY_BYTES, "%s", text);
-        return false;
+    for (uint32_t i = 0; text == NULL && i < s->loop_count; i++) {
+        text = s->loops[i].error.status == STATUS_OK ? NULL : s->loops[i].error.text;
     }
-    return peers_are_whole(s->peers, why, PROCESS_WHY_BYTES);
+    if (text != NULL) {
+        (void)snprintf(why, PROCESS_WHY_BYTES, "%.*s", PROCESS_WHY_BYTES - 1, text);
+    }
+    return text == NULL;
 }
 
 /* A broker sends requests on to the leaders, so that it serves all shards as long as it knows the
@@ -38,8 +64,8 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
 static bool is_serving(void *context, char why[PROCESS_WHY_BYTES])
 {
     struct server *s = context;
-    bool is_leaving = s->closing || s->leave.until_ms != 0;
-    if (is_leaving || !server_knows_metadata(s)) {
+    bool is_leaving = s->leave.until_ms != 0;
+    if (is_leaving || !loop_knows_metadata(s->control)) {
         (void)snprintf(why, PROCESS_WHY_BYTES, "%s",
                        is_leaving ? "it is stopping" : "it does not know the cluster yet");
         return false;
@@ -49,38 +75,99 @@ static bool is_serving(void *context, char why[PROCESS_WHY_BYTES])
 
 /* ---- pages ---- */
 
-/* What clients measure is a page of its own: the servers' stays small, and its labels ours. */
-static void answer_page(void *context, const char *path, struct page *out)
+struct page_request {
+    const char *path;
+    struct page *out;
+};
+
+static void write_page(struct server_loop *l, void *context)
 {
-    const struct server *s = context;
-    enum status status =
-        s->gateway == NULL ? STATUS_NOT_FOUND : gateway_write_page(s->gateway, path, &out->body);
+    const struct page_request *request = context;
+    struct page *out = request->out;
+    enum status status = l->index != 0 || l->gateway == NULL
+                             ? STATUS_NOT_FOUND
+                             : gateway_write_page(l->gateway, request->path, &out->body);
     if (status != STATUS_NOT_FOUND) {
         out->status = status == STATUS_OK ? 200 : 500;
         out->type = "text/plain; version=0.0.4; charset=utf-8";
     }
 }
 
+/* What clients measure is a page of its own: the servers' stays small, and its labels ours. */
+static void answer_page(void *context, const char *path, struct page *out)
+{
+    control_visit(context, write_page, &(struct page_request){path, out});
+}
+
+static void write_loop_metrics(struct server_loop *l, void *pages)
+{
+    const struct server *s = l->server;
+    struct metrics *m = (struct metrics *)pages + l->index;
+    if (l != s->control) {
+        net_metrics(l->net, m);
+        net_pool_metrics(l->net, m);
+    }
+    FOR_EACH_GROUP (l) {
+        const struct measured measured = {.broker = s->config->id,
+                                          .store = g->store,
+                                          .shards = g->shards,
+                                          .route = l->view.route,
+                                          .peers = g->peers,
+                                          .controllers = g->index == 0 ? s->controllers : NULL,
+                                          .beat = &g->orders.beat,
+                                          .api = g->api,
+                                          .counts = &g->counts,
+                                          .health = &g->health,
+                                          .mend = &g->mend};
+        measured_write(&measured, m);
+        ledgers_write_metrics(g->ledgers, m);
+    }
+    front_write_metrics(l->front, m);
+    if (l->gateway != NULL) {
+        gateway_write_metrics(l->gateway, m);
+        entrances_metrics(&s->entrances, l->gateway, l->listener, m);
+    }
+}
+
+/* Gauges add up over loops and groups. Of those with these endings the worst counts. */
+static enum metrics_rule rule_of(struct bytes family)
+{
+    static const struct {
+        const char *ending;
+        enum metrics_rule rule;
+    } rules[] = {
+        {"seconds", METRICS_MAX},          {"_behind_latest", METRICS_MAX},
+        {"_lag_records", METRICS_MAX},     {"_disk_out", METRICS_MAX},
+        {"_disk_full", METRICS_MAX},       {"_disk_reserve_bytes", METRICS_MAX},
+        {"_disk_free_bytes", METRICS_MIN}, {"_unfit_to_lead", METRICS_MAX},
+        {"_scrub_late", METRICS_MAX},      {"_progress_ratio", METRICS_MIN},
+    };
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        size_t size = strlen(rules[i].ending);
+        if (family.size >= size &&
+            memcmp(family.data + family.size - size, rules[i].ending, size) == 0) {
+            return rules[i].rule;
+        }
+    }
+    return METRICS_SUM;
+}
+
 static void write_metrics(void *context, struct metrics *m)
 {
-    const struct server *s = context;
-    const struct measured measured = {.broker = s->config->id,
-                                      .store = s->store,
-                                      .shards = s->shards,
-                                      .route = s->route,
-                                      .peers = s->peers,
-                                      .controllers = s->controllers,
-                                      .beat = &s->orders.beat,
-                                      .api = s->api,
-                                      .counts = &s->counts,
-                                      .health = &s->health,
-                                      .mend = &s->mend};
-    measured_write(&measured, m);
-    ledgers_write_metrics(s->ledgers, m);
-    front_write_metrics(s->front, m);
-    if (s->gateway != NULL) {
-        gateway_write_metrics(s->gateway, m);
-        entrances_metrics(&s->entrances, s->gateway, s->listener, m);
+    struct server *s = context;
+    struct metrics pages[SERVER_LOOPS_MAX] = {0};
+    metrics_one(m, "weir_loops", METRIC_GAUGE, "Event loops that serve clients.", s->loop_count);
+    metrics_one(m, "weir_lock_waits_total", METRIC_COUNTER,
+                "Times that an event loop found a shared lock taken.", (double)lock_waits());
+    net_pool_metrics(s->control->net, m);
+    if (s->loop_count == 1 && s->group_count == 1) {
+        write_loop_metrics(s->control, m);
+        return;
+    }
+    control_visit(s, write_loop_metrics, pages);
+    metrics_merge(m, pages, s->loop_count, rule_of);
+    for (uint32_t i = 0; i < s->loop_count; i++) {
+        metrics_release(&pages[i]);
     }
 }
 
@@ -99,13 +186,23 @@ static void on_hang_up(uv_signal_t *handle, int signal_number)
     }
 }
 
-/* Who may do what, and did. */
-static void note_decision(void *context, const struct rights_request *request,
-                          const struct iam_decision *decision)
+/* Each loop counts repeated uses by itself, so that requests take no lock. The limit on lines about
+ * denials is the broker's. */
+void server_audit(void *context, const struct rights_request *request,
+                  const struct iam_decision *decision)
 {
-    struct server *s = context;
+    struct server_loop *l = context;
+    struct server *s = l->server;
     struct json line = {.compact = true};
-    if (rights_journal_take(s->journal, request, decision, &line)) {
+    bool is_due;
+    if (decision->is_allowed) {
+        is_due = rights_journal_take(l->journal, request, decision, &line);
+    } else {
+        lock_acquire(&s->denials_lock);
+        is_due = rights_journal_take(s->denials, request, decision, &line);
+        lock_release(&s->denials_lock);
+    }
+    if (is_due && !l->closing) {
         audit_write(s->process.audit, buf_bytes(&line.out));
     }
     json_release(&line);
@@ -114,14 +211,14 @@ static void note_decision(void *context, const struct rights_request *request,
 static bool shows_label(void *context, const struct session_call *call, const char *label,
                         const char *value)
 {
-    return judge_label(&((const struct server *)context)->judge, call, label, value);
+    return judge_label(&((const struct server *)context)->control->judge, call, label, value);
 }
 
 enum status server_open_pages(struct server *s, struct error *error)
 {
     (void)snprintf(s->name, sizeof(s->name), "broker-%u", s->config->id);
     struct process_options options = {
-        .loop = s->loop,
+        .loop = s->control->net,
         .tls = {s->tls, s->public_tls},
         .name = s->name,
         .directory = s->disks->disk[0].path,
@@ -137,12 +234,12 @@ enum status server_open_pages(struct server *s, struct error *error)
         .serves = is_serving,
     };
     memcpy(&options.tls[2], s->entrances.tls, sizeof(s->entrances.tls));
-    s->journal = rights_journal_new();
-    if (s->journal == NULL) {
+    lock_init(&s->denials_lock);
+    s->denials = rights_journal_new();
+    if (s->denials == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    rights_watch(s->rights, note_decision, s);
-    CHECK(uv_signal_init(net_loop_uv(s->loop), &s->hang_up) == 0);
+    CHECK(uv_signal_init(net_loop_uv(s->control->net), &s->hang_up) == 0);
     s->has_hang_up = true;
     s->hang_up.data = s;
     if (uv_signal_start(&s->hang_up, on_hang_up, SIGHUP) != 0) {

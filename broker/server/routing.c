@@ -1,20 +1,59 @@
-/* The router and the front of queues within the broker: what they need of the rest. */
+/* The router and the front of queues on a loop: what they need of the rest. */
 #include <sys/random.h>
 
 #include "broker/server/server_internal.h"
 
-struct session *server_broker_session(void *context, uint32_t broker)
+/* During a move between two groups of a broker both have a replica. */
+static struct replica_id replica_on(const struct server_loop *l, uint64_t shard, uint32_t broker)
 {
-    const struct server *s = context;
-    return peers_link(s->peers, (struct replica_id){.broker = broker});
+    const struct route_shard *row = route_shard(l->view.route, shard);
+    if (row == NULL) {
+        return (struct replica_id){.broker = broker};
+    }
+    return row->leader_broker == broker ? route_leader(row) : route_replica_on(row, broker);
 }
 
-bool server_is_cut_off(void *context)
+struct group *routing_group_of(const struct server_loop *l, uint64_t shard)
 {
-    const struct server *s = context;
+    return loop_find_group(l, replica_on(l, shard, l->server->config->id).disk_gen);
+}
+
+/* Groups with the same index share most shards, and so have a link already. */
+static struct group *counterpart(const struct server_loop *l, struct replica_id replica)
+{
+    const struct route_broker *row = route_broker(l->view.route, replica.broker);
+    for (uint32_t i = 0; row != NULL && i < row->disks.count; i++) {
+        if (row->disks.gen[i] == replica.disk_gen) {
+            return &l->server->groups[i % l->server->group_count];
+        }
+    }
+    return l->server->groups;
+}
+
+const struct route_exit *routing_find_exit(void *context, uint64_t shard, uint32_t broker)
+{
+    const struct server_loop *l = context;
+    const struct server *s = l->server;
+    if (shard == 0 && broker == s->config->id) {
+        return &l->exit;
+    }
+    const struct group *g = s->group_count == 1 ? s->groups : routing_group_of(l, shard);
+    return &(g != NULL ? g : counterpart(l, replica_on(l, shard, broker)))->exit;
+}
+
+struct session *routing_link(void *context, uint64_t shard, uint32_t broker)
+{
+    const struct group *g = context;
+    return g->loop->closing ? NULL : peers_link(g->peers, replica_on(g->loop, shard, broker));
+}
+
+bool routing_is_cut_off(void *context)
+{
+    const struct server_loop *l = context;
+    const struct server *s = l->server;
     bool others = false;
-    for (uint32_t i = 0; i < route_broker_count(s->route); i++) {
-        const struct route_broker *broker = route_broker_at(s->route, i);
+    for (uint32_t i = 0; i < route_broker_count(l->view.route); i++) {
+        const struct route_broker *broker = route_broker_at(l->view.route, i);
         if (broker->id == s->config->id || !broker->alive) {
             continue;
         }
@@ -26,9 +65,9 @@ bool server_is_cut_off(void *context)
     return others;
 }
 
-static void serve_locally(void *context, struct session_call *call)
+static void serve_for_broker(void *context, struct session_call *call)
 {
-    server_serve(context, call);
+    gather_call(context, call, true);
 }
 
 static const Weir__QueueRow *find_row(void *context, uint64_t queue)
@@ -41,32 +80,33 @@ static void on_row_changed(struct catalog_listener *listener, const Weir__QueueR
 {
     (void)after;
     if (before != NULL) {
-        front_on_row_changed(CONTAINER_OF(listener, struct server, front_rows)->front, before->id);
+        front_on_row_changed(CONTAINER_OF(listener, struct server_loop, front_rows)->front,
+                             before->id);
     }
 }
 
-enum status server_open_routing(struct server *s, struct error *error)
+enum status routing_open(struct server_loop *l, struct error *error)
 {
-    router_init(&s->router, &(struct router_options){.loop = s->loop,
-                                                     .route = s->route,
-                                                     .broker = s->config->id,
-                                                     .broker_session = server_broker_session,
-                                                     .cut_off = server_is_cut_off,
-                                                     .serve = serve_locally,
-                                                     .context = s});
-    s->catalog = catalog_new();
+    l->exit = (struct route_exit){.loop = l->net, .serve = serve_for_broker, .context = l};
+    router_init(&l->router, &(struct router_options){.loop = l->net,
+                                                     .route = l->view.route,
+                                                     .broker = l->server->config->id,
+                                                     .find_exit = routing_find_exit,
+                                                     .cut_off = routing_is_cut_off,
+                                                     .context = l});
     struct front_options options = {
-        .router = &s->router, .find_row = find_row, .context = s->catalog};
+        .router = &l->router, .find_row = find_row, .context = l->view.catalog};
     if (getrandom(&options.seed, sizeof(options.seed), 0) != sizeof(options.seed)) {
         return error_set(error, STATUS_IO, "the system gives no random bytes");
     }
-    s->front = front_new(&options);
-    if (s->catalog == NULL || s->front == NULL) {
+    l->front = front_new(&options);
+    l->relays = relays_new(&l->router, l->view.catalog, l->front);
+    if (l->relays == NULL || l->front == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    s->front_rows.on_change = on_row_changed;
-    catalog_listen(s->catalog, &s->front_rows);
-    s->queue_calls =
-        (struct queue_calls){.catalog = s->catalog, .front = s->front, .judge = &s->judge};
+    l->front_rows.on_change = on_row_changed;
+    catalog_listen(l->view.catalog, &l->front_rows);
+    l->queue_calls =
+        (struct queue_calls){.catalog = l->view.catalog, .front = l->front, .judge = &l->judge};
     return STATUS_OK;
 }

@@ -1,4 +1,4 @@
-/* A broker: everything of it on one loop (docs/decisions/0002-one-loop-per-broker.md). */
+/* A broker: its event loops and its disks (docs/decisions/0039-several-loops.md). */
 #pragma once
 
 #include <stdint.h>
@@ -7,8 +7,11 @@
 
 struct config_spec;
 
+enum { SERVER_LOOPS_MAX = 64 };
+
 struct server_config {
-    uint32_t id;
+    uint32_t id, groups_per_dir;
+    char *loops;
     char *data_dir, *zone, *controllers;
     char *listen_host, *advertised_host;
     uint16_t listen_port, advertised_port;
@@ -51,7 +54,7 @@ NODISCARD enum status server_open(const struct server_config *config, struct ser
  * until the controllers refuse this broker for good: then the status and *error say why. */
 NODISCARD enum status server_run(struct server *server, struct error *error);
 
-/* From the loop's thread. */
+/* From the thread of server_run(). */
 void server_stop(struct server *server);
 
 /* Makes everything durable and frees all. NULL is fine. */
@@ -61,6 +64,9 @@ void server_close(struct server *server);
 NODISCARD enum status server_config_load(int argc, char **argv, struct server_config *out,
                                          bool *out_exit, struct error *error);
 void server_config_release(struct server_config *config);
+
+/* 1 to SERVER_LOOPS_MAX; 0: the key `loops` is not valid. */
+uint32_t server_config_loops(const struct server_config *config);
 
 /* What keys there are. */
 const struct config_spec *server_config_spec(void);

@@ -3,7 +3,7 @@
  * DIRECTORY/audit/audit.log, and behind it audit.1.log and so on, the oldest last. What cannot be
  * written in time is counted, and said in the process's log.
  *
- * All functions belong to the loop's thread. */
+ * All functions but audit_write() belong to the loop's thread. */
 #pragma once
 
 #include "proto/net/net.h"

@@ -1,4 +1,4 @@
-/* How much memory a daemon has, and what it does with what it has freed. */
+/* How much memory and how many cores a daemon has, and what it does with memory that it has freed. */
 #pragma once
 
 #include <stdint.h>
@@ -11,3 +11,5 @@ void process_keep_memory(int mapped_from, int kept_free);
 /* The bytes that it may use: the machine's, or the lowest limit of its control groups (version 1 or
  * 2). Their files are read below `root`, which is "" but in tests. Any thread. */
 uint64_t process_memory_bytes(const char *root);
+/* The cores that it may use, at least 1: those of its affinity, or its CPU quota, rounded up. */
+uint32_t process_cores(const char *root);

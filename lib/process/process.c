@@ -304,7 +304,7 @@ bool process_called(struct process *p, struct session_call *call)
 
 /* As many descriptors as the administrator allows. By tradition a process begins with 1,024, for
  * the sake of select(), and connections alone may be more. */
-static void allow_descriptors(void)
+void process_allow_descriptors(void)
 {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
@@ -318,7 +318,7 @@ enum status process_open(struct process *p, const struct process_options *option
 {
     p->options = *options;
     p->started_ms = net_wall_ms();
-    allow_descriptors();
+    process_allow_descriptors();
     if (options->directory != NULL &&
         audit_open(options->directory, options->loop, &p->audit, error) != STATUS_OK) {
         return error->status;

@@ -240,10 +240,13 @@ int64_t net_tls_end_s(const struct net_tls *tls, const char **out_file)
 {
     struct tm end = {0};
     *out_file = tls->file[TLS_CERT] == NULL ? "" : tls->file[TLS_CERT];
+    struct lock *lock = (struct lock *)(uintptr_t)&tls->lock;
+    lock_acquire(lock);
     X509 *certificate = SSL_CTX_get0_certificate(tls->ctx);
-    return certificate != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1
-               ? (int64_t)timegm(&end)
-               : 0;
+    bool has_end =
+        certificate != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1;
+    lock_release(lock);
+    return has_end ? (int64_t)timegm(&end) : 0;
 }
 
 const struct rpc_identity *net_tls_identity(const struct net_tls *tls)

@@ -1,4 +1,6 @@
 #include "broker/gateway/cloudwatch/cloudwatch.h"
+#include "base/lock.h"
+#include "base/minmax.h"
 
 #include <stdlib.h>
 
@@ -21,8 +23,18 @@ enum {
 
 struct monitoring {
     struct gateway *gateway;
+    struct monitoring *first; /* of the first loop, which alone has the rest */
+    struct lock lock;
     struct all_series *series;
+    uint64_t now_ms; /* the latest of the loops' monotonic clocks */
 };
+
+static struct monitoring *lock_series(const struct monitoring *m)
+{
+    lock_acquire(&m->first->lock);
+    m->first->now_ms = max_u64(m->first->now_ms, gateway_now_ms(m->gateway));
+    return m->first;
+}
 
 #define API_SHAPE(name) cloudwatch_shape_##name
 #define API_PACKAGE     "com.amazonaws.cloudwatch.v2010_08_01"
@@ -124,7 +136,6 @@ static const char *take(struct monitoring *m, struct arena *arena, const struct 
 {
     const struct value *items = value_get(in, "MetricData");
     struct bytes name_space = value_bytes(in, "Namespace");
-    uint64_t now_ms = gateway_wall_ms(m->gateway);
     if (name_space.size == 0) {
         return "The parameter Namespace is required.";
     }
@@ -147,7 +158,9 @@ static const char *take(struct monitoring *m, struct arena *arena, const struct 
         struct series_sum sum;
         (void)sum_up(item, &sum);
         read_labels(arena, name_space, item, &labels);
-        series_add(m->series, &labels, &sum, now_ms);
+        struct monitoring *first = lock_series(m);
+        series_add(first->series, &labels, &sum, first->now_ms);
+        lock_release(&first->lock);
     }
     return NULL;
 }
@@ -313,10 +326,14 @@ static const char *operation_name(uint32_t operation)
 static enum status monitoring_open(struct gateway *gateway, void **out_state, struct error *error)
 {
     struct monitoring *m = calloc(1, sizeof(*m));
-    if (m == NULL || (m->series = series_new(gateway_options(gateway)->client_metrics)) == NULL) {
+    struct monitoring *first = gateway_first_state(gateway, &cloudwatch_service);
+    if (m == NULL || (first == NULL &&
+                      (m->series = series_new(gateway_options(gateway)->client_metrics)) == NULL)) {
         free(m);
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    m->first = first != NULL ? first : m;
+    lock_init(&m->lock);
     m->gateway = gateway;
     *out_state = m;
     return STATUS_OK;
@@ -331,21 +348,27 @@ static void monitoring_free(void *state)
 
 static enum status write_page(void *state, struct buf *out)
 {
-    struct monitoring *m = state;
-    uint64_t now_ms = gateway_wall_ms(m->gateway);
-    series_tidy(m->series, now_ms);
-    return series_write(m->series, now_ms, out);
+    struct monitoring *first = lock_series(state);
+    series_tidy(first->series, first->now_ms);
+    enum status status = series_write(first->series, first->now_ms, out);
+    lock_release(&first->lock);
+    return status;
 }
 
 static void write_metrics(void *state, struct metrics *m)
 {
-    const struct monitoring *monitoring = state;
+    struct monitoring *monitoring = state;
+    if (monitoring->first != monitoring) {
+        return;
+    }
+    lock_acquire(&monitoring->lock);
     metrics_one(m, "weir_client_metrics", METRIC_GAUGE,
                 "Series of metrics that clients sent, on the page /metrics/clients.",
                 series_count(monitoring->series));
     metrics_one(m, "weir_client_metrics_dropped_total", METRIC_COUNTER,
                 "Data of clients' metrics beyond client-metrics.",
                 (double)series_dropped(monitoring->series));
+    lock_release(&monitoring->lock);
 }
 
 const struct gateway_service cloudwatch_service = {

@@ -4,6 +4,7 @@
 
 #include "base/minmax.h"
 #include "broker/gateway/cloudwatch/private.h"
+#include "broker/gateway/leader_call.h"
 #include "lib/aws/api_time.h"
 #include "proto/schema/in_arena.h"
 
@@ -140,12 +141,6 @@ const struct selection *reading_select_named(struct reading *reading, const stru
 
 /* ---- what the brokers report ---- */
 
-struct history_call {
-    struct session_request request;
-    struct reading *reading;
-    uint32_t broker;
-};
-
 static void add_gap(struct reading *reading, uint32_t broker, const char *what, const char *detail)
 {
     struct value *gap = value_add_struct(reading->arena, reading->gaps, NULL);
@@ -202,59 +197,57 @@ static void finish(struct reading *reading)
     }
 }
 
-static void on_history_reply(struct session_request *request, const struct session_reply *reply)
+static void on_history_reply(struct leader_call *call, const struct leader_reply *reply)
 {
-    const struct history_call *call = CONTAINER_OF(request, struct history_call, request);
-    struct reading *reading = call->reading;
+    struct reading *reading = call->owner;
     Weir__History *history = reply->status == STATUS_OK
                                  ? weir__history__unpack(NULL, reply->body.size, reply->body.data)
                                  : NULL;
     merge(reading, call->broker, history, reply->status);
     weir__history__free_unpacked(history, NULL);
-    if (!reply->more && --reading->calls == 0) {
+    if (--reading->calls == 0) {
         finish(reading);
     }
 }
 
+/* There is one attempt, which packs the request at once. */
 static void ask_broker(struct reading *reading, uint32_t broker, const Weir__GetHistory *request)
 {
-    const struct gateway_options *options = reading->r->options;
-    struct session *session = options->broker_session(options->context, broker);
-    struct history_call *call = arena_take(reading->arena, sizeof(*call));
-    enum status status = STATUS_UNAVAILABLE;
-    if (session != NULL && call != NULL) {
-        *call = (struct history_call){.reading = reading, .broker = broker};
-        status =
-            session_call(session, RPC_HISTORY, (struct session_payload){.body = &request->base},
-                         BROKER_TIMEOUT_MS, &call->request, on_history_reply);
+    struct leader_call *call = arena_take(reading->arena, sizeof(*call));
+    if (call == NULL) {
+        merge(reading, broker, NULL, STATUS_NO_MEMORY);
+        return;
     }
-    if (status == STATUS_OK) {
-        reading->calls++;
-    } else {
-        merge(reading, broker, NULL, status);
-    }
+    *call =
+        (struct leader_call){.r = reading->r,
+                             .broker = broker,
+                             .method = RPC_HISTORY,
+                             .deadline_ms = gateway_now_ms(reading->r->gateway) + BROKER_TIMEOUT_MS,
+                             .patience_ms = BROKER_TIMEOUT_MS,
+                             .done = on_history_reply,
+                             .owner = reading};
+    reading->calls++;
+    gateway_call_leader(call, &request->base, (struct bytes){0});
 }
 
 static void ask_brokers(struct reading *reading)
 {
     const struct gateway_options *options = reading->r->options;
-    const struct history *history = api_history(options->api);
     Weir__HistoryQuery *queries[HISTORY_QUERIES_MAX];
     Weir__GetHistory request = WEIR__GET_HISTORY__INIT;
-    Weir__History own;
     request.queries = queries;
     for (uint32_t i = 0; i < reading->selection_count; i++) {
         queries[request.n_queries++] = &reading->selections[i]->query;
     }
-    enum status status = history == NULL ? STATUS_UNSUPPORTED
-                                         : history_read(history, &request, reading->arena, &own);
-    merge(reading, options->broker, status == STATUS_OK ? &own : NULL, status);
+    reading->calls++; /* replies may come at once */
+    ask_broker(reading, options->broker, &request);
     for (uint32_t i = 0; i < route_broker_count(options->route); i++) {
         uint32_t broker = route_broker_at(options->route, i)->id;
         if (broker != options->broker) {
             ask_broker(reading, broker, &request);
         }
     }
+    reading->calls--;
 }
 
 /* As CloudWatch does, rounds the start down to the resolution that the history has there. */

@@ -124,7 +124,7 @@ static void on_put_reply(struct leader_call *leader, const struct leader_reply *
             ? weir__put_reply__unpack(NULL, reply->body.size, reply->body.data)
             : NULL;
     if (put->kept != NULL && (message == NULL || message->duplicate)) {
-        kept_forget(put->kept); /* it was not appended now */
+        kept_abandon(put->kept); /* it was not appended now */
     }
     if (message != NULL) {
         stored(put, message);
@@ -143,17 +143,21 @@ static void send_put(struct put *put, const struct route_stream *stream,
 {
     struct gateway_request *r = put->call->r;
     weir__put__init(&put->message);
-    if (put->kept == NULL && r->options->kept != NULL && !stream->attributes->encrypted &&
+    if (put->kept == NULL && r->options->keeps_batches && !stream->attributes->encrypted &&
         route_is_follower(shard, r->options->broker)) {
-        put->kept = kept_add(r->options->kept, &put->batch.buf);
+        put->kept = kept_new(&put->batch.buf);
         put->bytes = put->kept == NULL ? put->bytes : buf_bytes(&put->kept->buf);
         put->message.keeps = put->kept != NULL;
     }
     put->message.shard = shard->shard;
     put->message.encrypt = stream->attributes->encrypted;
     put->created_s = shard->created_s;
-    put->leader = (struct leader_call){
-        .r = r, .shard = shard->shard, .method = RPC_PUT, .done = on_put_reply, .owner = put};
+    put->leader = (struct leader_call){.r = r,
+                                       .shard = shard->shard,
+                                       .method = RPC_PUT,
+                                       .kept = put->kept,
+                                       .done = on_put_reply,
+                                       .owner = put};
     gateway_call_leader(&put->leader, &put->message.base, put->bytes);
 }
 

@@ -72,7 +72,7 @@ static struct bytes counted_stream(const struct gateway_request *r)
 static bool is_within_rate(struct gateway_request *r)
 {
     struct bytes stream = counted_stream(r);
-    if (calls_allow(&kinesis_of(r)->calls, r->operation, stream, gateway_now_ms(r->gateway))) {
+    if (kinesis_allows_call(kinesis_of(r), r->operation, stream)) {
         return true;
     }
     if (api_operations[r->operation].per == API_PER_STREAM) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "base/lock.h"
 #include "broker/gateway/controller_call.h"
 #include "broker/gateway/kinesis/calls.h"
 #include "broker/gateway/kinesis/kinesis.h"
@@ -31,11 +32,17 @@ struct channel_count {
 struct kinesis {
     struct gateway *gateway;
     struct list subscriptions; /* subscription.node */
-    struct calls calls;        /* of operations, lately */
-    struct coder coder;        /* of compressed batches that are read */
+    struct kinesis *first;     /* of the first loop, whose next three count for the broker */
+    struct lock lock;
+    struct calls calls; /* of operations, lately */
+    uint64_t calls_ms;  /* the latest of the loops' clocks */
+    struct coder coder; /* of compressed batches that are read */
     struct stats stats;
     struct channel_count channels;
 };
+
+/* As calls_allow(), for all loops together. */
+bool kinesis_allows_call(struct kinesis *k, enum api_operation_id operation, struct bytes stream);
 
 static inline struct kinesis *kinesis_of(const struct gateway_request *r)
 {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "base/minmax.h"
 #include "base/trace.h"
 #include "broker/gateway/kinesis/internal.h"
 
@@ -51,6 +52,9 @@ static enum status kinesis_open(struct gateway *gateway, void **out_state, struc
         free(k);
         return status;
     }
+    struct kinesis *first = gateway_first_state(gateway, &kinesis_service);
+    k->first = first != NULL ? first : k;
+    lock_init(&k->lock);
     k->gateway = gateway;
     list_init(&k->subscriptions);
     *out_state = k;
@@ -73,17 +77,38 @@ static void write_metrics(void *state, struct metrics *m)
     stats_write(&k->stats, gateway_options(k->gateway)->route, m);
 }
 
+static struct kinesis *lock_calls(const struct kinesis *k)
+{
+    lock_acquire(&k->first->lock);
+    k->first->calls_ms = max_u64(k->first->calls_ms, gateway_now_ms(k->gateway));
+    return k->first;
+}
+
+bool kinesis_allows_call(struct kinesis *k, enum api_operation_id operation, struct bytes stream)
+{
+    if (k->calls.operation[operation].rate == 0) {
+        return true; /* puts and reads take no lock */
+    }
+    struct kinesis *first = lock_calls(k);
+    bool is_allowed = calls_allow(&first->calls, operation, stream, first->calls_ms);
+    lock_release(&first->lock);
+    return is_allowed;
+}
+
 static size_t call_counts(void *state, Weir__CallCount ***out)
 {
-    struct kinesis *k = state;
-    return calls_tell(&k->calls, gateway_now_ms(k->gateway), out);
+    struct kinesis *first = lock_calls(state);
+    size_t count = calls_tell(&first->calls, first->calls_ms, out);
+    lock_release(&first->lock);
+    return count;
 }
 
 static void on_call_counts(void *state, uint32_t broker, uint64_t boot,
                            Weir__CallCount *const *list, size_t count)
 {
-    struct kinesis *k = state;
-    calls_hear(&k->calls, broker, boot, list, count, gateway_now_ms(k->gateway));
+    struct kinesis *first = lock_calls(state);
+    calls_hear(&first->calls, broker, boot, list, count, first->calls_ms);
+    lock_release(&first->lock);
 }
 
 const struct gateway_service kinesis_service = {

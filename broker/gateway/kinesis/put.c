@@ -199,7 +199,7 @@ static void group_done(struct leader_call *call, const struct leader_reply *repl
     put_entries_settle(put->entries, put->count, group->shard, &outcome);
     if (group->kept != NULL) {
         if (message == NULL || message->duplicate || message->refused.len > 0) {
-            kept_forget(group->kept); /* it was not appended as it is */
+            kept_abandon(group->kept); /* it was not appended as it is */
         }
         kept_let_go(group->kept);
     }
@@ -244,9 +244,9 @@ NODISCARD static enum status send_group(struct put *put, uint32_t first)
         batch_builder_release(&group->batch);
         return status;
     }
-    if (r->options->kept != NULL && !put->encrypted &&
+    if (r->options->keeps_batches && !put->encrypted &&
         route_is_follower(route_shard(r->options->route, group->shard), r->options->broker)) {
-        group->kept = kept_add(r->options->kept, &group->batch.buf);
+        group->kept = kept_new(&group->batch.buf);
         batch = group->kept == NULL ? batch : buf_bytes(&group->kept->buf);
     }
     weir__put__init(&group->message);
@@ -255,8 +255,12 @@ NODISCARD static enum status send_group(struct put *put, uint32_t first)
     group->message.limited = true;
     group->message.encrypt = put->encrypted;
     group->message.after = number_before(put, group->shard);
-    group->call = (struct leader_call){
-        .r = r, .shard = group->shard, .method = RPC_PUT, .done = group_done, .owner = group};
+    group->call = (struct leader_call){.r = r,
+                                       .shard = group->shard,
+                                       .method = RPC_PUT,
+                                       .kept = group->kept,
+                                       .done = group_done,
+                                       .owner = group};
     put->calls++;
     gateway_call_leader(&group->call, &group->message.base, batch);
     return STATUS_OK;

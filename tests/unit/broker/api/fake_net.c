@@ -1,4 +1,5 @@
 #include "tests/unit/broker/api/fake_net.h"
+#include "proto/net/pool.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -95,6 +96,14 @@ unsigned fake_timers_count(void)
         count += timers[i] != NULL;
     }
     return count;
+}
+
+void net_post(struct net_loop *from, struct net_loop *to, struct net_mail *mail)
+{
+    (void)from;
+    (void)to;
+    (void)mail;
+    fail_msg("there is only one loop");
 }
 
 size_t session_queued(const struct session *session)

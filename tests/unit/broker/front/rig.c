@@ -58,6 +58,16 @@ void rig_add_layout(size_t parts)
     front_on_row_changed(rig.front, QUEUE);
 }
 
+static const struct route_exit *find_exit(void *context, uint64_t shard, uint32_t id)
+{
+    static struct route_exit exit = {.serve = serve};
+    (void)shard;
+    (void)id;
+    exit.context = context;
+    exit.loop = rig.loop;
+    return &exit;
+}
+
 int rig_setup(void **state)
 {
     (void)state;
@@ -68,7 +78,7 @@ int rig_setup(void **state)
     rig.row.layouts = arena_take(&rig.arena, RIG_LAYOUTS * sizeof(Weir__QueueLayout *));
     router_init(&rig.router,
                 &(struct router_options){
-                    .loop = rig.loop, .broker = 1, .cut_off = is_cut_off, .serve = serve});
+                    .loop = rig.loop, .broker = 1, .cut_off = is_cut_off, .find_exit = find_exit});
     rig.front = front_new(&(struct front_options){.router = &rig.router, .find_row = find_row});
     rig_add_layout(1);
     return 0;

@@ -63,3 +63,10 @@ struct http_stats http_server_stats(const struct http_server *server)
     (void)server;
     return (struct http_stats){0};
 }
+
+void http_server_adopt(struct http_server *server, uint32_t listener, int fd)
+{
+    (void)server;
+    (void)listener;
+    (void)fd;
+}

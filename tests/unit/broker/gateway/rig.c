@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "base/sha256.h"
 #include "broker/gateway/private.h"
+#include "broker/route/route.h"
 #include "proto/schema/service.pb-c.h"
 #include "proto/wire/batch.h"
 #include "tests/support/test.h"
@@ -131,11 +132,27 @@ void rig_advance(uint64_t ms)
     }
 }
 
-static struct session *broker_session(void *context, uint32_t broker)
+static struct session *broker_session(void *context, uint64_t shard, uint32_t broker)
 {
+    (void)shard;
     (void)context;
     assert_in_range(broker, 2, BROKERS);
     return (struct session *)(void *)&sessions[broker];
+}
+
+static void serve(void *context, struct session_call *call)
+{
+    (void)context;
+    assert_true(api_called(rig.options.api, call));
+}
+
+static const struct route_exit *find_exit(void *context, uint64_t shard, uint32_t id)
+{
+    static struct route_exit exit = {.link = broker_session, .serve = serve};
+    (void)shard;
+    (void)id;
+    exit.context = context;
+    return &exit;
 }
 
 static struct session *controller_session(void *context)
@@ -273,7 +290,7 @@ int rig_setup(void **state)
                                                 .knows_metadata = knows_metadata,
                                                 .ask_keys = ask_keys,
                                                 .skew_ms = SIGV4_SKEW_DEFAULT_MS},
-                                 .broker_session = broker_session,
+                                 .find_exit = find_exit,
                                  .controller_session = controller_session,
                                  .cut_off = cut_off,
                                  .token_keys = token_keys,

@@ -36,6 +36,15 @@ static struct batch_header header_of(const struct buf *batch)
     return h;
 }
 
+static struct kept_batch *kept_add(struct kept *kept, struct buf *bytes)
+{
+    struct kept_batch *batch = kept_new(bytes);
+    if (batch != NULL) {
+        kept_insert(kept, batch);
+    }
+    return batch;
+}
+
 TEST(a_batch_is_found_by_token_size_and_checksum)
 {
     struct kept kept;

@@ -150,11 +150,26 @@ static struct session *any_session(void)
     return (struct session *)(void *)&session;
 }
 
-static struct session *broker(void *context, uint32_t id)
+static struct session *broker(void *context, uint64_t shard, uint32_t id)
 {
+    (void)shard;
     (void)context;
     (void)id;
     return any_session();
+}
+
+static void serve(void *context, struct session_call *call)
+{
+    assert_true(api_called(((struct testbed *)context)->api, call));
+}
+
+static const struct route_exit *find_exit(void *context, uint64_t shard, uint32_t id)
+{
+    static struct route_exit exit = {.link = broker, .serve = serve};
+    (void)shard;
+    (void)id;
+    exit.context = context;
+    return &exit;
 }
 
 static struct session *controller(void *context)
@@ -278,7 +293,7 @@ void testbed_open_limited(struct testbed *f, struct api_limits limits)
                                             .rights = f->rights,
                                             .route = f->route,
                                             .broker = LEADER,
-                                            .broker_session = broker,
+                                            .find_exit = find_exit,
                                             .cut_off = cut_off,
                                             .controller_session = controller,
                                             .signatures = {.wall_ms = wall_ms, .context = f},

@@ -1,0 +1,220 @@
+/* The control thread: passes what the controllers say to all loops, and reports the groups' state.
+ *
+ * It waits for the loops each time. So no reply of a controller overtakes an update, the versions in
+ * a heartbeat hold for every loop, and a loop that hangs stops the heartbeats. */
+#include <sys/random.h>
+
+#include "broker/server/server_internal.h"
+
+enum {
+    POLL_MS = 500,
+    MUTE_AFTER_MS = 2 * PING_EVERY_MS, /* controllers spare a broker that others still reach */
+};
+
+struct visit {
+    struct server *server;
+    void (*run)(struct server_loop *l, void *context);
+    void *context;
+};
+
+static void copy_state(struct server_loop *l)
+{
+    const struct server *s = l->server;
+    const struct session *controller = controllers_session(s->controllers);
+    l->clock = s->control->clock;
+    l->doubts.doubt = s->control->doubts.doubt;
+    l->has_controller = controller != NULL;
+    if (controller != NULL && l->control_pipe != NULL) {
+        session_pipe_set_peer(l->control_pipe, controller);
+    }
+}
+
+static void on_visit(void *context, uint32_t index)
+{
+    const struct visit *visit = context;
+    copy_state(&visit->server->loops[index]);
+    visit->run(&visit->server->loops[index], visit->context);
+}
+
+void control_visit(struct server *s, void (*visit)(struct server_loop *l, void *context),
+                   void *context)
+{
+    if (s->loop_count == 1) {
+        visit(s->control, context);
+        return;
+    }
+    presence_mute_after(s->presence, net_clock_us() / 1000 + MUTE_AFTER_MS);
+    net_pool_visit(s->pool, on_visit, &(struct visit){s, visit, context});
+    presence_mute_after(s->presence, UINT64_MAX);
+}
+
+static void stop(struct server *s, enum status status, const char *what, const char *why)
+{
+    if (s->failure.status == STATUS_OK) {
+        (void)error_set(&s->failure, status, "%s: %s", what, why);
+        server_stop(s);
+    }
+}
+
+/* ---- from the groups ---- */
+
+static void poll_groups(struct server_loop *l, void *context)
+{
+    (void)context;
+    FOR_EACH_GROUP (l) {
+        disks_note_beat(l->server->disks, g->index, orders_update_beat(&g->orders));
+        data_key_fetch_look(&g->data_keys, uplink_controller(l), false);
+    }
+}
+
+static void on_poll_timer(struct net_timer *timer)
+{
+    struct server *s = CONTAINER_OF(timer, struct server, poll);
+    struct net_loop *net = s->control->net;
+    control_visit(s, poll_groups, NULL);
+    status_ignore(
+        net_timer_start(net, timer, (net_now_ms(net) / POLL_MS + 1) * POLL_MS, on_poll_timer),
+        "a timer that has just fired has its room");
+}
+
+/* Waking every loop for each heartbeat would cost an idle broker more than all else. */
+static void before_beat(void *context)
+{
+    struct server *s = context;
+    if (s->loop_count == 1) {
+        poll_groups(s->control, NULL);
+    }
+}
+
+void control_beat_now(struct server *s)
+{
+    if (s->controllers != NULL) {
+        control_visit(s, poll_groups, NULL);
+        controllers_beat_now(s->controllers);
+    }
+}
+
+/* ---- from the controllers ---- */
+
+static void apply_update(struct server_loop *l, void *context)
+{
+    const struct view_update *update = context;
+    l->error.status = cluster_view_apply(&l->view, update, &l->error);
+    if (l->error.status == STATUS_OK && update->kind == VIEW_METADATA) {
+        loop_on_route_changed(l);
+    } else if (l->error.status == STATUS_OK && update->kind == VIEW_RIGHTS) {
+        loop_on_rights_changed(l);
+    }
+}
+
+static enum status on_update(void *context, const struct view_update *update, struct error *error)
+{
+    struct server *s = context;
+    struct view_update lent = *update;
+    struct server_loop *control = s->control;
+    if (s->loop_count > 1) {
+        control->error.status = cluster_view_apply(&control->view, update, &control->error);
+    }
+    control_visit(s, apply_update, &lent);
+    for (uint32_t i = 0; i < s->loop_count; i++) {
+        if (s->loops[i].error.status != control->error.status) { /* the copies differ now */
+            stop(s, STATUS_NO_MEMORY, "an event loop cannot update its metadata", "out of memory");
+        }
+    }
+    *error = control->error;
+    return error->status;
+}
+
+struct order {
+    enum rpc_method method;
+    struct bytes body;
+};
+
+static void obey(struct server_loop *l, void *context)
+{
+    const struct order *order = context;
+    FOR_EACH_GROUP (l) {
+        orders_obey(&g->orders, order->method, order->body);
+    }
+}
+
+static void on_order(void *context, enum rpc_method method, struct bytes body)
+{
+    control_visit(context, obey, &(struct order){method, body});
+}
+
+static void take_registration(struct server_loop *l, void *context)
+{
+    const struct server *s = l->server;
+    l->floor_version = controllers_floor_version(s->controllers);
+    for (uint32_t i = 0; i < s->group_count; i++) {
+        l->disk_gens[i] = s->disks->disk[i].disk_gen;
+    }
+    FOR_EACH_GROUP (l) {
+        group_on_registered(g);
+    }
+    poll_groups(l, context);
+}
+
+static void on_registered(void *context)
+{
+    struct server *s = context;
+    s->control->floor_version = controllers_floor_version(s->controllers);
+    control_visit(s, take_registration, NULL);
+}
+
+static void on_refused(void *context, const struct error *why)
+{
+    stop(context, why->status, "the controllers refuse this broker", why->text);
+}
+
+static void judge_again(struct server_loop *l, void *context)
+{
+    (void)context;
+    loop_on_rights_changed(l);
+}
+
+static void on_doubts_changed(void *context)
+{
+    control_visit(context, judge_again, NULL);
+}
+
+enum status control_open(struct server *s, struct error *error)
+{
+    const struct server_config *config = s->config;
+    struct server_loop *control = s->control;
+    struct controllers_options options = {
+        .loop = control->net,
+        .tls = s->tls,
+        .boot = s->boot,
+        .broker = config->id,
+        .zone = config->zone,
+        .host = s->advertised_host,
+        .port = config->advertised_port != 0 ? config->advertised_port : config->listen_port,
+        .disks = s->disks,
+        .presence = s->presence,
+        .view = control->view,
+        .writer = {on_update, s},
+        .clock = &control->clock,
+        .context = s,
+        .on_order = on_order,
+        .before_beat = before_beat,
+        .registered = on_registered,
+        .refused = on_refused,
+    };
+    if (getrandom(options.process, sizeof(options.process), 0) != sizeof(options.process)) {
+        return error_set(error, STATUS_IO, "the system gives no random bytes");
+    }
+    enum status status = controllers_open(&options, config->controllers, &s->controllers, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    control->doubts.controllers = s->controllers;
+    control->doubts.changed = on_doubts_changed;
+    control->doubts.context = s;
+    status = doubts_begin(&control->doubts);
+    if (status == STATUS_OK && s->loop_count > 1) {
+        status = net_timer_start(control->net, &s->poll, 0, on_poll_timer);
+    }
+    return status == STATUS_OK ? status : error_set(error, status, "out of memory");
+}

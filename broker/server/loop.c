@@ -1,0 +1,163 @@
+/* The life of one event loop's parts. */
+#include "broker/server/server_internal.h"
+
+enum { HOUSEKEEPING_MS = 1000 };
+
+bool loop_knows_metadata(struct server_loop *l)
+{
+    l->image_known = l->image_known ||
+                     (l->floor_version != 0 && route_version(l->view.route) >= l->floor_version);
+    return l->image_known && doubts_none(&l->doubts);
+}
+
+struct group *loop_find_group(const struct server_loop *l, uint32_t disk_gen)
+{
+    for (uint32_t i = 0; disk_gen != 0 && i < l->server->group_count; i++) {
+        if (l->disk_gens[i] == disk_gen) {
+            return &l->server->groups[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- events ---- */
+
+void loop_on_route_changed(struct server_loop *l)
+{
+    FOR_EACH_GROUP (l) {
+        group_on_route_changed(g);
+    }
+    relays_on_route_changed(l->relays);
+    front_on_route_changed(l->front);
+    if (l->gateway != NULL) {
+        gateway_on_route_changed(l->gateway);
+    }
+}
+
+void loop_on_rights_changed(struct server_loop *l)
+{
+    FOR_EACH_GROUP (l) {
+        api_rights_changed(g->api);
+    }
+    if (l->gateway != NULL) {
+        gateway_on_rights_changed(l->gateway);
+    }
+}
+
+static void on_housekeeping(struct net_timer *timer)
+{
+    struct server_loop *l = CONTAINER_OF(timer, struct server_loop, housekeeping);
+    history_tick(l->history, health_cluster_ms(&l->time));
+    FOR_EACH_GROUP (l) {
+        group_housekeep(g);
+    }
+    status_ignore(
+        net_timer_start(l->net, timer, net_now_ms(l->net) + HOUSEKEEPING_MS, on_housekeeping),
+        "a timer that has just fired has its room");
+}
+
+/* ---- life ---- */
+
+/* What the control thread needs too. False: out of memory. */
+static bool open_view(struct server_loop *l)
+{
+    const struct server *s = l->server;
+    l->journal = rights_journal_new();
+    if (cluster_view_open(&l->view, net_tls_identity(s->tls)->cluster) != STATUS_OK ||
+        l->journal == NULL) {
+        return false;
+    }
+    rights_watch(l->view.rights, server_audit, l);
+    cluster_clock_init(&l->clock);
+    l->time = (struct health){.loop = l->net, .clock = &l->clock, .tls = s->tls};
+    l->doubts = (struct doubts){.broker = s->config->id,
+                                .life_ms = s->config->rights_life_ms,
+                                .loop = l->net,
+                                .rights = l->view.rights,
+                                .keys = l->view.keys,
+                                .route = l->view.route,
+                                .presence = s->presence};
+    l->judge = (struct judge){.route = l->view.route,
+                              .rights = l->view.rights,
+                              .catalog = l->view.catalog,
+                              .keys = l->view.keys,
+                              .doubts = &l->doubts,
+                              .health = &l->time,
+                              .doors = &s->entrances.native};
+    for (uint32_t i = 0; i < s->group_count; i++) {
+        l->disk_gens[i] = s->disks->disk[i].disk_gen;
+    }
+    return true;
+}
+
+NODISCARD static enum status open_parts(struct server_loop *l, struct error *error)
+{
+    l->history = history_new(HISTORY_BYTES, net_wall_ms());
+    l->api = api_new(&(struct api_options){.loop = l->net,
+                                           .route = l->view.route,
+                                           .history = l->history,
+                                           .limits = server_api_limits(l->server)});
+    if (l->history == NULL || l->api == NULL || uplink_open(l) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    enum status status = routing_open(l, error);
+    FOR_EACH_GROUP (l) {
+        status = status == STATUS_OK ? group_open(g, error) : status;
+    }
+    status = status == STATUS_OK ? sessions_open(l, error) : status;
+    status = status == STATUS_OK ? aws_open(l, error) : status;
+    if (status == STATUS_OK &&
+        net_timer_start(l->net, &l->housekeeping, net_now_ms(l->net) + HOUSEKEEPING_MS,
+                        on_housekeeping) != STATUS_OK) {
+        status = error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    l->closing = status != STATUS_OK; /* it runs until it is closed */
+    return status;
+}
+
+enum status loop_open(struct server_loop *l, struct error *error)
+{
+    if (!open_view(l)) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    return l->index < l->server->loop_count ? open_parts(l, error) : STATUS_OK;
+}
+
+void loop_close(struct server_loop *l)
+{
+    l->closing = true;
+    relays_close(l->relays);
+    front_close(l->front);
+    router_close(&l->router);
+    FOR_EACH_GROUP (l) {
+        ledgers_close(g->ledgers);
+    }
+    if (l->gateway != NULL) {
+        gateway_close(l->gateway);
+    }
+    FOR_EACH_GROUP (l) {
+        group_close(g);
+    }
+    sessions_close(l);
+    if (l->control_pipe != NULL) {
+        session_close(l->control_pipe, STATUS_CLOSING, "the broker is stopping");
+    }
+    net_timer_stop(l->net, &l->housekeeping);
+    FOR_EACH_GROUP (l) {
+        store_close(g->store); /* ends the reads that are under way, and answers their calls */
+    }
+}
+
+void loop_free(struct server_loop *l)
+{
+    gateway_free(l->gateway);
+    relays_free(l->relays);
+    front_free(l->front);
+    FOR_EACH_GROUP (l) {
+        group_free(g);
+    }
+    api_free(l->api);
+    history_free(l->history);
+    rights_journal_free(l->journal);
+    cluster_view_release(&l->view);
+}
