@@ -31,6 +31,7 @@ weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c liv
             live/handover.c
     LINK analytics_task weir_client)
 
+weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base weir_headers)
 weir_library(analytics_streams SOURCES definition/streams.c LINK analytics_definition analytics_plan)
 weir_library(analytics_tables SOURCES tables/stream.c tables/abandoned.c LINK analytics_definition weir_client)

@@ -166,22 +166,8 @@ static struct bytes partition_key(struct aggregation *g, size_t row)
     struct bytes key = {NULL, 0};
     for (size_t i = 0; i < g->terms->count; i++) {
         const struct column *column = &g->out->columns[COLUMN_FIRST + i];
-        struct type type = g->terms->list[i]->type;
-        if (g->terms->kinds[i] != TERM_KEY || column->nulls[row]) {
-            continue;
-        }
-        char room[CELL_TEXT_BYTES];
-        struct bytes text = cell_text(type, column->cells[row], room);
-        if (!key.data) {
-            key = type_has_bytes(type) ? text : arena_copy(&g->texts, text);
-            continue;
-        }
-        uint8_t *both = arena_take_bytes(&g->texts, key.size + 1 + text.size);
-        if (!g->texts.failed) {
-            memcpy(both, key.data, key.size);
-            both[key.size] = '|';
-            memcpy(both + key.size + 1, text.data, text.size);
-            key = bytes_of(both, key.size + 1 + text.size);
+        if (g->terms->kinds[i] == TERM_KEY && !column->nulls[row]) {
+            key = partition_key_add(&g->texts, key, g->terms->list[i]->type, column->cells[row]);
         }
     }
     return key.data ? key : bytes_of("", 0);

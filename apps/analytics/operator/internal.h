@@ -186,6 +186,10 @@ void sort_terms_run(const struct sort_term *terms, size_t count, const struct ro
 void sort_terms_encode(struct encoder *out, const struct sort_term *terms, size_t count,
                        const struct column *const *values, size_t row);
 
+/* Appends a value to the partition key of a result, which starts as {NULL, 0}. */
+struct bytes partition_key_add(struct arena *arena, struct bytes key, struct type type,
+                               union cell value);
+
 /* For operator_kind.partition: the marked column whose value the expression has; 0: none. */
 size_t partition_source(const struct expression *e, const bool *marked);
 

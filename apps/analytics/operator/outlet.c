@@ -37,6 +37,26 @@ void sort_terms_encode(struct encoder *out, const struct sort_term *terms, size_
     }
 }
 
+struct bytes partition_key_add(struct arena *arena, struct bytes key, struct type type,
+                               union cell value)
+{
+    char room[CELL_TEXT_BYTES];
+    struct bytes text = cell_text(type, value, room);
+    if (!key.data) {
+        return type_has_bytes(type) ? text : arena_copy(arena, text);
+    }
+    uint8_t *both = arena_take_bytes(arena, key.size + 1 + text.size);
+    if (!both) {
+        return key;
+    }
+    memcpy(both, key.data, key.size);
+    both[key.size] = '|';
+    if (text.size > 0) {
+        memcpy(both + key.size + 1, text.data, text.size);
+    }
+    return bytes_of(both, key.size + 1 + text.size);
+}
+
 void output_flush_texts(struct op *op, struct batch *out, struct arena *texts)
 {
     if (texts->failed) {

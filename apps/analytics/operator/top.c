@@ -26,11 +26,32 @@ struct top {
 
 /* ---- rows ---- */
 
+/* So that the changes of a key reach one shard, in their order. */
+static struct bytes partition_key(struct top *top)
+{
+    struct bytes key = {NULL, 0};
+    for (size_t i = 0; i < top->options.key_count; i++) {
+        if (!top->keys[i]->nulls[top->row]) {
+            key = partition_key_add(&top->op.texts, key, top->options.keys[i]->type,
+                                    top->keys[i]->cells[top->row]);
+        }
+    }
+    return key;
+}
+
 static struct encoder *encode_value(struct top *top, struct encoder *out)
 {
+    const struct top_options *o = &top->options;
     integer_encode(out, (int64_t)top->key_size);
     integer_encode(out, (int64_t)top->tie_size);
-    row_encode(out, top->options.types, top->batch, top->row);
+    for (size_t i = 0; i < o->width; i++) {
+        const struct column *column = &top->batch->columns[i];
+        if (i == COLUMN_KEY && (o->key_count > 0 || !o->window)) {
+            cell_encode(out, o->types[i], (union cell){.text = partition_key(top)}, false);
+        } else {
+            cell_encode(out, o->types[i], column->cells[top->row], column->nulls[top->row]);
+        }
+    }
     return out;
 }
 

@@ -25,13 +25,18 @@ struct snapshot_owner {
     uint32_t timeout_ms; /* of each step */
 };
 
+/* Creates a stream, unless it exists, and encrypts it as the owner's inputs are. */
+enum weir_status snapshots_create_stream(const struct snapshot_owner *owner, const char *name,
+                                         const struct weir_create_options *options,
+                                         struct weir_error *error);
+
 /* Where a snapshot is. Zeroed: there is none. */
 struct snapshot_ref {
     uint32_t generation; /* of its stream, from 1 */
     uint32_t filled_kib; /* of that stream, with this snapshot */
     uint64_t id;
-    uint64_t offset; /* of its first record */
-    uint64_t size;   /* bytes */
+    uint64_t stored_ms; /* when its first record arrived */
+    uint64_t size;      /* bytes */
 };
 enum { SNAPSHOT_REF_BYTES = 32 };
 void snapshot_ref_encode(const struct snapshot_ref *ref, uint8_t out[SNAPSHOT_REF_BYTES]);
@@ -43,8 +48,8 @@ struct snapshot_backlog {
     uint64_t bytes; /* of records */
 };
 /* Whether to take the next one: after `interval_ms`, once the input is a quarter of the last
- * snapshot's size, so that the cost stays in proportion to the input; and after 30 intervals in any
- * case, so that a quiet input does not expire first. Pure. */
+ * snapshot's size, so that the cost stays in proportion to the input. With less input after 30
+ * intervals, and with none after 360, so that neither the input nor the snapshot expires. Pure. */
 enum { SNAPSHOT_INTERVAL_MS = 60000 };
 bool snapshot_is_due(const struct snapshot_ref *last, struct snapshot_backlog backlog,
                      int64_t interval_ms);

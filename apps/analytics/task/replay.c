@@ -1,6 +1,7 @@
 /* A file of records instead of a stream: docs/using/analytics.md describes its lines. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "apps/analytics/task/task.h"
 #include "base/array.h"
@@ -173,15 +174,32 @@ static bool fail(struct replay *replay, const char *text, struct bytes name)
     return false;
 }
 
-static bool put_table(struct replay *replay, const struct given *given)
+/* The input or table of that name, or else of that name in another case; SIZE_MAX: none. */
+static size_t find_named(const struct plan *plan, bool is_table, struct bytes wanted)
 {
-    for (size_t i = 0; i < replay->plan->table_count; i++) {
-        if (bytes_equal(replay->plan->tables[i].name, given->table)) {
-            task_put_table(replay->task, i, given->data);
-            return true;
+    size_t found = SIZE_MAX;
+    for (size_t i = 0; i < (is_table ? plan->table_count : plan->input_count); i++) {
+        struct bytes name =
+            is_table ? plan->tables[i].name : plan->streams[plan->inputs[i].stream].name;
+        if (bytes_equal(name, wanted)) {
+            return i;
+        }
+        if (name.size == wanted.size &&
+            strncasecmp((const char *)name.data, (const char *)wanted.data, name.size) == 0) {
+            found = i;
         }
     }
-    return fail(replay, "there is no reference table ", given->table);
+    return found;
+}
+
+static bool put_table(struct replay *replay, const struct given *given)
+{
+    size_t table = find_named(replay->plan, true, given->table);
+    if (table == SIZE_MAX) {
+        return fail(replay, "there is no reference table ", given->table);
+    }
+    task_put_table(replay->task, table, given->data);
+    return true;
 }
 
 static bool put_record(struct replay *replay, const struct given *given)
@@ -190,16 +208,11 @@ static bool put_record(struct replay *replay, const struct given *given)
                                  .data = given->data,
                                  .sequence_number = given->sequence_number,
                                  .shard = given->shard};
-    size_t input = 0;
+    size_t input = given->input.data ? find_named(replay->plan, false, given->input) : 0;
     if (replay->plan->input_count == 0) {
         return fail(replay, "the application has no input", bytes_of(NULL, 0));
     }
-    while (given->input.data && input < replay->plan->input_count &&
-           !bytes_equal(replay->plan->streams[replay->plan->inputs[input].stream].name,
-                        given->input)) {
-        input++;
-    }
-    if (input == replay->plan->input_count) {
+    if (input == SIZE_MAX) {
         return fail(replay, "there is no input ", given->input);
     }
     if (!time_parse(TYPE_TIMESTAMP, given->at, &record.time_ms)) {

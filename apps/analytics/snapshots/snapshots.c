@@ -1,0 +1,382 @@
+/* A snapshot is a series of records, each with a chunk of its bytes. A record's partition key is the
+ * snapshot's id and the chunk's position, as 16 hexadecimal digits each. */
+#include "apps/analytics/snapshots/snapshots.h"
+
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#include "base/minmax.h"
+
+enum {
+    CHUNK_BYTES = 256 * 1024,
+    BUFFER_BYTES = 4 * 1024 * 1024,
+    GENERATION_KIB = 16 * 1024,
+    SNAPSHOT_KIB_MIN = GENERATION_KIB / 64, /* so that small ones go, too */
+    RETENTION_HOURS = 8760,
+    WAIT_MS = 500,
+    KEY_BYTES = 33,
+};
+
+static enum weir_status fail(struct weir_error *error, enum weir_status status, const char *text)
+{
+    error->status = status;
+    (void)snprintf(error->text, sizeof(error->text), "%s", text);
+    return status;
+}
+
+void snapshot_ref_encode(const struct snapshot_ref *ref, uint8_t out[SNAPSHOT_REF_BYTES])
+{
+    put_u32(out, ref->generation);
+    put_u32(out + 4, ref->filled_kib);
+    put_u64(out + 8, ref->id);
+    put_u64(out + 16, ref->stored_ms);
+    put_u64(out + 24, ref->size);
+}
+
+struct snapshot_ref snapshot_ref_decode(const uint8_t bytes[SNAPSHOT_REF_BYTES])
+{
+    return (struct snapshot_ref){get_u32(bytes), get_u32(bytes + 4), get_u64(bytes + 8),
+                                 get_u64(bytes + 16), get_u64(bytes + 24)};
+}
+
+bool snapshot_is_due(const struct snapshot_ref *last, struct snapshot_backlog backlog,
+                     int64_t interval_ms)
+{
+    int64_t intervals = backlog.bytes >= last->size / 4 ? 1 : backlog.bytes > 0 ? 30 : 360;
+    return backlog.ms >= intervals * interval_ms;
+}
+
+/* ---- streams ---- */
+
+struct stream_id {
+    uint64_t application;
+    uint32_t task, generation;
+};
+
+static void format_name(struct stream_id id, char out[WEIR_STREAM_NAME_BYTES])
+{
+    (void)snprintf(out, WEIR_STREAM_NAME_BYTES,
+                   SNAPSHOT_STREAM_PREFIX "%" PRIu64 "_%" PRIu32 "_%" PRIu32, id.application,
+                   id.task, id.generation);
+}
+
+static bool parse_name(const char *name, struct stream_id *out)
+{
+    char again[WEIR_STREAM_NAME_BYTES], *end;
+    if (strncmp(name, SNAPSHOT_STREAM_PREFIX, strlen(SNAPSHOT_STREAM_PREFIX)) != 0) {
+        return false;
+    }
+    out->application = strtoull(name + strlen(SNAPSHOT_STREAM_PREFIX), &end, 10);
+    out->task = (uint32_t)strtoull(end + (*end == '_'), &end, 10);
+    out->generation = (uint32_t)strtoull(end + (*end == '_'), &end, 10);
+    format_name(*out, again);
+    return strcmp(name, again) == 0;
+}
+
+static struct bytes chunk_key(uint64_t id, uint64_t position, char room[KEY_BYTES])
+{
+    return bytes_of(room,
+                    (size_t)snprintf(room, KEY_BYTES, "%016" PRIx64 "%016" PRIx64, id, position));
+}
+
+/* The key of the first of the streams that is encrypted; "": none is. */
+static enum weir_status find_key(const struct snapshot_owner *owner, const char *const *names,
+                                 size_t count, char out[WEIR_RING_KEY_ID_BYTES],
+                                 struct weir_error *error)
+{
+    out[0] = '\0';
+    for (size_t i = 0; i < count && out[0] == '\0'; i++) {
+        struct weir_stream *stream = NULL;
+        enum weir_status status =
+            weir_stream_describe(owner->client, names[i], false, owner->timeout_ms, &stream, error);
+        if (status != WEIR_OK) {
+            return status;
+        }
+        (void)snprintf(out, WEIR_RING_KEY_ID_BYTES, "%s", weir_stream_key(stream));
+        weir_stream_free(stream);
+    }
+    return WEIR_OK;
+}
+
+enum weir_status snapshots_create_stream(const struct snapshot_owner *owner, const char *name,
+                                         const struct weir_create_options *options,
+                                         struct weir_error *error)
+{
+    char wanted[WEIR_RING_KEY_ID_BYTES], actual[WEIR_RING_KEY_ID_BYTES] = "";
+    const struct weir_change encrypt = {
+        .type = WEIR_CHANGE_ENCRYPT, .text = wanted, .timeout_ms = owner->timeout_ms};
+    enum weir_status status = find_key(owner, owner->inputs, owner->input_count, wanted, error);
+    if (status == WEIR_OK) {
+        status = weir_stream_create(owner->client, name, options, error);
+    }
+    if (status == WEIR_EXISTS) {
+        status = find_key(owner, &name, 1, actual, error);
+    }
+    if (status == WEIR_OK && wanted[0] != '\0' && strcmp(wanted, actual) != 0) {
+        status = weir_stream_change(owner->client, name, &encrypt, error);
+    }
+    return status;
+}
+
+/* The last snapshot's stream is used again, unless it is full, gone, or has another key by now. */
+static enum weir_status choose_stream(const struct snapshot_owner *owner, struct snapshot_ref *ref,
+                                      char name[WEIR_STREAM_NAME_BYTES], struct weir_error *error)
+{
+    const struct weir_create_options options = {.shards = 1,
+                                                .retention_hours = RETENTION_HOURS,
+                                                .allow_fewer_zones = true,
+                                                .timeout_ms = owner->timeout_ms};
+    char wanted[WEIR_RING_KEY_ID_BYTES], actual[WEIR_RING_KEY_ID_BYTES];
+    format_name((struct stream_id){owner->application, owner->task, ref->generation}, name);
+    if (ref->generation > 0 && ref->filled_kib < GENERATION_KIB &&
+        find_key(owner, owner->inputs, owner->input_count, wanted, error) == WEIR_OK &&
+        find_key(owner, &(const char *){name}, 1, actual, error) == WEIR_OK &&
+        strcmp(wanted, actual) == 0) {
+        return WEIR_OK;
+    }
+    ref->filled_kib = 0;
+    format_name((struct stream_id){owner->application, owner->task, ++ref->generation}, name);
+    return snapshots_create_stream(owner, name, &options, error);
+}
+
+/* Of the streams before `generation`. */
+static enum weir_status delete_streams(struct weir_client *client, uint32_t generation,
+                                       snapshot_owner_fn *is_chosen, void *context,
+                                       uint32_t timeout_ms, struct weir_error *error)
+{
+    struct weir_stream_list *list = NULL;
+    enum weir_status status = weir_stream_list(client, timeout_ms, &list, error);
+    for (size_t i = 0; status == WEIR_OK && i < list->count; i++) {
+        const char *name = list->streams[i].name;
+        struct stream_id id;
+        if (parse_name(name, &id) && id.generation < generation &&
+            is_chosen(context, id.application, id.task)) {
+            status = weir_stream_delete(client, name, false, timeout_ms, error);
+            status = status == WEIR_NOT_FOUND || status == WEIR_IN_USE ? WEIR_OK : status;
+        }
+    }
+    weir_stream_list_free(list);
+    return status;
+}
+
+static bool is_same_task(void *context, uint64_t application, uint32_t task)
+{
+    const struct stream_id *id = context;
+    return id->application == application && id->task == task;
+}
+
+void snapshots_prune(const struct snapshot_owner *owner, const struct snapshot_ref *stored)
+{
+    struct stream_id id = {owner->application, owner->task, stored->generation};
+    struct weir_error error;
+    (void)delete_streams(owner->client, id.generation, is_same_task, &id, owner->timeout_ms,
+                         &error);
+}
+
+enum weir_status snapshots_delete(struct weir_client *client, snapshot_owner_fn *is_gone,
+                                  void *context, uint32_t timeout_ms, struct weir_error *error)
+{
+    return delete_streams(client, UINT32_MAX, is_gone, context, timeout_ms, error);
+}
+
+/* ---- writing ---- */
+
+struct snapshot_writer {
+    struct weir_producer *producer;
+    struct snapshot_ref ref; /* `stored_ms` is set on the client's thread */
+    atomic_bool has_failed;
+    struct weir_error failure; /* of whoever set has_failed; read when the producer is closed */
+    size_t filled;
+    uint8_t chunk[CHUNK_BYTES];
+};
+
+static void writer_fail(struct snapshot_writer *writer, enum weir_status status, const char *text)
+{
+    if (status != WEIR_OK && !atomic_exchange(&writer->has_failed, true)) {
+        (void)fail(&writer->failure, status, text ? text : "a chunk of the snapshot was rejected");
+    }
+}
+
+static void on_ack(const struct weir_ack *ack, void *context)
+{
+    struct snapshot_writer *writer = context;
+    writer_fail(writer, ack->status, ack->text);
+    if (ack->status == WEIR_OK) {
+        writer->ref.stored_ms = min_u64(writer->ref.stored_ms, ack->position.arrival_ms);
+    }
+}
+
+enum weir_status snapshot_writer_open(const struct snapshot_owner *owner,
+                                      const struct snapshot_ref *last, struct snapshot_writer **out,
+                                      struct weir_error *error)
+{
+    const struct weir_producer_options options = {.delivery_timeout_ms = owner->timeout_ms,
+                                                  .buffer_bytes = BUFFER_BYTES,
+                                                  .compression = WEIR_COMPRESSION_LZ4};
+    char name[WEIR_STREAM_NAME_BYTES];
+    struct snapshot_ref ref = {last->generation, last->filled_kib, .stored_ms = UINT64_MAX};
+    if (getrandom(&ref.id, sizeof(ref.id), 0) != (ssize_t)sizeof(ref.id)) {
+        return fail(error, WEIR_IO, "cannot get random bytes from the system");
+    }
+    struct snapshot_writer *writer = calloc(1, sizeof(*writer));
+    if (!writer) {
+        return fail(error, WEIR_NO_MEMORY, "out of memory");
+    }
+    enum weir_status status = choose_stream(owner, &ref, name, error);
+    if (status == WEIR_OK) {
+        status = weir_producer_open(owner->client, name, &options, owner->timeout_ms,
+                                    &writer->producer, error);
+    }
+    if (status != WEIR_OK) {
+        free(writer);
+        return status;
+    }
+    writer->ref = ref;
+    *out = writer;
+    return WEIR_OK;
+}
+
+static void put_chunk(struct snapshot_writer *writer)
+{
+    char key[KEY_BYTES];
+    const struct weir_record record = {.key = key,
+                                       .key_size =
+                                           chunk_key(writer->ref.id, writer->ref.size, key).size,
+                                       .data = writer->chunk,
+                                       .data_size = writer->filled,
+                                       .context = writer};
+    if (!atomic_load(&writer->has_failed)) {
+        writer_fail(writer, weir_put(writer->producer, &record, on_ack), NULL);
+    }
+    writer->ref.size += writer->filled;
+    writer->filled = 0;
+}
+
+bool snapshot_write(void *writer, struct bytes bytes)
+{
+    struct snapshot_writer *w = writer;
+    for (size_t done = 0, part; done < bytes.size; done += part) {
+        if (w->filled == CHUNK_BYTES) {
+            put_chunk(w);
+        }
+        part = min_u64(bytes.size - done, CHUNK_BYTES - w->filled);
+        memcpy(w->chunk + w->filled, bytes.data + done, part);
+        w->filled += part;
+    }
+    return !atomic_load(&w->has_failed);
+}
+
+enum weir_status snapshot_writer_close(struct snapshot_writer *writer, struct snapshot_ref *out,
+                                       struct weir_error *error)
+{
+    put_chunk(writer);
+    writer_fail(writer, weir_producer_flush(writer->producer, error), error->text);
+    weir_producer_close(writer->producer);
+    *error = writer->failure;
+    if (error->status == WEIR_OK) {
+        *out = writer->ref;
+        out->filled_kib +=
+            (uint32_t)min_u64(max_u64(out->size / 1024, SNAPSHOT_KIB_MIN), GENERATION_KIB);
+    }
+    free(writer);
+    return error->status;
+}
+
+/* ---- reading ---- */
+
+struct snapshot_reader {
+    struct weir_reader *reader;
+    struct snapshot_ref ref;
+    uint32_t timeout_ms;
+    struct weir_records *records;
+    size_t next; /* of those */
+    struct reader chunk;
+    uint64_t position; /* after the chunk */
+    struct weir_error failure;
+};
+
+enum weir_status snapshot_reader_open(const struct snapshot_owner *owner,
+                                      const struct snapshot_ref *ref, struct snapshot_reader **out,
+                                      struct weir_error *error)
+{
+    const struct weir_reader_options options = {
+        .from = WEIR_AT_TIMESTAMP, .timestamp_ms = ref->stored_ms, .confirm_tip = true};
+    char name[WEIR_STREAM_NAME_BYTES];
+    struct snapshot_reader *reader = malloc(sizeof(*reader));
+    if (!reader) {
+        return fail(error, WEIR_NO_MEMORY, "out of memory");
+    }
+    *reader = (struct snapshot_reader){.ref = *ref, .timeout_ms = owner->timeout_ms};
+    format_name((struct stream_id){owner->application, owner->task, ref->generation}, name);
+    enum weir_status status = weir_reader_open(owner->client, name, 0, &options, owner->timeout_ms,
+                                               &reader->reader, error);
+    if (status == WEIR_OK) {
+        *out = reader;
+    } else {
+        free(reader);
+    }
+    return status;
+}
+
+/* At least one record. */
+static enum weir_status fetch_records(struct snapshot_reader *r, struct weir_error *error)
+{
+    for (uint32_t waited_ms = 0; waited_ms <= r->timeout_ms; waited_ms += WAIT_MS) {
+        weir_records_free(r->records);
+        r->records = NULL;
+        r->next = 0;
+        enum weir_status status = weir_reader_get(r->reader, WAIT_MS, &r->records, error);
+        if (status != WEIR_OK || r->records->count > 0) {
+            return status;
+        }
+        if (r->records->at_tip || r->records->ended || r->records->damaged) {
+            return fail(error, WEIR_CORRUPT, "a part of the snapshot is missing from its stream");
+        }
+    }
+    return fail(error, WEIR_TIMEOUT, "no broker responds with the snapshot");
+}
+
+/* Skips the records of other snapshots. */
+static bool next_chunk(struct snapshot_reader *r)
+{
+    char room[KEY_BYTES];
+    struct bytes key = chunk_key(r->ref.id, r->position, room);
+    while (r->failure.status == WEIR_OK) {
+        if (!r->records || r->next == r->records->count) {
+            r->failure.status = fetch_records(r, &r->failure);
+            continue;
+        }
+        const struct weir_read_record *record = &r->records->records[r->next++];
+        if (record->data_size > 0 && bytes_equal(key, bytes_of(record->key, record->key_size))) {
+            r->chunk = reader_of(bytes_of(record->data, record->data_size));
+            r->position += record->data_size;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool snapshot_read(void *reader, void *out, size_t size)
+{
+    struct snapshot_reader *r = reader;
+    for (size_t done = 0, part; done < size; done += part) {
+        if (r->chunk.rest.size == 0 && !next_chunk(r)) {
+            return false;
+        }
+        part = min_u64(size - done, r->chunk.rest.size);
+        memcpy((uint8_t *)out + done, reader_take(&r->chunk, part).data, part);
+    }
+    return true;
+}
+
+enum weir_status snapshot_reader_close(struct snapshot_reader *reader, struct weir_error *error)
+{
+    *error = reader->failure;
+    weir_records_free(reader->records);
+    weir_reader_close(reader->reader);
+    free(reader);
+    return error->status;
+}
