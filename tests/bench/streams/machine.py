@@ -1,0 +1,58 @@
+"""The kernel's counters for processes, and for the disk that holds the temporary directory."""
+import contextlib
+import os
+import tempfile
+import time
+from pathlib import Path
+
+from meter import cpu_seconds
+
+
+def disk_counters():
+    """Zeros where the directory is on no block device."""
+    device = os.stat(tempfile.gettempdir()).st_dev
+    path = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    fields = [int(field) for field in path.read_text().split()] if path.exists() else [0] * 17
+    return {"read_bytes": fields[2] * 512, "writes": fields[4], "written_bytes": fields[6] * 512, "disk_busy": fields[9] / 1000, "flushes": fields[15]}
+
+
+def sum_over(pids, measure):
+    total = 0
+    for pid in pids:
+        with contextlib.suppress(OSError):  # it was killed
+            total += measure(pid)
+    return total
+
+
+def counters(servers=(), clients=()):
+    user, nice, system, _, _, irq, softirq = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return {"seconds": time.monotonic(), "all_cpu": (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK"),
+            "server_cpu": sum_over(servers, cpu_seconds), "client_cpu": sum_over(clients, cpu_seconds), **disk_counters()}
+
+
+def since(before, servers=(), clients=()):
+    return {name: value - before[name] for name, value in counters(servers, clients).items()}
+
+
+def resident_mb(pids):
+    return sum_over(pids, lambda pid: int(Path(f"/proc/{pid}/statm").read_text().split()[1])) * os.sysconf("SC_PAGE_SIZE") / 1e6
+
+
+def settle(seconds):
+    """Waits at most so long until what earlier measurements have left is done: writeback, deletions."""
+    deadline = time.monotonic() + seconds
+    while time.monotonic() < deadline:
+        os.sync()
+        before = counters()
+        time.sleep(0.3)
+        used = since(before)
+        if used["all_cpu"] < 0.35 * used["seconds"] and used["disk_busy"] < 0.2 * used["seconds"]:
+            return
+
+
+def evict(folder):
+    """Drops a folder's files from the page cache."""
+    for path in folder.rglob("*"):
+        with contextlib.suppress(OSError), open(path, "rb") as file:
+            os.fdatasync(file.fileno())
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

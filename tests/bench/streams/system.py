@@ -1,0 +1,68 @@
+"""What the workloads need of a system, and the two systems that need little."""
+import json
+import subprocess
+import urllib.request
+
+import peers
+from cluster import need_program
+
+
+class System:
+    """A cluster as in peers.Peer, with streams. `protocol` names a driver of tests/bench/load."""
+
+    saturating = {"batch": 64, "window": 8}  # options of the load generator with which it writes fastest
+    backlog_records = 400_000
+    unsupported = ()  # names of workloads
+    has_jit = False
+
+    def create(self, stream, shards):
+        """Returns more options for the load generator."""
+        return {}
+
+    def delete(self, stream, shards):
+        pass
+
+
+class Reference(System, peers.Peer):
+    name, protocol, port = "reference log", "reference", 15000
+    unsupported = ("backlog", "cold", "shards", "failover")
+
+    def __init__(self, program):
+        self.program = program
+
+    def start_node(self, node):
+        self.spawn(node, [self.program, str(node), str(self.port), self.dir / str(node)])
+
+
+class KinesisApi(System):
+    protocol = "kinesis"
+    saturating = {"batch": 500, "window": 1, "connections": 12}
+    unsupported = ("tail", "ramp", "cold", "shards", "failover")
+
+
+class Kinesalite(KinesisApi, peers.Peer):
+    name, port, nodes = "kinesalite", 15400, range(1)
+    backlog_records = 30_000
+    folder = peers.TOOLS / "kinesalite-3.3.3"
+
+    def install(self):
+        if not (self.folder / "package-lock.json").exists():
+            subprocess.run([need_program("npm"), "install", "--silent", "--prefix", self.folder, "kinesalite@3.3.3"], check=True)
+
+    def start_node(self, node):
+        self.spawn(node, [need_program("node"), self.folder / "node_modules/kinesalite/cli.js", "--port", str(self.port), "--path", self.dir / "db",
+                          "--shardLimit", "1000"])
+
+    def call(self, operation, **body):
+        headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Kinesis_20131202.{operation}", "X-Amz-Date": "20240101T000000Z",
+                   "Authorization": "AWS4-HMAC-SHA256 Credential=test/20240101/us-east-1/kinesis/aws4_request, SignedHeaders=host, Signature=0"}
+        with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{self.port}/", json.dumps(body).encode(), headers), timeout=60) as response:
+            return response.read()
+
+    def create(self, stream, shards):
+        self.call("CreateStream", StreamName=stream, ShardCount=shards)
+        self.wait(lambda: b"ACTIVE" in self.call("DescribeStreamSummary", StreamName=stream))
+        return {}
+
+    def delete(self, stream, shards):
+        self.call("DeleteStream", StreamName=stream)

@@ -1,0 +1,69 @@
+"""Three brokers and three controllers, by the native protocol or the Kinesis API."""
+import os
+import re
+import signal
+from pathlib import Path
+
+from cluster import Cluster, wait_for
+from meter import NO_LIMITS
+
+from .system import KinesisApi, System
+
+
+class Weir(System):
+    protocol = "weir"
+
+    def __init__(self, name, bin_dir, settings=(), encrypted=False):
+        self.name, self.bin, self.settings, self.encrypted = name, bin_dir, [*NO_LIMITS, *settings], encrypted
+
+    def install(self):
+        pass
+
+    def __enter__(self):
+        self.cluster = Cluster(self.bin, settings=self.settings, deliveries=0, analysts=0).__enter__()
+        self.dir = Path(self.cluster.dir)
+        return self
+
+    def __exit__(self, *failure):
+        self.cluster.__exit__(*failure)
+
+    def ports(self, key="listen-port"):
+        return [re.search(rf"^{key} *=.*?(\d+)$", (self.dir / f"broker-{i}" / "config").read_text(), re.M)[1] for i in (1, 2, 3)]
+
+    def pids(self):
+        return [int(self.cluster.pid(name)) for name in self.cluster.names()]
+
+    def kill(self, node):
+        os.kill(int((self.dir / f"broker-{node + 1}" / "pid").read_text()), signal.SIGKILL)
+
+    def restart(self, node):
+        self.cluster.local("start", f"broker-{node + 1}")
+
+    def create(self, stream, shards):
+        cluster = self.cluster
+        cluster.create(stream, shards)
+        if self.encrypted:
+            cluster.run("weirctl", "stream", "encrypt", stream)
+        wait_for("all shards have leaders", 60, lambda: all(shard["leader"] for shard in cluster.shards(stream)))
+        return {"tls": True, **self.client_options(stream)}
+
+    def client_options(self, stream):
+        cluster = self.cluster
+        return {"cert": cluster.env["WEIR_CERT"], "key": cluster.env["WEIR_KEY"],
+                "cluster": cluster.json("weirctl", "cluster", "status")["cluster"].replace("-", ""),
+                "stream_id": cluster.json("weirctl", "stream", "describe", stream)["id"],
+                "leaders": "".join(str(int(shard["leader"].removeprefix("broker-")) - 1) for shard in cluster.shards(stream))}
+
+    def delete(self, stream, shards):
+        self.cluster.run("weirctl", "stream", "delete", stream)
+
+
+class WeirKinesis(KinesisApi, Weir):
+    def ports(self, key="kinesis-listen-port"):
+        return super().ports(key)
+
+    def client_options(self, stream):
+        # As behind a load balancer, two thirds of the requests go to a broker that has to forward them.
+        leaders = super().client_options(stream)["leaders"]
+        return {"access_key": self.cluster.env["AWS_ACCESS_KEY_ID"], "secret_key": self.cluster.env["AWS_SECRET_ACCESS_KEY"],
+                "leaders": "".join(str((int(leader) + leaders[:shard].count(leader)) % 3) for shard, leader in enumerate(leaders))}
