@@ -51,10 +51,11 @@ static void os_begin_sync(void *context, int fd, uint64_t at, uint64_t size)
     (void)sync_file_range(fd, (off_t)at, (off_t)size, SYNC_FILE_RANGE_WRITE);
 }
 
+/* On ext4 without a journal, syncfs() writes inodes after its flush of the disk's cache. */
 static int os_sync_all(void *context, int fd)
 {
     (void)context;
-    return syncfs(fd) < 0 ? -errno : 0;
+    return syncfs(fd) < 0 || fdatasync(fd) < 0 ? -errno : 0;
 }
 
 static int os_sync_dir(void *context, const char *path)

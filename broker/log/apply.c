@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "base/minmax.h"
 #include "broker/log/open.h"
 #include "broker/log/private.h"
 
@@ -244,21 +245,30 @@ void log_apply_release(struct store *store)
     journal_release(store->journal, store->written, store->durable);
 }
 
+/* Whether the ring and the journal's files last even if the writer takes its time. */
+static bool has_slack(const struct store *store, uint64_t enough)
+{
+    uint64_t room = min_u64(store->options.ring_bytes, store->options.journal_file_bytes);
+    return store->op_bytes < enough + enough / 2 &&
+           journal_next_position(store->journal) - store->written < room / 4 * 3;
+}
+
 void log_apply_advance(struct store *store, bool all)
 {
     log_apply_release(store);
+    uint64_t enough = min_u64(store->options.ring_bytes / 8, APPLY_BYTES_MAX);
+    bool urgent = store->op_urgent > 0 || store->room_wanted || journal_is_short(store->journal);
+    atomic_store_explicit(&store->job.paced, !all && !urgent && has_slack(store, enough),
+                          memory_order_relaxed);
     if (store->job.in_flight || store->out != STATUS_OK || store->stalled != STATUS_OK) {
         return;
     }
     uint32_t ready = ops_ready(store);
     uint64_t wanted = journal_wanted(store->journal);
-    uint64_t enough = store->options.ring_bytes / 8;
-    enough = enough < APPLY_BYTES_MAX ? enough : APPLY_BYTES_MAX;
     bool behind = wanted > store->durable;
     bool sync = (behind || (all && store->durable < journal_synced_position(store->journal))) &&
                 !store->sync.in_flight;
     uint32_t make_file = store->file_refused ? UINT32_MAX : journal_wants_file(store->journal);
-    bool urgent = store->op_urgent > 0 || store->room_wanted || journal_is_short(store->journal);
     bool write = ready > 0 && (sync || urgent || store->op_bytes >= enough);
     if (store->ops.count == 0 || (write && ready == store->ops.count)) {
         store->room_wanted = false; /* all that held the ring goes now */

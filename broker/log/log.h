@@ -52,7 +52,7 @@ struct store_options {
     uint64_t journal_file_bytes;
     uint32_t journal_files;
     uint64_t ring_bytes;
-    uint32_t block_bytes;
+    uint32_t block_bytes; /* 0: a sixteenth of the ring or of a journal file, 1 to 4 MiB */
     uint64_t
         reserve_bytes; /* data is refused while less is free; UINT64_MAX: max of 2 % and 4 GiB */
     enum journal_backend backend;

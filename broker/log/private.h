@@ -2,6 +2,8 @@
  * otherwise. */
 #pragma once
 
+#include <stdatomic.h>
+
 #include "base/list.h"
 #include "base/ring.h"
 #include "broker/log/extents.h"
@@ -150,6 +152,8 @@ struct apply_job {
     bool make_space;    /* ... without zeros in it */
     uint32_t move_file; /* one to move to the bulk files, or UINT32_MAX */
     uint64_t move_serial;
+    atomic_bool paced;    /* nobody waits for it; the home thread may change this at any time */
+    uint64_t burst_bytes; /* the writer thread's: written since its last pause */
     /* Results. */
     uint32_t done;
     enum status status, made, moved, freed;
@@ -161,6 +165,7 @@ struct dirty {
     uint64_t dir[DIRTY_DIRS_MAX]; /* shards with new or removed names */
     uint32_t segment_count, dir_count;
     bool shards_dir, all; /* `all`: more directories than the list holds */
+    bool extents;         /* segments have new extents, and so a second file to sync */
 };
 
 /* The same, taken over by the sync, so that the writer goes on without it. Owns the descriptors. */
@@ -168,7 +173,7 @@ struct unsynced {
     int fd[DIRTY_SEGMENTS_MAX];
     uint64_t dir[DIRTY_DIRS_MAX];
     uint32_t fd_count, dir_count;
-    bool shards_dir, all;
+    bool shards_dir, all, extents;
 };
 
 /* Makes durable what a finished job of the writer has written. One at a time. */

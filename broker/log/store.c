@@ -27,11 +27,17 @@ void store_options_init(struct store_options *options)
         .journal_file_bytes = 64 * 1024 * 1024,
         .journal_files = 8,
         .ring_bytes = 64 * 1024 * 1024,
-        .block_bytes = 1024 * 1024,
         .reserve_bytes = UINT64_MAX,
         .direct_bytes = 64 * 1024,
         .bulk_bytes = 32 * 1024,
     };
+}
+
+/* Each block costs a flush, so a busy journal needs large ones. */
+static uint32_t default_block_bytes(const struct store_options *options)
+{
+    uint64_t share = min_u64(options->ring_bytes, options->journal_file_bytes) / 16;
+    return (uint32_t)min_u64(max_u64(share, 1024 * 1024), 4 * 1024 * 1024);
 }
 
 static enum status make_dir(const struct disk *disk, const char *path, struct error *error)
@@ -315,7 +321,8 @@ enum status store_new(const struct store_options *options, struct store **out, s
         .file_bytes = options->journal_file_bytes,
         .files_max = options->journal_files,
         .ring_bytes = options->ring_bytes,
-        .block_bytes = options->block_bytes,
+        .block_bytes =
+            options->block_bytes > 0 ? options->block_bytes : default_block_bytes(options),
         .backend = options->backend,
         .buffered = options->buffered,
         .sparse = is_dev_cluster(options->cluster_id),

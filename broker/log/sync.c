@@ -5,7 +5,9 @@
 #include "base/check.h"
 #include "broker/log/private.h"
 
-enum { SYNC_EACH_MAX = 24 }; /* more files than this are synced by one syncfs */
+/* More files than this are synced by one syncfs. Segments with extents would take two flushes each
+ * for a few hundred bytes, several times per second. */
+enum { SYNC_EACH_MAX = 24, SYNC_EACH_WITH_EXTENTS_MAX = 4 };
 
 /* The lock's descriptor is there when no other is to be had; and open since the start, so that it
  * is told of every write that failed since then, whoever else has heard of it. */
@@ -61,7 +63,8 @@ void unsynced_close(struct store *store, struct unsynced *unsynced)
 
 enum status unsynced_sync(struct store *store, struct unsynced *unsynced)
 {
-    bool many = unsynced->all || unsynced->fd_count + unsynced->dir_count > SYNC_EACH_MAX;
+    uint32_t each_max = unsynced->extents ? SYNC_EACH_WITH_EXTENTS_MAX : SYNC_EACH_MAX;
+    bool many = unsynced->all || unsynced->fd_count + unsynced->dir_count > each_max;
     enum status status = many ? store_sync_files(store) : sync_each(store, unsynced);
     unsynced_close(store, unsynced);
     return status == STATUS_OK ? STATUS_OK : STATUS_IO; /* nobody knows any more what it was */

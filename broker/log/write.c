@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "broker/log/identity.h"
 #include "broker/log/private.h"
 #include "broker/log/producers.h"
@@ -14,6 +15,8 @@
 enum {
     WRITE_PARTS = 256,
     BEGIN_SYNC_BYTES = 256 * 1024,
+    BURST_BYTES = BEGIN_SYNC_BYTES,
+    PAUSE_MS = 3,
     FULL_DISK_STEPS = 256, /* of freeing space, each time that a write has found none */
     START_STEPS = 16,      /* ditto at every start: a quota does not show in the free space */
 };
@@ -71,6 +74,7 @@ static void dirty_take(struct store *store, struct unsynced *out)
     out->dir_count = dirty->dir_count;
     out->shards_dir = dirty->shards_dir;
     out->all = dirty->all;
+    out->extents = dirty->extents;
     *dirty = (struct dirty){0};
 }
 
@@ -170,6 +174,7 @@ static enum status refer(struct store *store, const struct op *op, uint64_t end)
         char path[STORE_PATH_BYTES];
         log_path_segment(path, store->dir, op->shard, op->segment->base, "log");
         status = extents_refer(store->extents, op->segment->fd, path, &op->extent, end, &made);
+        store->dirty.extents = true;
     }
     if (made) {
         dirty_dir(store, op->shard);
@@ -185,6 +190,17 @@ static uint64_t bulk_end(const struct apply_job *job, uint32_t i)
         end += job->op[i].bytes;
     }
     return end;
+}
+
+/* A sync of the journal waits for all that was sent to the disk before it. So while there is time,
+ * segments are written in short bursts, and no put waits for megabytes. */
+static void pace(struct apply_job *job, uint64_t bytes)
+{
+    job->burst_bytes += bytes;
+    if (job->burst_bytes >= BURST_BYTES && atomic_load(&job->paced)) {
+        job->burst_bytes = 0;
+        clock_sleep_ms(PAUSE_MS);
+    }
 }
 
 /* The chain of writes to one segment that begins at operation `first`: they follow one another in
@@ -214,7 +230,8 @@ static enum status write_chain(struct store *store, struct apply_job *job, uint3
         if (referred == STATUS_IO) {
             return referred;
         }
-        for (; i != UINT32_MAX && parts < WRITE_PARTS && job->op[i].at == end &&
+        uint64_t limit = atomic_load(&job->paced) ? at + BURST_BYTES : UINT64_MAX;
+        for (; i != UINT32_MAX && parts < WRITE_PARTS && job->op[i].at == end && end < limit &&
                (parts == 0 || !job->op[i].bulk);
              i = job->next[i]) {
             const struct op *op = &job->op[i];
@@ -222,6 +239,7 @@ static enum status write_chain(struct store *store, struct apply_job *job, uint3
             end += op->bytes;
         }
         status = write_piece(store, segment, job->op[first].cached, part, parts, at, end);
+        pace(job, end - at);
     }
     return status;
 }
@@ -476,6 +494,7 @@ void log_apply_run(struct task *task)
     struct store *store = job->store;
     job->status = STATUS_OK;
     job->done = 0;
+    job->burst_bytes = 0;
     while (job->done < job->count && job->status == STATUS_OK) {
         uint32_t from = job->done, to = from;
         while (to < job->count && job->op[to].type == OP_WRITE) {

@@ -55,7 +55,8 @@ static const struct config_key keys[] = {
     KEY("queue-memory", CONFIG_STRING, queue_memory, "auto",
         "Memory for the state of the queues led here, beyond which the largest are throttled; "
         "auto: 1/4 of memory"),
-    KEY("block-bytes", CONFIG_BYTES, block_bytes, "1MiB", "largest journal write"),
+    KEY("block-bytes", CONFIG_BYTES, block_bytes, "0",
+        "largest journal write; 0: 1/16 of the ring or a journal file, between 1MiB and 4MiB"),
     KEY("disk-reserve", CONFIG_STRING, disk_reserve, "auto",
         "puts are rejected below this much free space; auto: 2 percent, at least 4 GiB"),
     KEY("third-copy-wait", CONFIG_DURATION, third_copy_wait_ms, "3ms",

@@ -122,9 +122,10 @@ def failover(system, options):
 
 
 def warm_up(system, options):
-    """Loads a JVM until five rounds are no faster than the five before them."""
+    """Lets a system touch its memory and files. A JVM goes on until five rounds are no faster than the five before them."""
+    saturation(system, options)
     rates = []
-    while len(rates) < 10 or statistics.median(rates[-5:]) > 1.03 * statistics.median(rates[-10:-5]):
+    while system.has_jit and (len(rates) < 10 or statistics.median(rates[-5:]) > 1.03 * statistics.median(rates[-10:-5])):
         with Stream(system, options) as stream:
             stream.load(rate=5000, window=100, consume=True, duration="2s")
         with Stream(system, options) as stream:
