@@ -32,3 +32,7 @@ static inline bool stream_is_hidden(const char *name)
 {
     return stream_is_ledger(name) || stream_is_of_topics(name);
 }
+
+/* Records put into a Firehose stream go to a stream with this prefix. Users may give their own streams
+ * such a name too, so ours are also marked in their attributes. */
+#define FIREHOSE_STREAM "firehose."

@@ -30,6 +30,7 @@ LAYERS = {
     "lib/iam": "lib/aws",
     "lib/iam/rights": "lib/aws lib/iam proto/schema",
     "lib/http": "proto/net",
+    "lib/analytics": "lib/aws",
     "lib/dynamodb": "",
     "lib/topics": "proto/schema",
     "lib/delivery/name": "",
@@ -58,7 +59,7 @@ LAYERS = {
     "broker/gateway": "lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
                       "broker/api broker/catalog broker/front broker/history broker/kept broker/keys broker/route",
     # The AWS services. None uses another.
-    "broker/gateway/*": "lib/aws lib/topics lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* "
+    "broker/gateway/*": "lib/analytics lib/aws lib/topics lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* "
                         "broker/api broker/catalog broker/front broker/gateway broker/history broker/kept broker/keys",
     "broker/peers": "proto/net proto/schema broker/api broker/health proto/route broker/shard broker/tip",
     "broker/controllers": "lib/iam/rights proto/net proto/schema broker/crypt broker/health broker/keys broker/peers proto/route "
@@ -119,13 +120,13 @@ LAYERS = {
 }
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
-    "apps/analytics": "lib/http lib/process",
+    "apps/analytics": "lib/analytics lib/aws lib/http lib/process",
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
-    "apps/cli": "apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
+    "apps/cli": "lib/analytics apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
                 "apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
+OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")

@@ -20,11 +20,12 @@ weir_library(client_program
             data/pick.c data/print.c data/put.c data/tail.c data/dev.c data/worker.c
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c
             queue/redrive.c queue/send.c queue/work.c
-            sql/applications.c sql/sql.c sql/sql_control.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c
+            sql/applications.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
+            sql/sql_live.c sql/sql_prompt.c sql/sql_show.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c topic/topic.c
     LINK status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
-         analytics_live analytics_definition analytics_tables delivery_spec topics)
+         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_tables delivery_spec topics)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 
 weir_program(weir SOURCES weir.c LINK client_program)

@@ -132,7 +132,7 @@ static bool allows_on_stream(struct gateway_request *r, const char *action, cons
     return gateway_authorize(r, &request);
 }
 
-bool gateway_allows_reading(struct gateway_request *r, const char *stream)
+static bool allows_using(struct gateway_request *r, const char *stream, bool writes)
 {
     const char *account = gateway_account(r->gateway), *region = r->caller.region;
     const struct route_stream *found = route_stream_by_name(r->options->route, stream);
@@ -140,12 +140,24 @@ bool gateway_allows_reading(struct gateway_request *r, const char *stream)
     char arn[RIGHTS_ARN_BYTES], key[RIGHTS_ARN_BYTES];
     (void)snprintf(arn, sizeof(arn), "arn:aws:kinesis:%s:%s:stream/%s", region, account, stream);
     bool has_key = attributes != NULL && rights_key_arn(attributes, account, region, key);
-    struct rights_request of_key = gateway_rights_request(r, "kms:Decrypt", key);
+    struct rights_request of_key =
+        gateway_rights_request(r, writes ? "kms:GenerateDataKey" : "kms:Decrypt", key);
     of_key.via_stream = arn;
     of_key.via_key = has_key ? attributes->key_id : NULL;
-    return allows_on_stream(r, "kinesis:GetShardIterator", arn, attributes) &&
-           allows_on_stream(r, "kinesis:GetRecords", arn, attributes) &&
+    return (writes || allows_on_stream(r, "kinesis:GetShardIterator", arn, attributes)) &&
+           allows_on_stream(r, writes ? "kinesis:PutRecords" : "kinesis:GetRecords", arn,
+                            attributes) &&
            (!has_key || gateway_authorize(r, &of_key));
+}
+
+bool gateway_allows_reading(struct gateway_request *r, const char *stream)
+{
+    return allows_using(r, stream, false);
+}
+
+bool gateway_allows_writing(struct gateway_request *r, const char *stream)
+{
+    return allows_using(r, stream, true);
 }
 
 bool gateway_allows_passing(struct gateway_request *r, const char *role, const char *service)

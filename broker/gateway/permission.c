@@ -7,11 +7,7 @@ enum { ACCOUNT_DIGITS = 12 };
 
 static void append_copy(struct arena *arena, struct value *to, const struct value *item)
 {
-    struct value *copy = value_new(arena, VALUE_NULL);
-    if (copy != NULL) {
-        *copy = *item;
-        value_append(to, item->name, copy);
-    }
+    value_append(to, item->name, value_copy(arena, item));
 }
 
 /* A single item stands without a list. */

@@ -120,6 +120,8 @@ void gateway_stream_end(struct gateway_request *r, bool aborted);
 bool gateway_allows(struct gateway_request *r, const char *action, const char *resource);
 /* The same for reading the records of a stream, whether it exists or not. */
 bool gateway_allows_reading(struct gateway_request *r, const char *stream);
+/* The same for putting records into it. */
+bool gateway_allows_writing(struct gateway_request *r, const char *stream);
 /* The same for passing the role of this name to a service ("firehose.amazonaws.com"). */
 bool gateway_allows_passing(struct gateway_request *r, const char *role, const char *service);
 

@@ -141,3 +141,13 @@ void tree_write(struct json *json, const char *name, const struct value *value)
         json_text(json, name, value->bytes);
     }
 }
+
+struct bytes tree_text(struct arena *arena, const struct value *value)
+{
+    struct json json = {.compact = true};
+    tree_write(&json, NULL, value);
+    struct bytes text = arena_copy(arena, buf_bytes(&json.out));
+    arena->failed |= json.failed;
+    json_release(&json);
+    return text;
+}

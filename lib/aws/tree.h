@@ -10,3 +10,5 @@ NODISCARD enum status tree_read(struct arena *arena, struct bytes text, const st
 /* The same of the next value of a reader, whatever its type, within the reader's depth_max. */
 NODISCARD enum status tree_read_value(struct json_reader *json, struct value **out);
 void tree_write(struct json *json, const char *name, const struct value *value);
+/* The same as compact text in the arena, which remembers a failure. */
+struct bytes tree_text(struct arena *arena, const struct value *value);

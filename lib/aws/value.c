@@ -264,3 +264,38 @@ void value_add_format(struct arena *arena, struct value *to, const char *name, c
     va_end(arguments);
     add_bytes(arena, to, name, VALUE_STRING, text);
 }
+
+struct value *value_copy(struct arena *arena, const struct value *value)
+{
+    struct value *copy = value ? value_new(arena, value->kind) : NULL;
+    if (copy) {
+        *copy = *value;
+        copy->next = NULL;
+    }
+    return copy;
+}
+
+void value_add_copy(struct arena *arena, struct value *to, const char *name,
+                    const struct value *value)
+{
+    if (name) {
+        (void)value_put(to, bytes_of_string(name), value_copy(arena, value));
+    } else {
+        value_append(to, bytes_of(NULL, 0), value_copy(arena, value));
+    }
+}
+
+void value_remove(struct value *container, const char *name)
+{
+    const struct value *item = value_get(container, name);
+    if (!item) {
+        return;
+    }
+    struct value *before = NULL, **link = &container->items.first;
+    for (; *link != item; link = &before->next) {
+        before = *link;
+    }
+    *link = item->next;
+    container->items.last = item->next ? container->items.last : before;
+    container->count--;
+}

@@ -108,6 +108,14 @@ struct value *value_put(struct value *container, struct bytes name, struct value
 /* Appends without looking for the name: for names that come once, and for lists. */
 void value_append(struct value *container, struct bytes name, struct value *item);
 
+/* A value for another container, which shares the items of this one. NULL gives NULL. */
+struct value *value_copy(struct arena *arena, const struct value *value);
+/* Adds such a copy; nothing when `value` is NULL. */
+void value_add_copy(struct arena *arena, struct value *to, const char *name,
+                    const struct value *value);
+/* Removes the first member of that name, if there is one. */
+void value_remove(struct value *container, const char *name);
+
 struct value *value_add_struct(struct arena *arena, struct value *to, const char *name);
 struct value *value_add_list(struct arena *arena, struct value *to, const char *name);
 struct value *value_add_map(struct arena *arena, struct value *to, const char *name);

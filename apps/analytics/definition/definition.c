@@ -26,6 +26,9 @@ void definition_write(const struct definition_body *body, struct json *out)
         json_text(out, "reads", body->reads);
         json_text(out, "writes", body->writes);
     }
+    if (body->api.size > 0) {
+        json_text(out, "api", body->api);
+    }
     if (body->parallelism.tasks > 0) {
         json_number(out, "tasks", body->parallelism.tasks);
         json_number(out, "compute_tasks", body->parallelism.compute);
@@ -152,6 +155,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
     int64_t tasks = 0, compute = 0;
     const struct member members[] = {{.name = "sql", .text = &out->sql},
+                                     {.name = "api", .text = &out->api},
                                      {.name = "from", .text = &from},
                                      {.name = "begin", .number = &begin},
                                      {.name = "since_ms", .number = &since_ms},

@@ -62,6 +62,7 @@ struct definition_body {
     uint32_t revision;
     struct handover handover;
     struct parallelism parallelism;
+    struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
     struct bytes reads, writes; /* names of streams, between commas: see streams.h */
 };
 void definition_write(const struct definition_body *body, struct json *out);

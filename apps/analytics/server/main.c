@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "apps/analytics/requests/requests.h"
 #include "apps/analytics/server/renewal.h"
 #include "apps/analytics/server/server.h"
 #include "base/clock.h"
@@ -56,6 +57,7 @@ struct program {
     struct analyst_config config, scratch;
     struct server server;
     struct renewal renewal;
+    struct requests requests;
     struct daemon daemon;
 };
 
@@ -158,7 +160,8 @@ static enum status run(struct program *p, struct error *error)
     if (status != STATUS_OK) {
         return status;
     }
-    if (pthread_create(&keeper, NULL, keep, server) != 0 || !renewal_start(&p->renewal, server)) {
+    if (pthread_create(&keeper, NULL, keep, server) != 0 || !renewal_start(&p->renewal, server) ||
+        !requests_start(&p->requests, server->client)) {
         return error_set(error, STATUS_NO_MEMORY, "cannot start a thread");
     }
     trace(TRACE_INFO, "server", "ready for SQL applications");
@@ -168,6 +171,7 @@ static enum status run(struct program *p, struct error *error)
     (void)pthread_cond_signal(&server->wake);
     (void)pthread_mutex_unlock(&server->lock);
     (void)pthread_join(keeper, NULL);
+    requests_stop(&p->requests);
     renewal_stop(&p->renewal);
     weir_client_close(server->client);
     return STATUS_OK;

@@ -15,7 +15,12 @@ enum { REPLAY_BYTES = 1 << 20, CODE_BYTES_MAX = SQL_CODE_BYTES_MAX + 1 };
 
 int sql_read_file(const struct program *program, const char *path, struct buf *out)
 {
-    enum status status = input_read(path, CODE_BYTES_MAX, out);
+    return sql_read_text(program, path, CODE_BYTES_MAX, out);
+}
+
+int sql_read_text(const struct program *program, const char *path, size_t most, struct buf *out)
+{
+    enum status status = input_read(path, most, out);
     if (status == STATUS_NOT_FOUND) {
         return program_fail(program, WEIR_NOT_FOUND, "%s: %s", path, strerror(errno));
     }

@@ -9,6 +9,8 @@
 
 /* "-" is standard input. The exit code. */
 int sql_read_file(const struct program *program, const char *path, struct buf *out);
+/* The same for another file than SQL; it is cut at `most` bytes. */
+int sql_read_text(const struct program *program, const char *path, size_t most, struct buf *out);
 
 /* Prints the errors of a text, each with its line; the exit code. */
 int sql_report(const char *path, struct bytes code, const struct sql_errors *errors);
@@ -35,6 +37,25 @@ int sql_limits(const struct program *program, struct task_limits *out);
  * messages, and tables lie beside it. */
 int sql_run(struct program *program, const char *path, struct bytes code);
 
+/* Which rows are printed: all; those of the plan's SELECT; the same as rows of the error stream. */
+enum show_mode { SHOW_ALL, SHOW_SELECT, SHOW_ERRORS };
+/* The same for a plan. The tables are released once it has their rows. */
+int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,
+                 enum show_mode mode);
+
+struct sql_source {
+    const char *path; /* for messages; tables lie beside it */
+    struct bytes code;
+    struct bytes api; /* as in struct definition_body */
+};
+/* Checks and starts an application, at --from; the exit code. */
+int sql_create(struct program *program, const char *name, const struct sql_source *source);
+
+/* The newest body of an application, which borrows from the arena and from *out; the exit code. The
+ * caller frees *out. */
+int sql_get_body(struct program *program, const char *name, struct weir_definitions **out,
+                 struct arena *arena, struct definition_body *body);
+
 /* The streams of the cluster, for plan_new(). */
 struct plan_given sql_given(struct program *program);
 
@@ -42,7 +63,8 @@ struct plan_given sql_given(struct program *program);
 
 struct show;
 /* At most so many rows. NULL: out of memory. */
-struct show *show_new(const struct program *program, const struct plan *plan, uint64_t most);
+struct show *show_new(const struct program *program, const struct plan *plan, enum show_mode mode,
+                      uint64_t most);
 void show_rows(struct show *show, size_t stream, const struct batch *rows);
 /* Prints what was gathered. False: the reader of our output has gone. */
 bool show_flush(struct show *show);

@@ -4,26 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "apps/analytics/live/live.h"
+#include <weir/identity.h>
+
+#include "apps/analytics/definition/prepare.h"
+#include "apps/analytics/definition/streams.h"
 #include "apps/analytics/tables/tables.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/sql/applications.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
-
-/* ---- what workers need ---- */
-
-static bool have_slots(struct program *program, struct weir_error *error)
-{
-    const struct weir_create_options options = {.shards = DEFINITION_SLOTS,
-                                                .retention_hours = 8760,
-                                                .allow_fewer_zones = true,
-                                                .timeout_ms = program->timeout_ms};
-    enum weir_status status =
-        weir_stream_create(program->client, DEFINITION_STREAM, &options, error);
-    return status == WEIR_EXISTS || status == WEIR_OK;
-}
 
 /* ---- definitions ---- */
 
@@ -36,102 +26,22 @@ static int define(struct program *program, const struct weir_define_options *opt
     return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
 }
 
-/* *out_pairs: of a shard that it reads and one that it writes. False: an error was printed. */
-static bool check_streams(struct program *program, const char *path, const struct plan *plan,
-                          uint64_t *out_pairs)
-{
-    uint64_t read = 0, written = 0;
-    struct weir_error error;
-    const char *wrong = plan->select != SIZE_MAX
-                            ? "a SELECT by itself has no destination for its rows: write a pump"
-                        : plan->output_count == 0
-                            ? "there is no CREATE OUTPUT: its rows would go nowhere"
-                        : plan->input_count == 0 ? "it reads no stream"
-                                                 : NULL;
-    if (wrong) {
-        (void)program_fail(program, WEIR_INVALID, "%s: %s", path, wrong);
-        return false;
-    }
-    for (size_t i = 0; i < plan->input_count + plan->output_count; i++) {
-        const struct bytes from = i < plan->input_count
-                                      ? plan->inputs[i].source
-                                      : plan->outputs[i - plan->input_count].target;
-        char name[WEIR_STREAM_NAME_BYTES];
-        struct weir_stream *stream = NULL;
-        (void)snprintf(name, sizeof(name), "%.*s", (int)from.size, (const char *)from.data);
-        if (weir_stream_describe(program->client, name, false, program->timeout_ms, &stream,
-                                 &error) != WEIR_OK) {
-            (void)program_error(program, &error);
-            return false;
-        }
-        for (uint32_t k = 0; k < stream->shard_count; k++) {
-            *(i < plan->input_count ? &read : &written) += stream->shards[k].takes_records;
-        }
-        weir_stream_free(stream);
-    }
-    *out_pairs = read * written;
-    return true;
-}
-
 /* The cluster's time, at which what begins now begins. */
 static int read_time(struct program *program, int64_t *out)
 {
     const struct weir_app_request request = {.action = WEIR_APP_LIST};
     struct weir_apps *apps = NULL;
+    struct weir_identity *identity = NULL;
     struct weir_error error = {0};
     enum weir_status status =
-        weir_app(program->client, &request, program->timeout_ms, &apps, &error);
-    *out = status == WEIR_OK ? (int64_t)apps->time_ms : 0;
+        weir_identity_get(program->client, NULL, 0, program->timeout_ms, &identity, &error);
+    if (status != WEIR_OK && status != WEIR_UNAVAILABLE) { /* controllers up to 557dabd */
+        status = weir_app(program->client, &request, program->timeout_ms, &apps, &error);
+    }
+    *out = (int64_t)(identity ? identity->time_ms : apps ? apps->time_ms : 0);
+    weir_identity_free(identity);
     weir_apps_free(apps);
     return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
-}
-
-/* The two ways have other marks and do not know each other's rows: an application that goes on keeps
- * its way. False: an error was printed. */
-static bool choose_way(struct program *program, const struct definition_body *old,
-                       const struct plan *plan, uint64_t pairs, bool *out_by_shard)
-{
-    enum { PAIRS_MAX = 4096 }; /* each is a question at the start, and has batches of its own */
-    if (old->sql.size == 0 || program->from) {
-        *out_by_shard = plan->order == ORDER_BY_SHARD ||
-                        (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
-        return true;
-    }
-    struct sql_errors errors = {0};
-    struct plan *before = plan_new(old->sql, &(struct plan_given){.is_lenient = true}, &errors);
-    *out_by_shard = old->by_shard || (before && before->order == ORDER_BY_SHARD);
-    plan_free(before);
-    bool differs = plan->order == (*out_by_shard ? ORDER_IN_ORDER : ORDER_BY_SHARD);
-    if (differs) {
-        (void)program_fail(
-            program, WEIR_INVALID,
-            "the application reads %s and cannot continue %s, because rows could be duplicated: start over with --from latest or --from trim-horizon",
-            *out_by_shard ? "by shard" : "in one order", *out_by_shard ? "IN ORDER" : "BY SHARD");
-    }
-    return !differs;
-}
-
-/* Tells the workers how `plan` goes on behind the old text, and the user what that may cost. */
-static int hand_over(struct program *program, const char *path, const struct definition_body *old,
-                     struct handover_update update, struct definition_body *body)
-{
-    struct sql_errors errors = {0}, warnings = {0};
-    if (old->sql.size == 0 || program->from) {
-        return EXIT_CODE_OK;
-    }
-    body->from = old->from; /* windows are filled with the records since it began */
-    body->handover = old->handover;
-    int exit_code = read_time(program, &update.now_ms);
-    update.before = plan_new(old->sql, &(struct plan_given){.is_lenient = true}, &errors);
-    if (exit_code == EXIT_CODE_OK && update.before &&
-        !handover_plan(&update, &body->handover, &warnings)) {
-        exit_code = program_fail(program, WEIR_NO_MEMORY, "out of memory");
-    }
-    plan_free(update.before);
-    if (warnings.count > 0) {
-        (void)sql_report(path, body->sql, &warnings);
-    }
-    return exit_code;
 }
 
 /* ---- reference tables in streams ---- */
@@ -170,12 +80,15 @@ static size_t largest_table(const struct definition_body *body, size_t *out_all_
 }
 
 /* Tables go into streams, the largest first, until the definition has room for the rest. */
-static int write_body(struct program *program, const char *path, struct definition_body *body,
-                      struct json *out)
+static int write_body(struct program *program, const char *path, struct plan *plan,
+                      struct definition_body *body, struct json *out)
 {
     for (;;) {
         struct weir_error error = {0};
         size_t all_bytes, largest = largest_table(body, &all_bytes);
+        if (!definition_declare_streams(body, plan)) {
+            return program_fail(program, WEIR_NO_MEMORY, "out of memory");
+        }
         if (all_bytes <= DEFINITION_BYTES_MAX) {
             json_release(out);
             *out = (struct json){.compact = true};
@@ -199,40 +112,45 @@ static int write_body(struct program *program, const char *path, struct definiti
 
 /* ---- commands ---- */
 
-/* The file with its tables, as a body that begins or goes on as `old` does. `version`: that it
+/* The source with its tables, as a body that begins or goes on as `old` does. `version`: that it
  * will have. */
-static int make_body(struct program *program, const char *path, const struct definition_body *old,
-                     uint32_t version, struct json *out)
+static int make_body(struct program *program, const struct sql_source *source,
+                     const struct definition_body *old, uint32_t version, struct json *out)
 {
-    AUTO(buf_release) struct buf code = {0};
     AUTO(table_files_release) struct table_files tables = {0};
-    int exit_code = sql_read_file(program, path, &code);
-    if (exit_code != EXIT_CODE_OK) {
-        return exit_code;
-    }
-    struct plan *plan = sql_plan(path, buf_bytes(&code), NULL);
+    struct plan *plan = sql_plan(source->path, source->code, NULL);
     if (!plan) {
         return EXIT_CODE_FAILED;
     }
-    struct definition_body body = {.sql = buf_bytes(&code),
-                                   .begin = old->begin,
-                                   .from = old->from,
-                                   .since_ms = old->since_ms,
-                                   .table_count = plan->table_count,
-                                   .revision = DEFINITION_REVISION};
-    uint64_t pairs = 0;
-    bool is_good = check_streams(program, path, plan, &pairs) &&
-                   choose_way(program, old, plan, pairs, &body.by_shard);
-    exit_code = is_good ? sql_read_tables(path, body.sql, plan, false, &tables) : EXIT_CODE_FAILED;
-    for (size_t i = 0; i < body.table_count; i++) {
+    struct preparation preparation = {.client = program->client,
+                                      .timeout_ms = program->timeout_ms,
+                                      .plan = plan,
+                                      .old = program->from ? NULL : old,
+                                      .version = version};
+    struct sql_errors warnings = {0};
+    struct weir_error error = {0};
+    int exit_code =
+        plan->output_count == 0 && plan->select == SIZE_MAX && source->api.size == 0
+            ? program_fail(program, WEIR_INVALID,
+                           "%s: there is no CREATE OUTPUT: its rows would go nowhere", source->path)
+            : sql_read_tables(source->path, source->code, plan, false, &tables);
+    struct definition_body body = *old;
+    body.sql = source->code;
+    body.table_count = plan->table_count;
+    for (size_t i = 0; i < DEFINITION_TABLES_MAX; i++) {
         body.tables[i] = tables.texts[i];
+        body.stored[i] = (struct stored_table){0};
     }
-    if (exit_code == EXIT_CODE_OK) {
-        const struct handover_update update = {
-            .after = plan, .version = version, .body_before = old, .body_after = &body};
-        exit_code = hand_over(program, path, old, update, &body);
+    exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &preparation.now_ms) : exit_code;
+    if (exit_code == EXIT_CODE_OK &&
+        definition_prepare(&preparation, &body, &warnings, &error) != WEIR_OK) {
+        exit_code = program_error(program, &error);
     }
-    exit_code = exit_code == EXIT_CODE_OK ? write_body(program, path, &body, out) : exit_code;
+    if (warnings.count > 0) {
+        (void)sql_report(source->path, body.sql, &warnings);
+    }
+    exit_code =
+        exit_code == EXIT_CODE_OK ? write_body(program, source->path, plan, &body, out) : exit_code;
     plan_free(plan);
     return exit_code;
 }
@@ -257,36 +175,6 @@ static int set_start(struct program *program, struct definition_body *body)
     return place.from == WEIR_AT_TIMESTAMP ? EXIT_CODE_OK : read_time(program, &body->since_ms);
 }
 
-/* The id that the controllers give decides the slot. Where that is full, the next id is tried. */
-static int create_with_room(struct program *program, const struct weir_definition *definition)
-{
-    const struct weir_define_options create = {.what = WEIR_DEFINE_CREATE,
-                                               .definition = *definition};
-    const struct weir_define_options list = {.what = WEIR_DEFINE_LIST,
-                                             .definition = {.kind = DEFINITION_KIND}};
-    const struct weir_define_options undo = {
-        .what = WEIR_DEFINE_DELETE,
-        .definition = {.kind = DEFINITION_KIND, .name = definition->name}};
-    for (;;) {
-        struct weir_definitions *made = NULL, *all = NULL;
-        int exit_code = define(program, &create, &made);
-        exit_code = exit_code == EXIT_CODE_OK ? define(program, &list, &all) : exit_code;
-        bool is_done = exit_code != EXIT_CODE_OK || position_has_room(all, made->definitions[0].id);
-        bool is_full = !is_done && all->count > APPLICATIONS_MAX;
-        weir_definitions_free(made);
-        weir_definitions_free(all);
-        exit_code = is_done ? exit_code : define(program, &undo, NULL);
-        if (is_done || exit_code != EXIT_CODE_OK) {
-            return exit_code;
-        }
-        if (is_full) {
-            return program_fail(program, WEIR_LIMIT,
-                                "a cluster has at most %d SQL applications: delete one first",
-                                APPLICATIONS_MAX);
-        }
-    }
-}
-
 /* Before tables are stored for an application that cannot be created. */
 static int check_name(struct program *program, const char *name)
 {
@@ -298,35 +186,43 @@ static int check_name(struct program *program, const char *name)
                   : EXIT_CODE_OK;
 }
 
-int run_sql_create(struct program *program, const char *const *words)
+int sql_create(struct program *program, const char *name, const struct sql_source *source)
 {
     AUTO(json_release) struct json body = {.compact = true};
     struct weir_error error = {0};
-    struct definition_body fresh = {.begin = 1};
+    struct definition_body fresh = {.begin = 1, .api = source->api};
     int exit_code = set_start(program, &fresh);
-    exit_code = exit_code == EXIT_CODE_OK ? check_name(program, words[0]) : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK ? check_name(program, name) : exit_code;
     exit_code =
-        exit_code == EXIT_CODE_OK ? make_body(program, words[1], &fresh, 1, &body) : exit_code;
+        exit_code == EXIT_CODE_OK ? make_body(program, source, &fresh, 1, &body) : exit_code;
     if (exit_code != EXIT_CODE_OK) {
         return exit_code;
     }
-    if (!have_slots(program, &error)) {
+    if (definition_create_slots(program->client, program->timeout_ms, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    const struct weir_definition definition = {.kind = DEFINITION_KIND,
-                                               .name = words[0],
-                                               .body = body.out.data,
-                                               .body_size = body.out.size};
-    exit_code = create_with_room(program, &definition);
+    const struct weir_define_options create = {.what = WEIR_DEFINE_CREATE,
+                                               .definition = {.kind = DEFINITION_KIND,
+                                                              .name = name,
+                                                              .body = body.out.data,
+                                                              .body_size = body.out.size}};
+    exit_code = define(program, &create, NULL);
     if (exit_code == EXIT_CODE_OK) {
         tables_delete_abandoned(program->client, clock_unix_ms(), program->timeout_ms);
     }
     return exit_code;
 }
 
-/* The newest body; the caller's to free. */
-static int get_body(struct program *program, const char *name, struct weir_definitions **out,
-                    struct arena *arena, struct definition_body *body)
+int run_sql_create(struct program *program, const char *const *words)
+{
+    AUTO(buf_release) struct buf code = {0};
+    int exit_code = sql_read_file(program, words[1], &code);
+    const struct sql_source source = {.path = words[1], .code = buf_bytes(&code)};
+    return exit_code == EXIT_CODE_OK ? sql_create(program, words[0], &source) : exit_code;
+}
+
+int sql_get_body(struct program *program, const char *name, struct weir_definitions **out,
+                 struct arena *arena, struct definition_body *body)
 {
     const struct weir_define_options options = {
         .what = WEIR_DEFINE_GET,
@@ -387,13 +283,16 @@ int run_sql_update(struct program *program, const char *const *words)
     AUTO(json_release) struct json text = {.compact = true};
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
-    int exit_code = get_body(program, words[0], &old, &arena, &body);
-    if (exit_code == EXIT_CODE_OK && program->from) {
+    int exit_code = sql_get_body(program, words[0], &old, &arena, &body);
+    AUTO(buf_release) struct buf code = {0};
+    exit_code = exit_code == EXIT_CODE_OK ? sql_read_file(program, words[1], &code) : exit_code;
+    if (exit_code == EXIT_CODE_OK && (program->from || body.sql.size == 0)) {
         body.begin++;
         exit_code = set_start(program, &body);
     }
     if (exit_code == EXIT_CODE_OK) {
-        exit_code = make_body(program, words[1], &body, old->definitions[0].version + 1, &text);
+        const struct sql_source source = {.path = words[1], .code = buf_bytes(&code)};
+        exit_code = make_body(program, &source, &body, old->definitions[0].version + 1, &text);
     }
     if (exit_code == EXIT_CODE_OK) {
         exit_code = change(program, words[0], &text, old->definitions[0].version);
@@ -428,7 +327,7 @@ int run_sql_start(struct program *program, const char *const *words)
     struct definition_body body = {0};
     int exit_code = EXIT_CODE_OK;
     if (program->from) {
-        exit_code = get_body(program, words[0], &old, &arena, &body);
+        exit_code = sql_get_body(program, words[0], &old, &arena, &body);
         exit_code = exit_code == EXIT_CODE_OK ? set_start(program, &body) : exit_code;
         if (exit_code == EXIT_CODE_OK) {
             body.begin++;
@@ -501,7 +400,7 @@ int run_sql_describe(struct program *program, const char *const *words)
     struct weir_definitions *list = NULL;
     struct definition_body body = {0};
     struct json json = {0};
-    int exit_code = get_body(program, words[0], &list, &arena, &body);
+    int exit_code = sql_get_body(program, words[0], &list, &arena, &body);
     if (exit_code == EXIT_CODE_OK) {
         const struct application view = application_of(list, &list->definitions[0]);
         if (program->json) {

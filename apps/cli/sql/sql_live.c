@@ -114,7 +114,7 @@ int run_sql_discover(struct program *program, const char *const *words)
 struct running {
     struct show *show;
     uint64_t most;
-    struct table_files tables;
+    struct table_files *tables;
 };
 
 static void on_rows(void *context, size_t stream, const struct batch *rows)
@@ -126,7 +126,7 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
 static bool is_over(void *context)
 {
     struct running *running = context;
-    table_files_release(&running->tables); /* a run has copied their rows before its first round */
+    table_files_release(running->tables); /* a run has copied their rows before its first round */
     return !show_flush(running->show) || is_stopped || show_count(running->show) >= running->most;
 }
 
@@ -147,15 +147,16 @@ static int take_options(struct program *program, struct live_options *out)
     return sql_limits(program, &out->limits);
 }
 
-static int run_plan(struct program *program, const char *path, struct bytes code, struct plan *plan)
+int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,
+                 enum show_mode mode)
 {
-    struct running running = {.most = UINT64_MAX};
+    struct running running = {.most = UINT64_MAX, .tables = tables};
     struct live_options options = {.client = program->client,
                                    .plan = plan,
                                    .by_shard = plan->order == ORDER_BY_SHARD,
                                    .until_now = program->until_now,
                                    .timeout_ms = program->timeout_ms,
-                                   .tables = running.tables.texts,
+                                   .tables = tables->texts,
                                    .rows = on_rows,
                                    .is_over = is_over,
                                    .context = &running};
@@ -166,12 +167,9 @@ static int run_plan(struct program *program, const char *path, struct bytes code
                                       &wrong) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", wrong.text);
     }
-    running.show = show_new(program, plan, running.most);
+    running.show = show_new(program, plan, mode, running.most);
     int exit_code = running.show ? take_options(program, &options)
                                  : program_fail(program, WEIR_NO_MEMORY, "out of memory");
-    if (exit_code == EXIT_CODE_OK) {
-        exit_code = sql_read_tables(path, code, plan, false, &running.tables);
-    }
     if (exit_code == EXIT_CODE_OK) {
         take_signals();
         exit_code = live_run(&options, &counts, &error) == WEIR_OK ? EXIT_CODE_OK
@@ -185,7 +183,6 @@ static int run_plan(struct program *program, const char *path, struct bytes code
         }
     }
     show_free(running.show);
-    table_files_release(&running.tables);
     return exit_code;
 }
 
@@ -196,9 +193,12 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     if (!plan) {
         return EXIT_CODE_FAILED;
     }
+    AUTO(table_files_release) struct table_files tables = {0};
     int exit_code = plan->input_count > 0
-                        ? run_plan(program, path, code, plan)
+                        ? sql_read_tables(path, code, plan, false, &tables)
                         : program_fail(program, WEIR_INVALID, "%s reads no stream", path);
+    exit_code =
+        exit_code == EXIT_CODE_OK ? sql_run_plan(program, plan, &tables, SHOW_ALL) : exit_code;
     plan_free(plan);
     return exit_code;
 }

@@ -9,6 +9,7 @@ enum { WIDTH_MAX = 32, ROWS_PER_HEADING = 40, OUT_BYTES = 1 << 20 };
 
 struct show {
     const struct plan *plan;
+    enum show_mode mode;
     struct arena arena;
     struct record_writer **writers;
     struct json out;
@@ -19,7 +20,8 @@ struct show {
     bool as_json, has_several, is_terminal, is_quiet;
 };
 
-struct show *show_new(const struct program *program, const struct plan *plan, uint64_t most)
+struct show *show_new(const struct program *program, const struct plan *plan, enum show_mode mode,
+                      uint64_t most)
 {
     struct show *show = calloc(1, sizeof(*show));
     if (!show) {
@@ -27,6 +29,7 @@ struct show *show_new(const struct program *program, const struct plan *plan, ui
     }
     const struct record_format json = {.kind = RECORD_JSON};
     show->plan = plan;
+    show->mode = mode;
     show->most = most;
     show->stream = SIZE_MAX;
     show->is_terminal = isatty(STDOUT_FILENO) != 0;
@@ -179,8 +182,53 @@ static void show_error(const struct batch *rows, size_t row)
                   (const char *)text.data);
 }
 
+static struct bytes text_at(const struct batch *rows, size_t column, size_t row)
+{
+    const struct column *of = &rows->columns[COLUMN_FIRST + column];
+    return of->nulls[row] ? bytes_of_string("") : of->cells[row].text;
+}
+
+/* A row of the error stream with its record, which is hexadecimal there. */
+static void show_failure(struct show *show, const struct batch *rows, size_t row)
+{
+    enum { NAME = 2, MESSAGE = 3, DATA_ROW = 5, PUMP = 6 };
+    const struct record_column text = {.type = type_of(TYPE_VARCHAR)};
+    AUTO(buf_release) struct buf record = {0};
+    struct bytes hex = text_at(rows, DATA_ROW, row);
+    char time[TIME_TEXT_BYTES];
+    (void)time_print(TYPE_TIMESTAMP, batch_time(rows, row), time);
+    for (size_t i = 0; i + 1 < hex.size; i += 2) {
+        const char digits[] = {(char)hex.data[i], (char)hex.data[i + 1], '\0'};
+        uint8_t byte = (uint8_t)strtoul(digits, NULL, 16);
+        show->out.failed |= buf_append(&record, &byte, 1) != STATUS_OK;
+    }
+    const struct {
+        const char *key, *separator;
+        struct bytes value;
+    } parts[] = {{"time", "", bytes_of_string(time)},
+                 {"name", "  ", text_at(rows, NAME, row)},
+                 {"pump", " in ", text_at(rows, PUMP, row)},
+                 {"message", ": ", text_at(rows, MESSAGE, row)},
+                 {"record", "\n    ", buf_bytes(&record)}};
+    show->out.needs_comma = false;
+    put(show, "{", show->as_json ? 1 : 0);
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        if (show->as_json) {
+            json_text(&show->out, parts[i].key, parts[i].value);
+        } else if (parts[i].value.size > 0) {
+            put(show, parts[i].separator, strlen(parts[i].separator));
+            put_cell(show, &text, parts[i].value, true);
+        }
+    }
+    put(show, "}", show->as_json ? 1 : 0);
+    put_line_end(show);
+}
+
 void show_rows(struct show *show, size_t stream, const struct batch *rows)
 {
+    if (show->mode != SHOW_ALL && stream != show->plan->select) {
+        return;
+    }
     bool is_errors = show->plan->streams[stream].kind == STREAM_ERRORS;
     for (size_t row = 0; row < rows->count; row++) {
         if (is_errors && !show->is_quiet) {
@@ -190,7 +238,9 @@ void show_rows(struct show *show, size_t stream, const struct batch *rows)
             continue;
         }
         show->count++;
-        if (show->as_json) {
+        if (show->mode == SHOW_ERRORS) {
+            show_failure(show, rows, row);
+        } else if (show->as_json) {
             show_json(show, stream, rows, row);
         } else {
             show_table(show, stream, rows, row);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "base/stream_name.h"
 #include "broker/gateway/controller_call.h"
 #include "broker/gateway/firehose/firehose.h"
 #include "lib/aws/tree.h"
@@ -10,10 +11,6 @@
 #include "proto/schema/definition.pb-c.h"
 
 enum { FIREHOSE_NAME_BYTES = 65, FIREHOSE_ARN_BYTES = 256 };
-
-/* And the name: the stream that records are put into. Others may have such a name, too: ours are
- * marked (firehose_owns()). */
-#define FIREHOSE_STREAM "firehose."
 
 enum destination {
     DESTINATION_S3,

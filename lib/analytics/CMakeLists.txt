@@ -1,0 +1,1 @@
+weir_library(analytics_configuration SOURCES configuration.c sql.c template.c LINK aws)
