@@ -6,7 +6,7 @@
 
 struct replica_id broker_rid(const struct broker *b)
 {
-    return (struct replica_id){.broker = b->id, .disk_gen = b->disk_gen};
+    return (struct replica_id){.broker = b->broker_id, .disk_gen = b->disk_gen};
 }
 
 static bool is_stalled(const struct replica_shell *r)
@@ -117,7 +117,7 @@ void broker_on_peer(struct world *w, struct broker *b, uint32_t peer, bool up)
 static bool overtaken_alone(const struct world *w, const struct broker *b, const struct message *m)
 {
     for (uint32_t i = 0; i < m->as.fence.voters.voter_count; i++) {
-        const struct broker *other = &w->broker[m->as.fence.voters.voter[i].broker];
+        const struct broker *other = &w->broker[endpoint_of(m->as.fence.voters.voter[i])];
         struct replica_view view = {0};
         if (other != b && other->up && other->replica[m->shard].core != NULL) {
             replica_view(other->replica[m->shard].core, &view);
@@ -290,7 +290,7 @@ static bool send_append(struct world *w, struct broker *b, uint32_t shard, struc
         holes_found(w, b, shard, at, FOUND_BY_FEED);
         return false; /* when that is repaired, DAMAGE wakes whoever waits for it */
     }
-    struct message *m = message_new(w, MESSAGE_APPEND, b->id, to.broker, shard);
+    struct message *m = message_new(w, MESSAGE_APPEND, b->id, endpoint_of(to), shard);
     m->sender = broker_rid(b);
     m->as.append.append = append;
     end = knob(w, KNOB_EMPTY_APPEND) ? upto : end;
@@ -312,7 +312,8 @@ void broker_pump(struct world *w, struct broker *b, uint32_t shard, uint64_t pee
 {
     struct replica_shell *r = &b->replica[shard];
     struct replica_id to = {.broker = (uint32_t)(peer & 255), .disk_gen = (uint32_t)(peer >> 8)};
-    if (!b->up || r->core == NULL || !w->pair[b->id][to.broker].up || !find_member(r->core, to)) {
+    if (!b->up || r->core == NULL || !w->pair[b->id][endpoint_of(to)].up ||
+        !find_member(r->core, to)) {
         return;
     }
     for (uint32_t i = 0; send_append(w, b, shard, to); i++) {
@@ -330,10 +331,10 @@ static bool clock_is_confirmed(const struct world *w, const struct broker *b,
                                const struct replica_view *view)
 {
     for (uint32_t i = 0; i < view->member_count; i++) {
-        const struct broker *other = &w->broker[view->member[i].id.broker];
+        const struct broker *other = &w->broker[endpoint_of(view->member[i].id)];
         uint64_t apart = other->clock_ms > b->clock_ms ? other->clock_ms - b->clock_ms
                                                        : b->clock_ms - other->clock_ms;
-        if (w->pair[b->id][other->id].up && apart <= 2000) {
+        if (other->broker_id != b->broker_id && w->pair[b->id][other->id].up && apart <= 2000) {
             return true;
         }
     }

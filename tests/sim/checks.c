@@ -232,7 +232,7 @@ static void check_holes_filled(struct world *w, const struct broker *b, uint32_t
 /* I1, and I3's half: whoever begins to lead has all that was committed before. */
 void check_lead(struct world *w, struct broker *b, uint32_t shard, uint32_t epoch)
 {
-    struct granted now = {.leader = {b->id, b->disk_gen}, .boot = b->boot};
+    struct granted now = {.leader = broker_rid(b), .boot = b->boot};
     once(w, &w->led[shard], &w->led_capacity[shard], shard, epoch, &now);
     if (epoch >= w->metadata.granted_capacity[shard] ||
         w->metadata.granted[shard][epoch].leader.broker == 0) {
@@ -262,7 +262,7 @@ void check_lead(struct world *w, struct broker *b, uint32_t shard, uint32_t epoc
 static bool on_medium(const struct world *w, struct replica_id id, uint32_t shard,
                       struct log_point point)
 {
-    const struct broker *b = &w->broker[id.broker];
+    const struct broker *b = &w->broker[endpoint_of(id)];
     if (b->disk_gen == id.disk_gen && b->replica[shard].exists &&
         log_holds(&b->replica[shard].medium.log, point)) {
         return true;
@@ -435,7 +435,7 @@ static const struct log *log_of_leader(const struct world *w, uint32_t shard, ui
 {
     CHECK(epoch < w->led_capacity[shard]);
     const struct granted *led = &w->led[shard][epoch];
-    const struct broker *b = &w->broker[led->leader.broker];
+    const struct broker *b = &w->broker[endpoint_of(led->leader)];
     struct replica_view view;
     if (b->boot != led->boot || b->replica[shard].core == NULL) {
         return NULL;
@@ -507,13 +507,13 @@ void check_choice(struct world *w, const struct election_effect *active)
 {
     uint32_t shard = (uint32_t)active->shard, epoch = active->epoch;
     const struct election_row *row = &w->metadata.row[shard];
-    const struct replica_shell *leader = &w->broker[active->leader.broker].replica[shard];
+    const struct replica_shell *leader = &w->broker[endpoint_of(active->leader)].replica[shard];
     if (row->epoch != epoch || leader->reported_epoch != epoch) {
         return;
     }
     bool above = leader->reported_holes_end > 0, better = false;
     for (uint32_t i = 0; i < active->reported_count; i++) {
-        const struct replica_shell *r = &w->broker[active->reported[i].broker].replica[shard];
+        const struct replica_shell *r = &w->broker[endpoint_of(active->reported[i])].replica[shard];
         above = above && (r == leader || (r->reported_epoch == epoch &&
                                           r->reported_end < leader->reported_holes_end));
         better = better || (r->reported_epoch == epoch && r->reported_holes_end > 0 &&

@@ -29,7 +29,7 @@ static bool believe(struct world *w, uint32_t client, uint32_t shard, uint32_t *
 {
     uint32_t *belief = &w->client[client].belief[shard];
     if (*belief == 0 || chance(w, w->healing ? 500 : 60)) {
-        *belief = w->metadata.row[shard].leader.broker;
+        *belief = endpoint_of(w->metadata.row[shard].leader);
     }
     *out = knob(w, KNOB_RETRY_ELSEWHERE) ? (uint32_t)draw(w, 1, w->plan.brokers) : *belief;
     return *out != 0;
@@ -287,7 +287,7 @@ void client_on_done(struct world *w, const struct message *m)
     if (status == STATUS_OK || status == STATUS_SEALED) { /* SEALED: an answer, and for good */
         ending_on_acked(w, m->shard, m->as.put.attempt);
     } else if (status != STATUS_UNCERTAIN) {
-        c->belief[m->shard] = w->metadata.row[m->shard].leader.broker;
+        c->belief[m->shard] = endpoint_of(w->metadata.row[m->shard].leader);
     }
     if (status == STATUS_SEALED) {
         on_sealed(w, client, m->shard);

@@ -42,8 +42,9 @@ static void send_fence_or_grant(struct world *w, uint32_t index, const struct el
     if (e->epoch > w->metadata.row[shard].epoch) {
         violated(w, "R1: epoch %u of shard %u is used before it is committed", e->epoch, shard);
     }
+    struct replica_id to = fence ? (struct replica_id){e->broker, e->disk_gen} : e->leader;
     struct message *m = message_new(w, fence ? MESSAGE_FENCE : MESSAGE_GRANT,
-                                    controller_endpoint(index), e->broker, shard);
+                                    controller_endpoint(index), endpoint_of(to), shard);
     m->as.fence.epoch = e->epoch;
     m->as.fence.previous = e->prev_cfg;
     m->as.fence.voters = fence ? both(&e->cfg, &e->prev_cfg) : e->cfg;
@@ -185,22 +186,39 @@ void controller_on_tick(struct world *w, uint32_t index, uint64_t activation)
     }
 }
 
+/* A failed disk is left out, unless it is the last. */
+static struct disk_set disks_in_service(const struct broker *first, const struct broker *second)
+{
+    struct disk_set disks = {0};
+    if (!first->out || second == NULL || second->out) {
+        disk_set_add(&disks, first->disk_gen);
+    }
+    if (second != NULL && !second->out) {
+        disk_set_add(&disks, second->disk_gen);
+    }
+    return disks;
+}
+
+/* `b` is a broker's first group. No heartbeat is sent while either group stands still. */
 static void look_at(struct world *w, uint32_t index, struct broker *b)
 {
     struct session *s = &w->controller[index].session[b->id];
     uint32_t us = controller_endpoint(index);
-    bool answers =
-        b->up && !b->paused && !w->link[us][b->id].blocked && !w->link[b->id][us].blocked;
+    const struct broker *second = sibling_of(w, b);
+    bool answers = b->up && (second == NULL || !second->paused) && !b->paused &&
+                   !w->link[us][b->id].blocked && !w->link[b->id][us].blocked;
     if (answers) {
         s->seen_us = w->now_us;
-        if (!s->up || s->boot != b->boot) {
-            SEEN_IF(w, CRASH_UNNOTICED, s->up && !s->down);
-            *s = (struct session){.up = true, .boot = b->boot, .seen_us = w->now_us};
-            feed(w, index,
-                 &(struct election_input){.type = ELECTION_BROKER_UP,
-                                          .broker = b->id,
-                                          .boot = b->boot,
-                                          .disks = &(struct disk_set){1, {b->disk_gen}}});
+        const struct disk_set disks = disks_in_service(b, second);
+        if (!s->up || s->boot != b->boot || s->disks != disks.count) {
+            SEEN_IF(w, ONE_OF_TWO_DISKS_FAILED, disks.count < s->disks);
+            SEEN_IF(w, CRASH_UNNOTICED, s->up && !s->down && s->boot != b->boot);
+            *s = (struct session){
+                .up = true, .boot = b->boot, .seen_us = w->now_us, .disks = disks.count};
+            feed(
+                w, index,
+                &(struct election_input){
+                    .type = ELECTION_BROKER_UP, .broker = b->id, .boot = b->boot, .disks = &disks});
         }
         return;
     }
@@ -219,7 +237,7 @@ void controller_on_liveness(struct world *w, uint32_t index, uint64_t activation
     if (!c->active || c->activation != activation) {
         return;
     }
-    for (uint32_t id = 1; id <= w->plan.brokers; id++) {
+    for (uint32_t id = 1; id <= w->plan.brokers && id == broker_id_of(w, id); id++) {
         look_at(w, index, &w->broker[id]);
     }
     uint64_t delay_us = knob(w, KNOB_LATE_LIVENESS) ? draw(w, 0, 300 * MS) : 20 * MS;
@@ -244,7 +262,7 @@ void controller_on_message(struct world *w, uint32_t index, const struct message
         reshard_on_sealed(w, index, m);
         return;
     }
-    struct election_input in = {.broker = m->from, .shard = shard_key(m->shard)};
+    struct election_input in = {.broker = broker_id_of(w, m->from), .shard = shard_key(m->shard)};
     if (m->type == MESSAGE_REPORT) {
         const struct replica_report *r = &m->as.report.report;
         in.type = ELECTION_REPORT;
@@ -292,6 +310,7 @@ void controller_fail_over(struct world *w)
 void controller_false_down(struct world *w, uint32_t broker)
 {
     struct controller *c = &w->controller[w->metadata.leader];
+    broker = broker_id_of(w, broker);
     struct session *s = &c->session[broker];
     if (c->active && s->up) {
         TRACE(w, "controller %u judges broker %u dead by mistake", w->metadata.leader, broker);

@@ -426,11 +426,11 @@ void controllers_register(struct world *w, uint32_t broker, uint64_t boot)
     if (!b->up || b->boot != boot || w->raft->registered[broker] == boot) {
         return;
     }
-    bool asks = !b->paused && !w->link[us][broker].blocked && !w->link[broker][us].blocked &&
-                !knob(w, KNOB_LATE_REGISTRATION) && (w->healing || !chance(w, 100)) &&
-                controllers_ask(w, &(struct command){.type = COMMAND_REGISTER,
-                                                     .to = {broker, b->disk_gen},
-                                                     .boot = boot});
+    bool asks =
+        !b->paused && !w->link[us][broker].blocked && !w->link[broker][us].blocked &&
+        !knob(w, KNOB_LATE_REGISTRATION) && (w->healing || !chance(w, 100)) &&
+        controllers_ask(
+            w, &(struct command){.type = COMMAND_REGISTER, .to = broker_rid(b), .boot = boot});
     SEEN_IF(w, REGISTRATION_REPEATED, !asks);
     if (MUTANT(REGISTERED_UNCOMMITTED)) {
         answer_early(w, broker, boot);

@@ -92,7 +92,7 @@ static void note_activation(struct world *w, struct raft_controller *c)
 {
     bool nobody = controllers_absent(w);
     for (uint32_t s = 0; s < w->plan.shards && nobody && c->applied > 0; s++) {
-        const struct broker *b = &w->broker[c->row[s].leader.broker];
+        const struct broker *b = &w->broker[endpoint_of(c->row[s].leader)];
         bool dead =
             c->row[s].phase == ELECTION_ACTIVE && (!b->up || b->boot != c->row[s].leader_boot);
         SEEN_IF(w, ELECTION_AWAITED_ACTIVE, c->row[s].phase == ELECTION_ELECTING || dead);

@@ -153,8 +153,8 @@ static bool all_present(const struct world *w, uint32_t shard)
     for (uint32_t c = 0; c < 2; c++) {
         for (uint32_t i = 0; i < cfg[c]->voter_count; i++) {
             struct replica_id v = cfg[c]->voter[i];
-            if (w->broker[v.broker].disk_gen != v.disk_gen ||
-                !w->broker[v.broker].replica[shard].exists) {
+            if (w->broker[endpoint_of(v)].disk_gen != v.disk_gen ||
+                !w->broker[endpoint_of(v)].replica[shard].exists) {
                 return false;
             }
         }
@@ -323,20 +323,23 @@ bool disk_may_go(const struct world *w, const struct broker *b)
 
 void disk_lose(struct world *w, struct broker *b)
 {
+    bool keeps_name = MUTANT(GROUP_FORGETS) && sibling_of(w, b) != NULL;
     for (uint32_t s = 0; s < w->plan.shards; s++) {
         struct replica_shell *r = &b->replica[s];
         if (r->exists) {
             ghost_add(w, broker_rid(b), s, &r->medium.log);
         }
-        SEEN_IF(w, DISK_LOST_BY_LEADER, w->metadata.row[s].leader.broker == b->id);
-        r->exists = r->was_here = false;
+        SEEN_IF(w, DISK_LOST_BY_LEADER, endpoint_of(w->metadata.row[s].leader) == b->id);
+        r->exists = r->exists && keeps_name;
+        r->was_here = false;
         r->told_promise = 0;
         log_release(&r->medium.log);
         r->medium = (struct medium){0};
         schedule(w, draw(w, 300 * MS, 4 * SECOND), (struct event){.type = EVENT_REPLACE, .b = s});
     }
     SEEN(w, DISK_LOST);
-    b->disk_gen++;
+    SEEN_IF(w, ONE_OF_TWO_DISKS_LOST, sibling_of(w, b) != NULL);
+    b->disk_gen += keeps_name ? 0 : 1;
     w->count.disks_lost++;
     TRACE(w, "broker %u: new disk, generation %u", b->id, b->disk_gen);
 }

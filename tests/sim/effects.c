@@ -41,7 +41,7 @@ static void note_truncation(struct world *w, const struct broker *b, uint32_t sh
     for (uint32_t i = live->count; i > 0 && live->batch[i - 1].core.base >= end; i--, cut++) {
         const struct batch *batch = &live->batch[i - 1];
         const struct granted *led = &w->led[shard][batch->core.epoch];
-        own = own || (led->leader.broker == b->id && led->leader.disk_gen == b->disk_gen);
+        own = own || (endpoint_of(led->leader) == b->id && led->leader.disk_gen == b->disk_gen);
         several = several || batch->core.epoch != epoch;
         SEEN_IF(w, SEAL_TRUNCATED, (batch->core.flags & REPLICA_BATCH_SEAL) != 0);
         SEEN_IF(w, TRUNCATED_OPERATION, batch->producer != 0 || batch->token != 0);
@@ -131,7 +131,7 @@ static void tell_heir(struct world *w, struct broker *b, uint32_t shard,
     w->count.handovers += hands;
     if (hands) {
         SEEN(w, HANDED_OVER);
-        w->metadata.heir[shard] = e->to.broker;
+        w->metadata.heir[shard] = endpoint_of(e->to);
     } else {
         SEEN(w, MOVE_NEAR);
     }
@@ -284,7 +284,7 @@ static void carry_answer(struct world *w, struct broker *b, uint32_t shard,
     SEEN_IF(w, APPEND_REFUSED_EPOCH, !a->ok && a->probed == 0);
     SEEN_IF(w, APPEND_REFUSED_MATCH, !a->ok && a->probed > 0);
     SEEN_IF(w, APPEND_REFUSED_DEEP, !a->ok && a->history_count >= 3);
-    struct message *m = message_new(w, MESSAGE_ANSWER, b->id, e->to.broker, shard);
+    struct message *m = message_new(w, MESSAGE_ANSWER, b->id, endpoint_of(e->to), shard);
     m->sender = broker_rid(b);
     m->as.answer = *a;
     network_send(w, m);

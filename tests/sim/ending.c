@@ -144,7 +144,7 @@ static const char *shard_unequal(struct world *w, uint32_t shard)
     }
     replica_view(leader->replica[shard].core, &view);
     for (uint32_t i = 0; i < row->cfg.voter_count; i++) {
-        const struct broker *b = &w->broker[row->cfg.voter[i].broker];
+        const struct broker *b = &w->broker[endpoint_of(row->cfg.voter[i])];
         const struct replica_shell *r = &b->replica[shard];
         if (b->disk_gen != row->cfg.voter[i].disk_gen || r->core == NULL) {
             return "a voter is missing";

@@ -154,6 +154,11 @@ void plan_draw(struct world *w)
         p->fault[FAULT_RETAIN] = (x >> 42 & 1) != 0;
         p->fault[FAULT_RECONFIGURE] = false;
     }
+    p->two_disks = p->moves && (x >> 52 & 7) < 3;
+    if (p->two_disks) {
+        p->brokers = BROKERS_MAX;
+        p->one_version = true; /* older brokers are refused there */
+    }
     p->fault[FAULT_ROT] = (x >> 33 & 15) < 6;
     p->every_us[FAULT_ROT] = (150 + (x >> 24 & 1023)) * MS;
     p->hot = (uint32_t)(x >> 37 & 1) * (uint32_t)(x >> 12 & 31);
@@ -246,7 +251,7 @@ static void swizzle(struct world *w)
 /* A leader and the clients see each other, and nobody else. */
 static void cut_with_clients(struct world *w)
 {
-    uint32_t leader = w->metadata.row[draw(w, 0, w->plan.shards - 1)].leader.broker;
+    uint32_t leader = endpoint_of(w->metadata.row[draw(w, 0, w->plan.shards - 1)].leader);
     uint64_t for_us = draw(w, 100, 3000) * MS;
     if (leader == 0) {
         return;
@@ -295,6 +300,10 @@ static void jump_clock(struct world *w)
         w->broker[id].clock_ms = 0; /* two that are wrong alike would confirm one another */
     }
     b->clock_ms = chance(w, 300) ? draw(w, 0, 400) : ahead_ms[draw(w, 0, 3)];
+    struct broker *sibling = sibling_of(w, b);
+    if (sibling != NULL) {
+        sibling->clock_ms = b->clock_ms;
+    }
     TRACE(w, "broker %u: its clock is %llu ms ahead", b->id, (unsigned long long)b->clock_ms);
 }
 

@@ -376,7 +376,7 @@ static bool may_rot(const struct world *w, const struct broker *b, uint32_t shar
                               .crc = batch->core.crc};
     bool good = false, any = false, here = true;
     for (uint32_t i = 0; i < row->cfg.voter_count; i++) {
-        const struct broker *other = &w->broker[row->cfg.voter[i].broker];
+        const struct broker *other = &w->broker[endpoint_of(row->cfg.voter[i])];
         const struct replica_shell *r = &other->replica[shard];
         bool there = other->disk_gen == row->cfg.voter[i].disk_gen && r->exists;
         here = here && there;

@@ -101,9 +101,9 @@ void broker_recover(struct world *w, struct broker *b, uint32_t shard)
     r->told = 0;
 }
 
-void broker_restart(struct world *w, struct broker *b)
+static void start_group(struct world *w, struct broker *b)
 {
-    if (b->up) {
+    if (b == NULL || b->up) {
         return;
     }
     b->up = true;
@@ -121,7 +121,7 @@ void broker_restart(struct world *w, struct broker *b)
         b->replica[s].open_known = false;
         const struct replica_config *cfg = &w->metadata.row[s].cfg;
         for (uint32_t i = 0; i < cfg->voter_count && MUTANT(AMNESIAC_VOTES); i++) {
-            b->replica[s].exists = b->replica[s].exists || cfg->voter[i].broker == b->id;
+            b->replica[s].exists = b->replica[s].exists || endpoint_of(cfg->voter[i]) == b->id;
         }
         if (b->replica[s].exists) {
             broker_recover(w, b, s);
@@ -130,6 +130,12 @@ void broker_restart(struct world *w, struct broker *b)
     schedule(w, draw(w, w->plan.raft_us / 2, 2 * w->plan.raft_us),
              (struct event){.type = EVENT_REGISTER, .a = b->id, .c = b->boot});
     network_broker_here(w, b->id);
+}
+
+void broker_restart(struct world *w, struct broker *b)
+{
+    start_group(w, b);
+    start_group(w, sibling_of(w, b));
 }
 
 void broker_on_registered(struct world *w, struct event *event)
@@ -169,17 +175,13 @@ static void note_crash(struct world *w, const struct broker *b)
         SEEN_IF(w, LEADER_DIED_WITH_PUTS, leads && r->puts > 0);
         SEEN_IF(w, UNCERTAIN_CRASHED, view.uncertain);
         SEEN_IF(w, LEARNER_CRASHED,
-                w->metadata.move[s].to.broker == b->id &&
+                endpoint_of(w->metadata.move[s].to) == b->id &&
                     w->metadata.move[s].state == MOVE_COPYING);
     }
 }
 
-void broker_crash(struct world *w, struct broker *b, enum crash_how how, uint64_t down_us)
+static void crash_group(struct world *w, struct broker *b, enum crash_how how)
 {
-    if (!b->up) {
-        return;
-    }
-    w->count.crashes++;
     note_crash(w, b);
     b->up = b->paused = false;
     TRACE(w, "broker %u crashes", b->id);
@@ -199,6 +201,19 @@ void broker_crash(struct world *w, struct broker *b, enum crash_how how, uint64_
         disk_lose(w, b);
     }
     network_broker_gone(w, b->id);
+}
+
+void broker_crash(struct world *w, struct broker *b, enum crash_how how, uint64_t down_us)
+{
+    if (!b->up) {
+        return;
+    }
+    w->count.crashes++;
+    crash_group(w, b, how);
+    struct broker *sibling = sibling_of(w, b);
+    if (sibling != NULL) {
+        crash_group(w, sibling, CRASH_PLAIN);
+    }
     if (down_us == 0) {
         down_us = draw_exponential(w, w->plan.restart_us);
     }
@@ -220,7 +235,11 @@ void broker_pause(struct world *w, struct broker *b, uint64_t for_us)
 
 void broker_init(struct world *w, uint32_t id)
 {
-    w->broker[id] = (struct broker){.id = id, .disk_gen = 1, .boot = 10 * id};
+    uint32_t broker_id = broker_id_of(w, id);
+    w->broker[id] = (struct broker){.id = id,
+                                    .broker_id = broker_id,
+                                    .disk_gen = id == broker_id ? 1 : SECOND_DISK_GEN,
+                                    .boot = 10 * broker_id};
 }
 
 void broker_release(struct broker *b)

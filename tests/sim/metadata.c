@@ -32,8 +32,10 @@ void metadata_init(struct world *w)
         row.cfg.version = 1;
         row.cfg.voter_count = 3;
         for (uint32_t i = 0; i < 3; i++) {
-            uint32_t id = 1 + (s + i) % w->plan.brokers;
-            row.cfg.voter[i] = (struct replica_id){.broker = id, .disk_gen = 1};
+            /* Any three endpoints in a row are of three brokers, unless they wrap around. */
+            uint32_t id =
+                1 + (w->plan.two_disks ? s % TWO_DISK_BROKERS + i : (s + i) % w->plan.brokers);
+            row.cfg.voter[i] = broker_rid(&w->broker[id]);
             broker_create_replica(w, &w->broker[id], s, 0, NULL, 0);
         }
         row.preferred = row.cfg.voter[0].broker;
@@ -62,15 +64,15 @@ static void note_electing(struct world *w, const struct election_row *old)
 static void note_active(struct world *w, const struct election_row *old,
                         const struct election_row *row)
 {
-    uint32_t shard = (uint32_t)row->shard, leader = row->leader.broker;
-    SEEN_IF(w, ELECTED_AGAIN, old->leader.broker == leader);
+    uint32_t shard = (uint32_t)row->shard, leader = endpoint_of(row->leader);
+    SEEN_IF(w, ELECTED_AGAIN, endpoint_of(old->leader) == leader);
     SEEN_IF(w, ELECTED_HEIR, w->metadata.heir[shard] == leader);
     SEEN_IF(w, ELECTED_UNDER_PREVIOUS, row->cfg.version < old->cfg.version);
     SEEN_IF(w, ELECTED_JOINTLY, row->prev_cfg.voter_count > 0);
     w->metadata.heir[shard] = 0;
     bool beside = false;
     for (uint32_t i = 0; i < row->cfg.voter_count; i++) {
-        uint32_t id = row->cfg.voter[i].broker;
+        uint32_t id = endpoint_of(row->cfg.voter[i]);
         beside = beside || (id != leader && w->broker[id].replica[shard].medium.uncertain);
     }
     SEEN_IF(w, ELECTED_WITH_HOLES,
@@ -185,7 +187,7 @@ static bool may_reconfigure(struct world *w, uint32_t shard, uint32_t slot, uint
         return false; /* what is not certain may follow, but not become a voter */
     }
     for (uint32_t i = 0; i < row.cfg.voter_count; i++) { /* no two voters on one broker */
-        if (row.cfg.voter[i].broker == broker &&
+        if (row.cfg.voter[i].broker == b->broker_id &&
             (i != slot || row.cfg.voter[i].disk_gen == b->disk_gen)) {
             return false;
         }
@@ -198,7 +200,7 @@ static void reconfigure(struct world *w, uint32_t shard, uint32_t slot, uint32_t
     struct election_row row = w->metadata.row[shard];
     struct broker *b = &w->broker[broker];
     if (!b->replica[shard].exists) {
-        const struct broker *source = &w->broker[row.leader.broker];
+        const struct broker *source = &w->broker[endpoint_of(row.leader)];
         const struct replica_shell *from = &source->replica[shard];
         bool can_copy = source->up && from->core != NULL && !empty;
         broker_create_replica(w, b, shard, row.epoch, can_copy ? &from->live : NULL,
@@ -206,7 +208,7 @@ static void reconfigure(struct world *w, uint32_t shard, uint32_t slot, uint32_t
     }
     row.prev_cfg = row.cfg;
     row.cfg.version++;
-    row.cfg.voter[slot] = (struct replica_id){.broker = broker, .disk_gen = b->disk_gen};
+    row.cfg.voter[slot] = broker_rid(b);
     row.phase = ELECTION_ELECTING;
     row.epoch++;
     w->count.reconfigurations++;
@@ -228,7 +230,7 @@ bool metadata_reconfigure(struct world *w, uint32_t shard, uint32_t slot, uint32
                                   .epoch = w->metadata.row[shard].epoch,
                                   .slot = slot,
                                   .empty = empty,
-                                  .to = {broker, w->broker[broker].disk_gen}};
+                                  .to = broker_rid(&w->broker[broker])};
         return controllers_ask(w, &command);
     }
     reconfigure(w, shard, slot, broker, empty);
@@ -243,9 +245,9 @@ void metadata_apply(struct world *w, const struct command *c)
         return;
     case COMMAND_RECONFIGURE:
         if (w->metadata.row[c->shard].epoch == c->epoch &&
-            w->broker[c->to.broker].disk_gen == c->to.disk_gen &&
-            may_reconfigure(w, c->shard, c->slot, c->to.broker)) {
-            reconfigure(w, c->shard, c->slot, c->to.broker, c->empty);
+            w->broker[endpoint_of(c->to)].disk_gen == c->to.disk_gen &&
+            may_reconfigure(w, c->shard, c->slot, endpoint_of(c->to))) {
+            reconfigure(w, c->shard, c->slot, endpoint_of(c->to), c->empty);
         }
         return;
     case COMMAND_MOVE:
@@ -258,8 +260,8 @@ void metadata_apply(struct world *w, const struct command *c)
         reshard_apply(w, c->shard);
         return;
     case COMMAND_REGISTER:
-        controllers_registered(w, c->to.broker, c->boot);
-        answer_registration(w, c->to.broker, c->boot);
+        controllers_registered(w, endpoint_of(c->to), c->boot);
+        answer_registration(w, endpoint_of(c->to), c->boot);
         return;
     }
     UNREACHABLE();
@@ -272,7 +274,7 @@ bool metadata_repair(struct world *w, uint32_t shard)
     const struct election_row *row = &w->metadata.row[shard];
     bool whole = true;
     for (uint32_t i = 0; i < row->cfg.voter_count; i++) {
-        uint32_t id = row->cfg.voter[i].broker;
+        uint32_t id = endpoint_of(row->cfg.voter[i]);
         if (w->broker[id].disk_gen != row->cfg.voter[i].disk_gen) {
             whole = false;
             if (w->broker[id].up &&

@@ -6,8 +6,8 @@ static void ask_leader(struct world *w, uint32_t shard, enum message_type type,
                        struct replica_id whom)
 {
     const struct election_row *row = &w->metadata.row[shard];
-    struct message *m =
-        message_new(w, type, controller_endpoint(w->metadata.leader), row->leader.broker, shard);
+    struct message *m = message_new(w, type, controller_endpoint(w->metadata.leader),
+                                    endpoint_of(row->leader), shard);
     m->as.fence.epoch = row->epoch;
     m->as.fence.leader = whom;
     m->as.fence.voters = (struct replica_config){.voter_count = 1};
@@ -35,7 +35,7 @@ static bool may_begin(struct world *w, uint32_t shard, uint32_t slot, uint32_t b
         return false;
     }
     for (uint32_t i = 0; i < row->cfg.voter_count; i++) {
-        if (row->cfg.voter[i].broker == broker &&
+        if (row->cfg.voter[i].broker == b->broker_id &&
             (i != slot || row->cfg.voter[i].disk_gen == b->disk_gen)) {
             return false;
         }
@@ -51,7 +51,7 @@ static void begin(struct world *w, uint32_t shard, uint32_t slot, uint32_t broke
         .shard = shard,
         .state = MOVE_COPYING,
         .from = row->cfg.voter[slot],
-        .to = {.broker = broker, .disk_gen = b->disk_gen},
+        .to = broker_rid(b),
     };
     TRACE(w, "shard %u: voter %u moves to %u.%u", shard, row->cfg.voter[slot].broker, broker,
           b->disk_gen);
@@ -65,7 +65,7 @@ bool moves_begin(struct world *w, uint32_t shard, uint32_t slot, uint32_t broker
         return false;
     }
     if (w->plan.raft) {
-        struct replica_id to = {broker, w->broker[broker].disk_gen};
+        struct replica_id to = broker_rid(&w->broker[broker]);
         return controllers_ask(
             w, &(struct command){.type = COMMAND_MOVE, .shard = shard, .slot = slot, .to = to});
     }
@@ -75,14 +75,14 @@ bool moves_begin(struct world *w, uint32_t shard, uint32_t slot, uint32_t broker
 
 static void drop_soon(struct world *w, uint32_t shard, struct replica_id id)
 {
-    if (w->broker[id.broker].disk_gen == id.disk_gen) {
-        w->metadata.drops[shard] |= 1u << id.broker;
+    if (w->broker[endpoint_of(id)].disk_gen == id.disk_gen) {
+        w->metadata.drops[shard] |= 1u << endpoint_of(id);
     }
 }
 
 static bool is_there(const struct world *w, uint32_t shard, struct replica_id id)
 {
-    const struct broker *b = &w->broker[id.broker];
+    const struct broker *b = &w->broker[endpoint_of(id)];
     return b->disk_gen == id.disk_gen && b->replica[shard].exists;
 }
 
@@ -107,6 +107,9 @@ static void take_step(struct world *w, uint32_t shard, struct move *move, enum m
     case MOVE_DONE:
         w->count.moves++;
         SEEN(w, MOVE_DONE);
+        SEEN_IF(w, MOVE_BETWEEN_DISKS,
+                move->from.broker == move->to.broker &&
+                    endpoint_of(move->from) != endpoint_of(move->to));
         drop_soon(w, shard, move->from);
         move->state = 0;
         return;
@@ -179,7 +182,7 @@ static bool may_join(struct world *w, uint32_t shard, struct replica_id to, uint
     bool matches = replica_id_equal(move->to, to) && w->metadata.row[shard].epoch == epoch &&
                    move->state == MOVE_COPYING;
     return matches && is_there(w, shard, move->to) &&
-           !w->broker[move->to.broker].replica[shard].medium.uncertain;
+           !w->broker[endpoint_of(move->to)].replica[shard].medium.uncertain;
 }
 
 static void join(struct world *w, uint32_t shard)
@@ -224,9 +227,9 @@ void moves_apply(struct world *w, const struct command *c)
     const struct election_row *row = &w->metadata.row[c->shard];
     bool same = replica_id_equal(move->to, c->to);
     if (c->type == COMMAND_MOVE) {
-        if (may_begin(w, c->shard, c->slot, c->to.broker) &&
-            w->broker[c->to.broker].disk_gen == c->to.disk_gen) {
-            begin(w, c->shard, c->slot, c->to.broker);
+        if (may_begin(w, c->shard, c->slot, endpoint_of(c->to)) &&
+            w->broker[endpoint_of(c->to)].disk_gen == c->to.disk_gen) {
+            begin(w, c->shard, c->slot, endpoint_of(c->to));
         }
     } else if (c->type == COMMAND_GIVE_UP) {
         if (move->state == MOVE_COPYING && same) {

@@ -26,4 +26,5 @@ enum sim_mutant {
     MUTANT_VOTE_FORGOTTEN = 76,            /* damage.md: controller/raft/store_writer.c */
     MUTANT_ROWS_NOT_LOADED = 77,           /* tips: controller/active/elections.c */
     MUTANT_REGISTERED_UNCOMMITTED = 78,    /* damage.md: controller/active/brokers.c */
+    MUTANT_GROUP_FORGETS = 79,             /* R14: controller/command/register_broker.c */
 };

@@ -45,10 +45,10 @@ static bool draw_cast(struct world *w, struct cast *out)
     if (row->phase != ELECTION_ACTIVE) {
         return false;
     }
-    c.leader = row->leader.broker;
+    c.leader = endpoint_of(row->leader);
     uint32_t turn = (uint32_t)draw(w, 0, 2);
     for (uint32_t i = 0; i < 3; i++) {
-        uint32_t id = row->cfg.voter[(i + turn) % 3].broker;
+        uint32_t id = endpoint_of(row->cfg.voter[(i + turn) % 3]);
         if (id != c.leader) {
             *(c.first == 0 ? &c.first : &c.second) = id;
         }
@@ -151,7 +151,7 @@ static uint32_t third_voter(const struct world *w, uint32_t shard, uint32_t a, u
     const struct replica_config *cfg = &w->metadata.row[shard].cfg;
     uint32_t third = a;
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
-        uint32_t id = cfg->voter[i].broker;
+        uint32_t id = endpoint_of(cfg->voter[i]);
         third = id != a && id != b ? id : third;
     }
     return third;
@@ -230,7 +230,7 @@ static uint32_t slot_on(const struct world *w, uint32_t shard, uint32_t broker)
 {
     const struct replica_config *cfg = &w->metadata.row[shard].cfg;
     uint32_t slot = 0;
-    while (slot < cfg->voter_count && cfg->voter[slot].broker != broker) {
+    while (slot < cfg->voter_count && endpoint_of(cfg->voter[slot]) != broker) {
         slot++;
     }
     return slot;
@@ -444,7 +444,7 @@ static void overtake(struct world *w, const struct message *m)
     const struct replica_config *cfg = &w->metadata.row[m->shard].cfg;
     struct cast c = {.shard = m->shard, .leader = m->to};
     for (uint32_t i = 0; i < cfg->voter_count; i++) {
-        uint32_t id = cfg->voter[i].broker;
+        uint32_t id = endpoint_of(cfg->voter[i]);
         c.second = id != m->to && (c.second == 0 || !w->broker[id].up) ? id : c.second;
     }
     w->nemesis.overtakes[m->shard] = false;

@@ -74,6 +74,7 @@ struct plan {
     uint64_t put_us;
     uint32_t append_batches, ambiguous; /* ambiguous torn tails per 100 crashes */
     uint64_t faults_end_us;
+    bool two_disks;      /* groups.h */
     bool moves;          /* replicas move as learners, and leaders are asked to hand over */
     uint64_t reshard_us; /* when the controllers begin to close the parents; 0: never */
     uint64_t keep_ms;    /* retention */

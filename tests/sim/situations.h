@@ -121,6 +121,8 @@
     X(DISK_LOST, 1800, "a disk was lost")                                                          \
     X(DISK_LOST_BY_LEADER, 790, "a leader's disk was lost")                                        \
     X(DISK_OLD_IMAGE, 830, "an old image of a disk was brought back, and refused")                 \
+    X(ONE_OF_TWO_DISKS_LOST, 200, "a broker came back with one of its two disks empty")            \
+    X(ONE_OF_TWO_DISKS_FAILED, 150, "a running broker's disk was taken out of service")            \
     X(DISK_FULL_LEADER, 71000, "a put met a full disk")                                            \
     X(DISK_FULL_FOLLOWER, 28000, "a follower with a full disk took no batches")                    \
     X(SYNC_SLOW, 7300, "a sync was slow")                                                          \
@@ -140,6 +142,7 @@
     X(MOVE_NEAR, 6700, "a learner was near enough to vote")                                        \
     X(MOVE_JOINED, 4600, "a learner joined")                                                       \
     X(MOVE_DONE, 4500, "a replica has moved")                                                      \
+    X(MOVE_BETWEEN_DISKS, 900, "a replica has moved to the other disk of its broker")              \
     X(MOVE_AGAIN, 100, "a move fell back to copying")                                              \
     X(MOVE_VOID, 6, "a move was void")                                                             \
     X(MOVE_GIVEN_UP, 890, "a move was given up")                                                   \

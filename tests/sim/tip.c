@@ -68,7 +68,8 @@ void tip_ask(struct world *w, struct broker *b, uint32_t shard)
                                .committed = committed(w, shard)};
     tip_begin(&q->round, &view);
     for (uint32_t i = 0; i < q->round.count; i++) {
-        struct message *m = message_new(w, MESSAGE_CONFIRM, b->id, q->round.voter[i].broker, shard);
+        struct message *m =
+            message_new(w, MESSAGE_CONFIRM, b->id, endpoint_of(q->round.voter[i]), shard);
         m->sender = broker_rid(b);
         m->as.tip.number = q->number;
         m->as.tip.epoch = q->round.epoch;

@@ -164,7 +164,7 @@ struct replica_shell {
 };
 
 struct broker {
-    uint32_t id, disk_gen;
+    uint32_t id, broker_id, disk_gen; /* id: its endpoint (groups.h) */
     uint64_t boot;
     bool up, paused, full, out; /* out: the disk has failed */
     bool old, was_old, started; /* of the version before; in its last boot; it has had a boot */
@@ -199,6 +199,7 @@ struct granted {
 struct session {
     bool up, down;
     uint64_t boot, seen_us;
+    uint32_t disks; /* in service */
 };
 
 struct controller {
@@ -592,7 +593,8 @@ void ending_start(struct world *w);
 void ending_on_event(struct world *w);
 void ending_on_acked(struct world *w, uint32_t shard, uint64_t attempt);
 
-#include "tests/sim/holes.h" /* below, for they need all of the above */
+#include "tests/sim/groups.h" /* below, for they need all of the above */
+#include "tests/sim/holes.h"
 #include "tests/sim/metadata.h"
 #include "tests/sim/tip.h"
 #include "tests/sim/version.h"

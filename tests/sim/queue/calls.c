@@ -107,7 +107,7 @@ static uint32_t choose_broker(struct sim *sim, uint64_t shard)
             return id;
         }
     }
-    return row->leader.broker != 0 ? row->leader.broker : 1;
+    return row->leader.broker != 0 ? endpoint_of(row->leader) : 1;
 }
 
 static void send_attempt(struct sim *sim, struct request *request)
