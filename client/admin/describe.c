@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <weir/keyring.h>
 #include <weir/metadata.h>
 
 #include "base/clock.h"
@@ -41,11 +42,17 @@ struct shard_gaps {
 struct described_stream {
     struct weir_stream stream;
     struct shard_gaps *gaps; /* by shard number */
+    char key[WEIR_RING_KEY_ID_BYTES];
 };
 
 static struct shard_gaps *gaps_of(const struct weir_stream *stream)
 {
     return ((const struct described_stream *)stream)->gaps;
+}
+
+const char *weir_stream_key(const struct weir_stream *stream)
+{
+    return ((const struct described_stream *)stream)->key;
 }
 
 void weir_stream_free(struct weir_stream *stream)
@@ -161,6 +168,9 @@ static struct weir_stream *make_stream(const struct route *metadata, const struc
     }
     struct weir_stream *stream = &described->stream;
     admin_fill_stream(metadata, row, stream);
+    if (row->attributes->encrypted) {
+        (void)snprintf(described->key, sizeof(described->key), "%s", row->attributes->ring_key);
+    }
     stream->shards = calloc(row->shard_count + (size_t)1, sizeof(*stream->shards));
     described->gaps = calloc(row->shard_count + (size_t)1, sizeof(*described->gaps));
     if (stream->shards == NULL || described->gaps == NULL) {
