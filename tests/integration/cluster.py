@@ -148,13 +148,14 @@ class Cluster:
     journal_file_bytes = "16MiB"
 
     def __init__(self, bin_dir, controllers=3, brokers=3, settings=(), controller_settings=(), directory=None, wait=True,
-                 cleartext=False, deliveries=None, analysts=None):
+                 cleartext=False, deliveries=None, analysts=None, console=False):
         self.bin = os.path.abspath(bin_dir)
         self.own_directory = directory is None
         self.dir = directory or tempfile.mkdtemp(prefix="weir-test-")
         self.controllers, self.brokers = controllers, brokers
         self.settings, self.controller_settings = settings, controller_settings
         self.wait, self.cleartext, self.deliveries, self.analysts = wait, cleartext, deliveries, analysts
+        self.console = console
         self.env = None
 
     def __enter__(self):
@@ -190,6 +191,7 @@ class Cluster:
                    str(self.brokers)]
         if os.environ.get("WEIR_TEST_BASE_PORT"):
             command += ["--base-port", os.environ["WEIR_TEST_BASE_PORT"]]
+        command += [] if self.console else ["--no-console"]
         command += ["--cleartext"] if self.cleartext else []
         command += [] if self.deliveries is None else ["--deliveries", str(self.deliveries)]
         command += [] if self.analysts is None else ["--analysts", str(self.analysts)]

@@ -28,6 +28,9 @@ enum {
     BROKER_METRICS_PORT = 9311,
     DELIVERY_METRICS_PORT = 9321,
     ANALYST_METRICS_PORT = 9331,
+    CONSOLE_PORT = 7380,
+    CONSOLE_METRICS_PORT = 9341,
+    URL_BYTES = HOST_BYTES + 32,
 };
 
 #define METRICS_LINES \
@@ -204,6 +207,33 @@ static enum status make_worker(struct job *job, const char *dir, size_t number, 
     return status == STATUS_OK ? write_file(job, dir, file, text) : status;
 }
 
+static const char *write_url(const char *host, int port, char out[URL_BYTES])
+{
+    (void)snprintf(out, URL_BYTES, strchr(host, ':') != NULL ? "https://[%s]:%d" : "https://%s:%d",
+                   host, port);
+    return out;
+}
+
+static enum status make_console(struct job *job, const char *dir, size_t number)
+{
+    char name[WEIR_NODE_NAME_BYTES], own[URL_BYTES], api[URL_BYTES], text[2 * TEXT_BYTES];
+    const char *host = job->host[number - 1];
+    (void)snprintf(name, sizeof(name), "console-%zu", number);
+    (void)snprintf(
+        text, sizeof(text),
+        "# weir-console(8) describes every key.\n"
+        "controllers = %s\nca-file = /etc/weir/ca.crt\n"
+        "cert-file = /etc/weir/%s.crt\nkey-file = /etc/weir/%s.key\n"
+        "listen = %s:%d\npublic-url = %s\napi-endpoint = %s\n"
+        "# Replace these with a certificate that your browsers trust.\n"
+        "console-cert-file = /etc/weir/%s.crt\nconsole-key-file = /etc/weir/%s.key\n" METRICS_LINES,
+        job->controllers, name, name, strchr(host, ':') != NULL ? "[::]" : "0.0.0.0", CONSOLE_PORT,
+        write_url(host, CONSOLE_PORT, own), write_url(host, AWS_PORT, api), name, name,
+        CONSOLE_METRICS_PORT);
+    enum status status = issue(job, dir, "console", name, host);
+    return status == STATUS_OK ? write_file(job, dir, "console.conf", text) : status;
+}
+
 static enum status make_machine(struct job *job, size_t number)
 {
     char dir[PATH_BYTES];
@@ -218,6 +248,9 @@ static enum status make_machine(struct job *job, size_t number)
         status = make_broker(job, dir, number);
     }
     if (status == STATUS_OK) {
+        status = make_console(job, dir, number);
+    }
+    if (status == STATUS_OK) {
         status = make_worker(job, dir, number, "delivery", DELIVERY_METRICS_PORT);
     }
     return status == STATUS_OK ? make_worker(job, dir, number, "analyst", ANALYST_METRICS_PORT)
@@ -227,21 +260,20 @@ static enum status make_machine(struct job *job, size_t number)
 /* Not part of `env`: these variables send every AWS client of the shell to this cluster. */
 static enum status write_aws_env(struct job *job, const char *dir)
 {
-    char text[TEXT_BYTES];
-    bool is_ipv6 = strchr(job->host[0], ':') != NULL;
+    char text[TEXT_BYTES], url[URL_BYTES];
     (void)snprintf(text, sizeof(text),
-                   "export AWS_ENDPOINT_URL='https://%s%s%s:%d'\n"
+                   "export AWS_ENDPOINT_URL='%s'\n"
                    "export AWS_CA_BUNDLE='%s/ca.crt'\n"
                    "export NODE_EXTRA_CA_CERTS=\"$AWS_CA_BUNDLE\"\n"
                    "export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n"
                    "unset AWS_SESSION_TOKEN\n",
-                   is_ipv6 ? "[" : "", job->host[0], is_ipv6 ? "]" : "", AWS_PORT, dir);
+                   write_url(job->host[0], AWS_PORT, url), dir);
     return write_file(job, dir, "aws-env", text);
 }
 
 static enum status make_client(struct job *job)
 {
-    char dir[PATH_BYTES], text[4 * TEXT_BYTES], list[TEXT_BYTES] = "";
+    char dir[PATH_BYTES], text[4 * TEXT_BYTES], list[TEXT_BYTES] = "", url[URL_BYTES];
     enum status status = make_directory(job, "client", dir);
     if (status == STATUS_OK) {
         status = copy_authority(job, dir);
@@ -258,8 +290,9 @@ static enum status make_client(struct job *job)
     (void)snprintf(list, sizeof(list), "%s", job->controllers);
     (void)snprintf(text, sizeof(text),
                    "export WEIR_BOOTSTRAP='%s'\nexport WEIR_CA='%s/ca.crt'\n"
-                   "export WEIR_CERT='%s/admin.crt'\nexport WEIR_KEY='%s/admin.key'\n",
-                   list, dir, dir, dir);
+                   "export WEIR_CERT='%s/admin.crt'\nexport WEIR_KEY='%s/admin.key'\n"
+                   "export WEIR_CONSOLE_URL='%s'\n",
+                   list, dir, dir, dir, write_url(job->host[0], CONSOLE_PORT, url));
     return status == STATUS_OK ? write_file(job, dir, "env", text) : status;
 }
 
@@ -356,9 +389,10 @@ int run_certificates(struct program *program, const char *const *words)
             "\nCopy each directory to /etc/weir on its machine, and start the services:\n"
             "  scp -r %s/%s/. root@%s:/etc/weir/\n"
             "  systemctl enable --now weir-controller weir-broker weir-delivery weir-analyst\n"
+            "  systemctl enable --now weir-console    # on the first machine, at port 7380\n"
             "For weir and weirctl: . %s/client/env\n"
             "For AWS clients:      . %s/client/aws-env\n"
-            "Ports 9301, 9311, 9321 and 9331 serve /metrics without authentication.\n"
+            "Ports 9301, 9311, 9321, 9331 and 9341 serve /metrics without authentication.\n"
             "Keep %s/authority off the cluster: its CA key gives full access.\n",
             job->out, job->host[0], job->host[0], job->out, job->out, job->out);
     }

@@ -25,6 +25,7 @@ int run_dev(struct program *program, const char *const *words)
     const struct dev_options options = {
         .port = args_given(args, "--port", 0),
         .host = args_given(args, "--host", 0),
+        .console_port = args_given(args, "--console-port", 0),
         .dir = args_given(args, "--dir", 0),
         .streams = streams,
         .stream_count = all_values(args, "--stream", streams),
@@ -44,6 +45,14 @@ int run_dev_env(struct program *program, const char *const *words)
     struct error error;
     const char *port = args_given(&program->args, "--port", 0);
     return finish(program, dev_print_env(port, program->timeout_ms, &error), &error);
+}
+
+int run_dev_console(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct error error;
+    const char *port = args_given(&program->args, "--port", 0);
+    return finish(program, dev_print_link(port, program->timeout_ms, &error), &error);
 }
 
 bool program_find_dev(struct weir_options *out)

@@ -27,6 +27,11 @@ static enum status check_options(struct dev *dev)
         status = args_number(options->port, "--port", 0, UINT16_MAX, &port, dev->error);
     }
     dev->endpoint.number = (uint16_t)port;
+    if (status == STATUS_OK && options->console_port != NULL) {
+        status =
+            args_number(options->console_port, "--console-port", 0, UINT16_MAX, &port, dev->error);
+        dev->console.number = (uint16_t)port;
+    }
     for (size_t i = 0; status == STATUS_OK && i < options->stream_count; i++) {
         struct dev_stream stream;
         status = dev_stream_parse(options->streams[i], &stream, dev->error);
@@ -40,6 +45,7 @@ static enum status check_options(struct dev *dev)
     const char *host = options->host;
     (void)snprintf(dev->host, sizeof(dev->host), "%s",
                    host == NULL || strcmp(host, "localhost") == 0 ? "127.0.0.1" : host);
+    dev->is_any_host = strcmp(dev->host, "0.0.0.0") == 0 || strcmp(dev->host, "::") == 0;
     return status;
 }
 
@@ -49,7 +55,8 @@ static bool allow_reuse(int fd)
 }
 
 /* A port number of 0 is replaced by a free one. */
-static enum status reserve_port(struct dev_port *port, const char *host, struct error *error)
+static enum status reserve_port(struct dev_port *port, const char *host, const char *advice,
+                                struct error *error)
 {
     const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
     struct addrinfo *at = NULL;
@@ -69,8 +76,7 @@ static enum status reserve_port(struct dev_port *port, const char *host, struct 
     freeaddrinfo(at);
     if (!bound) {
         return error_set(error, STATUS_IO, "cannot listen on %s port %u: %s%s", host, port->number,
-                         strerror(cause),
-                         cause == EADDRINUSE ? " (--port 0 picks a free port)" : "");
+                         strerror(cause), cause == EADDRINUSE ? advice : "");
     }
     port->number = (uint16_t)strtoul(number, NULL, 10);
     return STATUS_OK;
@@ -78,9 +84,14 @@ static enum status reserve_port(struct dev_port *port, const char *host, struct 
 
 static enum status reserve_ports(struct dev *dev)
 {
-    enum status status = reserve_port(&dev->endpoint, dev->host, dev->error);
+    enum status status =
+        reserve_port(&dev->endpoint, dev->host, " (--port 0 picks a free port)", dev->error);
+    if (status == STATUS_OK) {
+        status = reserve_port(&dev->console, dev->is_any_host ? "0.0.0.0" : "127.0.0.1",
+                              " (choose another --console-port)", dev->error);
+    }
     for (int i = 0; status == STATUS_OK && i < DEV_LISTENERS; i++) {
-        status = reserve_port(&dev->ports[i], "127.0.0.1", dev->error);
+        status = reserve_port(&dev->ports[i], "127.0.0.1", "", dev->error);
     }
     return status;
 }
@@ -88,8 +99,7 @@ static enum status reserve_ports(struct dev *dev)
 static void describe_cluster(struct dev *dev)
 {
     struct dev_cluster *cluster = &dev->cluster;
-    bool is_any = strcmp(dev->host, "0.0.0.0") == 0 || strcmp(dev->host, "::") == 0;
-    const char *host = is_any ? "127.0.0.1" : dev->host;
+    const char *host = dev->is_any_host ? "127.0.0.1" : dev->host;
     (void)snprintf(cluster->endpoint, sizeof(cluster->endpoint),
                    strchr(host, ':') != NULL ? "http://[%s]:%u" : "http://%s:%u", host,
                    dev->endpoint.number);
@@ -98,6 +108,11 @@ static void describe_cluster(struct dev *dev)
     dev_path(dev, "ca", ".crt", cluster->ca_file);
     dev_path(dev, "admin", ".crt", cluster->cert_file);
     dev_path(dev, "admin", ".key", cluster->key_file);
+    dev_path(dev, "access-key", "", cluster->access_key_file);
+    if (dev_has_program(DEV_CONSOLE)) {
+        (void)snprintf(cluster->console, sizeof(cluster->console), "http://127.0.0.1:%u",
+                       dev->console.number);
+    }
 }
 
 /* ---- signals ---- */
@@ -172,16 +187,28 @@ static enum status start(struct dev *dev)
         status = run_step(dev, dev_wait_for_controller);
     }
     if (status == STATUS_OK) {
-        status = dev_servers_start(dev, DEV_BROKER_1, DEV_ANALYST);
+        status = dev_servers_start(dev, DEV_BROKER_1,
+                                   dev->cluster.console[0] != '\0' ? DEV_CONSOLE : DEV_ANALYST);
     }
     return status == STATUS_OK ? run_step(dev, dev_create_resources) : status;
+}
+
+/* The cluster is of use without it. */
+static bool print_link(const struct dev *dev)
+{
+    enum { LINK_MS = 10000 };
+    struct error error;
+    if (dev_console_print(&dev->cluster, "Console: ", LINK_MS, &error) != STATUS_OK) {
+        (void)fprintf(stderr, "weir: no link to the console: %s\n", error.text);
+    }
+    return true;
 }
 
 static enum status serve(struct dev *dev)
 {
     (void)printf("Weir is ready at %s\n", dev->cluster.endpoint);
     (void)fflush(stdout);
-    enum status status = STATUS_OK;
+    enum status status = dev->cluster.console[0] != '\0' ? run_step(dev, print_link) : STATUS_OK;
     while (status == STATUS_OK) {
         struct pollfd ready[] = {{.fd = dev->signals, .events = POLLIN},
                                  {.fd = dev->discovery, .events = POLLIN}};
@@ -204,6 +231,7 @@ enum status dev_run(const struct dev_options *options, struct error *error)
     struct dev dev = {.options = options,
                       .error = error,
                       .endpoint.fd = -1,
+                      .console.fd = -1,
                       .in_use = -1,
                       .signals = -1,
                       .discovery = -1};
@@ -220,6 +248,7 @@ enum status dev_run(const struct dev_options *options, struct error *error)
         close_fd(&dev.ports[i].fd);
     }
     close_fd(&dev.endpoint.fd);
+    close_fd(&dev.console.fd);
     close_fd(&dev.discovery);
     close_fd(&dev.signals);
     return status == STATUS_CLOSING ? STATUS_OK : status;

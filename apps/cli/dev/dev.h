@@ -9,7 +9,7 @@
 
 /* As typed on the command line, borrowed. NULL: the default. */
 struct dev_options {
-    const char *port, *host, *dir;
+    const char *port, *console_port, *host, *dir;
     const char *const *streams; /* NAME or NAME:SHARDS */
     size_t stream_count;
     const char *const *queues;
@@ -30,6 +30,8 @@ struct dev_cluster {
     char endpoint[DEV_ADDRESS_BYTES]; /* "http://127.0.0.1:4566" */
     char bootstrap[DEV_ADDRESS_BYTES];
     char ca_file[DEV_PATH_BYTES], cert_file[DEV_PATH_BYTES], key_file[DEV_PATH_BYTES];
+    char console[DEV_ADDRESS_BYTES];      /* its URL; "": weir-console is not installed */
+    char access_key_file[DEV_PATH_BYTES]; /* that signs in there */
 };
 
 /* This user's cluster on the default port. Waits while it starts; false if there is none. */
@@ -38,3 +40,5 @@ bool dev_find(struct dev_cluster *out);
 /* Waits until this user's cluster on `port` is ready, and prints `export` lines for a shell.
  * INVALID: not a port. UNAVAILABLE: not ready in time. DENIED: another user runs it. */
 NODISCARD enum status dev_print_env(const char *port, uint32_t timeout_ms, struct error *error);
+/* The same with a link that signs in at its console. */
+NODISCARD enum status dev_print_link(const char *port, uint32_t timeout_ms, struct error *error);

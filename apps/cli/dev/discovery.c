@@ -80,24 +80,41 @@ static void print_export(const char *name, const char *value)
     (void)puts("'");
 }
 
-enum status dev_print_env(const char *port, uint32_t timeout_ms, struct error *error)
+static enum status wait_for(const char *port, uint32_t timeout_ms, struct dev_cluster *out,
+                            struct error *error)
 {
     uint64_t number = DEV_DEFAULT_PORT, end_ms = clock_steady_ms() + timeout_ms;
     if (port != NULL && args_number(port, "--port", 1, UINT16_MAX, &number, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
-    struct dev_cluster cluster;
-    enum status status = query((uint16_t)number, timeout_ms, &cluster);
+    enum status status = query((uint16_t)number, timeout_ms, out);
     for (uint64_t now_ms = clock_steady_ms(); status == STATUS_UNAVAILABLE && now_ms < end_ms;
          now_ms = clock_steady_ms()) {
         (void)poll(NULL, 0, RETRY_MS);
-        status = query((uint16_t)number, (uint32_t)(end_ms - now_ms), &cluster);
+        status = query((uint16_t)number, (uint32_t)(end_ms - now_ms), out);
     }
     if (status != STATUS_OK) {
         return error_set(error, status,
                          status == STATUS_DENIED ? "another user runs the weir dev on port %u"
                                                  : "no weir dev is ready on port %u",
                          (unsigned)number);
+    }
+    return STATUS_OK;
+}
+
+enum status dev_print_link(const char *port, uint32_t timeout_ms, struct error *error)
+{
+    struct dev_cluster cluster;
+    enum status status = wait_for(port, timeout_ms, &cluster, error);
+    return status == STATUS_OK ? dev_console_print(&cluster, "", timeout_ms, error) : status;
+}
+
+enum status dev_print_env(const char *port, uint32_t timeout_ms, struct error *error)
+{
+    struct dev_cluster cluster = {0};
+    enum status status = wait_for(port, timeout_ms, &cluster, error);
+    if (status != STATUS_OK) {
+        return status;
     }
     print_export("AWS_ENDPOINT_URL", cluster.endpoint);
     print_export("AWS_ACCESS_KEY_ID", "test");

@@ -14,6 +14,7 @@ enum dev_server {
     DEV_BROKER_3,
     DEV_DELIVERY,
     DEV_ANALYST,
+    DEV_CONSOLE,
     DEV_SERVERS,
 };
 
@@ -40,8 +41,9 @@ struct dev_port {
 struct dev {
     const struct dev_options *options;
     struct error *error;
-    char host[48]; /* of the AWS endpoint, numeric */
-    struct dev_port endpoint, ports[DEV_LISTENERS];
+    char host[48];    /* of the AWS endpoint, numeric */
+    bool is_any_host; /* that is all of the machine's addresses: the console listens there too */
+    struct dev_port endpoint, console, ports[DEV_LISTENERS];
     struct dev_cluster cluster;
     char dir[DEV_DIR_BYTES]; /* absolute */
     /* Inherited by every child, so it is closed when the last has exited: the lock of --dir, or
@@ -64,6 +66,7 @@ void dev_path(const struct dev *dev, const char *name, const char *suffix,
 
 /* As fork(), for a child that dies with this process and gets no signals from the terminal. */
 pid_t dev_fork(void);
+bool dev_has_program(enum dev_server server);
 NODISCARD enum status dev_servers_start(struct dev *dev, enum dev_server first,
                                         enum dev_server last);
 /* IO if a server has exited; the end of its log is then on standard error. */
@@ -82,6 +85,15 @@ NODISCARD enum status dev_stream_parse(const char *text, struct dev_stream *out,
 /* Steps that block, and therefore run in a child process. False: the reason has been printed. */
 bool dev_wait_for_controller(const struct dev *dev);
 bool dev_create_resources(const struct dev *dev);
+
+/* ---- console.c ---- */
+
+struct weir_client;
+/* Replaces the access key that signs in. Failure is no reason to stop: links will report it. */
+void dev_console_make_key(const struct dev *dev, struct weir_client *client, uint32_t timeout_ms);
+/* Prints `prefix` and a link. Waits for a console that is starting. */
+NODISCARD enum status dev_console_print(const struct dev_cluster *cluster, const char *prefix,
+                                        uint32_t timeout_ms, struct error *error);
 
 /* ---- discovery.c ---- */
 

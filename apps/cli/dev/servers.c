@@ -24,6 +24,7 @@ const struct dev_server_kind dev_servers[DEV_SERVERS] = {
     [DEV_BROKER_3] = {"broker-3", "broker", "weir-broker"},
     [DEV_DELIVERY] = {"delivery-1", "worker", "weir-delivery"},
     [DEV_ANALYST] = {"analyst-1", "worker", "weir-analyst"},
+    [DEV_CONSOLE] = {"console-1", "console", "weir-console"},
 };
 
 /* ---- configuration ---- */
@@ -64,6 +65,11 @@ static void print_config(const struct dev *dev, enum dev_server server, FILE *fi
     if (server <= DEV_BROKER_3) {
         (void)fprintf(file, "id = %s\ndata-dir = %s\nlisten-host = 127.0.0.1\nlisten-port = %u\n",
                       strchr(name, '-') + 1, name, dev->ports[server].number);
+    } else if (server == DEV_CONSOLE) { /* in a container, browsers come through a published port */
+        (void)fprintf(file, "listen = %s:%u\npublic-url = %s\napi-endpoint = %s\n%s",
+                      dev->is_any_host ? "0.0.0.0" : "127.0.0.1", dev->console.number,
+                      dev->cluster.console, dev->cluster.endpoint,
+                      dev->is_any_host ? "trusted-proxies = 0.0.0.0/0\n" : "");
     } else {
         (void)fprintf(file, "name = %s\n", name);
     }
@@ -126,6 +132,12 @@ static enum status find_program(const char *name, char out[PATH_MAX], struct err
                          name);
     }
     return STATUS_OK;
+}
+
+bool dev_has_program(enum dev_server server)
+{
+    char program[PATH_MAX];
+    return find_program(dev_servers[server].program, program, &(struct error){0}) == STATUS_OK;
 }
 
 /* WEIR_DATA_DIR and the like are meant for another cluster, and would override our files. */
@@ -243,7 +255,8 @@ static void stop_range(struct dev *dev, enum dev_server first, enum dev_server l
 
 void dev_servers_stop(struct dev *dev)
 {
-    if (dev->options->dir == NULL) { /* the data is about to be removed */
+    stop_range(dev, DEV_CONSOLE, DEV_CONSOLE, SIGKILL); /* it stores nothing */
+    if (dev->options->dir == NULL) {                    /* the data is about to be removed */
         stop_range(dev, DEV_CONTROLLER, DEV_ANALYST, SIGKILL);
         return;
     }

@@ -1,6 +1,7 @@
 /* What weir dev does as a client of its cluster: waits, and creates streams, queues and its user. */
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <weir/weir.h>
 
@@ -47,6 +48,7 @@ static bool open_client(const struct dev *dev, struct weir_client **out)
                                          .ca_file = dev->cluster.ca_file,
                                          .cert_file = dev->cluster.cert_file,
                                          .key_file = dev->cluster.key_file};
+    (void)unsetenv("WEIR_ACCESS_KEY_ID"); /* it is meant for another cluster */
     return weir_client_open(&options, out, &error) == WEIR_OK || fail("connecting", error.text);
 }
 
@@ -127,6 +129,9 @@ bool dev_create_resources(const struct dev *dev)
     }
     for (size_t i = 0; good && i < dev->options->queue_count; i++) {
         good = create_queue(client, dev->options->queues[i]);
+    }
+    if (good && dev->cluster.console[0] != '\0') {
+        dev_console_make_key(dev, client, TIMEOUT_MS);
     }
     /* Last: the gateway holds requests back until the user has a policy. */
     return good && call_iam(client, "Action=AttachUserPolicy&UserName=" DEV_USER
