@@ -176,6 +176,69 @@ static void judge_space(struct judge *judge, const struct weir_broker_status *br
     }
 }
 
+static bool is_nearly_full(uint64_t free_bytes, uint64_t bytes)
+{
+    return free_bytes < bytes / 100 * DISK_LOW_PERCENT;
+}
+
+/* Shards have their replicas on matching disks, so full disks on two brokers stop some. */
+static enum severity severity_of_full_group(const struct weir_cluster *cluster, uint32_t broker)
+{
+    for (size_t i = 0; i < cluster->disk_count; i++) {
+        if (cluster->disks[i].broker != broker && strcmp(cluster->disks[i].state, "full") == 0) {
+            return OUTAGE;
+        }
+    }
+    return PROBLEM;
+}
+
+/* One of several disks, unless the same was said of its whole broker. */
+static void judge_disk(struct judge *judge, const struct weir_cluster *cluster,
+                       const struct weir_broker_status *broker, const struct weir_disk *disk)
+{
+    static const char make_room[] =
+        "free space on that disk, or move its replicas: weirctl disk drain";
+    bool differs = strcmp(disk->state, broker->disk_state) != 0;
+    if (differs && strcmp(disk->state, "full") == 0) {
+        judge_add(judge, ABOUT("disk_full", "broker", broker->name, "weirctl disk list"),
+                  severity_of_full_group(cluster, broker->id), make_room,
+                  "%s rejects records for %s: that disk is full", broker->name, disk->path);
+    } else if (differs) {
+        judge_add(
+            judge, ABOUT("disk_lost", "broker", broker->name, "weirctl disk list"), WARNING,
+            "its replicas are rebuilt elsewhere; replace or empty the disk, and restart the broker",
+            "%s runs without %s: %s", broker->name, disk->path,
+            disk->error[0] != '\0' ? disk->error : "a read or write failed");
+    } else if (disk->slow && broker->unfit[0] == '\0') {
+        judge_add(judge, ABOUT("disk_slow", "broker", broker->name, "weirctl disk list"), WARNING,
+                  "check for other load on that disk", "%s has a slow disk: %s", broker->name,
+                  disk->path);
+    } else if (is_nearly_full(disk->free_bytes, disk->bytes) &&
+               !is_nearly_full(broker->disk_free_bytes, broker->disk_bytes)) {
+        judge_add(judge, ABOUT("disk_low", "broker", broker->name, "weirctl disk list"), WARNING,
+                  make_room, "%s has %" PRIu64 " percent of %s free", broker->name,
+                  disk->free_bytes * 100 / disk->bytes, disk->path);
+    }
+}
+
+/* Further groups of a directory that are as its first group add nothing. */
+static void judge_disks(struct judge *judge, const struct weir_cluster *cluster,
+                        const struct weir_broker_status *broker)
+{
+    const struct weir_disk *last = NULL;
+    for (size_t i = 0; i < cluster->disk_count; i++) {
+        const struct weir_disk *disk = &cluster->disks[i];
+        size_t length = last == NULL ? 0 : strlen(last->path);
+        bool repeats = last != NULL && strncmp(disk->path, last->path, length) == 0 &&
+                       disk->path[length] == '/' && strcmp(disk->state, last->state) == 0 &&
+                       disk->slow == last->slow;
+        if (disk->broker == broker->id && !repeats) {
+            judge_disk(judge, cluster, broker, disk);
+            last = disk;
+        }
+    }
+}
+
 static void judge_empty_broker(struct judge *judge, const struct weir_broker_status *broker,
                                bool leaves)
 {
@@ -211,6 +274,7 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
             cluster->broker_details == NULL ? 0 : cluster->broker_details[at].disk_reserve_bytes,
             severity_of_full_disk(cluster));
     }
+    judge_disks(judge, cluster, broker);
     if (strcmp(broker->unfit, "clock off") == 0) {
         judge_add(judge, ABOUT("clock_off", "broker", broker->name), WARNING,
                   "set its clock and keep it synchronized (chrony, systemd-timesyncd)",

@@ -111,7 +111,7 @@ static void fill_replica(const struct route *metadata, const struct route_shard 
     const struct route_broker *broker = route_broker(metadata, voter->broker);
     out->broker_id = voter->broker;
     out->disk_gen = voter->disk_gen;
-    out->leader = row->leader_broker == voter->broker;
+    out->leader = row->leader_broker == voter->broker && row->leader_disk_gen == voter->disk_gen;
     out->alive = broker != NULL && broker->alive;
     broker_name(metadata, voter->broker, out->broker);
     (void)snprintf(out->zone, sizeof(out->zone), "%s", broker != NULL ? broker->zone : "");

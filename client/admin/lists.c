@@ -130,6 +130,7 @@ void weir_cluster_free(struct weir_cluster *cluster)
         free(cluster->controllers);
         free(cluster->brokers);
         free(cluster->broker_details);
+        free(cluster->disks);
         free(cluster);
     }
 }
@@ -219,11 +220,32 @@ NODISCARD static enum status fill_details(const Weir__ClusterStatus *from, struc
     return STATUS_OK;
 }
 
+static void fill_disk(const Weir__DiskStatus *from, uint32_t broker, struct weir_disk *out)
+{
+    *out = (struct weir_disk){.broker = broker,
+                              .disk_gen = from->disk_gen,
+                              .slow = from->slow,
+                              .draining = from->draining,
+                              .replicas = from->replicas,
+                              .leaders = from->leaders,
+                              .assigned_replicas = from->assigned_replicas,
+                              .bytes = from->bytes,
+                              .free_bytes = from->free_bytes};
+    (void)snprintf(out->path, sizeof(out->path), "%s", from->path);
+    (void)snprintf(out->state, sizeof(out->state), "%s", from->state);
+    (void)snprintf(out->error, sizeof(out->error), "%s", from->error);
+}
+
 NODISCARD static enum status fill_cluster(const Weir__ClusterStatus *from, struct weir_cluster *out)
 {
     out->controllers = calloc(from->n_controllers + 1, sizeof(*out->controllers));
     out->brokers = calloc(from->n_brokers + 1, sizeof(*out->brokers));
-    if (out->controllers == NULL || out->brokers == NULL) {
+    size_t disks = 0;
+    for (size_t i = 0; i < from->n_brokers; i++) {
+        disks += from->brokers[i]->n_disks;
+    }
+    out->disks = calloc(disks + 1, sizeof(*out->disks));
+    if (out->controllers == NULL || out->brokers == NULL || out->disks == NULL) {
         return STATUS_NO_MEMORY;
     }
     if (from->cluster.len == CLUSTER_ID_BYTES) {
@@ -243,6 +265,10 @@ NODISCARD static enum status fill_cluster(const Weir__ClusterStatus *from, struc
     }
     for (size_t i = 0; i < from->n_brokers; i++) {
         fill_broker(from->brokers[i], &out->brokers[i]);
+        for (size_t d = 0; d < from->brokers[i]->n_disks; d++) {
+            fill_disk(from->brokers[i]->disks[d], out->brokers[i].id,
+                      &out->disks[out->disk_count++]);
+        }
     }
     return from->has_assignments ? fill_details(from, out) : STATUS_OK;
 }

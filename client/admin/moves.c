@@ -103,6 +103,18 @@ static enum weir_status get_status(struct weir_client *client, const struct admi
     return admin_ask(client, &question, way);
 }
 
+static enum weir_status send_control(struct weir_client *client, Weir__BrokerControl *body,
+                                     const struct admin_way *way)
+{
+    const struct admin_question question = {.method = RPC_BROKER_CONTROL,
+                                            .body = &body->base,
+                                            .changes = true,
+                                            .take = take,
+                                            .drop = drop,
+                                            .give = give};
+    return admin_ask(client, &question, way);
+}
+
 static enum weir_status control(struct weir_client *client, enum weir_broker_action action,
                                 uint32_t broker, const char *zone, const struct admin_way *way)
 {
@@ -113,13 +125,18 @@ static enum weir_status control(struct weir_client *client, enum weir_broker_act
     body.action = (Weir__BrokerControl__Action)action;
     body.broker = broker;
     body.zone = admin_text(zone);
-    const struct admin_question question = {.method = RPC_BROKER_CONTROL,
-                                            .body = &body.base,
-                                            .changes = true,
-                                            .take = take,
-                                            .drop = drop,
-                                            .give = give};
-    return admin_ask(client, &question, way);
+    return send_control(client, &body, way);
+}
+
+static enum weir_status drain_disk(struct weir_client *client, uint32_t broker, uint32_t disk_gen,
+                                   bool drain, const struct admin_way *way)
+{
+    Weir__BrokerControl body = WEIR__BROKER_CONTROL__INIT;
+    body.action = drain ? WEIR__BROKER_CONTROL__ACTION__DRAIN_DISK
+                        : WEIR__BROKER_CONTROL__ACTION__CANCEL_DISK;
+    body.broker = broker;
+    body.disk_gen = disk_gen;
+    return send_control(client, &body, way);
 }
 
 /* ---- leaderships ---- */
@@ -192,6 +209,13 @@ enum weir_status weir_broker_control(struct weir_client *client, enum weir_broke
     return control(client, action, broker, zone, ADMIN_WAIT(timeout_ms, out, error));
 }
 
+enum weir_status weir_disk_drain(struct weir_client *client, uint32_t broker, uint32_t disk_gen,
+                                 bool drain, uint32_t timeout_ms, struct weir_moves **out,
+                                 struct weir_error *error)
+{
+    return drain_disk(client, broker, disk_gen, drain, ADMIN_WAIT(timeout_ms, out, error));
+}
+
 static enum weir_status copy_out(enum weir_status status, struct weir_leader_moved *moved,
                                  struct weir_leader_moved *out)
 {
@@ -246,6 +270,13 @@ enum weir_status weir_broker_control_async(struct weir_client *client,
                                            weir_moves_fn *got, void *context)
 {
     return control(client, action, broker, zone, ADMIN_CALL(timeout_ms, got, context));
+}
+
+enum weir_status weir_disk_drain_async(struct weir_client *client, uint32_t broker,
+                                       uint32_t disk_gen, bool drain, uint32_t timeout_ms,
+                                       weir_moves_fn *got, void *context)
+{
+    return drain_disk(client, broker, disk_gen, drain, ADMIN_CALL(timeout_ms, got, context));
 }
 
 enum weir_status weir_leader_move_async(struct weir_client *client, const char *stream,

@@ -106,6 +106,7 @@ static void lists(struct bundle *b)
     list(b, "events", NULL, NULL, "events.json");
     list(b, "controller", "list", NULL, "controllers.json");
     list(b, "broker", "list", NULL, "brokers.json");
+    list(b, "disk", "list", NULL, "disks.json");
     list(b, "moves", "list", NULL, "moves.json");
     list(b, "stream", "list", NULL, "streams.json");
     list(b, "app", "list", NULL, "applications.json");

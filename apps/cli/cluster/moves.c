@@ -8,18 +8,6 @@
 
 enum { LOOK_EVERY_MS = 300 };
 
-/* "broker-4" or "4"; 0: neither. */
-static uint32_t broker_number(const char *word)
-{
-    static const char prefix[] = "broker-";
-    const char *digits =
-        strncmp(word, prefix, sizeof(prefix) - 1) == 0 ? word + sizeof(prefix) - 1 : word;
-    char *end = NULL;
-    unsigned long number = strtoul(digits, &end, 10);
-    bool good = digits[0] >= '1' && digits[0] <= '9' && *end == '\0' && number <= INT32_MAX;
-    return good ? (uint32_t)number : 0;
-}
-
 static int bad_broker(const struct program *program, const char *word)
 {
     (void)word;
@@ -105,7 +93,8 @@ static int print_moves(const struct program *program, const struct weir_moves *m
         const struct weir_move *move = &moves->moves[i];
         char shard[NAMES_SHARD_BYTES];
         names_shard(&names, move->shard, shard);
-        (void)printf("%s: broker-%u to broker-%u, %s\n", shard, move->from, move->to,
+        (void)printf("%s: broker-%u to %sbroker-%u, %s\n", shard, move->from,
+                     move->from == move->to ? "another disk of " : "", move->to,
                      move->joining ? "joins" : "copies");
     }
     names_close(&names);
@@ -204,7 +193,7 @@ static int control(struct program *program, enum weir_broker_action action, cons
 {
     struct weir_error error;
     struct weir_moves *moves;
-    uint32_t broker = word == NULL ? 0 : broker_number(word);
+    uint32_t broker = word == NULL ? 0 : names_parse_broker(word);
     if (word != NULL && broker == 0) {
         return bad_broker(program, word);
     }
@@ -297,7 +286,7 @@ int run_shard_force_recover(struct program *program, const char *const *words)
     struct weir_error error;
     struct weir_leader_moved moved;
     uint32_t shard = 0;
-    uint32_t survivor = program->survivor == NULL ? 0 : broker_number(program->survivor);
+    uint32_t survivor = program->survivor == NULL ? 0 : names_parse_broker(program->survivor);
     unsigned flags = (program->accept_loss ? WEIR_RECOVER_ACCEPT_LOSS : 0U) |
                      (program->insist || program->force ? WEIR_RECOVER_INSIST : 0U);
     if (weir_shard_parse(words[1], &shard) != WEIR_OK) {
@@ -337,7 +326,7 @@ int run_leader_move(struct program *program, const char *const *words)
                              : words[1];
     char *end = NULL;
     unsigned long shard = strtoul(digits, &end, 10);
-    uint32_t broker = broker_number(words[2]);
+    uint32_t broker = names_parse_broker(words[2]);
     if (digits[0] < '0' || digits[0] > '9' || *end != '\0' || shard > UINT32_MAX) {
         return program_fail(program, WEIR_INVALID,
                             "a shard is named like shardId-000000000003, or just 3");

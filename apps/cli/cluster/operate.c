@@ -181,6 +181,18 @@ static void print_damage(const struct weir_broker_status *broker)
     }
 }
 
+/* The DISK column: "degraded" if some of its disks are well, and others are not. */
+static const char *disk_state_of(const struct weir_cluster *cluster,
+                                 const struct weir_broker_status *broker)
+{
+    for (size_t i = 0; strcmp(broker->disk_state, "ok") == 0 && i < cluster->disk_count; i++) {
+        if (cluster->disks[i].broker == broker->id && strcmp(cluster->disks[i].state, "ok") != 0) {
+            return "degraded";
+        }
+    }
+    return broker->disk_state;
+}
+
 static int print_brokers(const struct program *program, const struct weir_cluster *cluster)
 {
     static const char *const headings[] = {"BROKER",    "ZONE",     "ADDRESS", "STATE",
@@ -190,7 +202,8 @@ static int print_brokers(const struct program *program, const struct weir_cluste
     for (size_t i = 0; i < cluster->broker_count; i++) {
         const struct weir_broker_status *broker = &cluster->brokers[i];
         bool reports = broker->session && !broker->held;
-        bool disk_ok = strcmp(broker->disk_state, "ok") == 0;
+        const char *disk_state = disk_state_of(cluster, broker);
+        bool disk_ok = strcmp(disk_state, "ok") == 0;
         char size[TEXT_SIZE_BYTES];
         text_size(broker->disk_free_bytes, size);
         table_add(&table, TABLE_PLAIN, "%s", broker->name);
@@ -212,8 +225,7 @@ static int print_brokers(const struct program *program, const struct weir_cluste
         table_add(&table, TABLE_PLAIN, reports ? "%u" : "?", broker->replicas);
         table_add(&table, TABLE_PLAIN, reports ? "%u" : "?", broker->leaders);
         table_add(&table, TABLE_PLAIN, "%s", reports ? size : "?");
-        table_add(&table, disk_ok ? TABLE_GOOD : TABLE_BAD, "%s",
-                  reports ? broker->disk_state : "?");
+        table_add(&table, disk_ok ? TABLE_GOOD : TABLE_BAD, "%s", reports ? disk_state : "?");
     }
     int code = program_print_table(program, &table);
     for (size_t i = 0; i < cluster->broker_count; i++) {

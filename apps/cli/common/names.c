@@ -1,6 +1,8 @@
 #include "apps/cli/common/names.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { ASK_MS = 2000 };
 
@@ -56,4 +58,15 @@ void names_broker_field(struct json *json, const char *key, uint32_t broker)
     char name[WEIR_NODE_NAME_BYTES];
     (void)snprintf(name, sizeof(name), "broker-%u", broker);
     json_string(json, key, name);
+}
+
+uint32_t names_parse_broker(const char *word)
+{
+    static const char prefix[] = "broker-";
+    const char *digits =
+        strncmp(word, prefix, sizeof(prefix) - 1) == 0 ? word + sizeof(prefix) - 1 : word;
+    char *end = NULL;
+    unsigned long number = strtoul(digits, &end, 10);
+    bool good = digits[0] >= '1' && digits[0] <= '9' && *end == '\0' && number <= INT32_MAX;
+    return good ? (uint32_t)number : 0;
 }

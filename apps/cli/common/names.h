@@ -22,3 +22,6 @@ void names_shard(const struct names *names, uint64_t shard, char out[NAMES_SHARD
 void names_shard_fields(struct json *json, const struct names *names, uint64_t shard);
 /* A member with "broker-3" beside one with 3. */
 void names_broker_field(struct json *json, const char *key, uint32_t broker);
+
+/* The id in "broker-4" or "4"; 0: neither. */
+uint32_t names_parse_broker(const char *word);

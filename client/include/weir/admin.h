@@ -288,6 +288,20 @@ struct weir_broker_details {
     uint64_t certificate_end_ms; /* Unix; 0: unknown */
 };
 
+/* The directory of one of a broker's groups, as of its last heartbeat. */
+struct weir_disk {
+    uint32_t broker;
+    uint32_t disk_gen; /* its number within the broker, as in struct weir_replica; 0: unusable */
+    char path[256];
+    char state
+        [16]; /* "ok", "full"; "out": it has failed; "unusable": the broker started without it */
+    char error[256]; /* why it is unusable */
+    bool slow, draining;
+    uint32_t replicas, leaders; /* stored on it */
+    uint32_t assigned_replicas; /* by the shards' configurations and moves */
+    uint64_t bytes, free_bytes; /* of its filesystem, which other groups may share */
+};
+
 struct weir_cluster {
     char id[37]; /* uuid */
     char software[64];
@@ -302,6 +316,9 @@ struct weir_cluster {
     /* One for each of `brokers`. NULL from controllers of an older version. */
     struct weir_broker_details *broker_details;
     uint32_t shards_under_replicated; /* a replica's broker or disk is down; with broker_details */
+    /* By broker. None for a broker without a session, or of an older version. */
+    size_t disk_count;
+    struct weir_disk *disks;
 };
 void weir_cluster_free(struct weir_cluster *cluster);
 WEIR_NODISCARD enum weir_status weir_cluster_status(struct weir_client *client, uint32_t timeout_ms,

@@ -24,7 +24,7 @@ enum weir_broker_action {
     WEIR_BROKER_REPLACE = 3, /* it is dead: its replicas are made anew on others, now */
     WEIR_BROKER_REMOVE = 4,  /* it has no replicas: it may come back with an empty disk only */
     WEIR_BROKER_LABEL = 5,   /* its failure domain is `zone`, whatever its configuration says */
-    WEIR_REBALANCE = 6,      /* all brokers: even numbers of replicas */
+    WEIR_REBALANCE = 6,      /* all brokers and their disks: even numbers of replicas */
     WEIR_REBALANCE_STOP = 7,
     WEIR_CONSENT_FAILOVER = 8, /* brokers that are held (weir/admin.h) are dead: fail over */
 };
@@ -76,6 +76,12 @@ WEIR_NODISCARD enum weir_status weir_broker_control(struct weir_client *client,
                                                     struct weir_moves **out,
                                                     struct weir_error *error);
 
+/* Moves all replicas off one disk of a broker (struct weir_disk), and places no new ones there; or,
+ * without `drain`, cancels that. PLACEMENT: it is the broker's last disk. `out` may be NULL. */
+WEIR_NODISCARD enum weir_status weir_disk_drain(struct weir_client *client, uint32_t broker,
+                                                uint32_t disk_gen, bool drain, uint32_t timeout_ms,
+                                                struct weir_moves **out, struct weir_error *error);
+
 struct weir_leader_moved {
     uint32_t broker, before; /* who leads, and who led; 0 of all of them */
     uint32_t pause_ms;       /* from the order to the new leader's first commit, about */
@@ -108,6 +114,10 @@ WEIR_NODISCARD enum weir_status weir_broker_control_async(struct weir_client *cl
                                                           uint32_t broker, const char *zone,
                                                           uint32_t timeout_ms, weir_moves_fn *got,
                                                           void *context);
+WEIR_NODISCARD enum weir_status weir_disk_drain_async(struct weir_client *client, uint32_t broker,
+                                                      uint32_t disk_gen, bool drain,
+                                                      uint32_t timeout_ms, weir_moves_fn *got,
+                                                      void *context);
 WEIR_NODISCARD enum weir_status weir_leader_move_async(struct weir_client *client,
                                                        const char *stream, uint32_t shard,
                                                        uint32_t broker, uint32_t timeout_ms,
