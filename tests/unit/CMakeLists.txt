@@ -36,6 +36,7 @@ weir_test_needs(proto/schema LINK proto_schema proto_rpc)
 
 weir_test_needs(broker/journal LINK broker_journal SOURCES support/journal_home.c support/fake_disk.c)
 weir_test_needs(broker/log LINK broker_log SOURCES ${disk} support/store_model.c)
+weir_test_needs(broker/disks LINK broker_disks SOURCES ${disk})
 weir_test_needs(broker/shard LINK broker_shard broker_disk SOURCES support/fake_disk.c)
 weir_test_needs(broker/shard/drop WRAP store_delete_shard)
 weir_test_needs(broker/api SOURCES unit/broker/shard/world.c)

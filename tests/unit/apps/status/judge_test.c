@@ -345,3 +345,22 @@ TEST(late_topics_become_a_problem_before_they_expire)
     expect_text(judge.finding[1].what, "no worker");
     assert_true(judge.finding[2].is_problem);
 }
+
+TEST(one_of_several_disks_is_named)
+{
+    static struct weir_disk disks[] = {
+        {.broker = 1, .path = "/a", .state = "ok", .bytes = 1000, .free_bytes = 50},
+        {.broker = 1, .path = "/b", .state = "out"},
+        {.broker = 1, .path = "/b/group-2", .state = "out"},
+        {.broker = 2, .path = "/b", .state = "full"},
+        {.broker = 3, .path = "/b", .state = "full"},
+    };
+    begin();
+    cluster.disks = disks;
+    cluster.disk_count = 3;
+    expect(false, "broker-1 has 5 percent of /a free");
+    expect(false, "broker-1 runs without /b: a read or write failed");
+    assert_int_equal(judge.count, 2);
+    cluster.disk_count = 5;
+    expect(true, "broker-2 rejects records for /b");
+}

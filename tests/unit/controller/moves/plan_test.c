@@ -215,3 +215,55 @@ TEST_IN(set_up, NULL, an_added_replica_joins_behind_the_others)
     stable.cfg = shard[0].cfg; /* three others meanwhile */
     assert_int_equal(move_next(&move, &stable), MOVE_VOID);
 }
+
+/* ---- several disks ---- */
+
+/* All that it has is on the first. */
+static void give_disks(struct plan_broker *b, uint32_t count)
+{
+    b->disks.count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        b->disks.disk[i] =
+            (struct placement_disk){.disk_gen = i + 1, .replicas = i == 0 ? b->replicas : 0};
+    }
+}
+
+TEST_IN(set_up, NULL, a_drained_disk_empties_into_the_well_disks_of_its_broker)
+{
+    give_disks(&broker[0], 3);
+    broker[0].disks.disk[0].is_draining = true;
+    broker[0].disks.disk[1].is_unwell = true;
+    plan();
+    assert_int_equal(out.missing, 4);
+    assert_int_equal(out.count, PLAN_LEARNERS_MAX);
+    for (size_t i = 0; i < out.count; i++) {
+        assert_int_equal(moves[i].to, 1);
+        assert_int_equal(moves[i].to_disk_gen, 3);
+    }
+}
+
+TEST_IN(set_up, NULL, rebalancing_brings_the_replicas_of_a_shard_to_matching_disks)
+{
+    in.broker_count = 3;
+    in.rebalance = true;
+    while (in.shard_count < 16) {
+        add_shard(1, 2, 3);
+    }
+    for (size_t b = 0; b < 3; b++) {
+        give_disks(&broker[b], 4);
+    }
+    size_t moved = 0;
+    for (plan(); !out.even; plan()) {
+        assert_in_range(out.count, 1, 36 - moved);
+        for (size_t i = 0; i < out.count; i++, moved++) {
+            shard[moves[i].shard - 1].cfg.voter[moves[i].to - 1].disk_gen = moves[i].to_disk_gen;
+            broker[moves[i].to - 1].learners--;
+        }
+    }
+    assert_int_equal(moved, 36);
+    for (size_t s = 0; s < in.shard_count; s++) {
+        for (size_t v = 0; v < 3; v++) {
+            assert_int_equal(shard[s].cfg.voter[v].disk_gen, s % 4 + 1);
+        }
+    }
+}
