@@ -174,6 +174,7 @@ def test_mistakes_are_named(cluster):
 
 def test_an_application_gives_no_permissions(cluster):
     app, iam = Application(cluster, "secret"), client(cluster, "iam")
+    cluster.run("weirctl", "iam", "attach", "admin", "IAMFullAccess")
     iam.create_user(UserName="analyst")
     key = iam.create_access_key(UserName="analyst")["AccessKey"]
     api = client(cluster, "kinesisanalytics", (key["AccessKeyId"], key["SecretAccessKey"]))

@@ -183,7 +183,8 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
         out->from =
             bytes_equal(from, bytes_of_string(places[i])) ? (enum definition_from)i : out->from;
     }
-    return status == STATUS_OK && out->sql.size > 0 ? STATUS_OK : STATUS_CORRUPT;
+    return status == STATUS_OK && (out->sql.size > 0 || out->api.size > 0) ? STATUS_OK
+                                                                           : STATUS_CORRUPT;
 }
 
 void definition_report_write(const struct definition_report *report, struct json *out)

@@ -28,6 +28,8 @@ void connections_init(void)
     if (options.tls) {
         tls = SSL_CTX_new(TLS_client_method());
         SSL_CTX_set_mode(tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+        SSL_CTX_set_read_ahead(tls, 1);
+        SSL_CTX_set_default_read_buffer_len(tls, READ_BYTES);
     }
     if (options.tls && options.cert[0] != '\0') {
         CHECK(SSL_CTX_use_certificate_chain_file(tls, options.cert) == 1);
@@ -145,7 +147,9 @@ static void flush(struct connection *c)
 static void on_readable(struct connection *c)
 {
     size_t got = 1;
-    for (int i = 0; i < READS_PER_EVENT && got > 0; i++) {
+    for (int i = 0;
+         got > 0 && (i < READS_PER_EVENT || (c->ssl != NULL && SSL_has_pending(c->ssl) == 1));
+         i++) {
         CHECK(buf_reserve(&c->in, READ_BYTES) == STATUS_OK);
         uint8_t *to = c->in.data + c->in.size;
         got = transferred(c, c->ssl != NULL ? SSL_read(c->ssl, to, READ_BYTES)

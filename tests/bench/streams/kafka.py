@@ -16,6 +16,7 @@ JAVA = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "
 
 class Kafka(System, peers.Peer):
     name, protocol, port, has_jit = "Kafka", "kafka", 15300, True
+    trickling = {"batch": 16, "window": 2}  # like its own producer, it batches while requests are in flight
     topic_config = {}
 
     @staticmethod
@@ -63,6 +64,7 @@ class SyncedKafka(Kafka):
     """Topics that are flushed before each acknowledgement, on the same warm cluster."""
 
     name, topic_config, has_jit = "Kafka, synced", {"flush.messages": "1"}, False
+    unsupported = ("backlog", "cold", "shards", "failover")
 
     def __init__(self, cluster):
         self.cluster = cluster

@@ -12,6 +12,10 @@ from .system import System
 class Nats(System, peers.Nats):
     protocol = "nats"
 
+    @property
+    def unsupported(self):
+        return ("backlog", "cold", "shards", "failover") if self.syncs else ()
+
     def request(self, subject, body=None):
         """The response, or nothing after an error."""
         async def exchange():

@@ -11,6 +11,7 @@ class System:
     """A cluster as in peers.Peer, with streams. `protocol` names a driver of tests/bench/load."""
 
     saturating = {"batch": 64, "window": 8}  # options of the load generator with which it writes fastest
+    trickling = {"batch": 1, "window": 2000}  # and those for the workload "tail"
     backlog_records = 400_000
     unsupported = ()  # names of workloads
     has_jit = False

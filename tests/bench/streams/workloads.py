@@ -40,9 +40,9 @@ class Stream:
             used = machine.since(before, servers, [process.pid])
             result = json.loads(process.stdout.read())
         seen = result["received" if load.get("consume") else "acknowledged"]
-        expect(result["drained"] and seen["records"] > 0, f"{self.system.name} did not finish its load: {result}")
-        payload = seen["records"] * RECORD_BYTES
-        return {**seen, "records_per_s": seen["records"] / result["seconds"], "cpu_s_per_million": used["server_cpu"] / seen["records"] * 1e6,
+        expect(result["drained"] and seen["total"] > 0, f"{self.system.name} did not finish its load: {result}")
+        payload = max(seen["records"], 1) * RECORD_BYTES
+        return {**seen, "records_per_s": seen["records"] / result["seconds"], "cpu_s_per_million": used["server_cpu"] / payload * RECORD_BYTES * 1e6,
                 "cores": used["server_cpu"] / used["seconds"], "client_cores": used["client_cpu"] / used["seconds"],
                 "other_cores": (used["all_cpu"] - used["server_cpu"] - used["client_cpu"]) / used["seconds"], "resident_mb": machine.resident_mb(servers),
                 "written_per_byte": used["written_bytes"] / payload, "read_per_byte": used["read_bytes"] / payload,
@@ -70,9 +70,9 @@ def saturation(system, options):
 
 
 def tail(system, options):
-    """5,000 records per second through 12 shards to their consumers, one record in each request"""
+    """5,000 records per second through 12 shards to their consumers, each sent at once"""
     with Stream(system, options) as stream:
-        return stream.load(rate=5000, window=2000, consume=True)
+        return stream.load(**system.trickling, rate=5000, consume=True)
 
 
 def ramp(system, options, rate):
@@ -107,7 +107,7 @@ def shards(system, options, count):
         before = machine.counters(servers)
         time.sleep(options.seconds)
         idle = machine.since(before, servers)
-        return {**stream.load(rate=1000, window=100, warm_up="2s"), "idle_cores": idle["server_cpu"] / idle["seconds"], "create_s": stream.create_seconds}
+        return {**stream.load(**system.trickling | {"window": 8}, rate=1000, warm_up="2s"), "idle_cores": idle["server_cpu"] / idle["seconds"], "create_s": stream.create_seconds}
 
 
 def failover(system, options):
@@ -127,7 +127,7 @@ def warm_up(system, options):
     rates = []
     while system.has_jit and (len(rates) < 10 or statistics.median(rates[-5:]) > 1.03 * statistics.median(rates[-10:-5])):
         with Stream(system, options) as stream:
-            stream.load(rate=5000, window=100, consume=True, duration="2s")
+            stream.load(**system.trickling, rate=5000, consume=True, duration="2s")
         with Stream(system, options) as stream:
             written = stream.load(**system.saturating, duration="7s")
             stream.read(written["total"])
