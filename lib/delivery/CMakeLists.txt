@@ -1,5 +1,5 @@
 # Delivery definitions and object names, for the worker, the broker and weirctl.
-weir_library(delivery_name SOURCES name/zone.c name/zone_rule.c name/pattern.c name/prefix.c name/name.c
+weir_library(delivery_name SOURCES name/zone.c name/zone_file.c name/zone_rule.c name/pattern.c name/prefix.c name/name.c
     LINK base PkgConfig::OPENSSL)
 weir_library(delivery_spec SOURCES spec/spec.c spec/target.c spec/report.c spec/fields.c spec/path.c spec/expression.c
     spec/compression.c spec/columns.c LINK delivery_name base m)

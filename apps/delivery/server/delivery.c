@@ -79,27 +79,6 @@ struct place *place_find(struct worker *worker, bool is_own, const char *name)
     return found;
 }
 
-static enum status load_zone(const char *name, struct zone **out, struct error *error)
-{
-    char path[ZONE_NAME_BYTES + 32];
-    AUTO(free_pointer) uint8_t *data = malloc(ZONE_FILE_MAX);
-    if (data == NULL || strcmp(name, "UTC") == 0) {
-        *out = data == NULL ? NULL : zone_utc();
-        return *out != NULL ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    (void)snprintf(path, sizeof(path), "/usr/share/zoneinfo/%s", name);
-    FILE *file = fopen(path, "rbe");
-    if (file == NULL) {
-        return error_set(error, STATUS_NOT_FOUND,
-                         "time zone %s is not installed on this system (Debian package: tzdata)",
-                         name);
-    }
-    size_t size = fread(data, 1, ZONE_FILE_MAX, file);
-    (void)fclose(file);
-    enum status status = zone_parse(name, bytes_of(data, size), out);
-    return status == STATUS_OK ? status : error_set(error, status, "%s is damaged", path);
-}
-
 static enum status write_digest(struct plan *plan, struct error *error)
 {
     AUTO(free_pointer) struct spec *spec = malloc(sizeof(*spec));
@@ -127,7 +106,7 @@ static struct plan *plan_make(const struct weir_definition *from, struct error *
     enum status status = spec_parse(bytes_of(from->body, from->body_size), &plan->spec, error);
     status = status == STATUS_OK ? write_digest(plan, error) : status;
     if (status == STATUS_OK) {
-        status = load_zone(plan->spec.time_zone, &plan->zone, error);
+        status = zone_load(plan->spec.time_zone, &plan->zone, error);
     }
     if (status == STATUS_OK && plan->spec.columns[0] != '\0') {
         status = spec_columns(&plan->spec, &plan->columns, error);

@@ -1,5 +1,5 @@
-/* Time zones, from the files of the system's tz database (RFC 8536). Pure; any thread may use a
- * zone that nobody frees. */
+/* Time zones, from the files of the system's tz database (RFC 8536). Pure but for zone_load(); any
+ * thread may use a zone that nobody frees. */
 #pragma once
 
 #include <stdint.h>
@@ -22,6 +22,8 @@ bool zone_name_is_good(const char *name);
 
 /* `file` is what lies there. INVALID: no such file; NO_MEMORY. */
 NODISCARD enum status zone_parse(const char *name, struct bytes file, struct zone **out);
+/* Reads the file of a good name. NOT_FOUND: it is not installed; else as zone_parse(). */
+NODISCARD enum status zone_load(const char *name, struct zone **out, struct error *error);
 /* NULL when out of memory. */
 struct zone *zone_utc(void);
 void zone_free(struct zone *zone); /* NULL is fine */
