@@ -143,7 +143,7 @@ static bool is_same_cell(struct type from, struct type to)
         return from.kind <= to.kind;
     }
     if (type_is_text(from) && type_is_text(to)) {
-        return from.length <= to.length;
+        return from.length <= to.length && (type_is_json(from) || !type_is_json(to));
     }
     if (from.kind == TYPE_NUMBER || to.kind == TYPE_NUMBER) {
         return from.kind == to.kind;
@@ -259,6 +259,7 @@ void run_scalar(struct expression *e, const struct rows *rows)
         if (!scalar.is_null) {
             enum fault fault = e->scalar(&scalar, arguments, &e->own.cells[r]);
             if (fault != FAULT_NONE) {
+                e->own.cells[r] = (union cell){.exact = {0, 0}}; /* others go on with it */
                 fault_set(rows, r, e, fault);
             }
         }

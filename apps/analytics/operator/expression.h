@@ -108,8 +108,8 @@ expression_fn run_require;  /* a NULL is a fault */
 expression_fn run_scalar;   /* calls `scalar` for each row */
 
 /* What can be called by name. `parameters`, a letter each: t text, i whole number, d number as
- * DOUBLE, m TIMESTAMP, D DATE, T TIME, v INTERVAL; behind '?' they may lack. `result`: a letter, or
- * '=' for the type of the first argument. Several rows may have the same name: the first that fits. */
+ * DOUBLE, m TIMESTAMP, D DATE, T TIME, v INTERVAL; behind '?' they may lack. `result`: a letter, j for
+ * JSON, or '=' for the type of the first argument. Several rows may have the same name: the first that fits. */
 struct function {
     const char *name, *parameters;
     char result;
@@ -139,3 +139,11 @@ scalar_fn scalar_exact_unary;      /* parameter: '-', 'a' for ABS, 'f' for FLOOR
 scalar_fn scalar_exact_round;      /* not of NUMBER */
 /* An INTERVAL and a DOUBLE, to the nearest millisecond. Parameter: '*' or '/'. */
 scalar_fn scalar_scale_interval;
+
+/* GREATEST (parameter: 1) and LEAST (-1) of two values of the result's type. */
+scalar_fn scalar_extreme;
+scalar_fn scalar_try_cast;
+
+/* UTC to local time, and back. The expression's `memory` is a struct zone; without one, `parameter`
+ * is a fixed offset in ms. */
+scalar_fn scalar_to_local_time, scalar_from_local_time;

@@ -296,6 +296,49 @@ enum fault scalar_step_double(struct scalar *s, const union cell *a, union cell 
                             : result(floor(a[0].number / a[1].number) * a[1].number, out);
 }
 
+#define MATH_FUNCTION(name)                                                               \
+    static enum fault math_##name(struct scalar *s, const union cell *a, union cell *out) \
+    {                                                                                     \
+        (void)s;                                                                          \
+        return result(name(a[0].number), out);                                            \
+    }
+MATH_FUNCTION(sin)
+MATH_FUNCTION(cos)
+MATH_FUNCTION(tan)
+MATH_FUNCTION(asin)
+MATH_FUNCTION(acos)
+MATH_FUNCTION(atan)
+MATH_FUNCTION(log2)
+
+static enum fault math_atan2(struct scalar *s, const union cell *a, union cell *out)
+{
+    (void)s;
+    return result(atan2(a[0].number, a[1].number), out);
+}
+
+/* ---- any type ---- */
+
+enum fault scalar_extreme(struct scalar *s, const union cell *a, union cell *out)
+{
+    *out = a[cell_compare(s->e->type, a[1], a[0]) * s->e->parameter > 0];
+    return FAULT_NONE;
+}
+
+enum fault scalar_try_cast(struct scalar *s, const union cell *a, union cell *out)
+{
+    enum convert converted =
+        cell_convert(s->e->arguments[0]->type, a[0], s->e->type, s->arena, out);
+    s->is_null = converted != CONVERT_OK;
+    return converted == CONVERT_MEMORY ? FAULT_MEMORY : FAULT_NONE;
+}
+
+static enum fault timestamp_of_text(struct scalar *s, const union cell *a, union cell *out)
+{
+    (void)s;
+    return time_parse(TYPE_TIMESTAMP, a[0].text, &out->integer) ? FAULT_NONE
+                                                                : FAULT_INVALID_ARGUMENT;
+}
+
 /* ---- the table ---- */
 
 static const struct function functions[] = {
@@ -319,7 +362,34 @@ static const struct function functions[] = {
     {"SIMILAR TO", "tt?t", 'o', scalar_similar, "text SIMILAR TO pattern [ESCAPE character]"},
     {"REGEX_REPLACE", "ttt?ii", 't', scalar_regex_replace,
      "REGEX_REPLACE(text, pattern, replacement, start, occurrence)"},
-    /* of records.c; no text can name them */
+    {"REPLACE", "ttt", 't', scalar_replace, "REPLACE(text, part, replacement)"},
+    {"SPLIT_PART", "tti", 't', scalar_split_part, "SPLIT_PART(text, delimiter, number from 1)"},
+    {"SPLIT_INDEX", "tti", 't', scalar_split_index, "SPLIT_INDEX(text, delimiter, index from 0)"},
+    {"SPLIT", "tt", 'j', scalar_split, "SPLIT(text, delimiter)"},
+    {"LEFT", "ti", 't', scalar_left, "LEFT(text, length)"},
+    {"RIGHT", "ti", 't', scalar_right, "RIGHT(text, length)"},
+    {"LPAD", "ti?t", 't', scalar_pad_left, "LPAD(text, length [, padding])"},
+    {"RPAD", "ti?t", 't', scalar_pad_right, "RPAD(text, length [, padding])"},
+    {"REPEAT", "ti", 't', scalar_repeat, "REPEAT(text, count)"},
+    {"REVERSE", "t", 't', scalar_reverse, "REVERSE(text)"},
+    {"MD5", "t", 't', scalar_md5, "MD5(text)"},
+    {"SHA256", "t", 't', scalar_sha256, "SHA256(text)"},
+    {"TO_BASE64", "t", 't', scalar_to_base64, "TO_BASE64(text)"},
+    {"FROM_BASE64", "t", 't', scalar_from_base64, "FROM_BASE64(text)"},
+    {"REGEXP_EXTRACT", "tt?i", 't', scalar_regexp_extract,
+     "REGEXP_EXTRACT(text, pattern [, group])"},
+    {"REGEXP_LIKE", "tt", 'o', scalar_regexp_like, "REGEXP_LIKE(text, pattern)"},
+    {"REGEXP_REPLACE", "ttt", 't', scalar_regexp_replace,
+     "REGEXP_REPLACE(text, pattern, replacement), which replaces all matches"},
+    {"CARDINALITY", "t", 'i', scalar_cardinality, "CARDINALITY(array)"},
+    {"ARRAY_JOIN", "tt", 't', scalar_array_join, "ARRAY_JOIN(array, separator)"},
+    /* No application can name those with a blank. */
+    {"ADD MONTHS", "mi", 'm', scalar_add_months, "TIMESTAMPADD(MONTH, count, t)"},
+    {"MONTHS BETWEEN", "mm", 'i', scalar_months_between, "TIMESTAMPDIFF(MONTH, from, to)"},
+    {"START OF QUARTER", "m", 'm', scalar_start_of_quarter, "DATE_TRUNC('quarter', t)"},
+    {"EPOCH MILLISECONDS", "m", 'i', scalar_unix_timestamp, "EXTRACT(EPOCH FROM t)"},
+    {"EPOCH MILLISECONDS", "v", 'i', scalar_unix_timestamp, "EXTRACT(EPOCH FROM interval)"},
+    /* of plan/records.c */
     {"REGEX GROUP", "tit", 't', scalar_regex_group, ""},
     {"FIELD", "tit?tt", 't', field, ""},
     {"CHARACTERS", "ti", 't', characters, ""},
@@ -332,8 +402,17 @@ static const struct function functions[] = {
     {"LOG10", "d", 'd', logarithm_10, "LOG10(number)"},
     {"EXP", "d", 'd', exponential, "EXP(number)"},
     {"SQRT", "d", 'd', square_root, "SQRT(number)"},
+    {"SIN", "d", 'd', math_sin, "SIN(number)"},
+    {"COS", "d", 'd', math_cos, "COS(number)"},
+    {"TAN", "d", 'd', math_tan, "TAN(number)"},
+    {"ASIN", "d", 'd', math_asin, "ASIN(number)"},
+    {"ACOS", "d", 'd', math_acos, "ACOS(number)"},
+    {"ATAN", "d", 'd', math_atan, "ATAN(number)"},
+    {"LOG2", "d", 'd', math_log2, "LOG2(number)"},
+    {"ATAN2", "dd", 'd', math_atan2, "ATAN2(y, x)"},
     {"ROUND", "d?i", 'd', round_to, "ROUND(number [, digits])"},
     {"TO_TIMESTAMP", "i", 'm', scalar_to_timestamp, "TO_TIMESTAMP(milliseconds)"},
+    {"TO_TIMESTAMP", "t", 'm', timestamp_of_text, "TO_TIMESTAMP(text)"},
     {"UNIX_TIMESTAMP", "m", 'i', scalar_unix_timestamp, "UNIX_TIMESTAMP(timestamp)"},
     {"TSDIFF", "mm", 'i', scalar_difference, "TSDIFF(from, to)"},
     {"CHAR_TO_TIMESTAMP", "tt", 'm', scalar_char_to_timestamp, "CHAR_TO_TIMESTAMP('format', text)"},

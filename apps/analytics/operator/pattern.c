@@ -206,20 +206,42 @@ enum fault scalar_regex_substring(struct scalar *s, const union cell *a, union c
     return matched == MATCHED_INVALID ? FAULT_INVALID_ARGUMENT : FAULT_NONE;
 }
 
-/* REGEX GROUP(text, n, pattern) */
-enum fault scalar_regex_group(struct scalar *s, const union cell *a, union cell *out)
+/* A group of the first match; NULL without one. */
+static enum fault group_of(struct scalar *s, struct bytes text, struct bytes regex, size_t wanted,
+                           union cell *out)
 {
     enum { GROUPS_MAX = 101 };
     struct bytes groups[GROUPS_MAX];
-    size_t count, wanted = (size_t)a[1].integer;
-    struct pattern *pattern = pattern_of(s, a[2].text, PATTERN_REGEX, 0);
+    size_t count;
+    struct pattern *pattern = pattern_of(s, regex, PATTERN_REGEX, 0);
     if (!pattern) {
         return FAULT_MEMORY;
     }
-    enum matched matched = pattern_match(pattern, a[0].text, 0, groups, GROUPS_MAX, &count);
+    enum matched matched =
+        pattern_match(pattern, text.data ? text : bytes_of("", 0), 0, groups, GROUPS_MAX, &count);
     s->is_null = matched != MATCHED_YES || wanted >= count || !groups[wanted].data;
     out->text = s->is_null ? bytes_of("", 0) : groups[wanted];
     return matched == MATCHED_INVALID ? FAULT_INVALID_ARGUMENT : FAULT_NONE;
+}
+
+/* REGEX GROUP(text, n, pattern) */
+enum fault scalar_regex_group(struct scalar *s, const union cell *a, union cell *out)
+{
+    return group_of(s, a[0].text, a[2].text, (size_t)a[1].integer, out);
+}
+
+enum fault scalar_regexp_extract(struct scalar *s, const union cell *a, union cell *out)
+{
+    return group_of(s, a[0].text, a[1].text, s->e->argument_count > 2 ? (size_t)a[2].integer : 0,
+                    out);
+}
+
+enum fault scalar_regexp_like(struct scalar *s, const union cell *a, union cell *out)
+{
+    enum fault fault = group_of(s, a[0].text, a[1].text, 0, out);
+    out->integer = !s->is_null;
+    s->is_null = false;
+    return fault;
 }
 
 enum fault scalar_similar_substring(struct scalar *s, const union cell *a, union cell *out)
@@ -227,9 +249,26 @@ enum fault scalar_similar_substring(struct scalar *s, const union cell *a, union
     return scalar_regex_substring(s, a, out);
 }
 
-/* REGEX_REPLACE(text, pattern, replacement, start, occurrence): occurrence 0 is all of them. */
-enum fault scalar_regex_replace(struct scalar *s, const union cell *a, union cell *out)
+/* $1 and \1 stand for a group; a backslash before anything else for that character. */
+static void add_replacement(struct builder *made, struct bytes text, const struct bytes *groups,
+                            size_t count)
 {
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i], next = i + 1 < text.size ? text.data[i + 1] : 0;
+        if ((c == '$' || c == '\\') && next >= '0' && next <= '9') {
+            size_t number = (size_t)(text.data[++i] - '0');
+            builder_add(made, number < count ? groups[number] : bytes_of("", 0));
+        } else {
+            i += c == '\\' && next != 0;
+            builder_add(made, bytes_of(text.data + i, 1));
+        }
+    }
+}
+
+/* (text, pattern, replacement, start, occurrence): occurrence 0 is all of them. */
+static enum fault replace(struct scalar *s, const union cell *a, bool has_groups, union cell *out)
+{
+    enum { GROUPS_MAX = 10 };
     int64_t start = s->e->argument_count > 3 ? a[3].integer : 1;
     int64_t wanted = s->e->argument_count > 4 ? a[4].integer : 0;
     struct pattern *pattern = pattern_of(s, a[1].text, PATTERN_REGEX, 0);
@@ -239,28 +278,38 @@ enum fault scalar_regex_replace(struct scalar *s, const union cell *a, union cel
     if (start < 1 || wanted < 0) {
         return FAULT_INVALID_ARGUMENT;
     }
-    struct bytes text = a[0].text, group = text;
-    struct buf made = {0};
+    struct bytes text = a[0].text.data ? a[0].text : bytes_of("", 0), groups[GROUPS_MAX] = {text};
+    struct builder made = {0};
     size_t from = text_skip(text, 0, start - 1), copied = 0, count;
     enum matched matched = MATCHED_NO;
-    bool has_room = true;
-    for (int64_t found = 1; has_room && from <= text.size; found++) {
-        matched = pattern_match(pattern, text, from, &group, 1, &count);
+    for (int64_t found = 1; made.fault == FAULT_NONE && from <= text.size; found++) {
+        matched = pattern_match(pattern, text, from, groups, GROUPS_MAX, &count);
         if (matched != MATCHED_YES) {
             break;
         }
-        size_t at = (size_t)(group.data - text.data);
+        size_t at = (size_t)(groups[0].data - text.data), size = groups[0].size;
         if (wanted == 0 || found == wanted) {
-            has_room = buf_append(&made, text.data + copied, at - copied) == STATUS_OK &&
-                       buf_append(&made, a[2].text.data, a[2].text.size) == STATUS_OK;
-            copied = at + group.size;
+            builder_add(&made, bytes_of(text.data + copied, at - copied));
+            if (has_groups) {
+                add_replacement(&made, a[2].text, groups, count);
+            } else {
+                builder_add(&made, a[2].text);
+            }
+            copied = at + size;
         }
-        from = group.size > 0 ? at + group.size : text_skip(text, at, 1) + (at == text.size);
+        from = size > 0 ? at + size : text_skip(text, at, 1) + (at == text.size);
     }
-    has_room = has_room && buf_append(&made, text.data + copied, text.size - copied) == STATUS_OK;
-    out->text = arena_copy(s->arena, buf_bytes(&made));
-    buf_release(&made);
-    return matched == MATCHED_INVALID   ? FAULT_INVALID_ARGUMENT
-           : has_room && out->text.data ? FAULT_NONE
-                                        : FAULT_MEMORY;
+    builder_add(&made, bytes_of(text.data + copied, text.size - copied));
+    enum fault fault = builder_end(&made, s, out);
+    return matched == MATCHED_INVALID ? FAULT_INVALID_ARGUMENT : fault;
+}
+
+enum fault scalar_regex_replace(struct scalar *s, const union cell *a, union cell *out)
+{
+    return replace(s, a, false, out);
+}
+
+enum fault scalar_regexp_replace(struct scalar *s, const union cell *a, union cell *out)
+{
+    return replace(s, a, true, out);
 }

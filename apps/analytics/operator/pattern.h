@@ -1,4 +1,4 @@
-/* Compiled patterns. Private to apps/analytics/operator. */
+/* Compiled patterns. Pure; one thread at a time for each. */
 #pragma once
 
 #include "base/arena.h"

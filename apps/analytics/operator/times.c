@@ -126,10 +126,20 @@ static struct part next_part(struct bytes format, size_t *at)
                               : (struct part){.text = bytes_of(from, 1)};
 }
 
-/* The text of one run; false: the letter means nothing. */
-static bool print_part(const struct part *part, int64_t ms, char out[32])
+/* `value` is from 0 to 9999. */
+static void print_padded(int value, int width, char out[32])
 {
-    struct civil c = civil_of(ms);
+    int digits = 1 + (value > 9) + (value > 99) + (value > 999);
+    digits = digits > width ? digits : width;
+    out[digits] = '\0';
+    for (; digits > 0; value /= 10) {
+        out[--digits] = (char)('0' + value % 10);
+    }
+}
+
+/* The text of one run; false: the letter means nothing. */
+static bool print_part(const struct part *part, struct civil c, char out[32])
+{
     int width = (int)(part->count > 9 ? 9 : part->count);
     int hour_12 = c.hour % 12 == 0 ? 12 : c.hour % 12;
     int value;
@@ -147,7 +157,7 @@ static bool print_part(const struct part *part, int64_t ms, char out[32])
         break;
     case 'E':
         (void)snprintf(out, 32, "%.*s", part->count < 4 ? 3 : 9,
-                       date_weekday_names[date_of_days(floor_to(ms, MS_DAY) / MS_DAY).weekday]);
+                       date_weekday_names[date_of_days(date_days(c.year, c.month, c.day)).weekday]);
         return true;
     case 'a':
         (void)snprintf(out, 32, "%s", c.hour < 12 ? "AM" : "PM");
@@ -181,7 +191,7 @@ static bool print_part(const struct part *part, int64_t ms, char out[32])
     default:
         return false;
     }
-    (void)snprintf(out, 32, "%0*d", width, value);
+    print_padded(value, width, out);
     return true;
 }
 
@@ -190,7 +200,7 @@ uint8_t time_format_unknown_letter(struct bytes format)
     for (size_t at = 0; at < format.size;) {
         struct part part = next_part(format, &at);
         char room[32];
-        if (part.letter != 0 && !print_part(&part, 0, room)) {
+        if (part.letter != 0 && !print_part(&part, civil_of(0), room)) {
             return part.letter;
         }
     }
@@ -199,22 +209,22 @@ uint8_t time_format_unknown_letter(struct bytes format)
 
 enum fault scalar_timestamp_to_char(struct scalar *s, const union cell *a, union cell *out)
 {
-    struct buf text = {0};
-    bool is_good = true, has_room = true;
-    for (size_t at = 0; at < a[0].text.size && is_good && has_room;) {
+    enum { BYTES_PER_LETTER_MAX = 5 }; /* Z is +0000 */
+    const struct civil time = civil_of(a[1].integer);
+    uint8_t *text;
+    enum fault fault = scalar_text(s, a[0].text.size * BYTES_PER_LETTER_MAX, &text, out);
+    out->text.size = 0;
+    for (size_t at = 0; fault == FAULT_NONE && at < a[0].text.size;) {
         struct part part = next_part(a[0].text, &at);
         char room[32];
-        if (part.letter != 0) {
-            is_good = print_part(&part, a[1].integer, room);
-            part.text = bytes_of(room, is_good ? strlen(room) : 0);
+        if (part.letter != 0 && !print_part(&part, time, room)) {
+            return FAULT_INVALID_ARGUMENT;
         }
-        has_room = buf_append(&text, part.text.data, part.text.size) == STATUS_OK;
+        struct bytes piece = part.letter != 0 ? bytes_of_string(room) : part.text;
+        memcpy(text + out->text.size, piece.data, piece.size);
+        out->text.size += piece.size;
     }
-    out->text = arena_copy(s->arena, buf_bytes(&text));
-    buf_release(&text);
-    return !is_good                     ? FAULT_INVALID_ARGUMENT
-           : has_room && out->text.data ? FAULT_NONE
-                                        : FAULT_MEMORY;
+    return fault;
 }
 
 /* ---- reading ---- */

@@ -1,6 +1,7 @@
 /* What is said of calls that cannot work, or that work otherwise than people expect. */
 #include <stdio.h>
 
+#include "apps/analytics/operator/pattern.h"
 #include "apps/analytics/plan/call.h"
 #include "base/text.h"
 
@@ -9,54 +10,46 @@ static const struct {
     const char *names, *hint;
 } meant[] = {
     {" ROWTIME_TO_TIMESTAMP ", "ROWTIME is a TIMESTAMP already"},
-    {" SESSION ",
-     "session windows are not supported. WINDOWED BY STAGGER (PARTITION BY … RANGE INTERVAL …) also starts at a key's first row, but has a fixed length: inactivity does not close it"},
-    {" TUMBLE TUMBLE_START ", "GROUP BY …, STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"},
-    {" TUMBLE_END TUMBLE_ROWTIME ", "ROWTIME alone is the end of the window"},
-    {" HOP HOP_START HOP_END ",
-     "use a sliding window: OVER (PARTITION BY … RANGE INTERVAL '1' MINUTE PRECEDING)"},
-    {" JSON_VALUE JSON_EXTRACT JSON_QUERY EXTRACTJSONFIELD GET_JSON_OBJECT UNNEST EXPLODE ",
-     "add a column with a MAPPING '$.path' to the input"},
-    {" NOW GETDATE PROCTIME CURRENT_TIMESTAMP ", "CURRENT_ROW_TIMESTAMP is the time of the row"},
-    {" IF IIF IFF DECODE GREATEST LEAST SIGN ", "CASE WHEN … THEN … ELSE … END"},
-    {" IFNULL NVL ISNULL ", "COALESCE(a, b)"},
-    {" CONCAT CONCAT_WS ", "concatenate strings with ||"},
-    {" LENGTH LEN STRLEN ", "CHAR_LENGTH(text)"},
-    {" UCASE LCASE ", "UPPER(text), LOWER(text)"},
-    {" LEFT RIGHT MID ", "SUBSTRING(text FROM start FOR length)"},
-    {" INSTR STRPOS LOCATE CHARINDEX CONTAINS ", "POSITION(part IN text)"},
-    {" STARTS_WITH ENDS_WITH ", "text LIKE 'start%'"},
-    {" REPLACE REGEXP_REPLACE ", "REGEX_REPLACE(text, pattern, replacement, 1, 0)"},
-    {" REGEXP_EXTRACT REGEXP_SUBSTR SPLIT_PART SPLIT_INDEX SPLIT ", "SUBSTRING(text FROM pattern)"},
-    {" REGEXP_LIKE REGEXP_MATCHES ", "text SIMILAR TO pattern"},
-    {" LOG LOG2 ", "LN(x) is to the base e, LOG10(x) to the base 10, LN(x) / LN(b) to the base b"},
-    {" POW ", "POWER(x, y)"},
-    {" TRUNC TRUNCATE ",
-     "FLOOR(x) and CEIL(x) round to an integer; FLOOR(t TO DAY) truncates a time"},
-    {" DATE_TRUNC DATETRUNC TIMESTAMP_TRUNC ", "FLOOR(t TO MINUTE)"},
-    {" TIME_BUCKET DATE_BIN ", "STEP(t BY INTERVAL '5' MINUTE)"},
-    {" DATE_PART DATEPART YEAR MONTH DAY HOUR MINUTE SECOND ", "EXTRACT(HOUR FROM t)"},
-    {" DATE_ADD DATEADD DATE_SUB TIMESTAMPADD ", "t + INTERVAL '1' HOUR"},
-    {" DATE_DIFF DATEDIFF TIMESTAMPDIFF ",
-     "UNIX_TIMESTAMP(later) - UNIX_TIMESTAMP(earlier), in ms"},
-    {" DATE_FORMAT TO_CHAR STRFTIME FORMAT_TIMESTAMP TIMESTAMPTOSTRING ",
-     "TIMESTAMP_TO_CHAR('yyyy-MM-dd HH:mm:ss', t)"},
-    {" TO_DATE STRPTIME PARSE_TIMESTAMP STRINGTOTIMESTAMP ",
-     "CHAR_TO_TIMESTAMP('yyyy-MM-dd HH:mm:ss', text)"},
-    {" FROM_UNIXTIME TO_TIMESTAMP_LTZ EPOCH_MS ", "TO_TIMESTAMP(milliseconds)"},
-    {" TRY_CAST SAFE_CAST CONVERT ", "CAST(x AS type); a row that fails goes to error_stream"},
-    {" MD5 SHA1 SHA2 SHA256 HASH CRC32 ", "hash functions are not supported"},
-    {" RAND RANDOM UUID ", "random values are not supported: a replay must produce the same rows"},
-    {" ROW_NUMBER RANK DENSE_RANK ", "GROUP_RANK numbers the rows of a window"},
+    {" TUMBLE TUMBLE_START TUMBLE_END TUMBLE_ROWTIME HOP HOP_START HOP_END HOP_ROWTIME SESSION SESSION_START SESSION_END SESSION_ROWTIME WINDOW ",
+     "GROUP BY TUMBLE(t, INTERVAL '1' MINUTE), HOP(…) or SESSION(…), and select window_start and window_end"},
+    {" UNNEST EXPLODE JSON_ARRAY_ELEMENTS JSONB_ARRAY_ELEMENTS ",
+     "FROM s CROSS JOIN UNNEST(s.array) AS t(x)"},
+    {" JSON_EXTRACT_PATH_TEXT JSONB_EXTRACT_PATH_TEXT JSON_EXTRACT_STRING ",
+     "JSON_VALUE(json, '$.a.b')"},
+    {" ROW MAP AS_MAP ROW_TO_JSON ", "JSON_OBJECT('name' VALUE x, …)"},
+    {" ROLLUP CUBE ", "write a SELECT for each grouping, with UNION ALL between them"},
+    {" GETDATE CURRENT_WATERMARK ", "ROWTIME is the time of the row"},
+    {" IFF DECODE ", "CASE WHEN … THEN … ELSE … END"},
+    {" ISNULL ", "COALESCE(a, b)"},
+    {" STRLEN ", "CHAR_LENGTH(text)"},
+    {" MID ", "SUBSTRING(text FROM start FOR length)"},
+    {" CHARINDEX CONTAINS ", "POSITION(part IN text)"},
+    {" REGEXP_SUBSTR REGEXP_MATCH REGEXP_MATCHES PARSE_URL URL_EXTRACT_HOST URL_EXTRACT_PATH ",
+     "REGEXP_EXTRACT(text, pattern, group)"},
+    {" MASK TRANSLATE ", "REGEXP_REPLACE(text, pattern, replacement)"},
+    {" DATETRUNC TIMESTAMP_TRUNC ", "DATE_TRUNC('minute', t)"},
+    {" DATEPART ", "EXTRACT(HOUR FROM t)"},
+    {" DATE_ADD DATEADD DATE_SUB TIMESTAMPSUB ",
+     "t + INTERVAL '1' HOUR, or TIMESTAMPADD(MONTH, 1, t)"},
+    {" DATE_DIFF DATEDIFF AGE ", "TIMESTAMPDIFF(SECOND, earlier, later)"},
+    {" STRFTIME ", "DATE_FORMAT(t, 'yyyy-MM-dd HH:mm:ss')"},
+    {" STRPTIME ", "TO_TIMESTAMP(text, 'yyyy-MM-dd HH:mm:ss')"},
+    {" EPOCH_MS ", "TO_TIMESTAMP(milliseconds)"},
+    {" SAFE_CAST CONVERT ", "CAST(x AS type), or TRY_CAST(x AS type)"},
+    {" SHA1 SHA2 SHA512 HASH HASH_CODE CRC32 ", "MD5(text) or SHA256(text)"},
+    {" RAND RANDOM UUID GEN_RANDOM_UUID ",
+     "random values are not supported, since a replay must produce the same rows: use MD5(SHARD_ID || SEQUENCE_NUMBER)"},
+    {" ROW_NUMBER RANK DENSE_RANK TOPK TOPKDISTINCT MAX_BY MIN_BY ARG_MAX ARG_MIN MODE ",
+     "QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY x DESC) <= 3"},
     {" LEAD ", "following rows are not supported; LAG returns a preceding row"},
-    {" COUNT_IF COUNTIF ", "COUNT(CASE WHEN … THEN 1 END)"},
-    {" COUNT_DISTINCT APPROX_COUNT_DISTINCT APPROX_DISTINCT ", "COUNT(DISTINCT x)"},
-    {" VARIANCE ", "VAR_SAMP(x), or VAR_POP(x)"},
-    {" BOOL_AND BOOL_OR ", "EVERY(condition), ANY(condition)"},
-    {" FIRST LAST ANY_VALUE LATEST_BY_OFFSET EARLIEST_BY_OFFSET ", "FIRST_VALUE(x), LAST_VALUE(x)"},
-    {" MEDIAN MODE PERCENTILE PERCENTILE_CONT PERCENTILE_DISC APPROX_PERCENTILE QUANTILE LISTAGG "
-     "STRING_AGG ARRAY_AGG COLLECT_LIST COLLECT_SET CORR ",
-     "this aggregate is not supported; use one of COUNT, SUM, AVG, MIN, MAX, STDDEV_SAMP, VAR_SAMP, FIRST_VALUE, LAST_VALUE, EVERY and ANY"},
+    {" APPROX_DISTINCT ", "COUNT(DISTINCT x)"},
+    {" FIRST LAST ", "FIRST_VALUE(x), LAST_VALUE(x)"},
+    {" QUANTILE NTILE PERCENT_RANK ", "PERCENTILE_CONT(0.95) WITHIN GROUP (ORDER BY x)"},
+    {" COLLECT GROUP_CONCAT ", "ARRAY_AGG(x), or LISTAGG(x, ',')"},
+    {" HISTOGRAM ", "add the value to GROUP BY, and select COUNT(*)"},
+    {" CORR COVAR_POP ",
+     "AVG(x * y) - AVG(x) * AVG(y) is the covariance; divide it by both STDDEV_POP for the correlation"},
+    {" AS_VALUE ", "remove it: all columns are in the record"},
 };
 
 /* Those that are not in the table of functions. */
@@ -70,10 +63,14 @@ struct expression *call_unknown(struct call *call)
 {
     enum { NAMES_MAX = 128, OTHERS = sizeof(others) / sizeof(others[0]) };
     struct bytes names[NAMES_MAX + OTHERS];
-    char hint[256] = "", word[132];
-    (void)snprintf(word, sizeof(word), " %.*s ", NAME_ARGUMENTS(call->node->name));
+    char hint[256] = "";
+    const char *usage = sql_function_usage(call->node->name);
+    if (usage) {
+        (void)snprintf(hint, sizeof(hint), "write %.*s%s", NAME_ARGUMENTS(call->node->name), usage);
+        return call_refuse(call, hint, "wrong number of arguments for this function");
+    }
     for (size_t i = 0; i < sizeof(meant) / sizeof(meant[0]); i++) {
-        if (strstr(meant[i].names, word)) {
+        if (is_among(call->node->name, meant[i].names)) {
             (void)snprintf(hint, sizeof(hint), "%s", meant[i].hint);
         }
     }
@@ -86,8 +83,11 @@ struct expression *call_unknown(struct call *call)
     if (hint[0] == '\0' && near.size > 0 && call->node->name.size > 3) {
         (void)snprintf(hint, sizeof(hint), "did you mean %.*s?", NAME_ARGUMENTS(near));
     }
-    plan_error(call->binder->planner, call->node->place, hint, "there is no function %.*s",
-               NAME_ARGUMENTS(call->node->name));
+    plan_error(call->binder->planner, call->node->place,
+               hint[0]
+                   ? hint
+                   : "define it: CREATE FUNCTION name (x type, …) RETURNS type RETURN expression",
+               "there is no function %.*s", NAME_ARGUMENTS(call->node->name));
     return NULL;
 }
 
@@ -101,8 +101,8 @@ struct expression *call_misfit(struct call *call, const struct function *functio
         type_print(type, name);
         at += (size_t)snprintf(given + at, sizeof(given) - at, "%s%s", i > 0 ? ", " : "", name);
         parameter += *parameter == '?';
-        if (is_call(call->node, "TO_TIMESTAMP") && type_is_text(type)) {
-            remedy = "; parse text with CAST(x AS TIMESTAMP) or CHAR_TO_TIMESTAMP('format', x)";
+        if (*parameter == 't' && !type_has_bytes(type)) {
+            remedy = "; CAST(x AS VARCHAR) converts to text";
         } else if (*parameter == 'i' && !type_is_integer(type) && !type_is_time(type)) {
             remedy = "; CAST(x AS BIGINT) converts to an integer";
         } else if (*parameter == 'd' && type_is_text(type)) {
@@ -208,6 +208,15 @@ bool call_check(struct call *call)
         plan_warn(call->binder->planner->plan, call->node->arguments.list[2]->place,
                   "SUBSTRING(text FROM pattern) and REGEX_LOG_PARSE extract parts of a string",
                   "the replacement is plain text: it cannot refer to capture groups");
+    }
+    if (has_text(name, "REGEXP_") && constant_of(call->arguments[1], &format)) {
+        const struct pattern *pattern = pattern_new(call->arena, format.text, PATTERN_REGEX, 0);
+        if (!pattern || !pattern_is_good(pattern)) {
+            plan_error(call->binder->planner, call->node->arguments.list[1]->place,
+                       "put a backslash before a literal ( ) [ ] { } * + or ?",
+                       "this is no regular expression");
+            return false;
+        }
     }
     bool has_format = has_text(name, "CHAR_TO_") || has_text(name, "_TO_CHAR");
     return !has_format || !constant_of(call->arguments[0], &format) ||

@@ -1,11 +1,6 @@
 /* Names, literals and conversions. */
 #include "apps/analytics/plan/call.h"
 
-bool is_call(const struct node *node, const char *name)
-{
-    return node->kind == NODE_CALL && bytes_equal(node->name, bytes_of_string(name));
-}
-
 static struct expression *placed(const struct node *node, struct expression *e)
 {
     if (e && e->line == 0) {
@@ -131,6 +126,10 @@ static struct expression *bind_name(struct binder *binder, const struct node *no
             return p->value;
         }
     }
+    const struct node *member = member_access(binder, node);
+    if (member) {
+        return bind_call(binder, member);
+    }
     struct expression *clock = clock_name(binder, node);
     if (clock) {
         return clock;
@@ -142,6 +141,7 @@ static struct expression *bind_name(struct binder *binder, const struct node *no
     if (!column) {
         return NULL;
     }
+    column_note_read(binder->planner, column);
     bool is_number =
         column->is_hidden && bytes_equal(column->name, bytes_of_string("SEQUENCE_NUMBER"));
     binder->planner->plan->needs_sequence_numbers |= is_number;
@@ -204,7 +204,7 @@ bool is_rowtime(const struct binder *binder, const struct node *node)
 {
     const struct visible *column =
         node->kind == NODE_NAME ? name_resolve(binder, node, true) : NULL;
-    return column && (column->index == COLUMN_TIME || column->is_rowtime);
+    return is_time_call(node) || (column && (column->index == COLUMN_TIME || column->is_rowtime));
 }
 
 static bool is_constant(const struct node *node)
@@ -228,8 +228,8 @@ static bool is_constant(const struct node *node)
 const struct node *term_argument(const struct node *node)
 {
     static const char *const keep_order[] = {
-        "FLOOR",        "CEIL",           "CEILING", "STEP", "SPAN", "CAST",
-        "TO_TIMESTAMP", "UNIX_TIMESTAMP", "+",       "-",    "*",    "/"};
+        "FLOOR",          "CEIL", "CEILING", "STEP", "SPAN", "CAST",           "TO_TIMESTAMP",
+        "UNIX_TIMESTAMP", "+",    "-",       "*",    "/",    "FROM TIME ZONE", "START OF QUARTER"};
     if (node->kind != NODE_CALL || node->arguments.count == 0) {
         return NULL;
     }
@@ -243,7 +243,13 @@ const struct node *term_argument(const struct node *node)
     if (is_call(node, "CAST") && (node->type.kind == TYPE_TIME || type_has_bytes(node->type))) {
         return NULL; /* midnight comes again */
     }
-    return keeps ? node->arguments.list[0] : NULL;
+    const struct node *argument = node->arguments.list[0];
+    bool is_day = (is_call(node, "FLOOR") && node->unit >= UNIT_DAY) ||
+                  (is_call(node, "CAST") && node->type.kind == TYPE_DATE);
+    if (is_day && is_call(argument, "AT TIME ZONE")) { /* clocks are set back, but dates are not */
+        return argument->arguments.list[0];
+    }
+    return keeps ? argument : NULL;
 }
 
 enum term term_of(const struct binder *binder, const struct node *node)

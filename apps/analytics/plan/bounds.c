@@ -10,6 +10,8 @@ struct sum {
     struct binder sides[2];
     int64_t factors[2], ms;
     int64_t spread_ms[2]; /* by which that time may be before the one of the side's row */
+    int64_t ahead_ms[2];  /* or after it */
+    bool has_event_time;
 };
 
 static bool add_time(struct sum *sum, const struct node *node, int64_t factor)
@@ -18,6 +20,15 @@ static bool add_time(struct sum *sum, const struct node *node, int64_t factor)
         const struct visible *column = name_resolve(&sum->sides[i], node, true);
         if (!column) {
             continue;
+        }
+        if (sum->sides[i].planner->is_standard) {
+            struct time_offset offset = time_offset_of(&sum->sides[i], node);
+            bool is_first = sum->factors[i] == 0;
+            sum->factors[i] = factor;
+            sum->spread_ms[i] = -offset.low_ms;
+            sum->ahead_ms[i] = offset.high_ms;
+            sum->has_event_time |= column->is_event_time;
+            return is_first && offset.is_known;
         }
         bool is_own = column->index == COLUMN_TIME;
         is_own |= column->rising && column->rising->is_time;
@@ -66,7 +77,8 @@ static void take_bound(struct bounds *bounds, struct sum sum, int64_t sign, cons
         return;
     }
     int earlier = sum.factors[0] > 0;
-    int64_t extent = sum.spread_ms[!earlier] - sum.ms;
+    int64_t extent = sum.spread_ms[!earlier] + sum.ahead_ms[earlier] - sum.ms;
+    sum.sides[0].planner->needs_event_time |= sum.has_event_time;
     extent = extent < 0 ? 0 : extent;
     if (!bounds->is_known[earlier] || extent < bounds->extent_ms[earlier]) {
         bounds->is_known[earlier] = true;

@@ -286,6 +286,8 @@ static struct type parameter_type(char letter)
         return type_of(TYPE_DATE);
     case 'T':
         return type_of(TYPE_TIME);
+    case 'j':
+        return type_json(SHAPE_ANY);
     case 'o':
         return type_of(TYPE_BOOLEAN);
     default:
@@ -347,6 +349,12 @@ static void texts(struct call *call)
 
 static struct expression *by_name(struct call *call)
 {
+    const struct typed_function *typed = typed_function_find(call->node);
+    if (typed) {
+        return call->count == typed->count
+                   ? typed->bind(call, typed->variant)
+                   : call_refuse(call, typed->hint, "wrong number of arguments for this function");
+    }
     const struct function *first = function_find(call->node->name, NULL), *found = first;
     CHECK(first); /* whoever calls us has found it */
     texts(call);
@@ -519,18 +527,24 @@ static bool is_known(const struct node *node)
             return true;
         }
     }
-    return function_find(node->name, NULL) != NULL;
+    return function_find(node->name, NULL) || typed_function_find(node);
 }
 
 struct expression *bind_call(struct binder *binder, const struct node *node)
 {
     struct call call = {.binder = binder, .node = node, .arena = &binder->planner->plan->arena};
-    const struct statement *own = binder->planner->statements;
+    const struct statement *own = node->is_built_in ? NULL : binder->planner->statements;
     while (own && (own->kind != STATEMENT_FUNCTION || !bytes_equal(own->name, node->name))) {
         own = own->next;
     }
     enum aggregate_kind kind;
     bool is_one, is_aggregate = aggregate_kind_of(node->name, &kind);
+    if (node->over && is_among(node->name, " ROW_NUMBER RANK DENSE_RANK ")) {
+        return bind_row_number(binder, node);
+    }
+    if (node->has_filter && (!is_aggregate || kind >= AGGREGATE_NTH)) {
+        return call_refuse(&call, "write CASE WHEN … THEN … END", "FILTER is for aggregates");
+    }
     if (!own && !is_aggregate && !is_known(node)) { /* before its arguments, which may mislead */
         return call_unknown(&call);
     }

@@ -41,3 +41,14 @@ struct expression *call_step(struct call *call);
 struct expression *call_extract(struct call *call);
 /* (a - b) MINUTE: an interval that CAST counts in minutes. */
 struct expression *call_span(struct call *call);
+/* t AT TIME ZONE 'name', and the way back. */
+struct expression *call_time_zone(struct call *call, int64_t to_local);
+
+struct typed_function {
+    const char *name;
+    size_t count; /* of arguments */
+    struct expression *(*bind)(struct call *call, int64_t variant);
+    int64_t variant;
+    const char *hint;
+};
+const struct typed_function *typed_function_find(const struct node *node); /* NULL: it is none */

@@ -61,18 +61,14 @@ static uint32_t functions_sum(const struct query *query)
     return sum;
 }
 
-/* ---- FROM ---- */
-
-/* NULL: the source is no reference table. */
-static const struct plan_table *table_of(const struct plan *plan, const struct source *source)
+uint32_t node_checksum(struct planner *planner, uint32_t sum, const struct node *node)
 {
-    for (size_t i = 0; i < plan->table_count; i++) {
-        if (bytes_equal(plan->tables[i].name, source->name)) {
-            return &plan->tables[i];
-        }
-    }
-    return NULL;
+    const struct query query = {.planner = planner};
+    const struct summing s = {&query, functions_sum(&query), true};
+    return node_sum(&s, sum, node);
 }
+
+/* ---- FROM ---- */
 
 /* Whether the expression may read a column of the table, which the SELECT calls `alias`. */
 static bool reads_table(const struct node *node, const struct plan_table *table, struct bytes alias)
@@ -95,9 +91,10 @@ static bool reads_table(const struct node *node, const struct plan_table *table,
 static bool only_enriches(const struct query *query, const struct source *join)
 {
     const struct select *select = query->select;
-    const struct plan_table *table = table_of(query->planner->plan, join->right);
+    const struct plan_table *table = plan_table_find(query->planner->plan, join->right->name);
     if (!table || join->join != JOIN_LEFT || join->right->columns.count > 0 ||
-        query->binder.grouping || select->distinct) {
+        query->binder.grouping || select->distinct || table->is_standard ||
+        query->planner->is_standard) {
         return false;
     }
     struct bytes alias = join->right->alias.size > 0 ? join->right->alias : table->name;
@@ -114,14 +111,15 @@ static void add_source(struct summing *s, const struct source *source, struct op
                        struct op_sum *columns)
 {
     if (!source->left) {
-        filter->text = node_sum(s, filter->text, source->call);
+        filter->text = node_sum(s, filter->text, source->call ? source->call : source->array);
         return;
     }
     const struct plan *plan = s->query->planner->plan;
-    const struct plan_table *table = table_of(plan, source->right);
+    const struct plan_table *table = plan_table_find(plan, source->right->name);
     struct op_sum *sum = only_enriches(s->query, source) ? columns : filter;
     s->with_qualifiers |= sum == filter;
-    sum->text = node_sum(s, sum->text + (uint32_t)source->join, source->on);
+    sum->text =
+        node_sum(s, sum->text + (uint32_t)source->join + (uint32_t)source->within_ms, source->on);
     sum->tables |= table ? 1U << (size_t)(table - plan->tables) % OP_SUM_TABLES : 0;
     add_source(s, source->left, filter, columns);
     add_source(s, source->right, filter, columns);
@@ -136,6 +134,12 @@ static uint32_t window_sum(const struct summing *s)
     const struct window *stagger = query->select->stagger;
     const struct nodes *nodes = stagger ? &stagger->partition : &query->select->group;
     uint32_t sum = stagger ? crc32c(0, &stagger->extent, sizeof(stagger->extent)) : 0;
+    const struct time_window *window = query->window;
+    if (window && window->kind != WINDOW_TUMBLE) {
+        const int64_t lengths[] = {window->kind, window->size_ms, window->slide_ms,
+                                   window->offset_ms};
+        sum = crc32c(0, lengths, sizeof(lengths));
+    }
     for (size_t i = 0; i < nodes->count; i++) {
         bool ends = query->grouped->is_open_ended && i < query->grouping.terms.count &&
                     query->grouping.terms.kinds[i] == TERM_RISING;
@@ -160,7 +164,9 @@ static uint32_t results_sum(const struct summing *s, uint32_t sum)
 void query_set_checksums(const struct query *query, struct op *projection)
 {
     const struct select *select = query->select;
-    struct summing s = {.query = query, .functions = functions_sum(query)};
+    struct summing s = {.query = query,
+                        .functions = functions_sum(query),
+                        .with_qualifiers = query->planner->is_standard};
     struct op_sum *filter = query->grouped ? &query->grouped->filter : &projection->filter;
     struct op_sum columns = {0};
     add_source(&s, select->from, filter, &columns);

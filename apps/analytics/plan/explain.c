@@ -17,7 +17,7 @@ static void print(struct buf *out, const char *format, ...)
 
 static void print_columns(struct buf *out, const struct record_column *columns, size_t count)
 {
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && !columns[i].row; i++) {
         char type[TYPE_TEXT_BYTES];
         type_print(columns[i].type, type);
         print(out, "%s\"%.*s\" %s", i > 0 ? ", " : "", NAME_ARGUMENTS(columns[i].name), type);
@@ -49,7 +49,9 @@ void plan_explain(const struct plan *plan, struct buf *out)
             print(out, "%s%s%s\n", pump[0] ? "pump   \"" : "select", pump, pump[0] ? "\"" : "");
         }
         print(out, "         %s, line %u%s\n", op->kind->name, op->line,
-              op->own_time ? "; only rows advance its time" : "");
+              op->follows_watermark ? "; in event time"
+              : op->own_time        ? "; only rows advance its time"
+                                    : "");
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         print(out, "output \"%.*s\" to stream %.*s\n",

@@ -33,7 +33,11 @@ static bool take_arguments(struct table_call *call)
         return fail(call, "TABLE(F(CURSOR(SELECT STREAM … FROM …), …))",
                     "the first argument must be a CURSOR");
     }
-    if (!plan_query(call->planner, nodes->list[0]->query, NULL, &call->rows)) {
+    call->planner->needs_event_time = true;
+    call->planner->demand = (struct demand){0};
+    if (!plan_query(call->planner, nodes->list[0]->query, NULL, &call->rows) ||
+        !relation_require_appends(call->planner, &call->rows, call->node->place,
+                                  "a table function")) {
         return false;
     }
     struct relation none = {0};

@@ -1,6 +1,7 @@
 /* What the files of apps/analytics/plan share. */
 #pragma once
 
+#include "apps/analytics/operator/standard.h"
 #include "apps/analytics/plan/plan.h"
 
 /* How a value rises with the time of its row. */
@@ -14,6 +15,16 @@ struct rising {
     bool ends_here; /* that window is the one of the SELECT that has `node` */
 };
 
+/* A timestamp that lies between ROWTIME + low_ms and ROWTIME + high_ms in every row. */
+struct time_offset {
+    bool is_known;
+    int64_t low_ms, high_ms;
+};
+static inline bool offset_is_exact(struct time_offset offset)
+{
+    return offset.is_known && offset.low_ms == offset.high_ms;
+}
+
 /* A column that a query may name. */
 struct visible {
     struct bytes source, record, name; /* source: the alias */
@@ -24,6 +35,10 @@ struct visible {
     bool any_case;               /* found without quotes, too */
     bool is_side_time;           /* of a join: an inner SELECT made it of its ROWTIME itself */
     const struct rising *rising; /* as an inner SELECT made it; NULL: it is not known to rise */
+    struct time_offset offset;
+    bool
+        is_event_time; /* `rising` and `offset` hold only behind the watermark: see note_time_use() */
+    struct bytes spelling; /* {NULL, 0}: as `name` */
 };
 
 /* Where rows come from: a stream, or the last operator of a query within. */
@@ -42,6 +57,8 @@ struct relation {
     bool is_join;             /* ROWTIME of a side is not that of the row */
     struct plan_table *table; /* it is a reference table: no rows come */
     int64_t extent_ms;        /* of OVER in FROM */
+    bool is_updating;         /* later rows replace earlier ones */
+    size_t retraction;        /* the column that marks retractions; 0: none are sent */
 };
 
 struct parameter { /* of a function that is being put in place */
@@ -69,6 +86,21 @@ struct sliding {
     struct window *named; /* the WINDOW clause */
 };
 
+/* An input as queries see it. */
+struct input_rows {
+    struct relation rows; /* with its computed columns, in the order of arrival */
+    struct event_time event_time;
+    size_t time_column; /* in rows.columns */
+    struct op *sorted;  /* the same rows behind the watermark; NULL: no query needs them yet */
+};
+
+/* What a SELECT asks of the queries in its FROM. */
+struct demand {
+    const struct select *reader; /* NULL: the rows go to a stream */
+    bool retractions;
+    bool is_unread; /* a view is only checked: a later reader may limit its rank */
+};
+
 struct planner {
     struct plan *plan;
     const struct plan_given *given; /* NULL: there is no cluster */
@@ -79,6 +111,19 @@ struct planner {
     bool failed;
     unsigned depth;
     size_t expressions; /* so far: BETWEEN and IN repeat what stands before them */
+    const struct script *script;
+    struct input_rows *inputs; /* as plan.inputs */
+    struct op *watermark;      /* NULL: no query needs event time yet */
+    const struct select
+        *only_result; /* nothing else leaves the application; NULL: something does */
+    /* Of the statement that is being planned: */
+    bool is_standard;
+    bool is_trial;         /* its operators will be discarded, and must not subscribe to streams */
+    bool is_checking;      /* what is bound will not run, so it reads no column of an input */
+    bool needs_event_time; /* what a trial finds out */
+    bool has_event_time;   /* inputs with a WATERMARK are read behind it */
+    unsigned view_depth;
+    struct demand demand;
 };
 
 struct binder {
@@ -106,6 +151,14 @@ void plan_error(struct planner *planner, struct place place, const char *hint, c
 /* NULL: an error was added, unless `is_quiet`. */
 const struct visible *name_resolve(const struct binder *binder, const struct node *node,
                                    bool is_quiet);
+/* Equal; in any case, if the application has standard SQL. */
+bool is_same_name(const struct planner *planner, struct bytes a, struct bytes b);
+/* Whether the expression has a name that is `name` in any case. `node` may be NULL. */
+bool mentions_name(const struct node *node, struct bytes name);
+/* a.b, where `a` is a column with JSON, as a call. NULL: the name is no such thing. */
+const struct node *member_access(const struct binder *binder, const struct node *node);
+/* An expression reads this column, so an input must not skip it. */
+void column_note_read(struct planner *planner, const struct visible *column);
 bool node_same(const struct binder *binder, const struct node *a, const struct node *b);
 /* A stream of the cluster that a SELECT names; NULL: there is none. */
 const struct plan_stream *plan_discover(struct planner *planner, struct bytes name,
@@ -124,18 +177,52 @@ struct expression *bind_as(struct binder *binder, const struct node *node, struc
 struct expression *convert_to(struct binder *binder, const struct node *node, struct expression *e,
                               struct type type, const char *what);
 struct expression *bind_call(struct binder *binder, const struct node *node);
-bool is_call(const struct node *node, const char *name);
+
 /* A value that does not depend on rows. False: it does. */
 bool constant_of(const struct expression *e, union cell *out);
 struct expression *scalar_new(struct binder *binder, const struct node *node, struct type type,
                               scalar_fn *run, struct expression *const *arguments, size_t count);
 
+/* Nodes that the planner makes. Out of memory they fail the plan, and return a spare one. */
+struct node *made_node(struct planner *planner, struct node node);
+/* `b`, or both arguments, may be NULL. */
+struct node *made_call(struct planner *planner, struct place place, const char *name,
+                       const struct node *a, const struct node *b);
+struct node *made_literal(struct planner *planner, struct place place, enum type_kind kind,
+                          int64_t value);
+struct node *made_row_time(struct planner *planner, struct place place, int64_t plus_ms);
+/* The name of relation->columns[i]. */
+struct node *made_column(struct planner *planner, struct place place,
+                         const struct relation *relation, size_t i);
+
+uint32_t node_checksum(struct planner *planner, uint32_t sum, const struct node *node);
+void plan_release_zones(struct plan *plan);
+
+/* ---- time ---- */
+
+/* Whether it is PROCTIME(), or the ROWTIME of made_row_time(). */
+bool is_time_call(const struct node *node);
+struct time_offset time_offset_of(const struct binder *binder, const struct node *node);
+bool mentions_event_time(const struct binder *binder, const struct node *node);
+/* An operator relies on rows coming in the order of this value. */
+void note_time_use(const struct binder *binder, const struct node *node);
+/* Sets the column's `offset`, and the `rising` that follows from it. */
+void column_set_offset(struct planner *planner, struct visible *column, struct time_offset offset);
+/* The offset of what `clause` takes as its time. If it is not known, an error was added. */
+struct time_offset time_attribute(struct binder *binder, const struct node *node,
+                                  const char *clause);
+
 /* ---- aggregates and windows ---- */
 
 bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out);
+/* `window`, or the one of the WINDOW clause that it refers to. NULL: an error was added. */
+const struct window *window_named(struct planner *planner, const struct window *clause,
+                                  const struct window *window);
 /* The column that the aggregate will have behind GROUP BY, or behind the sliding windows. */
 struct expression *bind_aggregate(struct binder *binder, const struct node *node);
 struct expression *bind_sliding(struct binder *binder, const struct node *node);
+/* A rank that nothing limits: in the order of time it is a running count. */
+struct expression *bind_row_number(struct binder *binder, const struct node *node);
 
 /* TERM_KEY: it does not rise with time. */
 enum term term_of(const struct binder *binder, const struct node *node);
@@ -180,9 +267,57 @@ bool plan_source(struct planner *planner, const struct source *source, const str
                  struct relation *out);
 bool plan_table_function(struct planner *planner, const struct node *call, struct relation *out);
 
+bool plan_join(struct planner *planner, const struct source *source, const struct select *select,
+               struct relation *out);
+/* `rows` are those of the join's left side, and become its result. */
+bool plan_unnest(struct planner *planner, const struct source *join, struct relation *rows);
+/* TABLE(TUMBLE(…)) and its like around `rows`. */
+bool plan_window_source(struct planner *planner, const struct source *source,
+                        const struct select *select, struct relation *rows);
+
+/* ---- statements ---- */
+
+/* Turns each CREATE TABLE into an input, a reference table, or a stream and its output. */
+void resolve_connectors(struct planner *planner, struct statement *statements);
+/* Plans all pumps, views and SELECTs. */
+void plan_queries(struct planner *planner);
+/* Whether a query has the name in FROM. */
+bool is_selected_from(const struct planner *planner, struct bytes name);
+const struct statement *statement_find(const struct planner *planner, enum statement_kind kind,
+                                       struct bytes name);
+size_t *places_of(struct planner *planner, const struct plan_stream *stream,
+                  const struct nodes *names);
+
+/* Prepares the computed columns and the event time of the input that was added last. */
+void input_declare(struct planner *planner, const struct statement *input);
+bool relation_of_input(struct planner *planner, const struct plan_stream *stream,
+                       struct relation *out);
+/* Sets follows_watermark, once all operators exist. */
+void mark_watermark_followers(struct planner *planner);
+
+/* ---- relations ---- */
+
+bool relation_of_stream(struct planner *planner, const struct plan_stream *stream,
+                        struct relation *out);
+/* Adds `op`, which reads the relation and from now on emits its rows. False if `op` is NULL. */
+bool relation_pipe(struct planner *planner, struct relation *relation, struct op *op);
+/* Describes one more column of its rows, without a name. NULL: out of memory. */
+struct visible *relation_append(struct planner *planner, struct relation *relation,
+                                struct type type);
+/* Computes the items as further columns. Columns of its operator beyond `width` are dropped. */
+bool relation_extend(struct planner *planner, struct relation *relation, const struct item *items);
+/* For an operator that reads the relation and updates its results. False: an error was added. */
+bool relation_changes(struct planner *planner, const struct relation *relation, struct place place,
+                      struct changes *out);
+/* False, with an error, if the relation is updating. */
+bool relation_require_appends(struct planner *planner, const struct relation *relation,
+                              struct place place, const char *what);
+
 /* `reader` gets the relation's rows. */
 bool relation_connect(struct planner *planner, const struct relation *relation, struct op *reader,
                       unsigned side);
+/* For one more operator. False: an error was added. */
+bool plan_has_room(struct planner *planner);
 /* Adds it to the plan; false when it is NULL. */
 bool plan_add(struct planner *planner, struct op *op, bool own_time);
 

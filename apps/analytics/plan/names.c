@@ -3,6 +3,19 @@
 
 #include "apps/analytics/plan/internal.h"
 
+/* An expression may be bound twice, and a view is planned at each use. */
+static void add_once(struct sql_errors *errors, struct place place, const char *hint,
+                     const char *text)
+{
+    for (size_t i = 0; i < errors->count; i++) {
+        if (errors->list[i].place.offset == place.offset &&
+            strcmp(errors->list[i].text, text) == 0) {
+            return;
+        }
+    }
+    sql_error_add(errors, place, hint, "%s", text);
+}
+
 void plan_error(struct planner *planner, struct place place, const char *hint, const char *format,
                 ...)
 {
@@ -12,7 +25,7 @@ void plan_error(struct planner *planner, struct place place, const char *hint, c
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     planner->failed = true;
-    sql_error_add(planner->errors, place, hint, "%s", text);
+    add_once(planner->errors, place, hint, text);
 }
 
 void plan_warn(struct plan *plan, struct place place, const char *hint, const char *format, ...)
@@ -23,19 +36,29 @@ void plan_warn(struct plan *plan, struct place place, const char *hint, const ch
     va_start(arguments, format);
     (void)vsnprintf(text + at, sizeof(text) - at, format, arguments);
     va_end(arguments);
-    for (size_t i = 0; i < plan->warnings.count; i++) { /* an expression may be bound twice */
-        const struct sql_error *other = &plan->warnings.list[i];
-        if (other->place.offset == place.offset && strcmp(other->text, text) == 0) {
-            return;
-        }
+    add_once(&plan->warnings, place, hint, text);
+}
+
+bool is_same_name(const struct planner *planner, struct bytes a, struct bytes b)
+{
+    return planner->script->has_standard ? is_same_in_any_case(a, b) : bytes_equal(a, b);
+}
+
+const struct statement *statement_find(const struct planner *planner, enum statement_kind kind,
+                                       struct bytes name)
+{
+    const struct statement *s = planner->statements;
+    while (s && (s->kind != kind || !is_same_name(planner, s->name, name))) {
+        s = s->next;
     }
-    sql_error_add(&plan->warnings, place, hint, "%s", text);
+    return s;
 }
 
 struct plan_stream *plan_stream_find(const struct plan *plan, struct bytes name)
 {
     for (size_t i = 0; i < plan->stream_count; i++) {
-        if (bytes_equal(plan->streams[i].name, name)) {
+        if ((plan->streams[i].is_standard ? is_same_in_any_case
+                                          : bytes_equal)(plan->streams[i].name, name)) {
             return &plan->streams[i];
         }
     }
@@ -47,7 +70,8 @@ struct plan_stream *plan_stream_find(const struct plan *plan, struct bytes name)
 struct plan_table *plan_table_find(const struct plan *plan, struct bytes name)
 {
     for (size_t i = 0; i < plan->table_count; i++) {
-        if (bytes_equal(plan->tables[i].name, name)) {
+        if ((plan->tables[i].is_standard ? is_same_in_any_case : bytes_equal)(plan->tables[i].name,
+                                                                              name)) {
             return &plan->tables[i];
         }
     }
@@ -81,6 +105,12 @@ static bool is_named(const struct visible *column, const struct node *node)
            (column->record.size > 0 && bytes_equal(column->record, node->qualifier));
 }
 
+static bool is_named_in_any_case(const struct visible *column, const struct node *node)
+{
+    return is_same_in_any_case(column->name, node->name) && node->record.size == 0 &&
+           (node->qualifier.size == 0 || is_same_in_any_case(column->source, node->qualifier));
+}
+
 /* Whether the name begins with that part and a dot; then they are taken off. */
 static bool take_part(struct bytes *name, struct bytes part)
 {
@@ -103,8 +133,9 @@ static bool is_path(const struct visible *column, const struct node *node)
 /* city finds the column "address.city", if that was found in records. */
 static bool is_last_part(const struct visible *column, const struct node *node)
 {
-    const uint8_t *dot =
-        column->any_case ? memrchr(column->name.data, '.', column->name.size) : NULL;
+    const uint8_t *dot = column->any_case && !column->is_hidden
+                             ? memrchr(column->name.data, '.', column->name.size)
+                             : NULL;
     struct visible part = *column;
     if (dot) {
         part.name = bytes_of(dot + 1, column->name.size - (size_t)(dot + 1 - column->name.data));
@@ -112,9 +143,12 @@ static bool is_last_part(const struct visible *column, const struct node *node)
     return dot && is_named(&part, node);
 }
 
-/* Of the columns that were found in records only those are read that a query names. */
-static void use_column(struct plan *plan, const struct visible *column)
+void column_note_read(struct planner *planner, const struct visible *column)
 {
+    struct plan *plan = planner->plan;
+    if (!column->any_case || planner->is_checking) {
+        return;
+    }
     for (int is_renamed = 0; is_renamed < 2; is_renamed++) { /* then it may be any of them */
         for (size_t i = 0; i < plan->input_count; i++) {
             struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
@@ -177,9 +211,17 @@ static void report_unknown(const struct binder *binder, const struct node *node)
                    "FROM has no stream \"%.*s\"", NAME_ARGUMENTS(node->qualifier));
         return;
     }
-    write_hint(node->name, names, count, hint);
+    struct bytes name =
+        binder->planner->is_standard && node->spelling.size > 0 ? node->spelling : node->name;
+    write_hint(name, names, count, hint);
+    if (mentions_name(node, bytes_of_string("window_start")) ||
+        mentions_name(node, bytes_of_string("window_end"))) {
+        (void)snprintf(
+            hint, sizeof(hint),
+            "FROM TABLE(TUMBLE(TABLE s, DESCRIPTOR(t), INTERVAL '1' MINUTE)) adds it; with GROUP BY, use it outside of aggregates, and filter by it in HAVING");
+    }
     plan_error(binder->planner, node->place, count ? hint : NULL, "there is no column \"%.*s\"",
-               NAME_ARGUMENTS(node->name));
+               NAME_ARGUMENTS(name));
 }
 
 static void report_ambiguous(const struct binder *binder, const struct node *node,
@@ -198,12 +240,15 @@ static void report_ambiguous(const struct binder *binder, const struct node *nod
 const struct visible *name_resolve(const struct binder *binder, const struct node *node,
                                    bool is_quiet)
 {
-    static bool (*const ways[])(const struct visible *, const struct node *) = {is_named, is_path,
-                                                                                is_last_part};
+    struct planner *planner = binder->planner;
+    bool (*const ways[])(const struct visible *, const struct node *) = {
+        planner->is_standard && !node->quoted ? is_named_in_any_case : NULL, is_named, is_path,
+        is_last_part,
+        planner->is_standard || planner->script->has_standard ? is_named_in_any_case : NULL};
     const struct relation *relation = binder->relation;
-    const struct visible *found = NULL;
+    const struct visible *found = node->column > 0 ? &relation->columns[node->column - 1] : NULL;
     for (size_t way = 0; !found && way < sizeof(ways) / sizeof(ways[0]); way++) {
-        for (size_t i = 0; i < relation->count; i++) {
+        for (size_t i = 0; ways[way] && i < relation->count; i++) {
             const struct visible *column = &relation->columns[i];
             if (!ways[way](column, node)) {
                 continue;
@@ -220,10 +265,26 @@ const struct visible *name_resolve(const struct binder *binder, const struct nod
     if (!found && !is_quiet) {
         report_unknown(binder, node);
     }
-    if (found && found->any_case) {
-        use_column(binder->planner->plan, found);
-    }
+    planner->needs_event_time |=
+        found && found->is_hidden && bytes_equal(found->name, bytes_of_string("ROWTIME"));
     return found;
+}
+
+const struct node *member_access(const struct binder *binder, const struct node *node)
+{
+    if (node->kind != NODE_NAME || !node->parent || name_resolve(binder, node, true)) {
+        return NULL;
+    }
+    const struct visible *column = NULL;
+    for (const struct node *outer = node->parent; outer && !column; outer = outer->parent) {
+        column = name_resolve(binder, outer, true);
+    }
+    if (!column || !type_is_text(column->type)) {
+        return NULL;
+    }
+    struct node *name = made_literal(binder->planner, node->place, TYPE_VARCHAR, 0);
+    name->value.text = node->spelling;
+    return made_call(binder->planner, node->place, ".", node->parent, name);
 }
 
 /* ---- trees ---- */
@@ -236,7 +297,7 @@ static bool same_window(const struct binder *binder, const struct window *a, con
     if (a->is_reference || b->is_reference) {
         return a->is_reference && b->is_reference && bytes_equal(a->name, b->name);
     }
-    if (a->is_rows != b->is_rows || a->extent != b->extent ||
+    if (a->order || b->order || a->is_rows != b->is_rows || a->extent != b->extent ||
         a->partition.count != b->partition.count) {
         return false;
     }
@@ -263,6 +324,9 @@ bool node_same(const struct binder *binder, const struct node *a, const struct n
     if (a->kind == NODE_NAME) {
         const struct visible *left = name_resolve(binder, a, true),
                              *right = name_resolve(binder, b, true);
+        if (!left && !right && a->parent && b->parent) { /* members of JSON */
+            return bytes_equal(a->name, b->name) && node_same(binder, a->parent, b->parent);
+        }
         return left && right && left->index == right->index;
     }
     if (a->kind == NODE_LITERAL) {

@@ -9,9 +9,19 @@
 
 /* ---- what there is in the end ---- */
 
+static bool is_table_like(enum statement_kind kind)
+{
+    return kind == STATEMENT_CONNECTOR || kind == STATEMENT_VIEW || kind == STATEMENT_STREAM ||
+           kind == STATEMENT_INPUT || kind == STATEMENT_TABLE;
+}
+
 static bool is_same_thing(const struct statement *a, const struct statement *b)
 {
     enum statement_kind kind = b->kind == STATEMENT_DROP ? b->dropped : b->kind;
+    if (a->dialect == DIALECT_STANDARD || b->dialect == DIALECT_STANDARD) {
+        return is_table_like(a->kind) && is_table_like(kind) &&
+               is_same_in_any_case(a->name, b->name);
+    }
     if (a->kind == STATEMENT_SELECT || a->kind != kind || !bytes_equal(a->name, b->name)) {
         return false;
     }
@@ -30,6 +40,9 @@ static struct statement *settle(struct planner *planner, struct statement *all)
         now->next = NULL;
         while (*old && !is_same_thing(*old, now)) {
             old = &(*old)->next;
+        }
+        if (now->is_conditional && (*old == NULL) == (now->kind == STATEMENT_DROP)) {
+            continue;
         }
         if (*old && !now->replace && now->kind != STATEMENT_DROP) {
             plan_error(planner, now->name_place, "CREATE OR REPLACE …", "\"%.*s\" already exists",
@@ -52,12 +65,22 @@ static struct statement *settle(struct planner *planner, struct statement *all)
 
 /* ---- streams, inputs, tables, outputs ---- */
 
-static struct record_column *columns_of(struct planner *planner,
-                                        const struct definition *definitions, size_t *out_count)
+static struct record_column *columns_of(struct planner *planner, const struct statement *s,
+                                        size_t *out_count)
 {
+    const struct definition *definitions = s->columns;
+    const struct node *only_of_inputs = s->event_time.time;
+    bool is_lenient = planner->given && planner->given->is_lenient;
     size_t count = 0;
     for (const struct definition *d = definitions; d; d = d->next) {
-        count++;
+        count += !d->computed;
+        only_of_inputs = d->computed ? d->computed : only_of_inputs;
+    }
+    if (only_of_inputs && s->kind != STATEMENT_INPUT) {
+        plan_error(
+            planner, only_of_inputs->place,
+            "remove it; a view passes event time on, and PRIMARY KEY (k) sets the partition key of an output",
+            "only a table that reads a stream has a WATERMARK, or computed, KEY and METADATA columns");
     }
     struct record_column *columns = plan_take(planner, (count + 1) * sizeof(*columns));
     if (count > PROJECT_COLUMNS) {
@@ -65,21 +88,67 @@ static struct record_column *columns_of(struct planner *planner,
         return NULL;
     }
     size_t i = 0;
-    for (const struct definition *d = definitions; columns && d; d = d->next, i++) {
-        columns[i] = (struct record_column){.name = d->name,
-                                            .type = d->type,
-                                            .not_null = d->not_null,
-                                            .path = d->mapping,
-                                            .any_case = d->is_unquoted};
+    for (const struct definition *d = definitions; columns && d; d = d->next) {
+        if (d->computed) {
+            continue;
+        }
+        bool is_spelled = s->dialect == DIALECT_STANDARD && d->spelling.size > 0;
+        columns[i] =
+            (struct record_column){.name = is_spelled ? d->spelling : d->name,
+                                   .spelling = d->spelling,
+                                   .takes_epoch = d->type.kind == TYPE_TIMESTAMP && !is_lenient,
+                                   .type = d->type,
+                                   .not_null = d->not_null,
+                                   .path = d->mapping,
+                                   .any_case = d->is_unquoted};
         for (size_t k = 0; k < i; k++) {
-            if (bytes_equal(columns[k].name, d->name)) {
+            if (bytes_equal(columns[k].name, columns[i].name)) {
                 plan_error(planner, d->place, NULL, "column \"%.*s\" is defined twice",
                            NAME_ARGUMENTS(d->name));
             }
         }
+        i++;
     }
     *out_count = count;
     return columns;
+}
+
+static const struct definition *fields_of(const struct planner *planner,
+                                          const struct record_column *column)
+{
+    return type_is_json(column->type) && column->path.size == 0
+               ? planner->script->shapes[column->type.precision].fields
+               : NULL;
+}
+
+/* The fields of an input's ROW columns become hidden columns, "row.field", so that one pass over a
+ * record finds them all. Elsewhere each use of a field scans the row's text. */
+static void add_fields(struct planner *planner, struct plan_stream *stream)
+{
+    size_t declared = stream->count, count = declared;
+    for (size_t i = 0; i < declared; i++) {
+        for (const struct definition *d = fields_of(planner, &stream->columns[i]); d; d = d->next) {
+            count++;
+        }
+    }
+    struct record_column *columns =
+        count <= PROJECT_COLUMNS / 2 ? plan_take(planner, (count + 1) * sizeof(*columns)) : NULL;
+    if (!columns) {
+        return;
+    }
+    stream->columns = memcpy(columns, stream->columns, declared * sizeof(*columns));
+    for (const struct record_column *row = columns; row < columns + declared; row++) {
+        for (const struct definition *d = fields_of(planner, row); d; d = d->next) {
+            columns[stream->count++] = (struct record_column){
+                .name = arena_format(&planner->plan->arena, "%.*s.%.*s", NAME_ARGUMENTS(row->name),
+                                     NAME_ARGUMENTS(d->spelling)),
+                .spelling = d->spelling,
+                .type = d->type,
+                .any_case = d->is_unquoted,
+                .takes_epoch = d->type.kind == TYPE_TIMESTAMP,
+                .row = row};
+        }
+    }
 }
 
 static struct type *types_of(struct planner *planner, const struct record_column *columns,
@@ -97,10 +166,11 @@ static struct type *types_of(struct planner *planner, const struct record_column
     return types;
 }
 
-static struct plan_stream *add_stream(struct planner *planner, struct bytes name,
-                                      enum stream_kind kind, struct place place,
-                                      const struct definition *definitions)
+static struct plan_stream *add_stream(struct planner *planner, const struct statement *s,
+                                      enum stream_kind kind)
 {
+    struct bytes name = s->name;
+    struct place place = s->name_place;
     struct plan *plan = planner->plan;
     if (plan->stream_count == PLAN_STREAMS_MAX || plan_stream_find(plan, name) ||
         plan_table_find(plan, name)) {
@@ -111,8 +181,13 @@ static struct plan_stream *add_stream(struct planner *planner, struct bytes name
     }
     struct plan_stream *stream = &plan->streams[plan->stream_count];
     size_t hidden = kind == STREAM_INPUT ? 2 : 0;
-    *stream = (struct plan_stream){.name = name, .kind = kind, .place = place};
-    stream->columns = columns_of(planner, definitions, &stream->count);
+    *stream = (struct plan_stream){
+        .name = name, .kind = kind, .place = place, .is_standard = s->dialect == DIALECT_STANDARD};
+    stream->columns = columns_of(planner, s, &stream->count);
+    if (stream->columns && kind == STREAM_INPUT && stream->is_standard &&
+        s->format.kind == RECORD_JSON && !statement_find(planner, STATEMENT_OUTPUT, name)) {
+        add_fields(planner, stream);
+    }
     stream->types =
         stream->columns ? types_of(planner, stream->columns, stream->count, hidden) : NULL;
     stream->width = COLUMN_FIRST + stream->count + hidden;
@@ -124,12 +199,13 @@ static struct plan_stream *add_stream(struct planner *planner, struct bytes name
     return stream;
 }
 
-/* Columns that were found in records fail no record unless a query names them. */
+/* Columns that were found in records, or declared in standard SQL, fail no record
+ * unless a query names them. */
 static void leave_unread(struct plan_stream *stream)
 {
     stream->any_case = true;
     for (size_t i = 0; i < stream->count; i++) {
-        stream->columns[i].is_unused = true;
+        stream->columns[i].is_unused = !stream->columns[i].not_null;
     }
 }
 
@@ -148,7 +224,8 @@ static struct record_reader *new_reader(struct planner *planner, const struct st
     return reader;
 }
 
-static void add_input(struct planner *planner, const struct statement *given)
+/* `is_found`: its columns come from records. */
+static void add_input(struct planner *planner, const struct statement *given, bool is_found)
 {
     struct plan *plan = planner->plan;
     struct statement own = *given, *s = &own;
@@ -156,15 +233,14 @@ static void add_input(struct planner *planner, const struct statement *given)
         plan_error(planner, s->place, NULL, "at most %d inputs", PLAN_INPUTS_MAX);
         return;
     }
-    bool is_found = !s->columns && planner->given && planner->given->describe &&
-                    planner->given->describe(planner->given->context, s, &plan->arena);
+    is_found |= !s->columns && planner->given && planner->given->describe &&
+                planner->given->describe(planner->given->context, s, &plan->arena);
     if (!s->columns) {
         plan_error(planner, s->name_place, "weir sql discover STREAM prints them",
                    "input \"%.*s\" has no columns", NAME_ARGUMENTS(s->name));
         return;
     }
-    struct plan_stream *stream =
-        add_stream(planner, s->name, STREAM_INPUT, s->name_place, s->columns);
+    struct plan_stream *stream = add_stream(planner, s, STREAM_INPUT);
     if (!stream) {
         return;
     }
@@ -175,7 +251,7 @@ static void add_input(struct planner *planner, const struct statement *given)
                                                                                : "IN ORDER");
     }
     plan->order = s->order;
-    if (is_found) {
+    if (is_found || s->dialect == DIALECT_STANDARD) {
         leave_unread(stream);
     }
     struct record_reader *reader = new_reader(planner, s, stream->columns, stream->count);
@@ -186,6 +262,7 @@ static void add_input(struct planner *planner, const struct statement *given)
                             .format = s->format,
                             .start = s->start,
                             .reader = reader};
+    input_declare(planner, s);
 }
 
 const struct plan_stream *plan_discover(struct planner *planner, struct bytes name,
@@ -202,12 +279,8 @@ const struct plan_stream *plan_discover(struct planner *planner, struct bytes na
         !input.columns) {
         return NULL;
     }
-    add_input(planner, &input);
-    struct plan_stream *stream = plan_stream_find(planner->plan, name);
-    if (stream) {
-        leave_unread(stream);
-    }
-    return stream;
+    add_input(planner, &input, true);
+    return plan_stream_find(planner->plan, name);
 }
 
 static void add_table(struct planner *planner, const struct statement *s)
@@ -220,9 +293,12 @@ static void add_table(struct planner *planner, const struct statement *s)
         return;
     }
     struct plan_table *table = &plan->tables[plan->table_count];
-    *table = (struct plan_table){
-        .name = s->name, .file = s->target, .place = s->target_place, .format = s->format};
-    table->columns = columns_of(planner, s->columns, &table->count);
+    *table = (struct plan_table){.name = s->name,
+                                 .file = s->target,
+                                 .place = s->target_place,
+                                 .format = s->format,
+                                 .is_standard = s->dialect == DIALECT_STANDARD};
+    table->columns = columns_of(planner, s, &table->count);
     table->types = table->columns ? types_of(planner, table->columns, table->count, 0) : NULL;
     table->rows = table->types
                       ? reference_new(&plan->arena, table->types, COLUMN_FIRST + table->count)
@@ -242,6 +318,11 @@ static size_t column_place(struct planner *planner, const struct plan_stream *st
             return i;
         }
     }
+    for (size_t i = 0; i < stream->count; i++) {
+        if (is_same_name(planner, names[i], node->name)) {
+            return i;
+        }
+    }
     struct bytes near = name_nearest(node->name, names, stream->count);
     char hint[160];
     (void)snprintf(hint, sizeof(hint), "did you mean \"%.*s\"?", NAME_ARGUMENTS(near));
@@ -251,8 +332,8 @@ static size_t column_place(struct planner *planner, const struct plan_stream *st
     return 0;
 }
 
-static size_t *places_of(struct planner *planner, const struct plan_stream *stream,
-                         const struct nodes *names)
+size_t *places_of(struct planner *planner, const struct plan_stream *stream,
+                  const struct nodes *names)
 {
     size_t *places = plan_take(planner, (names->count + 1) * sizeof(*places));
     for (size_t i = 0; places && i < names->count; i++) {
@@ -306,154 +387,10 @@ static void add_error_stream(struct planner *planner)
                                 .name = bytes_of_string(columns[i].name),
                                 .type = {.kind = columns[i].kind, .length = columns[i].length}};
     }
-    (void)add_stream(planner, bytes_of_string("error_stream"), STREAM_ERRORS,
-                     (struct place){1, 1, 0, 1}, definitions);
-}
-
-/* ---- pumps ---- */
-
-static bool select_reads(const struct select *select, struct bytes name);
-
-static bool node_reads(const struct node *node, struct bytes name)
-{
-    for (size_t i = 0; node && i < node->arguments.count; i++) {
-        const struct node *argument = node->arguments.list[i];
-        if (argument->kind == NODE_QUERY && select_reads(argument->query, name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool source_reads(const struct source *source, struct bytes name)
-{
-    return source && ((!source->query && !source->call && bytes_equal(source->name, name)) ||
-                      (source->query && select_reads(source->query, name)) ||
-                      node_reads(source->call, name) || source_reads(source->left, name) ||
-                      source_reads(source->right, name));
-}
-
-static bool select_reads(const struct select *select, struct bytes name)
-{
-    for (; select; select = select->union_all) {
-        if (source_reads(select->from, name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static const char *pump_name(struct planner *planner, const struct statement *s)
-{
-    struct bytes name = arena_copy(&planner->plan->arena, s->name);
-    return name.data ? (const char *)name.data : "";
-}
-
-static void plan_pump(struct planner *planner, const struct statement *s)
-{
-    struct plan *plan = planner->plan;
-    struct plan_stream *stream = plan_stream_find(plan, s->target);
-    if (!stream || stream->kind != STREAM_INNER) {
-        plan_error(planner, s->target_place,
-                   stream ? "create it with CREATE STREAM" : "CREATE STREAM … comes first",
-                   stream ? "\"%.*s\" is not a stream that a pump can insert into"
-                          : "there is no stream \"%.*s\"",
-                   NAME_ARGUMENTS(s->target));
-        return;
-    }
-    struct relation rows;
-    struct target target = {stream, NULL, stream->count};
-    if (s->names.count > 0) {
-        target.places = places_of(planner, stream, &s->names);
-        target.count = s->names.count;
-    }
-    planner->pump = pump_name(planner, s);
-    planner->line = s->place.line;
-    bool before = planner->failed;
-    planner->failed = false; /* one pump's errors do not hide another's */
-    if (plan_query(planner, s->select, &target, &rows)) {
-        stream->own_time |= rows.own_time;
-        stream->writers++;
-        plan->needs_order |= stream->writers > 1;
-        (void)relation_connect(planner, &rows, stream->op, 0);
-    } else {
-        planner->failed = true;
-    }
-    planner->failed |= before;
-}
-
-struct pumps {
-    struct planner *planner;
-    const struct statement *list;
-    uint8_t *states; /* of each statement, by its number: 1 on the way, 2 done */
-};
-
-/* Pumps that fill what this one reads come first. */
-static void visit(struct pumps *pumps, const struct statement *pump, size_t number)
-{
-    if (pumps->states[number] == 2) {
-        return;
-    }
-    if (pumps->states[number] == 1) {
-        plan_error(pumps->planner, pump->name_place, NULL,
-                   "pump \"%.*s\" is part of a cycle: it reads its own output",
-                   NAME_ARGUMENTS(pump->name));
-        return;
-    }
-    pumps->states[number] = 1;
-    size_t other = 0;
-    for (const struct statement *s = pumps->list; s; s = s->next, other++) {
-        if (s->kind == STATEMENT_PUMP && select_reads(pump->select, s->target)) {
-            visit(pumps, s, other);
-        }
-    }
-    pumps->states[number] = 2;
-    if (pump->kind == STATEMENT_PUMP) {
-        plan_pump(pumps->planner, pump);
-    }
-}
-
-/* ---- SELECT by itself ---- */
-
-static void plan_select(struct planner *planner, const struct statement *s)
-{
-    struct plan *plan = planner->plan;
-    struct relation rows;
-    planner->pump = "";
-    planner->line = s->place.line;
-    if (plan->select != SIZE_MAX || plan->stream_count == PLAN_STREAMS_MAX) {
-        plan_error(planner, s->place, "put the others into pumps",
-                   "only one SELECT is allowed outside of pumps");
-        return;
-    }
-    if (planner->failed || !plan_query(planner, s->select, NULL, &rows)) {
-        planner->failed = true;
-        return;
-    }
-    struct plan_stream *stream = &plan->streams[plan->stream_count];
-    *stream = (struct plan_stream){.name = bytes_of_string("SELECT"),
-                                   .kind = STREAM_INNER,
-                                   .width = rows.width,
-                                   .types = rows.types,
-                                   .count = rows.width - COLUMN_FIRST,
-                                   .writers = 1};
-    stream->columns = plan_take(planner, (stream->count + 1) * sizeof(struct record_column));
-    stream->op = stream_op_new(&plan->arena, SIZE_MAX);
-    for (size_t i = 0; stream->columns && i < stream->count; i++) {
-        stream->columns[i] =
-            (struct record_column){.name = rows.columns[i].name, .type = rows.columns[i].type};
-        for (size_t k = 0; k < i; k++) {
-            if (bytes_equal(rows.columns[k].name, rows.columns[i].name)) {
-                plan_warn(plan, s->place, "name them with AS",
-                          "several columns are called \"%.*s\": readers of JSON will see only one",
-                          NAME_ARGUMENTS(rows.columns[i].name));
-            }
-        }
-    }
-    if (stream->columns && plan_add(planner, stream->op, false) &&
-        relation_connect(planner, &rows, stream->op, 0)) {
-        plan->select = plan->stream_count++;
-    }
+    const struct statement s = {.name = bytes_of_string("error_stream"),
+                                .name_place = {1, 1, 0, 1},
+                                .columns = definitions};
+    (void)add_stream(planner, &s, STREAM_ERRORS);
 }
 
 /* ---- the whole ---- */
@@ -501,36 +438,27 @@ static void find_state(struct planner *planner)
 static void build(struct planner *planner)
 {
     struct plan *plan = planner->plan;
-    void (*const makers[])(struct planner *,
-                           const struct statement *) = {[STATEMENT_INPUT] = add_input,
-                                                        [STATEMENT_TABLE] = add_table,
-                                                        [STATEMENT_OUTPUT] = add_output};
     add_error_stream(planner);
-    size_t count = 0;
-    for (const struct statement *s = planner->statements; s; s = s->next, count++) {
-        if (s->kind == STATEMENT_STREAM) {
-            (void)add_stream(planner, s->name, STREAM_INNER, s->name_place, s->columns);
-        } else if (s->kind == STATEMENT_INPUT || s->kind == STATEMENT_TABLE) {
-            makers[s->kind](planner, s);
-        }
-    }
-    struct pumps pumps = {planner, planner->statements, plan_take(planner, count + 1)};
-    size_t number = 0;
-    for (const struct statement *s = planner->statements; pumps.states && s;
-         s = s->next, number++) {
-        if (s->kind == STATEMENT_PUMP) {
-            visit(&pumps, s, number);
-        } else if (s->kind == STATEMENT_OUTPUT) {
-            add_output(planner, s);
-        }
-    }
     for (const struct statement *s = planner->statements; s; s = s->next) {
-        if (s->kind == STATEMENT_SELECT) {
-            plan_select(planner, s);
+        planner->is_standard = s->dialect == DIALECT_STANDARD;
+        if (s->kind == STATEMENT_STREAM) {
+            (void)add_stream(planner, s, STREAM_INNER);
+        } else if (s->kind == STATEMENT_INPUT) {
+            add_input(planner, s, false);
+        } else if (s->kind == STATEMENT_TABLE) {
+            add_table(planner, s);
+        }
+    }
+    plan_queries(planner);
+    for (const struct statement *s = planner->statements; s; s = s->next) {
+        if (s->kind == STATEMENT_OUTPUT &&
+            !(planner->failed && statement_find(planner, STATEMENT_VIEW, s->name))) {
+            add_output(planner, s);
         }
     }
     export_streams(plan);
     if (!planner->failed && planner->errors->count == 0) {
+        mark_watermark_followers(planner);
         find_state(planner);
     }
 }
@@ -549,8 +477,13 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
     plan->outputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_output));
     plan->tables = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_table));
     plan->operators = plan_take(&planner, PLAN_OPERATORS_MAX * sizeof(struct op *));
-    if (!planner.failed && kept.data) {
-        planner.statements = settle(&planner, sql_parse(kept, &plan->arena, errors));
+    planner.inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct input_rows));
+    planner.script = !planner.failed && kept.data ? sql_parse(kept, &plan->arena, errors) : NULL;
+    planner.failed |= !planner.script;
+    if (planner.script) {
+        struct statement *statements = settle(&planner, planner.script->statements);
+        planner.statements = statements;
+        resolve_connectors(&planner, statements);
     }
     if (!planner.failed && errors->count == 0) {
         build(&planner);
@@ -575,6 +508,7 @@ void plan_free(struct plan *plan)
     for (size_t i = 0; i < plan->table_count; i++) {
         reference_release(plan->tables[i].rows);
     }
+    plan_release_zones(plan);
     scratch_free(plan->flow.scratch);
     arena_release(&plan->arena);
     free(plan);

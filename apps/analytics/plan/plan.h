@@ -1,6 +1,6 @@
 /* From the tree of an application to operators that are ready to run: names, types, windows.
  *
- * Pure; an application belongs to one thread at a time. */
+ * Pure, but for reading the files of time zones; an application belongs to one thread at a time. */
 #pragma once
 
 #include "apps/analytics/operator/operator.h"
@@ -23,7 +23,9 @@ struct plan_stream {
     struct op *op;
     size_t writers;
     bool is_read, own_time;
-    bool any_case; /* its columns were found in records: names need no quotes */
+    bool any_case;    /* its columns were found in records: names need no quotes */
+    bool is_standard; /* declared in standard SQL: its name matches in any case */
+    bool is_updating; /* later rows replace earlier ones */
 };
 
 struct plan_input {
@@ -53,6 +55,7 @@ struct plan_table {
     struct type *types; /* with time and key, which are NULL */
     struct record_reader *reader;
     struct reference *rows;
+    bool is_standard; /* as of a stream */
     /* For each column, the characters of the shortest text column that is joined with it; 0: none. */
     uint32_t *partner_lengths;
 };
@@ -74,6 +77,7 @@ struct plan {
     int64_t window_ms;      /* the longest window; what came before has no part in later results */
     bool needs_sequence_numbers;
     bool has_unbounded;         /* or something that no window bounds */
+    struct plan_zone *zones;    /* time zones that expressions use */
     struct sql_errors warnings; /* of what runs, but is probably not meant; see plan_warn() */
 };
 

@@ -3,136 +3,6 @@
 
 #include "apps/analytics/plan/query.h"
 
-/* ---- GROUP BY ---- */
-
-static bool has_aggregate(const struct node *node)
-{
-    enum aggregate_kind kind;
-    bool has = node->kind == NODE_CALL && aggregate_kind_of(node->name, &kind);
-    for (size_t i = 0; !has && i < node->arguments.count; i++) {
-        has = has_aggregate(node->arguments.list[i]);
-    }
-    return has;
-}
-
-/* An alias or the number of a column stands for its expression. */
-static const struct node *grouped_node(const struct query *query, const struct node *node)
-{
-    const struct item *item = query->select->items;
-    if (node->kind != NODE_LITERAL || node->type.kind != TYPE_INTEGER || query->select->stagger) {
-        const struct node *aliased = aliased_node(&query->binder, item, node);
-        return aliased && !has_aggregate(aliased) ? aliased : node;
-    }
-    int64_t number = 1;
-    for (; item && number < node->value.integer && item->value->kind != NODE_STAR; number++) {
-        item = item->next;
-    }
-    if (item && number == node->value.integer && item->value->kind != NODE_STAR &&
-        !has_aggregate(item->value)) {
-        return item->value;
-    }
-    plan_warn(query->planner->plan, node->place,
-              "columns are numbered from 1; aggregates and * are not allowed here",
-              "GROUP BY %lld is a constant, not a column of the SELECT",
-              (long long)node->value.integer);
-    return node;
-}
-
-/* Where no term names ROWTIME, columns that an inner SELECT made of it end the windows. Returns how
- * many do. */
-static size_t take_inner_terms(struct query *query)
-{
-    struct terms *terms = &query->grouping.terms;
-    size_t count = 0, bare = 0;
-    for (size_t i = 0; i < terms->count; i++) {
-        struct rising rising = rising_of(&query->binder, query->grouping.nodes.list[i]);
-        terms->kinds[i] = rising.kind;
-        if (rising.kind == TERM_TIMED) {
-            terms->probes[i] = bind_probe(&rising);
-            terms->includes_end |= rising.lags;
-        }
-        count += rising.kind != TERM_KEY;
-        bare += rising.is_time;
-    }
-    terms->keeps_time = count == 1 && bare == 1;
-    return count;
-}
-
-static bool take_terms(struct query *query, const struct nodes *nodes)
-{
-    struct planner *planner = query->planner;
-    struct terms *terms = &query->grouping.terms;
-    size_t count = nodes->count;
-    if (count > GROUP_KEYS_MAX) {
-        plan_error(planner, query->select->group_place, NULL, "at most %d terms in GROUP BY",
-                   GROUP_KEYS_MAX);
-        return false;
-    }
-    terms->list = plan_take(planner, (count + 1) * sizeof(struct expression *));
-    terms->probes = plan_take(planner, (count + 1) * sizeof(struct expression *));
-    terms->kinds = plan_take(planner, (count + 1) * sizeof(enum term));
-    query->grouping.aggregates = plan_take(planner, CALLS_MAX * sizeof(struct aggregate));
-    query->grouping.calls = plan_take(planner, CALLS_MAX * sizeof(struct node *));
-    query->grouping.nodes =
-        (struct nodes){count, plan_take(planner, (count + 1) * sizeof(struct node *))};
-    if (planner->failed) {
-        return false;
-    }
-    struct binder binder = query->binder;
-    binder.in_term = true;
-    size_t timed = 0, bare = 0;
-    for (size_t i = 0; i < count; i++) {
-        const struct node *node = grouped_node(query, nodes->list[i]);
-        query->grouping.nodes.list[i] = (struct node *)(uintptr_t)node;
-        terms->kinds[i] = query->select->stagger ? TERM_KEY : term_of(&binder, node);
-        terms->list[i] = bind_node(&binder, node);
-        terms->probes[i] =
-            terms->kinds[i] == TERM_TIMED ? bind_node(&binder, node) : terms->list[i];
-        if (!terms->list[i] || !terms->probes[i]) {
-            return false;
-        }
-        timed += terms->kinds[i] != TERM_KEY;
-        bare += terms->kinds[i] == TERM_TIMED && is_rowtime(&binder, node);
-    }
-    terms->count = count;
-    terms->keeps_time = timed == 1 && bare == 1;
-    timed = timed == 0 && !query->select->stagger ? take_inner_terms(query) : timed;
-    if (timed == 0 && !query->select->stagger) {
-        char hint[256];
-        struct bytes source = query->rows.count ? query->rows.columns[query->rows.count - 1].source
-                                                : bytes_of("s", 1);
-        (void)snprintf(
-            hint, sizeof(hint),
-            "add the window: STEP(\"%.*s\".ROWTIME BY INTERVAL '1' MINUTE); for event time, first select t AS ROWTIME in an inner SELECT",
-            NAME_ARGUMENTS(source));
-        plan_error(planner, query->select->group_place, hint,
-                   "GROUP BY needs an expression that is monotonic in ROWTIME");
-    }
-    return timed > 0 || query->select->stagger;
-}
-
-static bool plan_grouping(struct query *query)
-{
-    struct arena *arena = &query->planner->plan->arena;
-    struct grouping *g = &query->grouping;
-    const struct window *stagger = query->select->stagger;
-    struct op *op = stagger
-                        ? stagger_new(arena, &g->terms, stagger->extent, g->aggregates, g->count)
-                        : group_new(arena, &g->terms, g->aggregates, g->count);
-    if (stagger && (stagger->is_rows || stagger->extent <= 0)) {
-        plan_error(query->planner, stagger->place, "RANGE INTERVAL '1' MINUTE",
-                   "a stagger window needs a length");
-        return false;
-    }
-    if (!plan_add(query->planner, op, query->rows.own_time)) {
-        return false;
-    }
-    op->where = query->where;
-    query->where = NULL;
-    query->grouped = op;
-    return relation_connect(query->planner, &query->rows, op, 0);
-}
-
 /* ---- the list of a SELECT ---- */
 
 bool query_add(struct query *query, const struct node *node, struct bytes name, struct bytes record)
@@ -143,13 +13,16 @@ bool query_add(struct query *query, const struct node *node, struct bytes name, 
         plan_error(planner, node->place, NULL, "at most %d columns", PROJECT_COLUMNS);
         return false;
     }
+    bool is_spelled = planner->is_standard && node->spelling.size > 0;
     if (name.size == 0 && node->kind == NODE_NAME) {
         /* user.id is called as the column "user.id" is, not ID */
         const struct visible *column =
             node->qualifier.size > 0 ? name_resolve(&query->binder, node, true) : NULL;
-        bool is_path = column && column->name.size > node->name.size &&
+        bool is_path = column && !column->is_hidden && column->name.size > node->name.size &&
                        (node->record.size > 0 || !bytes_equal(column->source, node->qualifier));
-        name = is_path ? column->name : node->name;
+        name = is_path ? column->name : is_spelled ? node->spelling : node->name;
+    } else if (name.size == 0 && node->spelling.size > 0) {
+        name = node->spelling;
     } else if (name.size == 0) {
         (void)snprintf(made, sizeof(made), "EXPR$%zu", query->result_count);
         name = arena_copy(&planner->plan->arena, bytes_of_string(made));
@@ -169,16 +42,7 @@ static bool expand(struct query *query, const struct node *star)
         if (column->is_hidden || !is_wanted) {
             continue;
         }
-        struct node *node = plan_take(query->planner, sizeof(*node));
-        if (!node) {
-            return false;
-        }
-        *node = (struct node){.kind = NODE_NAME,
-                              .place = star->place,
-                              .qualifier = column->source,
-                              .record = column->record,
-                              .name = column->name,
-                              .quoted = true};
+        const struct node *node = made_column(query->planner, star->place, &query->rows, i);
         has_any = true;
         if (!query_add(query, node, bytes_of(NULL, 0), column->record)) {
             return false;
@@ -209,7 +73,8 @@ static bool take_items(struct query *query)
         return false;
     }
     for (const struct item *item = query->select->items; item; item = item->next) {
-        bool sets_time = bytes_equal(item->alias, rowtime) && !target_has(query->target, rowtime);
+        struct bytes alias = query->planner->is_standard ? item->spelling : item->alias;
+        bool sets_time = bytes_equal(alias, rowtime) && !target_has(query->target, rowtime);
         if (sets_time) {
             query->time = item->value;
             continue;
@@ -220,7 +85,7 @@ static bool take_items(struct query *query)
         }
         if (!is_record && (item->value->kind == NODE_STAR
                                ? !expand(query, item->value)
-                               : !query_add(query, item->value, item->alias, bytes_of(NULL, 0)))) {
+                               : !query_add(query, item->value, alias, bytes_of(NULL, 0)))) {
             return false;
         }
     }
@@ -249,11 +114,25 @@ static bool check_count(struct query *query)
     return false;
 }
 
+/* It is checked, but neither computed, nor read from records, nor stored by a later operator. */
+static struct expression *bind_unread(struct query *query, const struct node *node)
+{
+    struct planner *planner = query->planner;
+    bool was_checking = planner->is_checking;
+    planner->is_checking = true;
+    bool is_valid = bind_node(&query->binder, node) != NULL;
+    planner->is_checking = was_checking;
+    return is_valid
+               ? expression_constant(&planner->plan->arena, type_of(TYPE_NULL), (union cell){0})
+               : NULL;
+}
+
 static bool bind_results(struct query *query)
 {
     for (size_t i = 0; i < query->result_count; i++) {
         struct result *result = &query->results[i];
-        result->value = bind_node(&query->binder, result->node);
+        result->value = query_is_read(query, result) ? bind_node(&query->binder, result->node)
+                                                     : bind_unread(query, result->node);
         if (result->value && query->target) {
             const struct target *target = query->target;
             const struct record_column *column =
@@ -298,6 +177,17 @@ static bool plan_sliding(struct query *query)
     return relation_connect(query->planner, &query->rows, op, 0);
 }
 
+/* ---- the whole ---- */
+
+static bool groups_rows(const struct planner *planner, const struct select *select)
+{
+    bool groups = select->group.count > 0 || select->stagger || select->window;
+    for (const struct item *item = select->items; item && planner->is_standard; item = item->next) {
+        groups |= has_aggregate(item->value);
+    }
+    return groups;
+}
+
 static bool bind_clauses(struct query *query)
 {
     const struct select *select = query->select;
@@ -305,8 +195,8 @@ static bool bind_clauses(struct query *query)
     if (select->where) {
         query->where = bind_boolean(&query->binder, select->where, "WHERE");
     }
-    if (select->group.count > 0 || select->stagger) {
-        if (!take_terms(query, &select->group)) {
+    if (groups_rows(planner, select)) {
+        if (!query_bind_terms(query)) {
             return false;
         }
         query->binder.grouping = &query->grouping;
@@ -344,74 +234,104 @@ static void warn_of_clocks(const struct query *query)
     }
 }
 
-static bool one_query(struct planner *planner, const struct select *select,
-                      const struct target *target, struct relation *out)
+static bool reads_time(const struct expression *e)
+{
+    bool reads = e && !e->run && e->index == COLUMN_TIME;
+    for (size_t i = 0; e && !reads && i < e->argument_count; i++) {
+        reads = reads_time(e->arguments[i]);
+    }
+    return reads;
+}
+
+/* A retraction has a later ROWTIME than the row that it withdraws, yet must have the same values. */
+static bool check_retractions(const struct query *query)
+{
+    const struct grouping *g = &query->grouping;
+    bool reads_before = reads_time(query->grouped ? query->grouped->where : query->where);
+    bool reads_after = reads_time(query->having);
+    for (size_t i = 0; i < g->terms.count + g->count; i++) {
+        reads_before |=
+            reads_time(i < g->count ? g->aggregates[i].argument : g->terms.list[i - g->count]);
+    }
+    for (size_t i = 0; i < query->result_count; i++) {
+        reads_after |= reads_time(query->results[i].value);
+    }
+    if ((query->rows.retraction && reads_before) || (query->retraction && reads_after)) {
+        plan_error(query->planner, query->select->place,
+                   "select MAX(t) in the innermost query, and use that",
+                   "the ROWTIME of rows that are updated later cannot be aggregated or ranked");
+        return false;
+    }
+    return true;
+}
+
+static bool plan_limit(struct query *query, bool ends_flow, struct relation *out)
+{
+    const struct select *select = query->select;
+    struct planner *planner = query->planner;
+    if (select->emits_final && out->is_updating) {
+        plan_error(planner, select->place,
+                   "add WINDOW TUMBLING (SIZE 1 MINUTE), or write EMIT CHANGES",
+                   "without a window, no result is final");
+        return false;
+    }
+    if (!select->has_limit) {
+        return true;
+    }
+    if ((out->retraction &&
+         !relation_require_appends(planner, out, select->place, "an inner LIMIT")) ||
+        !relation_pipe(planner, out,
+                       limit_new(&planner->plan->arena, out->width, select->limit, ends_flow))) {
+        return false;
+    }
+    out->feed->filter.text = select->limit;
+    planner->plan->has_unbounded = true;
+    return true;
+}
+
+bool plan_query_over(struct planner *planner, const struct select *select,
+                     const struct relation *rows, const struct target *target, struct relation *out)
 {
     struct query *query = plan_take(planner, sizeof(*query));
     if (!query) {
         return false;
     }
-    *query = (struct query){.planner = planner, .select = select, .target = target};
+    *query = (struct query){.planner = planner,
+                            .select = select,
+                            .target = target,
+                            .rows = *rows,
+                            .retraction = rows->retraction};
     *out = (struct relation){.stream = SIZE_MAX};
-    if (!plan_source(planner, select->from, select, &query->rows)) {
-        return false;
-    }
     if (query->rows.table) {
         plan_error(planner, select->from->place, "stream JOIN table ON …",
                    "a reference table can only be joined to a stream");
         return false;
     }
     query->binder = (struct binder){.planner = planner, .relation = &query->rows};
-    if (!bind_clauses(query)) {
+    if (!query_take_window(query) || !bind_clauses(query)) {
         return false;
     }
     bool is_grouped = query->binder.grouping != NULL;
-    if (is_grouped || query->sliding.count > 0) {
+    if ((is_grouped && !query->is_running) || query->sliding.count > 0) {
         warn_of_clocks(query);
     }
-    return (is_grouped ? plan_grouping(query) : plan_sliding(query)) && query_result(query, out);
+    return (is_grouped ? query_group(query) : plan_sliding(query)) && check_retractions(query) &&
+           query_result(query, out) &&
+           plan_limit(query, select == planner->only_result && !select->union_all, out);
 }
 
-bool plan_query(struct planner *planner, const struct select *select, const struct target *target,
-                struct relation *out)
+bool plan_one_query(struct planner *planner, const struct select *select,
+                    const struct target *target, struct relation *out)
 {
-    if (!one_query(planner, select, target, out)) {
-        return false;
+    bool is_top, is_good = plan_top(planner, select, target, out, &is_top);
+    if (is_top) {
+        return is_good;
     }
-    if (!select->union_all) {
-        return true;
-    }
-    /* Further parts give their rows to the same place, in the first one's types. */
-    struct op *all = stream_op_new(&planner->plan->arena, SIZE_MAX);
-    struct plan_stream *like = plan_take(planner, sizeof(*like));
-    if (!like || !plan_add(planner, all, out->own_time)) {
-        return false;
-    }
-    out->feed->next = all;
-    for (size_t i = 0; i < out->count; i++) {
-        out->columns[i].rising = NULL;
-    }
-    like->count = out->width - COLUMN_FIRST;
-    like->name = bytes_of_string("UNION");
-    like->columns = plan_take(planner, (like->count + 1) * sizeof(struct record_column));
-    for (size_t i = 0; like->columns && i < like->count; i++) {
-        like->columns[i] = (struct record_column){.name = out->columns[i].name,
-                                                  .type = out->types[COLUMN_FIRST + i]};
-    }
-    struct target same = {like, NULL, like->count};
-    for (const struct select *part = select->union_all; part && !planner->failed;
-         part = part->union_all) {
-        struct relation rows;
-        if (!one_query(planner, part, target ? target : &same, &rows)) {
-            return false;
-        }
-        rows.feed->next = all;
-        out->own_time |= rows.own_time;
-        out->clock = rows.clock == out->clock ? out->clock : all;
-        out->at_window_ends &= rows.at_window_ends;
-    }
-    planner->plan->needs_order = true;
-    out->feed = all;
-    out->is_stream = true;
-    return !planner->failed;
+    const struct demand outer = planner->demand;
+    struct relation rows;
+    planner->demand = (struct demand){
+        .reader = select, .retractions = outer.retractions || groups_rows(planner, select)};
+    is_good = plan_source(planner, select->from, select, &rows);
+    planner->demand = outer;
+    return is_good && plan_query_over(planner, select, &rows, target, out);
 }

@@ -27,6 +27,9 @@ struct query {
     struct expression *order_values[GROUP_KEYS_MAX];
     struct op *grouped; /* groups or slides before the projection; NULL: nothing does */
     struct op *last;    /* behind the projection */
+    const struct time_window *window; /* that groups the rows, in terms of ROWTIME; NULL: none */
+    bool is_running;                  /* it groups without a window */
+    size_t retraction; /* as relation.retraction, of the rows that the projection gets */
 };
 
 /* One more column of the result; {NULL, 0} as its name: it gets one. */
@@ -47,3 +50,32 @@ const struct node *query_ordered_node(const struct query *query, const struct no
 
 /* Sets time_sum, filter and columns of the SELECT's operators, once they all exist. */
 void query_set_checksums(const struct query *query, struct op *projection);
+
+/* Whether it has an aggregate without OVER. */
+bool has_aggregate(const struct node *node);
+/* The expression that a term of GROUP BY stands for, before the results are bound. */
+const struct node *query_grouped_node(const struct query *query, const struct node *node);
+/* Binds GROUP BY; once the aggregates are bound, too, adds its operator. */
+bool query_bind_terms(struct query *query);
+bool query_group(struct query *query);
+
+/* If TUMBLE, HOP, CUMULATE or SESSION groups the rows: sets query.window, and replaces query.select
+ * by one that says window_start and its like in terms of ROWTIME. */
+bool query_take_window(struct query *query);
+
+/* A SELECT without its UNION; and the same over rows that are planned already. */
+bool plan_one_query(struct planner *planner, const struct select *select,
+                    const struct target *target, struct relation *out);
+bool plan_query_over(struct planner *planner, const struct select *select,
+                     const struct relation *rows, const struct target *target,
+                     struct relation *out);
+
+/* The top rows of each key. *out_is_one false: the SELECT filters by no rank. */
+bool plan_top(struct planner *planner, const struct select *select, const struct target *target,
+              struct relation *out, bool *out_is_one);
+
+/* SELECT DISTINCT, on the rows of the result. */
+bool query_distinct(struct query *query, const struct rising *rising, struct relation *out);
+
+/* False: the SELECT that reads this one has no use for the column. */
+bool query_is_read(const struct query *query, const struct result *result);

@@ -1,4 +1,4 @@
-/* What a SELECT gives: computed columns, sorted and without repetitions. */
+/* What a SELECT gives: computed columns, in their order. */
 #include "apps/analytics/plan/query.h"
 
 /* The partition key of results: what the rows are grouped or partitioned by, else that of the record. */
@@ -68,13 +68,22 @@ static bool first_term(struct query *query, const struct node *node, struct expr
         inner = rising_of(&rows, node);
         kind = inner.kind;
     }
+    note_time_use(&rows, node);
+    if (planner->is_standard && (kind == TERM_KEY || query->select->order->descending ||
+                                 query->is_running || query->rows.is_updating)) {
+        plan_error(
+            planner, query->select->order->value->place,
+            "for the top rows, select ROW_NUMBER() OVER ([PARTITION BY window_end] ORDER BY x DESC) AS rank, and end with QUALIFY rank <= 10",
+            "a stream has no end, so ORDER BY must begin with a time attribute or a window, ascending");
+        return false;
+    }
     if (kind == TERM_KEY) {
         plan_error(planner, node->place, "ORDER BY FLOOR(s.ROWTIME TO SECOND), …",
                    "ORDER BY must begin with an expression that is monotonic in ROWTIME");
         return false;
     }
-    out->keeps_time = kind == TERM_TIMED &&
-                      (is_rowtime(&rows, node) || inner.is_time || query->grouping.terms.count > 0);
+    out->keeps_time = kind == TERM_TIMED && (is_rowtime(&rows, node) || inner.is_time ||
+                                             query->grouping.terms.count > 0 || query->window);
     out->includes_end = inner.lags;
     out->kinds[0] = out->keeps_time ? TERM_TIMED : kind;
     out->list[0] = value;
@@ -202,8 +211,11 @@ static const struct type *types_behind(struct query *query, size_t *out_width)
     size_t first = is_grouped ? COLUMN_FIRST + g->terms.count : query->rows.width;
     const struct aggregate *aggregates = is_grouped ? g->aggregates : query->sliding.aggregates;
     size_t count = is_grouped ? g->count : query->sliding.count;
-    struct type *types = plan_take(query->planner, (first + count) * sizeof(*types));
-    *out_width = first + count;
+    struct type *types = plan_take(query->planner, (first + count + 1) * sizeof(*types));
+    *out_width = first + count + query->is_running;
+    if (types) {
+        types[first + count] = type_of(TYPE_BOOLEAN); /* whether it is a retraction */
+    }
     for (size_t i = 0; types && i < first + count; i++) {
         types[i] = i >= first                        ? aggregates[i - first].type
                    : !is_grouped || i < COLUMN_FIRST ? query->rows.types[i]
@@ -222,6 +234,10 @@ static bool compute(struct query *query, struct expression **columns, struct typ
     columns[COLUMN_TIME] =
         retimed ? query->time_value : expression_column(&planner->plan->arena, time, COLUMN_TIME);
     columns[COLUMN_KEY] = key_of(query);
+    if (query->retraction) {
+        columns[width - 1] =
+            expression_column(&planner->plan->arena, type_of(TYPE_BOOLEAN), query->retraction);
+    }
     for (size_t i = 0; i < query->result_count; i++) {
         size_t place = target && target->places ? target->places[i] : i;
         columns[COLUMN_FIRST + place] = query->results[i].value;
@@ -275,7 +291,9 @@ static bool gives_window_ends(const struct query *query)
     if (time && (is_call(time, "STEP") || is_call(time, "FLOOR") || is_call(time, "CEIL"))) {
         return true;
     }
-    if (query->binder.grouping && !select->stagger && !query->grouping.terms.keeps_time) {
+    bool is_session = query->window && query->window->kind == WINDOW_SESSION;
+    if (query->binder.grouping && !select->stagger && !is_session && !query->is_running &&
+        !query->grouping.terms.keeps_time) {
         return true;
     }
     return query->rows.at_window_ends;
@@ -324,11 +342,12 @@ static bool result_rows(struct query *query, struct relation *out)
 {
     struct planner *planner = query->planner;
     size_t count = query->target ? query->target->stream->count : query->result_count;
-    size_t width = COLUMN_FIRST + count, room = width + GROUP_KEYS_MAX, terms = 0;
+    size_t width = COLUMN_FIRST + count + (query->retraction != 0);
+    size_t room = width + GROUP_KEYS_MAX, terms = 0;
     struct expression **columns = plan_take(planner, room * sizeof(struct expression *));
     struct type *types = plan_take(planner, room * sizeof(struct type));
     bool retimed = query->time_value != NULL;
-    if (planner->failed || planner->plan->operator_count == PLAN_OPERATORS_MAX ||
+    if (planner->failed || !plan_has_room(planner) ||
         !compute(query, columns, types, width, retimed)) {
         return false;
     }
@@ -348,6 +367,8 @@ static bool result_rows(struct query *query, struct relation *out)
     out->at_window_ends = gives_window_ends(query);
     out->types = types;
     out->width = width;
+    out->is_updating = query->is_running || query->rows.is_updating;
+    out->retraction = query->retraction ? width - 1 : 0;
     /* so that an error has the time at which its record arrived */
     planner->plan->needs_order |= out->own_time;
     return true;
@@ -379,48 +400,6 @@ static struct rising *find_rising(struct query *query)
     return all;
 }
 
-/* Columns that rise are the window; beside them, one that is ROWTIME itself is not compared. */
-static bool plan_distinct(struct query *query, const struct rising *rising, struct relation *out)
-{
-    struct planner *planner = query->planner;
-    struct arena *arena = &planner->plan->arena;
-    struct terms *window = plan_take(planner, sizeof(*window));
-    size_t *columns = plan_take(planner, out->width * sizeof(*columns));
-    if (!window || !columns) {
-        return false;
-    }
-    window->list = plan_take(planner, GROUP_KEYS_MAX * sizeof(struct expression *));
-    window->probes = plan_take(planner, GROUP_KEYS_MAX * sizeof(struct expression *));
-    window->kinds = plan_take(planner, GROUP_KEYS_MAX * sizeof(enum term));
-    struct distinct_options options = {.window = window, .columns = columns, .types = out->types};
-    for (size_t i = 0; i < query->result_count && !planner->failed; i++) {
-        const struct target *target = query->target;
-        size_t place = COLUMN_FIRST + (target && target->places ? target->places[i] : i);
-        if (rising[i].is_time) {
-            continue;
-        }
-        columns[options.column_count++] = place;
-        if (rising[i].kind != TERM_KEY && window->count < GROUP_KEYS_MAX) {
-            size_t k = window->count++;
-            window->kinds[k] = rising[i].kind;
-            window->list[k] = expression_column(arena, out->types[place], place);
-            window->probes[k] = rising[i].kind == TERM_TIMED ? bind_probe(&rising[i]) : NULL;
-        }
-    }
-    if (window->count == 0 && !out->at_window_ends) {
-        plan_warn(planner->plan, query->select->place,
-                  "select the window, too: STEP(s.ROWTIME BY INTERVAL '1' MINUTE)",
-                  "DISTINCT compares only rows of the same millisecond");
-    }
-    struct op *distinct = distinct_new(arena, out->width, &options);
-    if (planner->failed || !plan_add(planner, distinct, out->own_time)) {
-        return false;
-    }
-    query->last->next = distinct;
-    query->last = distinct;
-    return true;
-}
-
 /* What the SELECT is called from outside. */
 bool query_result(struct query *query, struct relation *out)
 {
@@ -429,23 +408,26 @@ bool query_result(struct query *query, struct relation *out)
     }
     const struct rising *rising = find_rising(query);
     out->columns = plan_take(query->planner, (query->result_count + 1) * sizeof(struct visible));
-    if (!rising || !out->columns ||
-        (query->select->distinct && !plan_distinct(query, rising, out))) {
+    if (!rising || !out->columns) {
         return false;
     }
     out->feed = query->last;
+    bool keeps_times = !query->select->order && !query->time_value && !out->is_updating;
     for (size_t i = 0; i < query->result_count; i++) {
-        out->columns[out->count++] =
-            (struct visible){.name = query->results[i].name,
-                             .record = query->results[i].record,
-                             .type = out->types[COLUMN_FIRST + i],
-                             .index = COLUMN_FIRST + i,
-                             .rising = rising[i].kind != TERM_KEY ? &rising[i] : NULL};
+        out->columns[out->count++] = (struct visible){
+            .name = query->results[i].name,
+            .record = query->results[i].record,
+            .type = out->types[COLUMN_FIRST + i],
+            .index = COLUMN_FIRST + i,
+            .rising = rising[i].kind != TERM_KEY ? &rising[i] : NULL,
+            .offset = keeps_times ? time_offset_of(&query->binder, query->results[i].node)
+                                  : (struct time_offset){.is_known = rising[i].is_time},
+            .is_event_time = mentions_event_time(&query->binder, query->results[i].node)};
     }
     out->columns[out->count++] = (struct visible){.name = bytes_of_string("ROWTIME"),
                                                   .type = type_of(TYPE_TIMESTAMP),
                                                   .index = COLUMN_TIME,
                                                   .is_hidden = true,
                                                   .is_rowtime = true};
-    return true;
+    return !query->select->distinct || query_distinct(query, rising, out);
 }

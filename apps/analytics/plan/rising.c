@@ -33,7 +33,7 @@ static bool leaf_of(const struct binder *binder, const struct node *node, struct
     const struct binder rows = rows_of(binder);
     const struct rising time = {.kind = TERM_TIMED, .is_time = true};
     *out = (struct rising){.kind = TERM_KEY};
-    if (binder->time && node_same(&rows, binder->time, node)) {
+    if (binder->time ? node_same(&rows, binder->time, node) : is_time_call(node)) {
         *out = time;
         return true;
     }

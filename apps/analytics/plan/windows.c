@@ -20,6 +20,9 @@ bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out)
                  {"STDDEV", AGGREGATE_STDDEV_SAMP},
                  {"FIRST_VALUE", AGGREGATE_FIRST},
                  {"LAST_VALUE", AGGREGATE_LAST},
+                 {"PERCENTILE CONT", AGGREGATE_PERCENTILE_CONT},
+                 {"PERCENTILE DISC", AGGREGATE_PERCENTILE_DISC},
+                 {"LIST AGG", AGGREGATE_LISTAGG},
                  {"NTH_VALUE", AGGREGATE_NTH},
                  {"LAG", AGGREGATE_LAG},
                  {"EXP_AVG", AGGREGATE_EXP_AVG}};
@@ -32,9 +35,15 @@ bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out)
     return false;
 }
 
-static bool is_summing(enum aggregate_kind kind)
+static bool is_percentile(enum aggregate_kind kind)
 {
-    return kind == AGGREGATE_SUM || kind == AGGREGATE_AVG || kind == AGGREGATE_EXP_AVG ||
+    return kind == AGGREGATE_PERCENTILE_CONT || kind == AGGREGATE_PERCENTILE_DISC;
+}
+
+static bool takes_numbers(enum aggregate_kind kind)
+{
+    return kind == AGGREGATE_SUM || kind == AGGREGATE_AVG || is_percentile(kind) ||
+           kind == AGGREGATE_EXP_AVG ||
            (kind >= AGGREGATE_VAR_POP && kind <= AGGREGATE_STDDEV_SAMP);
 }
 
@@ -43,7 +52,7 @@ static struct type result_type(enum aggregate_kind kind, struct type argument)
     if (kind == AGGREGATE_COUNT || kind == AGGREGATE_COUNT_ALL) {
         return type_of(TYPE_BIGINT);
     }
-    if (!is_summing(kind)) {
+    if (!takes_numbers(kind)) {
         return argument;
     }
     if (kind == AGGREGATE_AVG) {
@@ -104,6 +113,29 @@ static bool take_parameter(struct binder *binder, const struct node *node, struc
     return true;
 }
 
+/* The fraction of a percentile, or the separator of LISTAGG. */
+static bool take_constant(struct binder *binder, const struct node *node, struct aggregate *out)
+{
+    union cell value = node->value;
+    bool is_good = node->kind == NODE_LITERAL;
+    if (out->kind == AGGREGATE_LISTAGG) {
+        is_good &= type_is_text(node->type);
+        out->separator = value.text;
+    } else {
+        is_good =
+            is_good && type_is_number(node->type) &&
+            cell_convert(node->type, value, type_of(TYPE_DOUBLE), NULL, &value) == CONVERT_OK &&
+            value.number <= 1;
+        out->fraction = value.number;
+    }
+    if (!is_good) {
+        plan_error(
+            binder->planner, node->place, "write PERCENTILE_CONT(x, 0.95), or LISTAGG(x, ', ')",
+            "this must be a constant %s", out->kind == AGGREGATE_LISTAGG ? "text" : "from 0 to 1");
+    }
+    return is_good;
+}
+
 /* `binder` sees the rows that are aggregated. */
 static bool describe(struct binder *binder, const struct node *node, struct aggregate *out)
 {
@@ -111,6 +143,12 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
     if (node->arguments.count == 0) {
         plan_error(binder->planner, node->place, NULL, "%.*s needs an argument",
                    NAME_ARGUMENTS(node->name));
+        return false;
+    }
+    if (binder->planner->is_standard && out->kind <= AGGREGATE_LAST && node->arguments.count > 1) {
+        plan_error(binder->planner, node->place,
+                   "combine several values with JSON_ARRAY(a, b), GREATEST or LEAST",
+                   "%.*s takes one argument", NAME_ARGUMENTS(node->name));
         return false;
     }
     if (node->arguments.list[0]->kind == NODE_STAR) {
@@ -131,7 +169,7 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
         return false;
     }
     struct type type = out->argument->type;
-    if (is_summing(out->kind) && !type_is_number(type)) {
+    if (takes_numbers(out->kind) && !type_is_number(type)) {
         char text[TYPE_TEXT_BYTES];
         type_print(type, text);
         plan_error(binder->planner, node->arguments.list[0]->place,
@@ -140,12 +178,15 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
         return false;
     }
     bool wants_double =
-        is_summing(out->kind) && out->kind != AGGREGATE_SUM && out->kind != AGGREGATE_AVG;
+        takes_numbers(out->kind) && out->kind != AGGREGATE_SUM && out->kind != AGGREGATE_AVG;
     if (wants_double) {
         out->argument =
             expression_convert(&binder->planner->plan->arena, out->argument, type_of(TYPE_DOUBLE));
     }
     out->type = out->argument ? result_type(out->kind, out->argument->type) : type;
+    if (is_percentile(out->kind) || out->kind == AGGREGATE_LISTAGG) {
+        return out->argument && take_constant(binder, node->arguments.list[1], out);
+    }
     return out->argument && (out->kind < AGGREGATE_NTH || take_parameter(binder, node, out));
 }
 
@@ -164,6 +205,13 @@ static size_t same_call(const struct binder *rows, struct node *const *calls, si
 struct expression *bind_aggregate(struct binder *binder, const struct node *node)
 {
     struct grouping *grouping = binder->grouping;
+    if (!grouping && binder->planner->is_standard) {
+        plan_error(binder->planner, node->place,
+                   is_call(node, "ANY") ? "for x = ANY(array), write ARRAY_CONTAINS(array, x)"
+                                        : "use HAVING, or aggregate in an inner SELECT",
+                   "an aggregate is not allowed here");
+        return NULL;
+    }
     if (!grouping) {
         plan_error(
             binder->planner, node->place,
@@ -198,19 +246,80 @@ struct expression *bind_aggregate(struct binder *binder, const struct node *node
 
 /* ---- sliding ---- */
 
-static const struct window *window_named(struct binder *binder, const struct window *window)
+const struct window *window_named(struct planner *planner, const struct window *clause,
+                                  const struct window *window)
 {
     if (!window->is_reference) {
         return window;
     }
-    for (const struct window *named = binder->sliding->named; named; named = named->next) {
+    for (const struct window *named = clause; named; named = named->next) {
         if (bytes_equal(named->name, window->name)) {
             return named;
         }
     }
-    plan_error(binder->planner, window->place,
-               "WINDOW name AS (PARTITION BY … RANGE INTERVAL … PRECEDING)",
+    plan_error(planner, window->place, "WINDOW name AS (PARTITION BY … RANGE INTERVAL … PRECEDING)",
                "there is no window \"%.*s\"", NAME_ARGUMENTS(window->name));
+    return NULL;
+}
+
+/* Rows are taken in the order in which they come, so ORDER BY can only name that. */
+static bool check_order(struct binder *rows, const struct window *window)
+{
+    const struct order *order = window->order;
+    if (!relation_require_appends(rows->planner, rows->relation, window->place, "OVER")) {
+        return false;
+    }
+    if (!order && window->lacks_frame) {
+        plan_error(
+            rows->planner, window->place,
+            "add ORDER BY t for all rows so far, RANGE INTERVAL '1' MINUTE PRECEDING, or ROWS 9 PRECEDING",
+            "a window on a stream needs a length");
+        return false;
+    }
+    if (!order) {
+        rows->planner->needs_event_time = true;
+        return true;
+    }
+    struct time_offset offset = time_attribute(rows, order->value, "ORDER BY in OVER");
+    if (offset.is_known && (!offset_is_exact(offset) || order->descending || order->next)) {
+        plan_error(
+            rows->planner, order->value->place,
+            "write ORDER BY t, with the WATERMARK column; after a join or DATE_TRUNC, ORDER BY ROWTIME",
+            "OVER takes rows only in the ascending order of one time attribute");
+        return false;
+    }
+    return offset.is_known;
+}
+
+/* The rows that the aggregate needs of the window. NULL: an error was added. */
+static const struct window *frame_for(struct planner *planner, const struct node *call,
+                                      const struct aggregate *aggregate,
+                                      const struct window *window)
+{
+    enum { LAG_ROWS_MAX = 100000000 };
+    bool is_unbounded = window->extent == EXTENT_UNBOUNDED;
+    if (is_unbounded && aggregate->kind == AGGREGATE_LAG && !aggregate->ignores_nulls &&
+        aggregate->parameter <= LAG_ROWS_MAX) {
+        struct window *last_rows = plan_take(planner, sizeof(*last_rows));
+        if (last_rows) {
+            *last_rows = (struct window){.place = window->place,
+                                         .is_rows = true,
+                                         .partition = window->partition,
+                                         .extent = aggregate->parameter};
+        }
+        return last_rows;
+    }
+    if (is_unbounded && aggregate->kind >= AGGREGATE_NTH) {
+        plan_error(planner, call->place, "add ROWS 99 PRECEDING",
+                   "this function needs a window with a length");
+    } else if (!is_unbounded && (aggregate->distinct || is_percentile(aggregate->kind) ||
+                                 aggregate->kind == AGGREGATE_LISTAGG)) {
+        plan_error(planner, call->place, "use GROUP BY, with HOP for windows that overlap",
+                   "%s over a sliding window is not supported",
+                   aggregate->distinct ? "DISTINCT" : "this aggregate");
+    } else {
+        return window;
+    }
     return NULL;
 }
 
@@ -239,9 +348,11 @@ static size_t window_number(struct binder *rows, struct sliding *sliding,
         }
     }
     struct plan *plan = rows->planner->plan;
-    plan->has_unbounded |= window->is_rows && window->extent > 0;
-    plan->window_ms =
-        !window->is_rows && window->extent > plan->window_ms ? window->extent : plan->window_ms;
+    if (window->is_rows || window->extent == EXTENT_UNBOUNDED) {
+        plan->has_unbounded |= window->extent > 0;
+    } else if (window->extent > plan->window_ms) {
+        plan->window_ms = window->extent;
+    }
     sliding->sources[sliding->window_count] = window;
     return slide->keys ? sliding->window_count++ : SIZE_MAX;
 }
@@ -251,37 +362,56 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
     struct sliding *sliding = binder->sliding;
     enum aggregate_kind kind;
     if (!sliding || binder->grouping || !aggregate_kind_of(node->name, &kind)) {
-        plan_error(
-            binder->planner, node->place,
-            binder->grouping
-                ? "insert the grouped rows into a stream, and apply the window to that stream"
-                : NULL,
-            binder->grouping ? "OVER and GROUP BY cannot be combined in one SELECT"
-                             : "OVER is not allowed here");
+        plan_error(binder->planner, node->place,
+                   binder->grouping
+                       ? "group in an inner SELECT, and apply the window in an outer one"
+                       : "compute an aggregate OVER the window in an inner SELECT",
+                   binder->grouping ? "OVER and GROUP BY cannot be combined in one SELECT"
+                                    : "OVER is not allowed here");
         return NULL;
     }
     struct binder rows = *binder;
     rows.sliding = NULL;
     size_t i = same_call(&rows, sliding->calls, sliding->count, node);
     if (i == SIZE_MAX) {
-        const struct window *window = window_named(binder, node->over);
-        size_t number = window ? window_number(&rows, sliding, window) : SIZE_MAX;
+        const struct window *window = window_named(binder->planner, sliding->named, node->over);
         i = sliding->count;
         if (i == CALLS_MAX) {
             plan_error(binder->planner, node->place, NULL, "at most %d aggregates in a SELECT",
                        CALLS_MAX);
             return NULL;
         }
-        if (number == SIZE_MAX || !describe(&rows, node, &sliding->aggregates[i])) {
+        if (!window || !check_order(&rows, window) ||
+            !describe(&rows, node, &sliding->aggregates[i])) {
             return NULL;
         }
-        if (sliding->aggregates[i].distinct) {
-            plan_error(binder->planner, node->place, "use GROUP BY",
-                       "DISTINCT over a sliding window is not supported");
+        window = frame_for(binder->planner, node, &sliding->aggregates[i], window);
+        size_t number = window ? window_number(&rows, sliding, window) : SIZE_MAX;
+        if (number == SIZE_MAX) {
             return NULL;
         }
         sliding->aggregates[i].window = number;
         sliding->calls[sliding->count++] = (struct node *)(uintptr_t)node;
     }
     return result_column(binder, &sliding->aggregates[i], binder->relation->width + i);
+}
+
+struct expression *bind_row_number(struct binder *binder, const struct node *node)
+{
+    struct planner *planner = binder->planner;
+    const struct window *window =
+        binder->sliding ? window_named(planner, binder->sliding->named, node->over) : NULL;
+    const struct order *order = window && window->lacks_frame ? window->order : NULL;
+    if (!is_call(node, "ROW_NUMBER") || !order || order->descending ||
+        !offset_is_exact(time_offset_of(binder, order->value))) {
+        plan_error(
+            planner, node->place,
+            "name it AS rank, and add QUALIFY rank <= 10, or WHERE rank <= 10 in an outer SELECT without a join",
+            "a rank on a stream needs a limit");
+        return NULL;
+    }
+    struct node *count = made_call(planner, node->place, "COUNT",
+                                   made_literal(planner, node->place, TYPE_INTEGER, 1), NULL);
+    count->over = node->over;
+    return bind_node(binder, count);
 }

@@ -3,7 +3,7 @@
 #include "apps/analytics/record/internal.h"
 #include "base/text.h"
 
-enum { COLUMNS_MAX = 800, NESTED_MAX = 8, RECORD_BYTES_MAX = 10 << 20, LINES_MAX = 200 };
+enum { COLUMNS_MAX = 800, NESTED_MAX = 8, LINES_MAX = 200 };
 
 struct seen { /* of a member, or a field */
     struct bytes name, path;
@@ -248,7 +248,7 @@ void sample_add(struct sample *sample, struct bytes record)
 
 static struct type type_of_seen(const struct seen *seen)
 {
-    struct type text = {.kind = TYPE_VARCHAR, .length = RECORD_BYTES_MAX};
+    struct type text = type_string();
     if (seen->has_plain_text || seen->has_other ||
         seen->has_time + seen->has_number + seen->has_boolean != 1) {
         return text;

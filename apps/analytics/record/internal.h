@@ -10,12 +10,13 @@ struct member {
     struct bytes name;
     uint8_t *quoted; /* `"name":` as the last record had it; NULL: it is never guessed */
     bool any_case;
-    struct member *alike;   /* the next one whose name differs at most in case */
-    size_t column;          /* the last one mapped to it; SIZE_MAX: only members within */
-    struct member *members; /* of the object that it is */
-    bool is_list;           /* `members` are of each element of the list that it is */
-    bool is_row;            /* ROW PATH ends here: if it is a list, its elements are the rows */
-    size_t whole;           /* "$.list[0:]": the column that gets all of it; else SIZE_MAX */
+    struct member *alike;    /* the next one whose name differs at most in case */
+    size_t column;           /* the last one mapped to it; SIZE_MAX: only members within */
+    struct member *members;  /* of the object that it is */
+    struct member *elements; /* "$.list[2]": of the array that it is, named by their indexes */
+    bool is_list;            /* `members` are of each element of the list that it is */
+    bool is_row;             /* ROW PATH ends here: if it is a list, its elements are the rows */
+    size_t whole;            /* "$.list[0:]": the column that gets all of it; else SIZE_MAX */
 };
 
 struct record_reader {
@@ -50,9 +51,6 @@ bool csv_next_line(struct csv *csv);
 
 /* As record_encoding(), as far as the first bytes tell it. */
 const char *encoding_by_beginning(struct bytes text);
-
-/* ASCII letters in either case are the same. */
-bool is_same_in_any_case(struct bytes a, struct bytes b);
 
 /* A cell from text, as both formats have it. False: an error was described. */
 bool cell_from_text(const struct record_column *column, struct bytes text, struct arena *arena,

@@ -73,7 +73,7 @@ static bool take_number(struct scan *scan, const struct record_column *column, u
         out->integer = number.digits != 0;
         return true;
     }
-    if (type_is_time(column->type) || type_is_binary(column->type)) {
+    if ((type_is_time(column->type) && !column->takes_epoch) || type_is_binary(column->type)) {
         return coercion(column, text, &scan->error);
     }
     return cell_from_text(column, text, scan->sink->arena, out, &scan->error);
@@ -89,6 +89,10 @@ static bool take_other(struct scan *scan, const struct record_column *column, ui
         return false;
     }
     struct bytes text = bytes_of(from, (size_t)(scan->json.at - from));
+    if (type_is_json(column->type)) {
+        out->text = text;
+        return true;
+    }
     if (type_is_text(column->type)) {
         return cell_from_text(column, text, scan->sink->arena, out, &scan->error);
     }
@@ -120,6 +124,9 @@ static bool take_value(struct scan *scan, size_t i)
         return is_null;
     }
     to->nulls[row] = 0;
+    if (type_is_json(column->type)) {
+        return take_other(scan, column, first, &to->cells[row]);
+    }
     if (first == '"') {
         struct bytes text = {0};
         if (json_read_string(&scan->json, &text) != STATUS_OK) {
@@ -153,14 +160,48 @@ static bool take_values(struct scan *scan, size_t column)
 /* ---- objects ---- */
 
 static bool take_object(struct scan *scan, const struct member *members);
+static bool take_member(struct scan *scan, const struct member *member);
+static const struct member *find_member(const struct member *members, struct bytes name);
+
+/* Passes over a value. If it is an array, the elements with these indexes are read. */
+static bool take_indexed(struct scan *scan, const struct member *elements)
+{
+    if (!json_take(&scan->json, '[')) {
+        return json_skip(&scan->json) == STATUS_OK;
+    }
+    bool has_more = json_peek(&scan->json) != ']';
+    for (union cell index = {.integer = 0}; has_more; index.integer++) {
+        char room[CELL_TEXT_BYTES];
+        const struct member *element =
+            find_member(elements, cell_text(type_of(TYPE_BIGINT), index, room));
+        if (element ? !take_member(scan, element) : json_skip(&scan->json) != STATUS_OK) {
+            return false;
+        }
+        has_more = json_take(&scan->json, ',');
+    }
+    return json_take(&scan->json, ']');
+}
+
+static bool has_only_fields_read(const struct record_reader *reader, const struct member *member)
+{
+    return member->members && reader->columns[member->column].is_unused &&
+           reader->twins[member->column] == SIZE_MAX;
+}
 
 /* A value that fails its column does not end the record: what is behind it must be read. */
 static bool take_member(struct scan *scan, const struct member *member)
 {
     struct json_reader before = scan->json;
-    if (member->column != SIZE_MAX && !take_values(scan, member->column) &&
-        scan->error.name[0] == 'M') {
+    bool is_value = member->column != SIZE_MAX && !has_only_fields_read(scan->reader, member);
+    if (is_value && !take_values(scan, member->column) && scan->error.name[0] == 'M') {
         return false;
+    }
+    if (member->elements) {
+        scan->json = before;
+        if (!take_indexed(scan, member->elements)) {
+            malformed(scan);
+            return false;
+        }
     }
     if (!member->members && !member->is_list) {
         return true;
@@ -361,7 +402,8 @@ static bool take_rows(struct scan *scan)
         end_row(scan);
         return false;
     }
-    if ((root->is_list || !is_object) && root->column == SIZE_MAX && !scan->list) {
+    if ((root->is_list || !is_object) && root->column == SIZE_MAX && !scan->list &&
+        !root->elements) {
         scan->error.name = "MALFORMED_RECORD";
         (void)snprintf(scan->error.text, sizeof(scan->error.text),
                        "the JSON value at byte %zu is not an %s", scan->error.offset + 1,
@@ -407,7 +449,9 @@ void json_record(struct record_reader *reader, struct bytes record, const struct
         .json = {record.data, record.data + record.size, sink->arena, 0, JSON_DEPTH_MAX},
         .record = record,
     };
-    bool wants_objects = !reader->root.is_list && reader->root.column == SIZE_MAX, goes_on;
+    bool wants_objects =
+        !reader->root.is_list && reader->root.column == SIZE_MAX && !reader->root.elements;
+    bool goes_on;
     if (reader->is_table && json_peek(&scan.json) == 0 && scan.json.at == scan.json.end) {
         return;
     }

@@ -3,18 +3,6 @@
 #include "apps/analytics/record/internal.h"
 #include "base/text.h"
 
-bool is_same_in_any_case(struct bytes a, struct bytes b)
-{
-    for (size_t i = 0; a.size == b.size && i < a.size; i++) {
-        uint8_t lower = a.data[i] | 0x20;
-        bool is_letter = lower >= 'a' && lower <= 'z';
-        if (is_letter ? lower != (b.data[i] | 0x20) : a.data[i] != b.data[i]) {
-            return false;
-        }
-    }
-    return a.size == b.size;
-}
-
 const char *encoding_by_beginning(struct bytes text)
 {
     if (text.size < 4) {
@@ -108,6 +96,9 @@ bool cell_from_text(const struct record_column *column, struct bytes text, struc
     if (type_is_binary(column->type)) {
         return binary_of(text, arena, out) || coercion(column, text, error);
     }
+    if (column->takes_epoch && time_parse_epoch(text, &out->integer)) {
+        return true;
+    }
     enum convert result = type_is_number(column->type)
                               ? number_read(text, column->type, out)
                               : cell_convert(type_of(TYPE_VARCHAR), (union cell){.text = text},
@@ -161,15 +152,15 @@ struct path {
 
 static struct member *path_fail(struct path *path, const char *text)
 {
-    sql_error_add(path->errors, path->place, "write it as '$.price', '$.a.b' or '$.list[0:].x'",
-                  "%s", text);
+    sql_error_add(path->errors, path->place,
+                  "write it as '$.price', '$.a.b', '$.list[0]' or '$.list[*].x'", "%s", text);
     return NULL;
 }
 
-static struct member *member_of(struct arena *arena, struct member *parent, struct bytes name,
+static struct member *member_of(struct arena *arena, struct member **end, struct bytes name,
                                 bool any_case)
 {
-    struct member **end = &parent->members, *alike = NULL;
+    struct member *alike = NULL;
     for (; *end; end = &(*end)->next) {
         if (bytes_equal((*end)->name, name) && (*end)->any_case == any_case) {
             return *end;
@@ -219,20 +210,50 @@ static struct bytes path_name(struct path *path)
     return bytes_of(from + 1, at - 1);
 }
 
+static bool path_take(struct path *path, const char *text)
+{
+    size_t size = strlen(text);
+    bool is_there = path->rest.size >= size && memcmp(path->rest.data, text, size) == 0;
+    if (is_there) {
+        path->rest = bytes_of(path->rest.data + size, path->rest.size - size);
+    }
+    return is_there;
+}
+
+/* The digits of "[2]"; none if something else stands here. */
+static struct bytes path_index(struct path *path)
+{
+    struct bytes rest = path->rest;
+    size_t end = 1;
+    while (end < rest.size && rest.data[end] >= '0' && rest.data[end] <= '9') {
+        end++;
+    }
+    if (rest.data[0] != '[' || end == 1 || end == rest.size || rest.data[end] != ']') {
+        return bytes_of(NULL, 0);
+    }
+    path->rest = bytes_of(rest.data + end + 1, rest.size - end - 1);
+    return bytes_of(rest.data + 1, end - 1);
+}
+
 /* The member that "$.a.b" names, made on the way. */
 static struct member *walk(struct arena *arena, struct member *from, struct path *path,
                            bool *out_in_list)
 {
     struct member *at = from;
     while (at && path->rest.size > 0) {
-        static const char list[] = "[0:]";
-        size_t length = sizeof(list) - 1;
-        if (path->rest.size >= length && memcmp(path->rest.data, list, length) == 0) {
+        struct bytes index = path_index(path);
+        if (index.size > 0 && at->is_list && *out_in_list) {
+            return path_fail(path, "an index cannot follow [*]");
+        }
+        if (index.size > 0) {
+            at = member_of(arena, &at->elements, index, false);
+            continue;
+        }
+        if (path_take(path, "[0:]") || path_take(path, "[*]")) {
             if (*out_in_list || (at->members && !at->is_list)) {
                 return path_fail(path, "only one array of a record can be expanded into rows");
             }
             *out_in_list = at->is_list = true;
-            path->rest = bytes_of(path->rest.data + length, path->rest.size - length);
             continue;
         }
         struct bytes name = path->rest.data[0] == '.' || path->rest.data[0] == '['
@@ -244,7 +265,7 @@ static struct member *walk(struct arena *arena, struct member *from, struct path
         if (at->is_list && !*out_in_list) {
             return path_fail(path, "name the fields of array elements after [0:]");
         }
-        at = member_of(arena, at, name, false);
+        at = member_of(arena, &at->members, name, false);
     }
     return at;
 }
@@ -271,8 +292,12 @@ static bool map_column(struct arena *arena, struct record_reader *reader, size_t
         (void)path_fail(path, "a path begins with $");
         return false;
     }
+    if (at && column->row) {
+        at = member_of(arena, &at->members, column->row->name, column->row->any_case);
+    }
     if (at && column->path.size == 0) {
-        at = member_of(arena, at, column->name, column->any_case);
+        at = member_of(arena, &at->members, column->row ? column->spelling : column->name,
+                       column->any_case);
     } else if (at) {
         at = walk(arena, at, path, &in_list);
     }

@@ -11,6 +11,10 @@ struct record_column {
     struct bytes path; /* "$.price"; {NULL, 0}: "$." and the name */
     bool any_case;     /* without a path: a member of this name in another case will do */
     bool is_unused;    /* nobody looks at it: it stays NULL, whatever records have there */
+    /* The ROW column of which it is the field `spelling`; NULL: it is none. */
+    const struct record_column *row;
+    bool takes_epoch;      /* a TIMESTAMP may be a number: see time_parse_epoch() */
+    struct bytes spelling; /* of the name, as it was typed; {NULL, 0}: the same */
 };
 
 /* Why a record, or a row of it, did not become one. */

@@ -44,11 +44,25 @@ static void put_hex(struct json *out, struct bytes bytes)
     put(out, bytes_of("'\"", 2));
 }
 
+/* A row is one line. In valid JSON, line ends stand only where a blank may. */
+static void put_nested(struct json *out, struct bytes json)
+{
+    size_t from = out->out.size;
+    put(out, json);
+    for (size_t i = from; i < out->out.size; i++) {
+        if (out->out.data[i] < ' ') {
+            out->out.data[i] = ' ';
+        }
+    }
+}
+
 static void put_json(struct json *out, struct type type, union cell cell, bool is_null)
 {
     char room[CELL_TEXT_BYTES];
     if (is_null) {
         put(out, bytes_of("null", 4));
+    } else if (type_is_json(type)) {
+        put_nested(out, cell.text);
     } else if (type_is_binary(type)) {
         put_hex(out, cell.text);
     } else if (type_is_text(type) || type_is_time(type)) {

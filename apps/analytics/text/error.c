@@ -110,3 +110,10 @@ struct bytes name_nearest(struct bytes name, const struct bytes *names, size_t c
     }
     return best;
 }
+
+bool is_among(struct bytes name, const char *names)
+{
+    char padded[132];
+    (void)snprintf(padded, sizeof(padded), " %.*s ", NAME_ARGUMENTS(name));
+    return strcasestr(names, padded) != NULL;
+}

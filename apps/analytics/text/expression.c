@@ -1,75 +1,5 @@
-/* Expressions, types and windows. */
+/* Expressions: literals, names and operators. */
 #include "apps/analytics/text/parser.h"
-
-static struct node *binary(struct parser *parser, const char *name, struct place place,
-                           struct node *left, struct node *right)
-{
-    struct node *node = node_new(parser, NODE_CALL, place);
-    node->name = bytes_of_string(name);
-    node_argument(parser, node, left);
-    if (right) {
-        node_argument(parser, node, right);
-    }
-    return node;
-}
-
-/* ---- types ---- */
-
-struct type parser_type(struct parser *parser)
-{
-    static const struct {
-        const char *name;
-        enum type_kind kind;
-    } names[] = {
-        {"BIGINT", TYPE_BIGINT},     {"INTEGER", TYPE_INTEGER},     {"INT", TYPE_INTEGER},
-        {"SMALLINT", TYPE_SMALLINT}, {"TINYINT", TYPE_TINYINT},     {"DOUBLE", TYPE_DOUBLE},
-        {"FLOAT", TYPE_DOUBLE},      {"REAL", TYPE_REAL},           {"DECIMAL", TYPE_DECIMAL},
-        {"DEC", TYPE_DECIMAL},       {"NUMERIC", TYPE_DECIMAL},     {"BOOLEAN", TYPE_BOOLEAN},
-        {"CHAR", TYPE_CHAR},         {"CHARACTER", TYPE_CHAR},      {"VARCHAR", TYPE_VARCHAR},
-        {"BINARY", TYPE_BINARY},     {"VARBINARY", TYPE_VARBINARY}, {"DATE", TYPE_DATE},
-        {"TIME", TYPE_TIME},         {"TIMESTAMP", TYPE_TIMESTAMP}, {"NUMBER", TYPE_NUMBER}};
-    struct type type = {0};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (parser_take(parser, names[i].name)) {
-            type = type_of(names[i].kind);
-            break;
-        }
-    }
-    if (type.kind == TYPE_NULL) {
-        parser_fail(parser,
-                    parser_is(parser, "TEXT") || parser_is(parser, "STRING") ? "text is VARCHAR(n)"
-                                                                             : NULL,
-                    "a type");
-        return type;
-    }
-    if (type.kind == TYPE_DOUBLE) {
-        (void)parser_take(parser, "PRECISION");
-    }
-    if (type.kind == TYPE_CHAR) {
-        type.length = 1;
-        type.kind = parser_take(parser, "VARYING") ? TYPE_VARCHAR : TYPE_CHAR;
-    }
-    if (type.kind == TYPE_NUMBER && parser_is(parser, "(")) { /* as other dialects have it */
-        type.kind = TYPE_DECIMAL;
-    }
-    if (type.kind == TYPE_DECIMAL) {
-        type.precision = DECIMAL_DIGITS_MAX;
-    }
-    if (parser_take(parser, "(")) {
-        if (type.kind == TYPE_DECIMAL) {
-            type.precision = (uint8_t)parser_count(parser, "digits", DECIMAL_DIGITS_MAX);
-            if (parser_take(parser, ",")) {
-                type.scale = (uint8_t)parser_count(parser, "digits after the decimal point",
-                                                   type.precision < 18 ? type.precision : 18);
-            }
-        } else {
-            uint32_t length = parser_count(parser, "a length", TEXT_LENGTH_MAX + 1);
-            type.length = type_has_bytes(type) ? length : 0; /* TIMESTAMP(3) is what it is */
-        }
-        parser_want(parser, ")");
-    }
-    return type;
-}
 
 /* ---- literals and names ---- */
 
@@ -132,12 +62,34 @@ static struct node *moment(struct parser *parser, enum type_kind kind)
     return literal(parser, token.place, type_of(kind), value);
 }
 
+/* ksqlDB writes a->b for a.b. Behind either, no word is reserved. */
+static bool take_dot(struct parser *parser)
+{
+    bool is_arrow = parser_is(parser, "->") &&
+                    (parser->after.kind == TOKEN_NAME || token_is_name(&parser->after));
+    if (!parser_take(parser, is_arrow ? "->" : ".")) {
+        return false;
+    }
+    parser->saw_standard |= is_arrow;
+    if (parser->token.kind == TOKEN_NAME && !parser_is_name(parser)) {
+        parser->token.kind = TOKEN_BACKTICKED;
+    }
+    return true;
+}
+
 static struct node *name(struct parser *parser)
 {
     struct node *node = node_new(parser, NODE_NAME, parser->token.place);
     node->quoted = parser->token.kind == TOKEN_QUOTED;
+    node->spelling = parser->token.spelling;
     node->name = parser_name(parser, "an expression");
-    while (parser_take(parser, ".")) {
+    while (take_dot(parser)) {
+        struct node *parent = node_new(parser, NODE_NAME, node->place);
+        *parent = *node;
+        node->parent = parent;
+        if (++node->depth > SQL_NESTING_MAX) {
+            parser_refuse(parser, node->place, NULL, "this name has too many parts");
+        }
         if (parser_is(parser, "*")) {
             parser_step(parser);
             node->kind = NODE_STAR;
@@ -153,164 +105,10 @@ static struct node *name(struct parser *parser)
         node->qualifier = node->qualifier.size > 0 ? node->qualifier : node->name;
         node->place = parser->token.place;
         node->quoted = parser->token.kind == TOKEN_QUOTED;
+        node->spelling = parser->token.spelling;
         node->name = parser_name(parser, "a column");
     }
     return node;
-}
-
-/* ---- functions ---- */
-
-static struct node *case_of(struct parser *parser, struct node *call)
-{
-    struct node *subject = parser_is(parser, "WHEN") ? NULL : parser_expression(parser);
-    while (parser_take(parser, "WHEN")) {
-        struct node *when = parser_expression(parser);
-        if (subject) {
-            when = binary(parser, "=", when->place, subject, when);
-        }
-        parser_want(parser, "THEN");
-        node_argument(parser, call, when);
-        node_argument(parser, call, parser_expression(parser));
-    }
-    if (call->arguments.count == 0) {
-        parser_fail(parser, NULL, "WHEN");
-    }
-    if (parser_take(parser, "ELSE")) {
-        node_argument(parser, call, parser_expression(parser));
-    }
-    parser_want(parser, "END");
-    return call;
-}
-
-/* TRIM([BOTH | LEADING | TRAILING] [characters] FROM text): its sides are in the name. */
-static void trim_arguments(struct parser *parser, struct node *call)
-{
-    if (parser_take(parser, "LEADING")) {
-        call->name = bytes_of_string("LTRIM");
-    } else if (parser_take(parser, "TRAILING")) {
-        call->name = bytes_of_string("RTRIM");
-    } else {
-        (void)parser_take(parser, "BOTH");
-    }
-    struct node *first = parser_is(parser, "FROM") ? NULL : parser_expression(parser);
-    if (parser_take(parser, "FROM")) {
-        node_argument(parser, call, parser_expression(parser));
-    }
-    if (first) {
-        node_argument(parser, call, first);
-    }
-}
-
-/* Words that stand between arguments where others have commas. */
-static bool take_separator(struct parser *parser, struct node *call)
-{
-    static const char *const words[] = {",", "FROM", "FOR", "PLACING", "IN", "ESCAPE", "USING"};
-    if (parser_take(parser, "TO")) { /* FLOOR(x TO MINUTE) */
-        struct place place = parser->token.place;
-        call->unit = parser_unit(parser);
-        if (call->unit == UNIT_NONE) {
-            parser_refuse(parser, place, NULL, "expected SECOND, MINUTE, HOUR, DAY, MONTH or YEAR");
-        }
-        return false;
-    }
-    if (parser_take(parser, "BY")) { /* STEP(x BY …) */
-        return true;
-    }
-    if (parser_take(parser, "SIMILAR")) { /* SUBSTRING(text SIMILAR pattern ESCAPE '\') */
-        call->name = bytes_of_string("SUBSTRING_SIMILAR");
-        return true;
-    }
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if (parser_take(parser, words[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* FLOOR(t + INTERVAL '2' HOUR TO DAY): the interval has taken the unit. */
-static void claim_unit(const struct parser *parser, struct node *call)
-{
-    bool rounds = bytes_equal(call->name, bytes_of_string("FLOOR")) ||
-                  bytes_equal(call->name, bytes_of_string("CEIL")) ||
-                  bytes_equal(call->name, bytes_of_string("CEILING"));
-    if (rounds && call->unit == UNIT_NONE && parser->before.place.offset == parser->loose_offset) {
-        call->unit = parser->loose_unit;
-    }
-}
-
-static struct node *sum(struct parser *parser);
-
-static void arguments(struct parser *parser, struct node *call)
-{
-    if (parser_take(parser, ")")) {
-        return;
-    }
-    if (bytes_equal(call->name, bytes_of_string("TRIM"))) {
-        trim_arguments(parser, call);
-    } else if (bytes_equal(call->name, bytes_of_string("POSITION"))) {
-        do { /* its IN is not the operator, even before a parenthesis */
-            node_argument(parser, call, sum(parser));
-        } while (take_separator(parser, call));
-    } else if (parser_is(parser, "*")) {
-        node_argument(parser, call, node_new(parser, NODE_STAR, parser->token.place));
-        parser_step(parser);
-    } else {
-        call->distinct = parser_take(parser, "DISTINCT");
-        if (!call->distinct) {
-            (void)parser_take(parser, "ALL");
-        }
-        do {
-            bool is_unit =
-                bytes_equal(call->name, bytes_of_string("EXTRACT")) && call->unit == UNIT_NONE;
-            if (is_unit && (call->unit = parser_unit(parser)) != UNIT_NONE) {
-                parser_want(parser, "FROM");
-            } else if (is_unit) {
-                parser_refuse(
-                    parser, parser->token.place,
-                    "UNIX_TIMESTAMP(t) returns milliseconds since 1970, TIMESTAMP_TO_CHAR('EEE', t) the weekday",
-                    "EXTRACT takes YEAR, MONTH, DAY, HOUR, MINUTE or SECOND");
-            }
-            node_argument(parser, call, parser_expression(parser));
-        } while (take_separator(parser, call));
-        claim_unit(parser, call);
-    }
-    parser_want(parser, ")");
-}
-
-static struct node *call_of(struct parser *parser)
-{
-    struct node *call = node_new(parser, NODE_CALL, parser->token.place);
-    call->name = parser->token.text;
-    parser_step(parser);
-    if (bytes_equal(call->name, bytes_of_string("CASE"))) {
-        return case_of(parser, call);
-    }
-    parser_want(parser, "(");
-    if (bytes_equal(call->name, bytes_of_string("CURSOR"))) {
-        call->kind = NODE_QUERY;
-        call->query = parser_select(parser);
-        parser_want(parser, ")");
-        return call;
-    }
-    if (bytes_equal(call->name, bytes_of_string("CAST"))) {
-        node_argument(parser, call, parser_expression(parser));
-        parser_want(parser, "AS");
-        call->type = parser_type(parser);
-        parser_want(parser, ")");
-        return call;
-    }
-    arguments(parser, call);
-    if (parser_take(parser, "IGNORE")) {
-        parser_want(parser, "NULLS");
-        call->ignores_nulls = true;
-    } else if (parser_take(parser, "RESPECT")) {
-        parser_want(parser, "NULLS");
-    }
-    if (parser_take(parser, "OVER")) {
-        call->over = parser_window(parser);
-    }
-    return call;
 }
 
 /* ---- operators, the closest first ---- */
@@ -322,9 +120,24 @@ static bool is_moment(const struct parser *parser)
             parser_is(parser, "TIME"));
 }
 
+/* In the definition of a function: ?1 is its first argument, and ?F(…) its aggregate. */
+static struct node *placeholder(struct parser *parser)
+{
+    if (parser->token.kind != TOKEN_NUMBER) {
+        parser->aggregate = parser_call(parser);
+        return parser->aggregate;
+    }
+    const struct nodes *arguments = &parser->rewritten->arguments;
+    uint32_t number = parser_count(parser, "an argument", (uint32_t)arguments->count);
+    return number > 0 ? arguments->list[number - 1] : &parser->spare;
+}
+
 static struct node *primary(struct parser *parser)
 {
     struct place place = parser->token.place;
+    if (parser->rewritten && parser_take(parser, "?")) {
+        return placeholder(parser);
+    }
     if (parser->token.kind == TOKEN_NUMBER) {
         return number(parser);
     }
@@ -335,10 +148,14 @@ static struct node *primary(struct parser *parser)
     }
     if (parser_take(parser, "(")) {
         struct node *inner = parser_expression(parser);
+        if (parser_is(parser, ",")) {
+            parser_refuse(parser, place, "write a = 1 AND b = 2, or JSON_ARRAY(a, b) for one value",
+                          "a list in parentheses is not supported here");
+        }
         parser_want(parser, ")");
         enum unit unit = parser_unit(parser); /* (a - b) SECOND */
         if (unit != UNIT_NONE) {
-            inner = binary(parser, "SPAN", place, inner, NULL);
+            inner = node_call(parser, "SPAN", place, inner, NULL);
             inner->unit = unit;
             parser_interval_end(parser, false);
         }
@@ -360,8 +177,43 @@ static struct node *primary(struct parser *parser)
         parser_step(parser);
         return literal(parser, place, type, value);
     }
-    bool is_call = parser->token.kind == TOKEN_NAME && parser_is_next(parser, "(");
-    return is_call || parser_is(parser, "CASE") ? call_of(parser) : name(parser);
+    bool is_function =
+        (parser->token.kind == TOKEN_NAME || parser->rewritten) && parser_is_next(parser, "(");
+    bool is_array = parser_is(parser, "ARRAY") && parser_is_next(parser, "[");
+    return is_function || is_array || parser_is(parser, "CASE") ? parser_call(parser)
+                                                                : name(parser);
+}
+
+/* x::type, x[1], x[1].a, x->'a', x->>'a', x AT TIME ZONE 'name' */
+static struct node *postfix(struct parser *parser)
+{
+    struct node *node = primary(parser);
+    for (;; parser->saw_standard = true) {
+        struct place place = parser->token.place;
+        if (parser_take(parser, "::")) {
+            node = node_call(parser, "CAST", place, node, NULL);
+            node->type = parser_type(parser);
+        } else if (parser_take(parser, "[")) {
+            node = node_call(parser, "[]", place, node, parser_expression(parser));
+            if (!parser_take(parser, "]")) {
+                parser_fail(parser,
+                            "write array[1] or map['key']; JSON_OBJECT('key' VALUE x) makes a map",
+                            "]");
+            }
+        } else if (take_dot(parser)) {
+            struct bytes member = parser_column(parser)->spelling;
+            node = node_call(parser, ".", place, node, node_text(parser, place, member));
+            node->spelling = member;
+        } else if (parser_take(parser, "->") || parser_take(parser, "->>")) {
+            const char *sign = token_is(&parser->before, "->") ? "->" : "->>";
+            node = node_call(parser, sign, place, node, primary(parser));
+        } else if (parser_take_two(parser, "AT", "TIME")) {
+            parser_want(parser, "ZONE");
+            node = node_call(parser, "AT TIME ZONE", place, node, primary(parser));
+        } else {
+            return node;
+        }
+    }
 }
 
 static struct node *unary(struct parser *parser)
@@ -372,10 +224,10 @@ static struct node *unary(struct parser *parser)
     }
     struct node *node;
     if (parser_take(parser, "-")) {
-        node = binary(parser, "NEGATE", place, unary(parser), NULL);
+        node = node_call(parser, "NEGATE", place, unary(parser), NULL);
     } else {
         (void)parser_take(parser, "+");
-        node = primary(parser);
+        node = postfix(parser);
     }
     parser->depth--;
     return node;
@@ -388,26 +240,26 @@ static struct node *product(struct parser *parser)
         const char *sign = parser_is(parser, "*") ? "*" : parser_is(parser, "/") ? "/" : "MOD";
         struct place place = parser->token.place;
         parser_step(parser);
-        left = binary(parser, sign, place, left, unary(parser));
+        left = node_call(parser, sign, place, left, unary(parser));
     }
     return left;
 }
 
-static struct node *sum(struct parser *parser)
+struct node *parser_sum(struct parser *parser)
 {
     struct node *left = product(parser);
     while (parser_is(parser, "+") || parser_is(parser, "-") || parser_is(parser, "||")) {
         const char *sign = parser_is(parser, "+") ? "+" : parser_is(parser, "-") ? "-" : "||";
         struct place place = parser->token.place;
         parser_step(parser);
-        left = binary(parser, sign, place, left, product(parser));
+        left = node_call(parser, sign, place, left, product(parser));
     }
     return left;
 }
 
 static struct node *negated(struct parser *parser, struct node *node, bool is_not)
 {
-    return is_not ? binary(parser, "NOT", node->place, node, NULL) : node;
+    return is_not ? node_call(parser, "NOT", node->place, node, NULL) : node;
 }
 
 /* x IS [NOT] NULL, TRUE, FALSE, DISTINCT FROM y */
@@ -415,36 +267,42 @@ static struct node *is_what(struct parser *parser, struct node *left, struct pla
 {
     bool is_not = parser_take(parser, "NOT");
     if (parser_take(parser, "NULL") || parser_take(parser, "UNKNOWN")) {
-        return negated(parser, binary(parser, "IS NULL", place, left, NULL), is_not);
+        return negated(parser, node_call(parser, "IS NULL", place, left, NULL), is_not);
     }
     if (parser_take(parser, "DISTINCT")) {
         parser_want(parser, "FROM");
-        return negated(parser, binary(parser, "IS DISTINCT", place, left, sum(parser)), is_not);
+        return negated(parser, node_call(parser, "IS DISTINCT", place, left, parser_sum(parser)),
+                       is_not);
+    }
+    if (parser_take(parser, "JSON")) {
+        struct node *json = node_call(parser, "TRY CAST", place, left, NULL);
+        json->type = type_json(SHAPE_ANY);
+        return negated(parser, node_call(parser, "IS NULL", place, json, NULL), !is_not);
     }
     const char *name = parser_take(parser, "TRUE") ? "IS TRUE" : "IS FALSE";
     if (name[3] == 'F') {
         parser_want(parser, "FALSE");
     }
-    return negated(parser, binary(parser, name, place, left, NULL), is_not);
+    return negated(parser, node_call(parser, name, place, left, NULL), is_not);
 }
 
 static struct node *between(struct parser *parser, struct place place, struct node *value,
                             struct node *low, struct node *high)
 {
-    struct node *above = binary(parser, ">=", place, value, low);
-    return binary(parser, "AND", place, above, binary(parser, "<=", place, value, high));
+    struct node *above = node_call(parser, ">=", place, value, low);
+    return node_call(parser, "AND", place, above, node_call(parser, "<=", place, value, high));
 }
 
 static struct node *matching(struct parser *parser, struct node *left, struct place place)
 {
     if (parser_take(parser, "BETWEEN")) {
         bool is_symmetric = !parser_take(parser, "ASYMMETRIC") && parser_take(parser, "SYMMETRIC");
-        struct node *low = sum(parser);
+        struct node *low = parser_sum(parser);
         parser_want(parser, "AND");
-        struct node *high = sum(parser);
+        struct node *high = parser_sum(parser);
         struct node *node = between(parser, place, left, low, high);
         return is_symmetric
-                   ? binary(parser, "OR", place, node, between(parser, place, left, high, low))
+                   ? node_call(parser, "OR", place, node, between(parser, place, left, high, low))
                    : node;
     }
     if (parser_take(parser, "IN")) {
@@ -455,8 +313,8 @@ static struct node *matching(struct parser *parser, struct node *left, struct pl
         }
         struct node *any = NULL;
         do {
-            struct node *equal = binary(parser, "=", place, left, parser_expression(parser));
-            any = any ? binary(parser, "OR", place, any, equal) : equal;
+            struct node *equal = node_call(parser, "=", place, left, parser_expression(parser));
+            any = any ? node_call(parser, "OR", place, any, equal) : equal;
         } while (parser_take(parser, ","));
         parser_want(parser, ")");
         return any;
@@ -466,17 +324,37 @@ static struct node *matching(struct parser *parser, struct node *left, struct pl
         parser_want(parser, "SIMILAR");
         parser_want(parser, "TO");
     }
-    struct node *node = binary(parser, is_like ? "LIKE" : "SIMILAR TO", place, left, sum(parser));
+    struct node *node =
+        node_call(parser, is_like ? "LIKE" : "SIMILAR TO", place, left, parser_sum(parser));
     if (parser_take(parser, "ESCAPE")) {
-        node_argument(parser, node, sum(parser));
+        node_argument(parser, node, parser_sum(parser));
     }
     return node;
+}
+
+/* PostgreSQL's ILIKE, ~, ~* and !~. NULL: none stands here; ILIKE may be an alias. */
+static struct node *loose_match(struct parser *parser, struct node *left)
+{
+    struct place place = parser->token.place;
+    bool has_operand = parser->after.kind == TOKEN_TEXT || token_is_name(&parser->after) ||
+                       parser_is_next(parser, "(");
+    bool is_not = parser_take_two(parser, "NOT", "ILIKE");
+    const char *name = is_not || (has_operand && parser_take(parser, "ILIKE")) ? "ILIKE"
+                       : parser_take(parser, "~")                              ? "~"
+                       : parser_take(parser, "~*")                             ? "~*"
+                       : parser_take(parser, "!~")                             ? "!~"
+                                                                               : NULL;
+    if (!name) {
+        return NULL;
+    }
+    struct node *call = node_call(parser, name, place, left, parser_sum(parser));
+    return negated(parser, parser_rewrite(parser, call, &call), is_not);
 }
 
 static struct node *comparison(struct parser *parser)
 {
     static const char *const signs[] = {"=", "<>", "!=", "<=", ">=", "<", ">"};
-    struct node *left = sum(parser);
+    struct node *left = parser_sum(parser);
     for (;;) {
         struct place place = parser->token.place;
         const char *sign = NULL;
@@ -485,11 +363,13 @@ static struct node *comparison(struct parser *parser)
         }
         if (sign) {
             parser_step(parser);
-            left = binary(parser, sign[0] == '!' ? "<>" : sign, place, left, sum(parser));
+            left = node_call(parser, sign[0] == '!' ? "<>" : sign, place, left, parser_sum(parser));
             continue;
         }
-        if (parser_take(parser, "IS")) {
-            left = is_what(parser, left, place);
+        struct node *test =
+            parser_take(parser, "IS") ? is_what(parser, left, place) : loose_match(parser, left);
+        if (test) {
+            left = test;
             continue;
         }
         bool is_not = parser_is(parser, "NOT");
@@ -519,7 +399,7 @@ static struct node *negation(struct parser *parser)
     if (++parser->depth > SQL_NESTING_MAX) {
         parser_refuse(parser, place, NULL, "expressions are nested too deeply");
     }
-    struct node *node = binary(parser, "NOT", place, negation(parser), NULL);
+    struct node *node = node_call(parser, "NOT", place, negation(parser), NULL);
     parser->depth--;
     return node;
 }
@@ -530,7 +410,7 @@ static struct node *conjunction(struct parser *parser)
     while (parser_is(parser, "AND")) {
         struct place place = parser->token.place;
         parser_step(parser);
-        left = binary(parser, "AND", place, left, negation(parser));
+        left = node_call(parser, "AND", place, left, negation(parser));
     }
     return left;
 }
@@ -541,7 +421,7 @@ struct node *parser_expression(struct parser *parser)
     while (parser_is(parser, "OR")) {
         struct place place = parser->token.place;
         parser_step(parser);
-        left = binary(parser, "OR", place, left, conjunction(parser));
+        left = node_call(parser, "OR", place, left, conjunction(parser));
     }
     return left;
 }

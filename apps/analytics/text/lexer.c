@@ -107,10 +107,15 @@ static struct bytes take_word(struct lexer *lexer)
            byte_at(lexer, 0) == '$') {
         step(lexer);
     }
-    size_t size = lexer->at - begin;
+    return bytes_of(lexer->code.data + begin, lexer->at - begin);
+}
+
+static struct bytes upper_case(struct lexer *lexer, struct bytes word)
+{
+    size_t size = word.size;
     uint8_t *upper = arena_take_bytes(lexer->arena, size);
     for (size_t i = 0; upper && i < size; i++) {
-        uint8_t byte = lexer->code.data[begin + i];
+        uint8_t byte = word.data[i];
         upper[i] = byte >= 'a' && byte <= 'z' ? byte & (uint8_t)~0x20 : byte;
     }
     return bytes_of(upper, upper ? size : 0);
@@ -151,8 +156,9 @@ static struct bytes take_quoted(struct lexer *lexer, uint8_t quote)
     }
     if (lexer->at >= lexer->code.size) {
         fail(lexer, begin, NULL,
-             quote == '"' ? "unterminated name: \" is missing"
-                          : "unterminated string: ' is missing");
+             quote == '"'   ? "unterminated name: \" is missing"
+             : quote == '`' ? "unterminated name: ` is missing"
+                            : "unterminated string: ' is missing");
         return bytes_of(NULL, 0);
     }
     struct bytes raw = bytes_of(lexer->code.data + from, lexer->at - from);
@@ -169,29 +175,36 @@ static struct bytes take_quoted(struct lexer *lexer, uint8_t quote)
     return bytes_of(plain, size);
 }
 
-/* What to write for a character that is no sign; NULL: nothing is known. */
+/* What to write for a character that is no sign. */
 static const char *sign_hint(uint8_t byte, uint8_t next)
 {
-    if (byte == '`' || (byte == 0xe2 && next == 0x80)) {
+    if (byte == 0xe2 && next == 0x80) {
         return "write straight quotes: \" around names, ' around text";
     }
-    if (byte == ':' && next == ':') {
-        return "write CAST(x AS type)";
+    if (byte == '@' || (byte == '#' && next == '>')) {
+        return "write JSON_VALUE(x, '$.a.b') or ARRAY_CONTAINS(array, x)";
     }
-    return byte == '#' ? "a comment begins with --" : NULL;
+    return byte == '#'   ? "a comment begins with --"
+           : byte == '^' ? "write POWER(x, y)"
+           : byte == '$' ? "there are no parameters or variables: write the value"
+           : byte == '&' || byte == '|' || byte == '!'
+               ? "write AND, OR and NOT; there are no bit operators"
+               : "a name with such a character needs double quotes";
 }
 
 static struct bytes take_sign(struct lexer *lexer)
 {
-    static const char *const pairs[] = {"<=", ">=", "<>", "!=", "||", "=>"};
+    static const char *const longer[] = {
+        "->>", "->", "<=", ">=", "<>", "!=", "||", "=>", "::", ":=", "!~", "~*"};
     size_t size = 0;
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
-        if (byte_at(lexer, 0) == (uint8_t)pairs[i][0] &&
-            byte_at(lexer, 1) == (uint8_t)pairs[i][1]) {
-            size = 2;
+    for (size_t i = 0; size == 0 && i < sizeof(longer) / sizeof(longer[0]); i++) {
+        size_t length = strlen(longer[i]);
+        if (lexer->code.size - lexer->at >= length &&
+            memcmp(lexer->code.data + lexer->at, longer[i], length) == 0) {
+            size = length;
         }
     }
-    if (size == 0 && byte_at(lexer, 0) != 0 && strchr("()[],;.*/+-=<>%?", byte_at(lexer, 0))) {
+    if (size == 0 && byte_at(lexer, 0) != 0 && strchr("()[],;.*/+-=<>%?~:", byte_at(lexer, 0))) {
         size = 1;
     }
     if (size == 0) {
@@ -216,13 +229,18 @@ struct token lexer_next(struct lexer *lexer)
     uint8_t byte = byte_at(lexer, 0);
     if (is_letter(byte)) {
         token.kind = TOKEN_NAME;
-        token.text = take_word(lexer);
+        token.spelling = take_word(lexer);
+        token.text = upper_case(lexer, token.spelling);
+    } else if (byte == '`') {
+        token.kind = TOKEN_BACKTICKED;
+        token.spelling = take_quoted(lexer, byte);
+        token.text = upper_case(lexer, token.spelling);
     } else if (is_digit(byte) || (byte == '.' && is_digit(byte_at(lexer, 1)))) {
         token.kind = TOKEN_NUMBER;
         token.text = take_number(lexer);
     } else if (byte == '"' || byte == '\'') {
         token.kind = byte == '"' ? TOKEN_QUOTED : TOKEN_TEXT;
-        token.text = take_quoted(lexer, byte);
+        token.text = token.spelling = take_quoted(lexer, byte);
     } else {
         token.kind = TOKEN_SIGN;
         token.text = take_sign(lexer);

@@ -5,8 +5,9 @@
 
 enum token_kind {
     TOKEN_END,
-    TOKEN_NAME,   /* `text` in upper case */
-    TOKEN_QUOTED, /* "a name", without its quotes */
+    TOKEN_NAME,       /* `text` in upper case */
+    TOKEN_QUOTED,     /* "a name", without its quotes */
+    TOKEN_BACKTICKED, /* `a name`: as TOKEN_NAME, but never a keyword */
     TOKEN_NUMBER,
     TOKEN_TEXT, /* 'text', without its quotes */
     TOKEN_SIGN,
@@ -15,7 +16,7 @@ enum token_kind {
 struct token {
     enum token_kind kind;
     struct place place;
-    struct bytes text;
+    struct bytes text, spelling;
 };
 
 struct lexer {

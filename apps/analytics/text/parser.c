@@ -1,5 +1,6 @@
 #include "apps/analytics/text/parser.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,111 +18,19 @@ void parser_refuse(struct parser *parser, struct place place, const char *hint, 
     parser->token.kind = TOKEN_END;
 }
 
-static bool token_is(const struct token *token, const char *word)
+bool token_is(const struct token *token, const char *word)
 {
     return (token->kind == TOKEN_NAME || token->kind == TOKEN_SIGN) &&
            token->text.size == strlen(word) &&
            memcmp(token->text.data, word, token->text.size) == 0;
 }
 
-#define HINT_STEP    "GROUP BY STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"
-#define HINT_SLIDE   "f(x) OVER (RANGE INTERVAL '1' MINUTE PRECEDING) returns a result for each row"
-#define HINT_STAGGER "the nearest is WINDOWED BY STAGGER, whose windows have a fixed length"
-#define HINT_PUMP    "CREATE STREAM s (…); CREATE PUMP p AS INSERT INTO s SELECT STREAM …"
-#define HINT_LIST    "weirctl stream list shows streams, weir sql discover STREAM their columns"
-#define HINT_CHANGE \
-    "the rows of a stream are immutable: use a pump to insert changed rows into a new stream"
-#define HINT_WHERE "a stream is unbounded: filter rows with WHERE"
-
-/* Phrases of other dialects. They are looked for only where parsing fails, so their words remain
- * free as names. The first that fits counts; `second` NULL: anything may follow. */
-static const struct phrase {
-    const char *first, *second, *name, *hint;
-} phrases[] = {
-    {"TUMBLE", "(", "TUMBLE", HINT_STEP},
-    {"TUMBLING", "(", "WINDOW TUMBLING", HINT_STEP},
-    {"HOP", "(", "HOP", HINT_SLIDE},
-    {"HOPPING", "(", "WINDOW HOPPING", HINT_SLIDE},
-    {"CUMULATE", "(", "CUMULATE", HINT_SLIDE},
-    {"SESSION", "(", "a session window", HINT_STAGGER},
-    {"FILTER", "(", "FILTER",
-     "put the condition into the aggregate: COUNT(CASE WHEN … THEN 1 END)"},
-    {"USING", "(", "USING", "write ON a.id = b.id"},
-    {"NATURAL", "JOIN", "NATURAL JOIN", "write JOIN … ON a.id = b.id"},
-    {"FOR", "SYSTEM_TIME", "FOR SYSTEM_TIME", "join a CREATE REFERENCE TABLE without it"},
-    {"UNNEST", "(", "UNNEST",
-     "MAPPING '$.list[0:].x' in the input produces a row for each element"},
-    {"EMIT", "CHANGES", "EMIT CHANGES", "remove it: a window emits its rows when it closes"},
-    {"EMIT", "FINAL", "EMIT FINAL", "remove it: a window emits its rows when it closes"},
-    {"WATERMARK", "FOR", "WATERMARK", "in a pump: ORDER BY t WITHIN INTERVAL '5' SECOND"},
-    {"WITH", "(", "WITH (…)", "CREATE INPUT s (…) FROM STREAM 'name' FORMAT JSON"},
-    {"WITH", "TIME", "WITH TIME ZONE", "write TIMESTAMP: all times are UTC"},
-    {"WITH", NULL, "WITH", "write a stream and a pump, or FROM (SELECT STREAM …) AS name"},
-    {"AT", "TIME", "AT TIME ZONE", "times are UTC: add the offset, as t + INTERVAL '2' HOUR"},
-    {"(", "SELECT", "a SELECT in this place", "put it into FROM, and join the two streams"},
-    {"ILIKE", NULL, "ILIKE", "write LOWER(x) LIKE '…'"},
-    {"NULLS", NULL, "NULLS FIRST or LAST", "NULL is the largest: sort by x IS NULL before x"},
-    {"GROUPING", "SETS", "GROUPING SETS", "write a SELECT for each, with UNION ALL between them"},
-    {"QUALIFY", NULL, "QUALIFY", "write FROM (SELECT STREAM … OVER …) AS t WHERE …"},
-    {"OFFSET", NULL, "OFFSET", HINT_WHERE},
-    {"FETCH", "FIRST", "FETCH FIRST", HINT_WHERE},
-    {"IF", "NOT", "IF NOT EXISTS", "write CREATE OR REPLACE"},
-    {"IF", "EXISTS", "IF EXISTS", "remove it"},
-    {"MATERIALIZED", "VIEW", "a materialized view", HINT_PUMP},
-    {"INSERT", "INTO", "INSERT INTO outside of a pump", HINT_PUMP},
-    {"DELETE", "FROM", "DELETE", HINT_CHANGE},
-};
-
-/* The same for the first word of a statement. */
-static const struct phrase commands[] = {
-    {"SHOW", NULL, "SHOW", HINT_LIST},
-    {"LIST", NULL, "LIST", HINT_LIST},
-    {"DESCRIBE", NULL, "DESCRIBE", HINT_LIST},
-    {"EXPLAIN", NULL, "EXPLAIN", "run weir sql explain FILE.sql"},
-    {"UPDATE", NULL, "UPDATE", HINT_CHANGE},
-    {"ALTER", NULL, "ALTER", "write CREATE OR REPLACE"},
-    {"SET", NULL, "SET", "START AT TRIM_HORIZON after an input reads its older records"},
-};
-
-static bool phrase_is(const struct phrase *phrase, const struct token *first,
-                      const struct token *second)
+void parser_begin(struct parser *parser, struct bytes code)
 {
-    return token_is(first, phrase->first) && (!phrase->second || token_is(second, phrase->second));
-}
-
-/* A phrase's first word may have been taken for a name already. False: none stands here. */
-static bool refuse_phrase(struct parser *parser, const struct phrase *list, size_t count)
-{
-    for (const struct phrase *phrase = list; phrase < list + count; phrase++) {
-        bool has_begun = phrase->second && phrase_is(phrase, &parser->before, &parser->token);
-        if (has_begun || phrase_is(phrase, &parser->token, &parser->after)) {
-            char text[96];
-            (void)snprintf(text, sizeof(text), "%s is not supported", phrase->name);
-            parser_refuse(parser, has_begun ? parser->before.place : parser->token.place,
-                          phrase->hint, text);
-            return true;
-        }
-    }
-    return false;
-}
-
-void parser_fail(struct parser *parser, const char *hint, const char *expected)
-{
-    char text[256];
-    const struct token *token = &parser->token;
-    bool is_first = parser->before.kind == TOKEN_END || token_is(&parser->before, ";");
-    if ((is_first && refuse_phrase(parser, commands, sizeof(commands) / sizeof(commands[0]))) ||
-        refuse_phrase(parser, phrases, sizeof(phrases) / sizeof(phrases[0]))) {
-        return;
-    }
-    if (token->kind == TOKEN_END || (token->kind == TOKEN_SIGN && token->text.data[0] == ';')) {
-        (void)snprintf(text, sizeof(text), "expected %s, but the statement ends here", expected);
-    } else {
-        (void)snprintf(text, sizeof(text), "expected %s, found %.*s", expected,
-                       (int)(token->place.length > 60 ? 60 : token->place.length),
-                       (const char *)parser->lexer.code.data + token->place.offset);
-    }
-    parser_refuse(parser, token->place, hint, text);
+    parser->lexer = (struct lexer){
+        .code = code, .arena = parser->arena, .errors = parser->errors, .line = 1, .column = 1};
+    parser->after = lexer_next(&parser->lexer);
+    parser_step(parser);
 }
 
 void parser_step(struct parser *parser)
@@ -168,6 +77,12 @@ bool parser_take(struct parser *parser, const char *word)
     return is_there;
 }
 
+bool parser_take_two(struct parser *parser, const char *first, const char *second)
+{
+    return parser_is_next(parser, second) && parser_take(parser, first) &&
+           parser_take(parser, second);
+}
+
 void parser_want(struct parser *parser, const char *word)
 {
     if (!parser_take(parser, word)) {
@@ -175,7 +90,7 @@ void parser_want(struct parser *parser, const char *word)
     }
 }
 
-bool parser_is_name(const struct parser *parser)
+bool token_is_name(const struct token *token)
 {
     static const char *const reserved[] = {
         "AND",       "AS",     "BETWEEN", "BY",     "CASE",     "CREATE", "CROSS",   "ELSE",
@@ -183,18 +98,23 @@ bool parser_is_name(const struct parser *parser)
         "INTERSECT", "INTO",   "IS",      "JOIN",   "LEFT",     "LIKE",   "NOT",     "ON",
         "OR",        "ORDER",  "OVER",    "RANGE",  "RIGHT",    "ROWS",   "SELECT",  "THEN",
         "UNION",     "WHEN",   "WHERE",   "WINDOW", "WINDOWED", "WITHIN", "SIMILAR", "PARTITION"};
-    if (parser->token.kind == TOKEN_QUOTED) {
+    if (token->kind == TOKEN_QUOTED || token->kind == TOKEN_BACKTICKED) {
         return true;
     }
-    if (parser->token.kind != TOKEN_NAME) {
+    if (token->kind != TOKEN_NAME) {
         return false;
     }
     for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++) {
-        if (parser_is(parser, reserved[i])) {
+        if (token_is(token, reserved[i])) {
             return false;
         }
     }
     return true;
+}
+
+bool parser_is_name(const struct parser *parser)
+{
+    return token_is_name(&parser->token);
 }
 
 struct bytes parser_name(struct parser *parser, const char *what)
@@ -205,8 +125,27 @@ struct bytes parser_name(struct parser *parser, const char *what)
                     parser->token.kind == TOKEN_NAME ? "a reserved word needs quotes" : NULL, what);
         return bytes_of("", 0);
     }
+    parser->saw_standard |= parser->token.kind == TOKEN_BACKTICKED;
     parser_step(parser);
     return name;
+}
+
+struct node *parser_column(struct parser *parser)
+{
+    struct node *node = node_new(parser, NODE_NAME, parser->token.place);
+    node->quoted = parser->token.kind == TOKEN_QUOTED;
+    node->spelling = parser->token.spelling;
+    node->name = parser_name(parser, "a column");
+    return node;
+}
+
+void parser_column_list(struct parser *parser, struct nodes *out)
+{
+    parser_want(parser, "(");
+    do {
+        nodes_add(parser, out, parser_column(parser));
+    } while (parser_take(parser, ","));
+    parser_want(parser, ")");
 }
 
 struct bytes parser_text(struct parser *parser, const char *what)
@@ -241,6 +180,15 @@ uint32_t parser_count(struct parser *parser, const char *what, uint32_t most)
 
 /* ---- nodes ---- */
 
+void *parser_allocate(struct parser *parser, size_t size)
+{
+    void *memory = arena_take(parser->arena, size);
+    if (!memory) {
+        parser_refuse(parser, parser->token.place, NULL, "out of memory");
+    }
+    return memory;
+}
+
 struct node *node_new(struct parser *parser, enum node_kind kind, struct place place)
 {
     struct node *node = arena_take(parser->arena, sizeof(*node));
@@ -250,7 +198,7 @@ struct node *node_new(struct parser *parser, enum node_kind kind, struct place p
         *node = (struct node){0};
     }
     node->kind = kind;
-    node->place = place;
+    node->place = parser->rewritten ? parser->rewritten->place : place;
     return node;
 }
 
@@ -280,6 +228,30 @@ void node_argument(struct parser *parser, struct node *node, struct node *argume
     if (node->depth > SQL_CHAIN_MAX) {
         parser_refuse(parser, node->place, NULL, "this expression is too long");
     }
+    node->size += argument->size + 1;
+    if (node->size > SQL_NODES_MAX) {
+        parser_refuse(parser, node->place, NULL, "there are too many expressions");
+    }
+}
+
+struct node *node_call(struct parser *parser, const char *name, struct place place,
+                       struct node *left, struct node *right)
+{
+    struct node *node = node_new(parser, NODE_CALL, place);
+    node->name = bytes_of_string(name);
+    node_argument(parser, node, left);
+    if (right) {
+        node_argument(parser, node, right);
+    }
+    return node;
+}
+
+struct node *node_text(struct parser *parser, struct place place, struct bytes text)
+{
+    struct node *node = node_new(parser, NODE_LITERAL, place);
+    node->type = type_of(TYPE_VARCHAR);
+    node->value.text = text;
+    return node;
 }
 
 /* ---- units and intervals ---- */
@@ -340,6 +312,48 @@ static bool interval_ms(struct bytes text, enum unit unit, int64_t *out)
     return ms < 1e15;
 }
 
+/* 0: the word is no unit of a fixed length. */
+static int64_t ms_of_word(struct bytes word)
+{
+    static const struct {
+        const char *words;
+        int64_t ms;
+    } units[] = {{" ms millisecond milliseconds ", 1},
+                 {" s sec secs second seconds ", MS_SECOND},
+                 {" m min mins minute minutes ", MS_MINUTE},
+                 {" h hour hours ", MS_HOUR},
+                 {" d day days ", MS_DAY},
+                 {" week weeks ", 7 * MS_DAY}};
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+        if (is_among(word, units[i].words)) {
+            return units[i].ms;
+        }
+    }
+    return 0;
+}
+
+bool sql_parse_duration(struct bytes text, int64_t *out_ms)
+{
+    char copy[132], *at = copy;
+    double ms = 0;
+    (void)snprintf(copy, sizeof(copy), "%.*s", NAME_ARGUMENTS(text));
+    do {
+        char *word;
+        double amount = strtod(at, &word);
+        bool has_amount = word > at;
+        word += strspn(word, " ");
+        size_t size = strcspn(word, " 0123456789");
+        int64_t unit = ms_of_word(bytes_of(word, size));
+        ms += amount * (double)unit;
+        if (!has_amount || unit == 0 || !(fabs(ms) < 1e15)) {
+            return false;
+        }
+        at = word + size + strspn(word + size, " ");
+    } while (*at != '\0');
+    *out_ms = llround(ms);
+    return true;
+}
+
 static void skip_digits(struct parser *parser)
 {
     if (parser_take(parser, "(")) {
@@ -372,19 +386,32 @@ int64_t parser_interval(struct parser *parser)
         return 0;
     }
     parser_step(parser);
+    int64_t ms = 0;
+    if (sql_parse_duration(amount.text, &ms)) { /* INTERVAL '5 minutes' */
+        return ms;
+    }
+    int64_t each = parser->token.kind == TOKEN_NAME ? ms_of_word(parser->token.text) : 0;
+    if ((each == 1 || each > MS_DAY) && interval_ms(amount.text, UNIT_SECOND, &ms) &&
+        llabs(ms) < INT64_MAX / each) {
+        parser_step(parser);
+        return ms * each / MS_SECOND;
+    }
     struct place place = parser->token.place;
     enum unit unit = parser_unit(parser);
+    if (unit >= UNIT_MONTH || parser_is(parser, "MONTHS") ||
+        memmem(amount.text.data, amount.text.size, "mon", 3) ||
+        memmem(amount.text.data, amount.text.size, "year", 4)) {
+        parser_refuse(
+            parser, place,
+            "specify it in days, or write TIMESTAMPADD(MONTH, 1, t) or GROUP BY DATE_TRUNC('month', t)",
+            "intervals of months and years are not supported");
+    }
     if (unit == UNIT_NONE) {
         parser_fail(parser, "write it as INTERVAL '10' SECOND", "SECOND, MINUTE, HOUR or DAY");
-    }
-    if (unit >= UNIT_MONTH) {
-        parser_refuse(parser, place, "specify it in days",
-                      "intervals of months and years are not supported");
     }
     skip_digits(parser); /* MINUTE(2), SECOND(10, 3) */
     parser_interval_end(parser, memchr(amount.text.data, ':', amount.text.size) ||
                                     memchr(amount.text.data, ' ', amount.text.size));
-    int64_t ms = 0;
     if (!parser->failed && !interval_ms(amount.text, unit, &ms)) {
         parser_refuse(parser, amount.place, "write it as INTERVAL '10' SECOND",
                       "invalid interval length");
@@ -394,26 +421,54 @@ int64_t parser_interval(struct parser *parser)
 
 /* ---- the whole ---- */
 
-struct statement *sql_parse(struct bytes code, struct arena *arena, struct sql_errors *errors)
+/* An application's function has precedence over a built-in one, wherever it is created. */
+static void find_own_functions(struct parser *parser, struct bytes code)
 {
+    struct sql_errors ignored = {0};
+    struct parser scan = {.arena = parser->arena, .errors = &ignored};
+    for (parser_begin(&scan, code); scan.token.kind != TOKEN_END; parser_step(&scan)) {
+        if (parser_take(&scan, "FUNCTION")) {
+            while (parser_is_next(&scan, ".") && !scan.failed) {
+                parser_step(&scan);
+                parser_step(&scan);
+            }
+            nodes_add(parser, &parser->own_functions,
+                      node_text(parser, scan.token.place, scan.token.text));
+        }
+    }
+}
+
+bool parser_is_own_function(const struct parser *parser, struct bytes name)
+{
+    for (size_t i = 0; i < parser->own_functions.count; i++) {
+        if (bytes_equal(parser->own_functions.list[i]->value.text, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct script *sql_parse(struct bytes code, struct arena *arena, struct sql_errors *errors)
+{
+    struct script *script = arena_take(arena, sizeof(*script));
     struct parser parser = {
-        .lexer = {.code = code, .arena = arena, .errors = errors, .line = 1, .column = 1},
-        .arena = arena,
-        .errors = errors,
-    };
+        .arena = arena, .errors = errors, .script = script, .shape_count = SHAPE_ANY + 1};
+    if (!script) {
+        return NULL;
+    }
     if (code.size > SQL_CODE_BYTES_MAX) {
         sql_error_add(errors, (struct place){1, 1, 0, 1}, NULL,
                       "the SQL code has %zu bytes; the limit is %d", code.size, SQL_CODE_BYTES_MAX);
         return NULL;
     }
-    struct statement *first = NULL, **end = &first;
-    parser.after = lexer_next(&parser.lexer);
-    parser_step(&parser);
+    struct statement **end = &script->statements;
+    find_own_functions(&parser, code);
+    parser_begin(&parser, code);
     for (;;) {
         while (parser_take(&parser, ";")) {
         }
         if (parser.token.kind == TOKEN_END) {
-            return first;
+            return script;
         }
         struct statement *statement = parser_statement(&parser);
         if (!parser.failed && parser.token.kind != TOKEN_END && !parser_is(&parser, ";")) {
@@ -422,6 +477,7 @@ struct statement *sql_parse(struct bytes code, struct arena *arena, struct sql_e
         if (parser.failed) {
             parser_recover(&parser);
         } else if (statement) {
+            script->has_standard |= statement->dialect == DIALECT_STANDARD;
             *end = statement;
             end = &statement->next;
         }
@@ -431,14 +487,9 @@ struct statement *sql_parse(struct bytes code, struct arena *arena, struct sql_e
 struct definition *sql_parse_columns(struct bytes text, struct arena *arena,
                                      struct sql_errors *errors)
 {
-    struct parser parser = {
-        .lexer = {.code = text, .arena = arena, .errors = errors, .line = 1, .column = 1},
-        .arena = arena,
-        .errors = errors,
-    };
-    parser.after = lexer_next(&parser.lexer);
-    parser_step(&parser);
-    struct definition *columns = parser_columns(&parser);
+    struct parser parser = {.arena = arena, .errors = errors};
+    parser_begin(&parser, text);
+    struct definition *columns = parser_columns(&parser, NULL);
     if (!parser.failed && parser.token.kind != TOKEN_END) {
         parser_fail(&parser, NULL, "','");
     }

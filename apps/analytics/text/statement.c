@@ -1,61 +1,15 @@
-/* CREATE, DROP and a bare SELECT. */
+/* CREATE, DROP, INSERT and a bare SELECT. */
 #include "apps/analytics/text/parser.h"
 
-/* c [TYPE] type [NOT NULL] [MAPPING '$.path'] [START n [FOR n]], … */
-struct definition *parser_columns(struct parser *parser)
-{
-    struct definition *first = NULL, **end = &first;
-    do {
-        struct definition *column = arena_take(parser->arena, sizeof(*column));
-        if (!column) {
-            parser_refuse(parser, parser->token.place, NULL, "out of memory");
-            break;
-        }
-        column->place = parser->token.place;
-        column->is_unquoted = parser->token.kind == TOKEN_NAME;
-        column->name = parser_name(parser, "a column");
-        (void)parser_take(parser, "TYPE");
-        column->type = parser_type(parser);
-        if (parser_take(parser, "NOT")) {
-            parser_want(parser, "NULL");
-            column->not_null = true;
-        }
-        if (parser_take(parser, "MAPPING")) {
-            column->mapping = parser_text(parser, "a path such as '$.price'");
-        }
-        if (parser_take(parser, "START")) {
-            column->start =
-                parser_count(parser, "the position of the first character", TEXT_LENGTH_MAX);
-            column->characters = parser_take(parser, "FOR")
-                                     ? parser_count(parser, "characters", TEXT_LENGTH_MAX)
-                                     : 0;
-        }
-        *end = column;
-        end = &column->next;
-    } while (parser_take(parser, ","));
-    return first;
-}
-
 /* NULL when there is no list. */
-static struct definition *definitions(struct parser *parser)
+static struct definition *definitions(struct parser *parser, struct statement *table)
 {
     if (!parser_take(parser, "(")) {
         return NULL;
     }
-    struct definition *columns = parser_columns(parser);
+    struct definition *columns = parser_columns(parser, table);
     parser_want(parser, ")");
     return columns;
-}
-
-static void names(struct parser *parser, struct nodes *out)
-{
-    parser_want(parser, "(");
-    do {
-        struct node *node = node_new(parser, NODE_NAME, parser->token.place);
-        node->name = parser_name(parser, "a column");
-        nodes_add(parser, out, node);
-    } while (parser_take(parser, ","));
-    parser_want(parser, ")");
 }
 
 /* '\n', '\t' and the like as people write them. */
@@ -126,7 +80,7 @@ static void order(struct parser *parser, struct statement *s)
 
 static void input(struct parser *parser, struct statement *s)
 {
-    s->columns = definitions(parser);
+    s->columns = definitions(parser, s);
     parser_want(parser, "FROM");
     if (s->kind == STATEMENT_TABLE) {
         parser_want(parser, "FILE");
@@ -138,6 +92,7 @@ static void input(struct parser *parser, struct statement *s)
     if (s->columns || parser_is(parser, "FORMAT")) {
         format(parser, &s->format);
     }
+    (void)parser_watermark(parser, s);
     order(parser, s);
     if (parser_take(parser, "START")) {
         parser_want(parser, "AT");
@@ -152,10 +107,8 @@ static void input(struct parser *parser, struct statement *s)
     order(parser, s);
 }
 
-static void pump(struct parser *parser, struct statement *s)
+static void insert(struct parser *parser, struct statement *s)
 {
-    (void)(parser_take(parser, "STOPPED") || parser_take(parser, "STARTED"));
-    parser_want(parser, "AS");
     parser_want(parser, "INSERT");
     parser_want(parser, "INTO");
     s->target_place = parser->token.place;
@@ -164,22 +117,39 @@ static void pump(struct parser *parser, struct statement *s)
         s->target = parser_name(parser, "the stream that the pump inserts into");
     }
     if (parser_is(parser, "(") && !parser_is_next(parser, "SELECT")) {
-        names(parser, &s->names);
+        parser_column_list(parser, &s->names);
     }
     s->select = parser_select(parser);
 }
 
-static void stream(struct parser *parser, struct statement *s)
+static void pump(struct parser *parser, struct statement *s)
 {
-    if (parser_is(parser, "AS")) {
-        parser_refuse(parser, parser->token.place,
-                      "CREATE STREAM s (…); CREATE PUMP p AS INSERT INTO "
-                      "s SELECT STREAM …",
-                      "a stream is filled by a pump, not by AS SELECT");
-        return;
-    }
-    s->columns = definitions(parser);
-    if (!s->columns) {
+    (void)(parser_take(parser, "STOPPED") || parser_take(parser, "STARTED"));
+    parser_want(parser, "AS");
+    insert(parser, s);
+    s->dialect = DIALECT_KINESIS;
+}
+
+static void view(struct parser *parser, struct statement *s)
+{
+    s->kind = STATEMENT_VIEW;
+    s->dialect = DIALECT_STANDARD;
+    parser_want(parser, "AS");
+    s->select = parser_select(parser);
+}
+
+/* CREATE TABLE and CREATE STREAM, which with columns alone is an in-application stream. */
+static void table(struct parser *parser, struct statement *s)
+{
+    s->columns = definitions(parser, s);
+    parser_options(parser, s);
+    if (!s->columns && parser_is(parser, "AS")) {
+        s->is_materialized = true;
+        view(parser, s);
+    } else if (s->kind == STATEMENT_CONNECTOR || s->options || s->event_time.time) {
+        s->kind = STATEMENT_CONNECTOR;
+        s->dialect = DIALECT_STANDARD;
+    } else if (!s->columns) {
         parser_fail(parser, NULL, "(column type, …)");
     }
     if (parser_take(parser, "DESCRIPTION")) {
@@ -196,7 +166,7 @@ static void output(struct parser *parser, struct statement *s)
     cluster_stream(parser, s);
     format(parser, &s->format);
     if (parser_take(parser, "KEY")) {
-        names(parser, &s->names);
+        parser_column_list(parser, &s->names);
     }
 }
 
@@ -223,7 +193,11 @@ static bool function_note(struct parser *parser, struct statement *s)
 
 static void function(struct parser *parser, struct statement *s)
 {
-    s->columns = definitions(parser);
+    if (parser_is(parser, "AS")) {
+        parser_refuse(parser, parser->token.place, parser->form,
+                      "functions in other languages than SQL are not supported");
+    }
+    s->columns = definitions(parser, NULL);
     if (!s->columns) {
         parser_want(parser, "(");
         parser_want(parser, ")");
@@ -240,10 +214,22 @@ static const struct {
     const char *word;
     enum statement_kind kind;
     void (*rest)(struct parser *parser, struct statement *s);
+    const char *form;
 } kinds[] = {
-    {"STREAM", STATEMENT_STREAM, stream}, {"PUMP", STATEMENT_PUMP, pump},
-    {"INPUT", STATEMENT_INPUT, input},    {"REFERENCE", STATEMENT_TABLE, input},
-    {"OUTPUT", STATEMENT_OUTPUT, output}, {"FUNCTION", STATEMENT_FUNCTION, function},
+    {"TABLE", STATEMENT_CONNECTOR, table,
+     "write CREATE TABLE name (column type, … [, WATERMARK FOR …]) [WITH ('stream' = 'name')], or CREATE TABLE name AS SELECT …"},
+    {"STREAM", STATEMENT_STREAM, table,
+     "write CREATE STREAM name (column type, …) [WITH ('stream' = 'name')], or CREATE STREAM name AS SELECT …"},
+    {"VIEW", STATEMENT_VIEW, view, "write CREATE VIEW name AS SELECT …"},
+    {"PUMP", STATEMENT_PUMP, pump, "write CREATE PUMP name AS INSERT INTO stream SELECT STREAM …"},
+    {"INPUT", STATEMENT_INPUT, input,
+     "write CREATE INPUT name (column type, …) FROM STREAM 'name' FORMAT JSON"},
+    {"REFERENCE", STATEMENT_TABLE, input,
+     "write CREATE REFERENCE TABLE name (column type, …) FROM FILE 'name' FORMAT CSV"},
+    {"OUTPUT", STATEMENT_OUTPUT, output,
+     "write CREATE OUTPUT FROM stream TO STREAM 'name' FORMAT JSON"},
+    {"FUNCTION", STATEMENT_FUNCTION, function,
+     "write CREATE FUNCTION name (parameter type, …) RETURNS type RETURN expression"},
 };
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
@@ -255,54 +241,78 @@ static size_t kind_of(struct parser *parser)
         i++;
     }
     if (i == KINDS) {
-        parser_fail(parser,
-                    parser_is(parser, "TABLE") || parser_is(parser, "VIEW")
-                        ? "an in-application stream is CREATE STREAM"
-                        : NULL,
-                    "STREAM, PUMP, INPUT, OUTPUT, REFERENCE TABLE or FUNCTION");
+        parser_fail(parser, kinds[0].form,
+                    "TABLE, VIEW, STREAM, PUMP, INPUT, OUTPUT, REFERENCE TABLE or FUNCTION");
     } else if (kinds[i].kind == STATEMENT_TABLE) {
         parser_want(parser, "TABLE");
     }
     return i;
 }
 
-struct statement *parser_statement(struct parser *parser)
+/* Behind CREATE or DROP. */
+static void declaration(struct parser *parser, struct statement *s, bool drops)
 {
-    struct statement *s = arena_take(parser->arena, sizeof(*s));
-    if (!s) {
-        parser_refuse(parser, parser->token.place, NULL, "out of memory");
-        return NULL;
-    }
-    s->place = s->name_place = parser->token.place;
-    if (parser_is(parser, "SELECT")) {
-        s->kind = STATEMENT_SELECT;
-        s->select = parser_select(parser);
-        return s;
-    }
-    bool drops = parser_take(parser, "DROP");
-    if (!drops && !parser_take(parser, "CREATE")) {
-        parser_fail(parser, NULL, "CREATE, SELECT or DROP");
-        return NULL;
-    }
     if (!drops && parser_take(parser, "OR")) {
         parser_want(parser, "REPLACE");
         s->replace = true;
     }
+    (void)(parser_take(parser, "TEMPORARY") || parser_take(parser, "TEMP"));
+    s->is_materialized = parser_take(parser, "MATERIALIZED");
     size_t kind = kind_of(parser);
     if (kind == KINDS) {
-        return NULL;
+        return;
     }
+    parser->form =
+        drops
+            ? "write DROP TABLE [IF EXISTS] name; weirctl stream delete removes a stream of the cluster"
+            : kinds[kind].form;
     s->kind = drops ? STATEMENT_DROP : kinds[kind].kind;
     s->dropped = kinds[kind].kind;
+    s->is_conditional = parser_take_two(parser, "IF", drops ? "EXISTS" : "NOT");
+    if (s->is_conditional && !drops) {
+        parser_want(parser, "EXISTS");
+    }
     if (s->kind != STATEMENT_OUTPUT) {
         s->name_place = parser->token.place;
-        s->name = parser_name(parser, "a name");
-        while (parser_take(parser, ".")) {
+        do {
             s->name = parser_name(parser, "a name");
-        }
+        } while (parser_take(parser, "."));
     }
+    struct bytes spelling = parser->before.spelling;
     if (!drops) {
         kinds[kind].rest(parser, s);
+    }
+    s->name = s->dialect == DIALECT_STANDARD ? spelling : s->name;
+    if (s->event_time.time) {
+        s->dialect = DIALECT_STANDARD;
+    }
+}
+
+struct statement *parser_statement(struct parser *parser)
+{
+    struct statement *s = parser_allocate(parser, sizeof(*s));
+    if (!s) {
+        return NULL;
+    }
+    s->place = s->name_place = parser->token.place;
+    parser->saw_standard = parser->saw_kinesis = false;
+    parser->source_count = 0;
+    if (parser_is(parser, "SELECT") || parser_is(parser, "WITH") || parser_is(parser, "(")) {
+        s->kind = STATEMENT_SELECT;
+        s->select = parser_select(parser);
+        s->dialect = parser->saw_kinesis    ? DIALECT_KINESIS
+                     : parser->saw_standard ? DIALECT_STANDARD
+                                            : DIALECT_EITHER;
+    } else if (parser_is(parser, "INSERT")) {
+        parser->form = "write INSERT INTO table [(column, …)] SELECT …";
+        s->kind = STATEMENT_PUMP;
+        s->dialect = DIALECT_STANDARD;
+        insert(parser, s);
+        s->name = s->target;
+    } else if (parser_take(parser, "CREATE") || parser_take(parser, "DROP")) {
+        declaration(parser, s, token_is(&parser->before, "DROP"));
+    } else {
+        parser_fail(parser, "begin with SELECT * FROM stream", "CREATE, INSERT, SELECT or DROP");
     }
     return s;
 }

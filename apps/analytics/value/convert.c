@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "apps/analytics/value/value.h"
+#include "base/json_reader.h"
 #include "base/text.h"
 
 static bool integer_fits(enum type_kind kind, int64_t value)
@@ -245,6 +246,15 @@ static bool cuts_only_fraction(struct bytes number, size_t size)
            !memchr(number.data, 'E', number.size);
 }
 
+static bool is_json(struct bytes text, struct arena *arena)
+{
+    if (text.size == 0) {
+        return false;
+    }
+    struct json_reader json = {text.data, text.data + text.size, arena, 0, JSON_DEPTH_MAX};
+    return json_skip(&json) == STATUS_OK && json_peek(&json) == 0 && json.at == json.end;
+}
+
 static enum convert to_text(struct type from, union cell cell, struct type to, struct arena *arena,
                             union cell *out)
 {
@@ -257,6 +267,9 @@ static enum convert to_text(struct type from, union cell cell, struct type to, s
         }
     }
     out->text = cut(text, to);
+    if (type_is_json(to) && !is_json(out->text, arena)) {
+        return CONVERT_INVALID;
+    }
     bool is_cut_number = out->text.size < text.size && type_is_number(from);
     return is_cut_number && !cuts_only_fraction(text, out->text.size) ? CONVERT_OVERFLOW
                                                                       : CONVERT_OK;

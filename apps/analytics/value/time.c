@@ -198,3 +198,24 @@ bool time_parse(enum type_kind kind, struct bytes text, int64_t *out_ms)
                                   : ms;
     return time_is_valid(ms);
 }
+
+bool time_parse_epoch(struct bytes text, int64_t *out_ms)
+{
+    enum { MS_DIGITS = 13 };
+    size_t whole = text.size;
+    int digits = 0;
+    int64_t ms = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        if (c == '.' && whole == text.size) {
+            whole = i;
+        } else if (c < '0' || c > '9') {
+            return false;
+        } else if (digits < MS_DIGITS) {
+            ms = ms * 10 + (c - '0');
+            digits++;
+        }
+    }
+    *out_ms = ms * power_of_ten(MS_DIGITS - digits);
+    return whole == 10 || whole == 13 || whole == 16 || whole == 19;
+}

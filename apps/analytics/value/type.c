@@ -15,7 +15,7 @@ void type_print(struct type type, char out[TYPE_TEXT_BYTES])
         [TYPE_VARCHAR] = "VARCHAR",     [TYPE_BINARY] = "BINARY",
         [TYPE_VARBINARY] = "VARBINARY", [TYPE_NUMBER] = "NUMBER",
     };
-    const char *name = names[type.kind];
+    const char *name = type_is_json(type) ? "JSON" : names[type.kind];
     if (type.kind == TYPE_DECIMAL) {
         (void)snprintf(out, TYPE_TEXT_BYTES, "%s(%u,%u)", name, type.precision, type.scale);
     } else if (type_has_bytes(type) && type.length < TEXT_LENGTH_MAX) {
@@ -68,6 +68,7 @@ bool type_common(struct type a, struct type b, struct type *out)
     if ((type_is_text(a) && type_is_text(b)) || (type_is_binary(a) && type_is_binary(b))) {
         *out = type_of(type_is_text(a) ? TYPE_VARCHAR : TYPE_VARBINARY);
         out->length = a.length > b.length ? a.length : b.length;
+        out->precision = a.precision == b.precision ? a.precision : 0;
         return true;
     }
     bool are_dates =
@@ -90,6 +91,18 @@ bool type_converts(struct type from, struct type to)
     bool timely = type_is_time(from) && type_is_time(to);
     bool span = from.kind == TYPE_INTERVAL && type_is_number(to);
     return numeric || timely || span || (type_is_binary(from) && type_is_binary(to));
+}
+
+bool is_same_in_any_case(struct bytes a, struct bytes b)
+{
+    for (size_t i = 0; a.size == b.size && i < a.size; i++) {
+        uint8_t lower = a.data[i] | 0x20;
+        bool is_letter = lower >= 'a' && lower <= 'z';
+        if (is_letter ? lower != (b.data[i] | 0x20) : a.data[i] != b.data[i]) {
+            return false;
+        }
+    }
+    return a.size == b.size;
 }
 
 struct batch *batch_new(struct arena *arena, size_t width)

@@ -32,10 +32,12 @@ enum type_kind {
 };
 
 enum { TEXT_LENGTH_MAX = 65534, DECIMAL_DIGITS_MAX = 19, TYPE_TEXT_BYTES = 32 };
+enum { STRING_LENGTH_MAX = 10 << 20, SHAPE_ANY = 1 };
 
 struct type {
     enum type_kind kind;
-    /* DECIMAL: digits in all, and behind the point. A DOUBLE may have QUOTIENT_DIGITS. */
+    /* DECIMAL: digits in all, and behind the point. A DOUBLE may have QUOTIENT_DIGITS. A VARCHAR
+     * with a precision holds JSON: see type_json(). */
     uint8_t precision, scale;
     /* Characters of text, bytes of binary; ms of an INTERVAL's unit; of a DOUBLE: enum fraction. */
     uint32_t length;
@@ -96,6 +98,21 @@ static inline bool type_is_text(struct type type)
 {
     return type.kind == TYPE_CHAR || type.kind == TYPE_VARCHAR;
 }
+/* STRING: text as long as a record can be. */
+static inline struct type type_string(void)
+{
+    return (struct type){.kind = TYPE_VARCHAR, .length = STRING_LENGTH_MAX};
+}
+/* JSON, ARRAY, MAP and ROW are text that is valid JSON. `shape` is SHAPE_ANY, or the number that the
+ * parser gave to the declaration of its members. */
+static inline struct type type_json(uint8_t shape)
+{
+    return (struct type){.kind = TYPE_VARCHAR, .precision = shape, .length = STRING_LENGTH_MAX};
+}
+static inline bool type_is_json(struct type type)
+{
+    return type.kind == TYPE_VARCHAR && type.precision != 0;
+}
 static inline bool type_is_binary(struct type type)
 {
     return type.kind == TYPE_BINARY || type.kind == TYPE_VARBINARY;
@@ -116,6 +133,9 @@ void type_print(struct type type, char out[TYPE_TEXT_BYTES]);
 /* Type of the two, to which both convert without loss where there is one. False: none. */
 bool type_common(struct type a, struct type b, struct type *out);
 
+/* ASCII letters in either case are the same. */
+bool is_same_in_any_case(struct bytes a, struct bytes b);
+
 /* ---- time ---- */
 
 enum { TIME_TEXT_BYTES = 32, MS_SECOND = 1000, MS_MINUTE = 60000, MS_HOUR = 3600000 };
@@ -134,6 +154,10 @@ size_t time_print(enum type_kind kind, int64_t ms, char out[TIME_TEXT_BYTES]);
 /* A date, and a time with a blank or T between; with an offset or Z it is converted to UTC. A date
  * may lack for TIME, the time for the others. */
 bool time_parse(enum type_kind kind, struct bytes text, int64_t *out_ms);
+
+/* Seconds, milliseconds, microseconds or nanoseconds since 1970, told apart by having 10, 13, 16 or
+ * 19 digits before the point: the years 2001 to 2286. */
+bool time_parse_epoch(struct bytes text, int64_t *out_ms);
 
 /* Whether it lies in the years 0 to 9999, which are all that can be written and read. */
 static inline bool time_is_valid(int64_t ms)

@@ -8,7 +8,7 @@
 #include "apps/cli/sql/sql.h"
 
 static const char help[] =
-    "CREATE … and DROP … end with a ';' and last for this session. SELECT STREAM … shows rows\nuntil Ctrl-C.\n  \\d  list definitions    \\q  quit\n";
+    "CREATE … and DROP … end with a ';' and last for this session. SELECT and INSERT run\nuntil Ctrl-C.\n  \\d  list definitions    \\q  quit\n";
 
 /* Whether a statement ends here: a ';' that is in no text, name or comment. */
 static bool is_ended(struct bytes text)
@@ -19,7 +19,7 @@ static bool is_ended(struct bytes text)
         uint8_t c = text.data[i];
         if (quote == 0 && c == '-' && i + 1 < text.size && text.data[i + 1] == '-') {
             quote = '\n';
-        } else if (quote == 0 && (c == '\'' || c == '"')) {
+        } else if (quote == 0 && (c == '\'' || c == '"' || c == '`')) {
             quote = c;
             ended = false;
         } else if (quote != 0) {
@@ -31,12 +31,18 @@ static bool is_ended(struct bytes text)
     return ended && quote == 0;
 }
 
-static bool is_select(struct bytes text)
+static bool has_query(struct bytes text)
 {
-    while (text.size > 0 && strchr(" \t\r\n", text.data[0])) {
-        text = bytes_of(text.data + 1, text.size - 1);
+    struct arena arena = {0};
+    struct sql_errors ignored = {0};
+    const struct script *script = sql_parse(text, &arena, &ignored);
+    bool selects = false;
+    for (const struct statement *s = script ? script->statements : NULL; s; s = s->next) {
+        selects |= s->kind == STATEMENT_SELECT ||
+                   (s->kind == STATEMENT_PUMP && s->dialect == DIALECT_STANDARD);
     }
-    return text.size > 6 && strncasecmp((const char *)text.data, "SELECT", 6) == 0;
+    arena_release(&arena);
+    return selects;
 }
 
 static bool append(struct buf *to, struct bytes text)
@@ -44,7 +50,7 @@ static bool append(struct buf *to, struct bytes text)
     return buf_append(to, text.data, text.size) == STATUS_OK;
 }
 
-/* Definitions that are good are kept; a SELECT runs with them. */
+/* Definitions that are good are kept; a SELECT or INSERT runs with them. */
 static void take_statement(struct program *program, struct buf *kept, struct bytes text)
 {
     AUTO(buf_release) struct buf whole = {0};
@@ -52,7 +58,7 @@ static void take_statement(struct program *program, struct buf *kept, struct byt
         (void)program_fail(program, WEIR_NO_MEMORY, "out of memory");
         return;
     }
-    if (is_select(text)) {
+    if (has_query(text)) {
         (void)sql_run(program, "sql", buf_bytes(&whole));
         return;
     }

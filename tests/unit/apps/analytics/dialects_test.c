@@ -1,4 +1,5 @@
-/* SQL as users of other engines write it: it runs, or the message says what to write. */
+/* SQL as users of other engines write it: errors and warnings say what to write. The rows of such
+ * statements are checked by tests/analytics/dialects.py. */
 #include <stdio.h>
 
 #include "apps/analytics/plan/plan.h"
@@ -34,39 +35,19 @@ static void expect_message(const struct sample *sample, const struct sql_errors 
 TEST(what_does_not_run_is_rejected_with_the_form_to_use)
 {
     static const struct sample samples[] = {
-        {"SELECT COUNT(*) FROM TABLE(TUMBLE(TABLE s, DESCRIPTOR(t), INTERVAL '1' HOUR))",
-         "TUMBLE is not supported", "STEP("},
-        {"SELECT COUNT(*) FROM TUMBLE(s, t, INTERVAL '1' HOUR)", "TUMBLE is not", "STEP("},
-        {"SELECT * FROM TABLE(HOP(TABLE s, DESCRIPTOR(t)))", "HOP is not", "OVER (RANGE"},
-        {"SELECT k FROM s WINDOW TUMBLING (SIZE 5 MINUTES) GROUP BY k", "TUMBLING is not", "STEP("},
-        {"SELECT k FROM s WINDOW SESSION (60 SECONDS) GROUP BY k", "session window", "STAGGER"},
-        {"WITH a AS (SELECT * FROM s) SELECT * FROM a", "WITH is not supported", "FROM (SELECT"},
-        {"SELECT SUM(v) FILTER (WHERE v > 1) FROM s", "FILTER is not", "CASE WHEN"},
-        {"SELECT * FROM s JOIN r USING (k)", "USING is not", "ON a.id"},
-        {"SELECT * FROM s a JOIN r b USING (k)", "USING is not", "ON a.id"},
         {"SELECT * FROM s NATURAL JOIN r", "NATURAL JOIN is not", "ON a.id"},
-        {"SELECT * FROM s JOIN r WITHIN 1 HOUR ON s.k = r.k", "WITHIN is not", "BETWEEN"},
-        {"INSERT INTO o SELECT * FROM s", "outside of a pump", "CREATE PUMP"},
         {"SHOW STREAMS", "SHOW is not", "weirctl stream list"},
         {"DESCRIBE s", "DESCRIBE is not", "weir sql discover"},
         {"SELECT * FROM page-views-2 WHERE v > 1", "hyphen", "write \"page-views-2\""},
         {"SELECT * FROM 'clicks'", "expected a stream", "double quotes"},
-        {"SELECT * FROM `clicks`", "not valid", "straight quotes"},
-        {"SELECT * FROM s EMIT CHANGES", "EMIT CHANGES is not", "remove it"},
-        {"SELECT v::DOUBLE FROM s", "not valid", "CAST("},
-        {"SELECT * FROM s WHERE k ILIKE 'a%'", "ILIKE is not", "LOWER("},
         {"SELECT * FROM s WHERE v > (SELECT MAX(v) FROM s)", "SELECT in this place", "FROM"},
-        {"SELECT t AT TIME ZONE 'CET' FROM s", "AT TIME ZONE is not", "INTERVAL"},
-        {"CREATE STREAM c (a INTEGER) WITH (topic = 'c')", "WITH (…) is not", "CREATE INPUT"},
-        {"CREATE STREAM IF NOT EXISTS c (a INTEGER)", "IF NOT EXISTS is not", "OR REPLACE"},
-        {"CREATE STREAM c (t TIMESTAMP, WATERMARK FOR t AS t)", "WATERMARK is not", "WITHIN"},
-        {"CREATE MATERIALIZED VIEW m AS SELECT * FROM s", "materialized view", "CREATE PUMP"},
         {"SELECT * FROM s ORDER BY k WITHIN INTERVAL '1' SECOND", "needs a time", "CAST("},
         {"SELECT * FROM s ORDER BY t WITHIN INTERVAL '1' SECOND DESC", "ascending", "DESC"},
         {"SELECT * FROM s ORDER BY t WITHIN INTERVAL '-1' SECOND", "not be negative", ""},
         {"SELECT 1 FROM (SELECT t AS ROWTIME, " MINUTE " AS w FROM s) GROUP BY w", "monotonic in",
          "STEP("},
-        {"SELECT 1 FROM (SELECT " MINUTE " AS w FROM s UNION ALL SELECT t FROM r) GROUP BY w",
+        {"SELECT STREAM 1 FROM (SELECT " MINUTE
+         " AS w FROM s UNION ALL SELECT t FROM r) GROUP BY w",
          "monotonic in", "STEP("},
     };
     for (size_t i = 0; i < COUNT(samples); i++) {
@@ -116,6 +97,8 @@ TEST(what_is_well_gets_none)
         ("SELECT DISTINCT k, " MINUTE " FROM s"),
         ("SELECT COUNT(*) FROM (SELECT k FROM s UNION ALL SELECT k FROM r) AS s GROUP BY " MINUTE),
         "SELECT k filter, v AS show FROM s using",
+        "SELECT k ilike, v at, t nulls FROM s qualify WHERE v > 1",
+        "SELECT SUM(v) OVER session FROM s emit WINDOW session AS (ROWS 1 PRECEDING)",
     };
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct sql_errors errors = {0};

@@ -36,10 +36,6 @@ TEST(forms_of_other_dialects_are_answered_with_ours)
            "no function ROWTIME_TO_TIMESTAMP", "ROWTIME is a TIMESTAMP already");
     expect("SELECT STREAM COUNT(*) FROM s GROUP BY \"k\", ROWTIME RANGE INTERVAL '5' MINUTE", 2, 53,
            "takes no RANGE", "STEP(s.ROWTIME BY INTERVAL '5' MINUTE)");
-    expect("CREATE STREAM t AS SELECT STREAM * FROM s", 2, 17, "filled by a pump", "CREATE PUMP");
-    expect("SELECT STREAM JSON_VALUE(\"k\", '$.a') FROM s", 2, 15, "no function JSON_VALUE",
-           "MAPPING");
-    expect("SELECT STREAM * FROM s LIMIT 5", 2, 24, "LIMIT is not supported", "WHERE");
     expect("SELECT STREAM \xe2\x80\x9ck\xe2\x80\x9d FROM s", 2, 15, "not valid in SQL",
            "straight quotes");
 }
@@ -53,8 +49,8 @@ TEST(windows_are_asked_for)
            "must be in GROUP BY", "aggregate");
     expect("SELECT STREAM * FROM s ORDER BY \"v\"", 2, 33, "ORDER BY must begin",
            "FLOOR(s.ROWTIME");
-    expect("SELECT STREAM SUM(\"v\") OVER (RANGE UNBOUNDED PRECEDING) FROM s", 2, 36,
-           "not supported", "PRECEDING");
+    expect("SELECT STREAM SUM(\"v\") OVER (ROWS 2 FOLLOWING) FROM s", 2, 37, "not supported",
+           "PRECEDING");
 }
 
 TEST(types_are_checked)
@@ -98,9 +94,12 @@ TEST(an_error_shows_its_line)
     assert_null(plan_new(code, NULL, &errors));
     sql_error_print(&errors.list[0], "app.sql", code, &text);
     assert_int_equal(buf_append(&text, "", 1), STATUS_OK);
-    assert_string_equal((const char *)text.data, "app.sql:2:3: expected FROM, found FORM\n"
-                                                 "      FORM s\n"
-                                                 "      ^^^^\n");
+    assert_string_equal(
+        (const char *)text.data,
+        "app.sql:2:3: expected FROM, found FORM\n"
+        "      FORM s\n"
+        "      ^^^^\n"
+        "    hint: write SELECT columns FROM stream [JOIN stream ON …] [WHERE …] [GROUP BY …] [HAVING …] [QUALIFY …] [LIMIT n]\n");
     buf_release(&text);
 }
 

@@ -342,10 +342,35 @@ TEST(a_value_that_is_not_read_is_named_with_what_to_write)
 {
     const char *sql =
         "CREATE INPUT e (t TIMESTAMP, x DOUBLE) FROM STREAM 'e' FORMAT JSON; SELECT STREAM * FROM e";
-    assert_has(replayed(sql, "{\"t\":1772359230000}"), "TO_TIMESTAMP(milliseconds)");
+    assert_has(replayed(sql, "{\"t\":20260301}"), "TO_TIMESTAMP(milliseconds)");
     assert_has(replayed(sql, "{\"t\":\"01/03/2026\"}"), "CHAR_TO_TIMESTAMP");
     assert_has(replayed(sql, "{\"t\":\"\"}"),
                "cannot hold an empty string: if that means no value");
     assert_has(replayed(sql, "{\"x\":\"n/a\"}"), "NULLIF");
     assert_has(replayed(sql, "{\"x\":\"1,5\"}"), "a point and no commas");
+}
+
+TEST(a_timestamp_column_reads_numbers_since_1970)
+{
+    const char *sql =
+        "CREATE INPUT e (t TIMESTAMP) FROM STREAM 'e' FORMAT JSON; SELECT STREAM * FROM e";
+    static const char *const records[] = {"{\"t\":1772359230.25}", "{\"t\":1772359230250}",
+                                          "{\"t\":\"1772359230250999\"}",
+                                          "{\"t\":1772359230250999999}"};
+    for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++) {
+        assert_string_equal(replayed(sql, records[i]), "2026-03-01 10:00:30.250");
+    }
+    assert_has(replayed_with(&(struct plan_given){.is_lenient = true}, sql, NULL,
+                             bytes_of_string(records[1])),
+               "COERCION");
+}
+
+TEST(a_mapping_names_one_element_or_all)
+{
+    const char *sql =
+        "CREATE INPUT e (a INT MAPPING '$.l[1].x', b INT MAPPING '$.l[*].x', c INT MAPPING '$.m[0][1]') FROM STREAM 'e' FORMAT JSON; SELECT STREAM * FROM e";
+    assert_string_equal(replayed(sql, "{\"l\":[{\"x\":1},{\"x\":2}],\"m\":[[3,4]]}"),
+                        "2,1,4\n2,2,4");
+    assert_string_equal(replayed(sql, "{\"l\":[],\"m\":7}"), "NULL,NULL,NULL");
+    assert_has(replayed(sql, "{\"m\":[[3,"), "MALFORMED_RECORD");
 }

@@ -202,15 +202,13 @@ TEST(a_function_may_return_null_on_null_input)
 
 TEST(an_unknown_function_is_named_with_what_to_write)
 {
-    assert_has(replayed(INPUT "SELECT STREAM MEDIAN(\"no\")" MINUTE, RECORD), "no function MEDIAN");
-    assert_has(value("MEDIAN(\"no\") OVER (ROWS 2 PRECEDING)"), "no function MEDIAN");
-    assert_has(value("date_trunc('minute', e.ROWTIME)"), "FLOOR(t TO MINUTE)");
-    assert_has(value("IFNULL(1, 2)"), "COALESCE");
-    assert_has(value("REPLACE('a', 'b', 'c')"), "REGEX_REPLACE");
+    assert_has(replayed(INPUT "SELECT STREAM MODE(\"no\")" MINUTE, RECORD), "no function MODE");
+    assert_has(value("MODE(\"no\") OVER (ROWS 2 PRECEDING)"), "no function MODE");
+    assert_has(value("datetrunc('minute', e.ROWTIME)"), "DATE_TRUNC(");
+    assert_has(value("ISNULL(1, 2)"), "COALESCE");
     assert_has(value("LOG(2)"), "LN(x)");
-    assert_has(value("MD5('a')"), "hash functions are not supported");
-    assert_has(value("SESSION(e.ROWTIME, INTERVAL '1' MINUTE)"),
-               "session windows are not supported");
+    assert_has(value("SHA1('a')"), "SHA256(text)");
+    assert_has(value("SESSION(e.ROWTIME, INTERVAL '1' MINUTE)"), "GROUP BY");
     assert_has(value("COALESE(1, 2)"), "did you mean COALESCE?");
 }
 
@@ -279,13 +277,12 @@ TEST(a_replacement_is_plain_text)
 TEST(a_wrong_type_is_named_with_what_to_write)
 {
     assert_has(value("TO_TIMESTAMP(\"price\" * 1000)"), "CAST(x AS BIGINT)");
-    assert_has(value("TO_TIMESTAMP('2026-03-01')"), "CHAR_TO_TIMESTAMP");
     assert_has(value("UNIX_TIMESTAMP('2026-03-01')"), "CAST(x AS TIMESTAMP)");
     assert_has(value("SQRT('4')"), "CAST(x AS DOUBLE)");
     assert_has(value("CAST(\"big\" AS TIMESTAMP)"), "TO_TIMESTAMP(milliseconds)");
     assert_has(value("e.ROWTIME > \"big\""), "TO_TIMESTAMP(milliseconds)");
     assert_has(value("e.ROWTIME + 1"), "INTERVAL '1' DAY");
-    assert_has(value("EXTRACT(EPOCH FROM e.ROWTIME)"), "UNIX_TIMESTAMP(t)");
+    assert_has(value("EXTRACT(CENTURY FROM e.ROWTIME)"), "DOY and EPOCH");
     assert_has(value("SUM(\"no\") OVER (PARTITION BY \"big\")"), "ROWS 9 PRECEDING");
 }
 
