@@ -4,7 +4,6 @@ Clients live in the namespace with the bridge ("hub"), or beside a broker (run_b
 on loopback, are translated to those of the namespaces. Links are cut, thinned and delayed with iptables in the namespace
 of a process. Everything here belongs to the caller's network and mount namespace and goes with it."""
 import contextlib
-import glob
 import os
 import shutil
 import signal
@@ -375,7 +374,7 @@ class World(Cluster):
 
     def files(self, name, pattern):
         """Files of NAME's data with something in them, by size."""
-        found = [path for path in glob.glob(os.path.join(self.data(name), pattern), recursive=True) if os.path.isfile(path)]
+        found = [path for path in self.paths(name, pattern) if os.path.isfile(path)]
         return sorted((path for path in found if os.path.getsize(path)), key=os.path.getsize, reverse=True)
 
     def flip(self, rng, paths, count):

@@ -5,6 +5,7 @@ WEIR_TEST_PATIENCE=3 gives a slow machine three times as long for everything tha
 import argparse
 import contextlib
 import fcntl
+import glob
 import importlib
 import json
 import os
@@ -248,10 +249,13 @@ class Cluster:
             return int(file.read())
 
     def configure(self, name, line):
-        """Starts a process again with one more line of configuration."""
+        """Starts a process again with more lines of configuration, which replace those with the same keys."""
         self.local("term", name)
-        with open(os.path.join(self.dir, name, "config"), "a", encoding="utf-8") as file:
-            file.write(line + "\n")
+        path, keys = os.path.join(self.dir, name, "config"), {new.split("=")[0].strip() for new in line.splitlines()}
+        with open(path, encoding="utf-8") as file:
+            kept = [old for old in file if old.split("=")[0].strip() not in keys]
+        with open(path, "w", encoding="utf-8") as file:
+            file.writelines([*kept, line + "\n"])
         self.local("start", name)
 
     def log(self, name):
@@ -275,10 +279,18 @@ class Cluster:
 
         wait_until(in_sync, seconds, lambda: f"{stream}: not all replicas are in sync after {seconds} s: {shards}", every=0.2)
 
+    def groups(self, name):
+        """The directories of a broker's groups; a controller has one."""
+        data = os.path.join(self.dir, name, "data")
+        return [data, *sorted(glob.glob(os.path.join(glob.escape(data), "group-*")))]
+
+    def paths(self, name, pattern):
+        """What matches a pattern in any of its groups."""
+        return sorted({path for group in self.groups(name) for path in glob.glob(os.path.join(glob.escape(group), pattern), recursive=True)})
+
     def inspect(self, broker):
         """What the offline inspector says of a stopped broker's disk: {shard: facts}."""
-        out = self.run("weir-inspect", os.path.join(self.dir, broker, "data")).stdout
-        return {row["shard"]: row for row in json.loads(out)["shards"]}
+        return {row["shard"]: row for group in self.groups(broker) for row in json.loads(self.run("weir-inspect", group).stdout)["shards"]}
 
 
 TOTAL = {"passed": 0, "failed": 0, "skipped": 0}  # of all calls of run_all()

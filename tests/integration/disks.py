@@ -318,6 +318,8 @@ def main():
     if not os.environ.get("WEIR_TEST_OWN_MOUNTS") and not arguments.main:
         os.environ["WEIR_TEST_OWN_MOUNTS"] = "1"
         os.execvp("unshare", ["unshare", "--mount", "--propagation", propagation(), sys.executable, *sys.argv])
+    for key in ("WEIR_LOOPS", "WEIR_GROUPS_PER_DIR"):
+        os.environ.pop(key, None)
     with Cluster(arguments.bin, controllers=1, settings=SMALL, deliveries=0, analysts=0) as cluster:
         cluster.run("weirctl", "balance", "off", "all")
         two = TwoDisks(cluster)

@@ -232,7 +232,7 @@ class Campaign:
             file.write(bytes(byte ^ 255 for byte in old))
         self.cluster.local("start", self.down)
         self.cluster.wait_in_sync(test)
-        start = [line for line in self.cluster.log(self.down).splitlines() if " uncertain, " in line][-1]
+        start = [line for line in self.cluster.log(self.down).splitlines() if "/data: boot " in line][-1]
         expect("(0 uncertain" not in start, f"the damage was not noticed: {start}")
         return said
 

@@ -156,7 +156,7 @@ def test_encryption_from_the_start(rig):
     expect(rig.firehose.put_record(DeliveryStreamName="secret", Record={"Data": b"the first record"})["Encrypted"], "it is not encrypted")
     rig.wait_for_encryption("secret", "ENABLED")
     rig.wait_for("secret", b"the first record")
-    journal = list(pathlib.Path(rig.cluster.dir, "broker-1", "data", "journal").iterdir())
+    journal = [pathlib.Path(path) for path in rig.cluster.paths("broker-1", "journal/*")]
     expect(journal and not any(b"the first record" in file.read_bytes() for file in journal), "the journal has the record in clear")
 
 

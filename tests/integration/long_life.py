@@ -103,7 +103,7 @@ class Life:
 
     def has_expired(self):
         """Whether every replica of the streams with a short retention is down to a few control batches."""
-        folders = [self.data(broker, "shards", f"{number}-0") for broker in BROKERS for number in (1, 3)]
+        folders = [folder for broker in BROKERS for folder in self.cluster.paths(broker, "shards/[13]-0")]
         return all(sum(file.st_size for file in files_below(folder)) < LINE_BYTES for folder in folders)
 
     def wait_for_expiry(self):
@@ -130,14 +130,15 @@ class Life:
             c.local("start", "broker-2")
 
     def stored(self, broker):
-        files = files_below(*(self.data(broker, folder) for folder in ("shards", "bulk", "trash", "quarantine")))
+        files = files_below(*(path for folder in ("shards", "bulk", "trash", "quarantine") for path in self.cluster.paths(broker, folder)))
         return sum(file.st_blocks * 512 for file in files), len(files)
 
     def has_freed_space(self):
         """Whether the deleted stream and the expired records of `season` are gone."""
         most = len(self.kept["season"]) * (LINES * self.scale * (LINE_BYTES + 32))
-        return all(len(os.listdir(self.data(broker, "shards"))) <= len(RETENTION_HOURS) + 1 and not files_below(self.data(broker, "trash")) and
-                   sum(f.st_size for f in files_below(self.data(broker, "shards", "2-0"))) < most * 1.1 for broker in BROKERS)
+        paths = self.cluster.paths
+        return all(len(paths(broker, "shards/*")) <= len(RETENTION_HOURS) + 1 and not files_below(*paths(broker, "trash")) and
+                   sum(f.st_size for f in files_below(*paths(broker, "shards/2-0"))) < most * 1.1 for broker in BROKERS)
 
     def measure(self):
         c = self.cluster

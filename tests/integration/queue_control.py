@@ -124,7 +124,7 @@ def a_layout_follows_the_load_and_unused_ledgers_go(bin_dir):
         same((drain(c, "jobs"), c.json("weir", "queue", "describe", "jobs")["in_flight"]), (["new"], 30000))
         expect("queue jobs has one part, in its own ledger" in c.run("weirctl", "events").stdout, "there is no event")
         clients(c)[0].delete_queue(QueueUrl="jobs")
-        wait_for("the ledgers leave the disk", 60, lambda: not ledgers(c) and not os.listdir(os.path.join(c.dir, "broker-1", "data", "shards")))
+        wait_for("the ledgers leave the disk", 60, lambda: not ledgers(c) and not c.paths("broker-1", "shards/*"))
         c.no_reports()
 
 

@@ -4,7 +4,6 @@
 usage: queue_storage.py --bin DIR [--only NAME] [--main]"""
 import contextlib
 import functools
-import glob
 import os
 import struct
 import subprocess
@@ -60,7 +59,7 @@ class Queues(Cluster):
             return problem.text
 
     def segments(self, broker):
-        return sorted(glob.glob(f"{self.dir}/{broker}/data/shards/*/*.log"))
+        return self.paths(broker, "shards/*/*.log")
 
     @contextlib.contextmanager
     def brokers_down(self, how):

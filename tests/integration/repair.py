@@ -31,10 +31,9 @@ class Repair:
     def segments(self, broker):
         """Full segment files, oldest first."""
         out = []
-        root = os.path.join(self.cluster.dir, broker, "data", "shards")
-        for shard in sorted(os.listdir(root)):
-            names = sorted(name for name in os.listdir(os.path.join(root, shard)) if name.endswith(".log"))
-            out += [os.path.join(root, shard, name) for name in names[:-1]]
+        for shard in sorted(self.cluster.paths(broker, "shards/*"), key=os.path.basename):
+            names = sorted(name for name in os.listdir(shard) if name.endswith(".log"))
+            out += [os.path.join(shard, name) for name in names[:-1]]
         expect(len(out) >= SHARDS, f"{broker} has only {len(out)} full segments")
         return out
 
@@ -181,14 +180,13 @@ class Repair:
     def lost_by_all(self):
         """What no replica can read any more keeps nobody from repairing what lies behind it, in its segment and in later ones."""
         brokers, name = ("broker-1", "broker-2", "broker-3"), "broker-2"
-        root = os.path.join(self.cluster.dir, name, "data", "shards")
-        others = set(os.listdir(root))
+        others = set(self.cluster.paths(name, "shards/*"))
         self.cluster.create("apart", 1)
         lines = [f"{i} {'z' * 900}" for i in range(800)]
         self.put_slowly("apart", lines)
         self.put_more("what pushes them out of memory", 6000)
         self.cluster.wait_in_sync("apart")
-        mine = (set(os.listdir(root)) - others).pop()
+        root, mine = os.path.split((set(self.cluster.paths(name, "shards/*")) - others).pop())
         wait_for("three segments", 20, lambda: len([n for n in os.listdir(os.path.join(root, mine)) if n.endswith(".log")]) > 2)
         time.sleep(1.5)
         before = self.damage(name)["damage_repaired"]

@@ -77,7 +77,7 @@ def quarantine(bin_dir):
         wait_for("two shards in the quarantine of each broker",
                  lambda: all(b["quarantined"] == 2 and b["unlisted"] == 0 for b in brokers(c)))
         for broker in range(1, 4):
-            things = os.listdir(os.path.join(c.dir, f"broker-{broker}", "data", "quarantine"))
+            things = c.paths(f"broker-{broker}", "quarantine/*")
             expect(len(things) == 2 and all(".since-" in name for name in things), f"broker-{broker}'s quarantine has {things}")
             expect("moved to" in c.log(f"broker-{broker}"), f"broker-{broker} did not say what it moved")
         text = c.run("weirctl", "broker", "list").stdout
