@@ -182,7 +182,7 @@ static enum status make_broker(struct job *job, const char *dir, size_t number)
                    "# The failure domain: give machines of one rack or room the same zone.\n"
                    "zone = host-%zu\ncontrollers = %s\n"
                    "# The address under which brokers and clients reach this broker.\n"
-                   "advertised-host = %s\ndata-dir = /var/lib/weir/broker\n"
+                   "advertised-host = %s\ndata-dir = /var/lib/weir/broker\nloops = auto\n"
                    "ca-file = /etc/weir/ca.crt\ncert-file = /etc/weir/%s.crt\n"
                    "key-file = /etc/weir/%s.key\nkinesis-listen-port = %d\n" METRICS_LINES,
                    number, number, job->controllers, host, name, name, AWS_PORT,

@@ -56,6 +56,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - {name: WEIR_CONTROLLER_PATTERN, value: "controller-%d.controller.$(POD_NAMESPACE).svc:7301"}
             - {name: WEIR_CONTROLLER_COUNT, value: "3"}
+            - {name: WEIR_LOOPS, value: auto}
             - {name: WEIR_LISTEN_PORT, value: "7311"}
             - {name: WEIR_METRICS_LISTEN, value: "0.0.0.0:9311"}
             - {name: WEIR_LOG_FORMAT, value: json}
