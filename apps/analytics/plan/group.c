@@ -139,6 +139,24 @@ static struct op *running_totals(struct query *query)
     return totals_new(&planner->plan->arena, &g->terms, g->aggregates, g->count, changes);
 }
 
+static void note_period(const struct query *query)
+{
+    const struct binder rows = {.planner = query->planner, .relation = &query->rows};
+    const struct grouping *g = &query->grouping;
+    int64_t ms = query->window && query->window->offset_ms == 0 ? query->window->slide_ms : 0;
+    for (size_t i = 0; i < g->nodes.count; i++) {
+        const struct node *term = g->nodes.list[i];
+        if ((is_call(term, "STEP") || is_call(term, "FLOOR")) && g->terms.kinds[i] == TERM_TIMED) {
+            struct time_offset offset = time_offset_of(&rows, term);
+            ms = offset.is_known && offset.high_ms == 0 ? 1 - offset.low_ms : ms;
+        }
+    }
+    struct plan *plan = query->planner->plan;
+    if (!query->planner->is_trial && !query->rows.own_time && ms > plan->tumble_ms) {
+        plan->tumble_ms = ms;
+    }
+}
+
 static struct op *windowed(struct query *query)
 {
     struct arena *arena = &query->planner->plan->arena;
@@ -153,6 +171,7 @@ static struct op *windowed(struct query *query)
         return stagger_new(arena, &g->terms, query->select->stagger->extent, g->aggregates,
                            g->count);
     }
+    note_period(query);
     if (!window || window->kind == WINDOW_TUMBLE) {
         return group_new(arena, &g->terms, g->aggregates, g->count);
     }

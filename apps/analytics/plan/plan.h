@@ -75,6 +75,8 @@ struct plan {
     bool has_state;         /* some row depends on another one: all shards are read in one order */
     enum input_order order; /* what the text asks for */
     int64_t window_ms;      /* the longest window; what came before has no part in later results */
+    /* Results of GROUP BY are due at multiples of this arrival time; the longest such. 0: none are. */
+    int64_t tumble_ms;
     bool needs_sequence_numbers;
     bool has_unbounded;         /* or something that no window bounds */
     struct plan_zone *zones;    /* time zones that expressions use */

@@ -118,3 +118,23 @@ TEST(lines_may_end_with_cr_alone)
     assert_int_equal(errors.list[0].place.line, 5);
     assert_int_equal(errors.list[0].place.column, 8);
 }
+
+TEST(a_plan_says_when_its_windows_close)
+{
+    static const struct {
+        const char *sql;
+        int64_t ms;
+    } samples[] = {
+        {"SELECT COUNT(*) FROM s GROUP BY " MINUTE, 60000},
+        {"SELECT COUNT(*) FROM s WINDOW TUMBLING (SIZE 2 SECONDS)", 2000},
+        {"SELECT COUNT(*) FROM s WINDOW HOPPING (SIZE 1 HOUR, ADVANCE BY 1 SECOND)", 1000},
+        {"SELECT COUNT(*) FROM " BY_TIME("s") " AS s GROUP BY " MINUTE, 0},
+        {"SELECT COUNT(*) FROM s", 0}};
+    for (size_t i = 0; i < COUNT(samples); i++) {
+        struct sql_errors errors = {0};
+        struct plan *plan = plan_of(samples[i].sql, &errors);
+        assert_non_null(plan);
+        assert_int_equal(plan->tumble_ms, samples[i].ms);
+        plan_free(plan);
+    }
+}
