@@ -4,7 +4,8 @@ export interface Token {
   text: string;
 }
 
-const TOKEN = /[ \t\r\n]*(?:("[^"\\\n]*(?:\\.[^"\\\n]*)*")|(-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)|([{}[\]:,]))/gy;
+const TOKEN =
+  /[ \t\r\n]*(?:("[^"\\\n]*(?:\\.[^"\\\n]*)*")|(-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)|([{}[\]:,]))/gy;
 const DEPTH_MAX = 64;
 
 const opens = (token?: Token) => token?.text === "{" || token?.text === "[";
@@ -47,22 +48,13 @@ export function indent(tokens: Token[]): Token[] {
   const newline = () => `\n${"  ".repeat(depth)}`;
   return tokens.map((token, i) => {
     depth += Number(opens(token)) - Number(closes(token));
-    if (token.text === "," || (opens(token) && !closes(tokens[i + 1]))) return { ...token, text: token.text + newline() };
+    if (token.text === "," || (opens(token) && !closes(tokens[i + 1])))
+      return { ...token, text: token.text + newline() };
     if (closes(token) && !opens(tokens[i - 1])) return { ...token, text: newline() + token.text };
     return token.text === ":" ? { ...token, text: ": " } : token;
   });
 }
 
-/** The members of an object in their order, each value as JSON text. */
-export function members(object: string): Map<string, string> {
-  const found = new Map<string, string>();
-  let depth = 0;
-  let name = "";
-  for (const token of tokenize(object)?.slice(1, -1) ?? []) {
-    if (depth === 0 && token.kind === "name") name = JSON.parse(token.text);
-    else if (depth === 0 && token.text === ":") found.set(name, "");
-    else if (depth > 0 || token.text !== ",") found.set(name, found.get(name) + token.text);
-    depth += Number(opens(token)) - Number(closes(token));
-  }
-  return found;
-}
+export const textOf = (tokens: Token[]) => tokens.map((token) => token.text).join("");
+
+export const pretty = (json: string) => textOf(indent(tokenize(json) ?? [])) || json;

@@ -36,11 +36,38 @@ export function ago(ms: number, now: number): string {
   return ms < now ? `${length} ago` : `in ${length}`;
 }
 
+const TIME_OF_DAY = /^(\d{4}-\d\d-\d\d|today|yesterday)?[ T]?(?:(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?))?$/;
+const LENGTH = /(\d+(?:\.\d+)?) ?(s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:ours?)?|d(?:ays?)?|w(?:eeks?)?) ?/g;
+const UNITS: Record<string, number> = { s: 1000, m: MINUTE, h: HOUR, d: DAY, w: 7 * DAY };
+
+/** The forms that mean the same in every time zone. */
+function parseWithoutZone(text: string): number | undefined {
+  if (text === "now") return serverNow();
+  if (/^\d{10}(\d{3})?$/.test(text)) return Number(text.padEnd(13, "0"));
+  if (/^\d{4}-.*(Z|UTC|[+-]\d\d:\d\d)$/.test(text)) return Date.parse(text) || undefined;
+  const lengths = [...text.matchAll(LENGTH)].map(
+    ([, number, unit = ""]) => Number(number) * (UNITS[unit.charAt(0)] ?? 0),
+  );
+  if (!lengths.length || !["", "ago"].includes(text.replace(LENGTH, ""))) return undefined;
+  return Math.max(Math.round(lengths.reduce((ms, length) => ms - length, serverNow())), 1);
+}
+
 function createClock(utc: boolean) {
   const offset = (ms: number) => (utc ? 0 : -new Date(ms).getTimezoneOffset() * MINUTE);
   const full = (ms: number) => (new Date(ms + offset(ms)).toJSON() ?? "").replace("T", " ");
   const date = (ms: number) => full(ms).slice(0, 10);
   const cut = (end: number) => (ms: number) => full(ms).slice(date(ms) === date(serverNow()) ? 11 : 5, end);
+
+  /** Unix milliseconds of "2h" (ago), "14:00", "yesterday", "2026-12-23 14:00", RFC 3339 or Unix time. */
+  const parse = (input: string): number | undefined => {
+    const text = input.trim();
+    const [match, day = "today", hour = "0", rest = ":00"] = TIME_OF_DAY.exec(text) ?? [];
+    if (!match) return parseWithoutZone(text);
+    const wanted = day.includes("-") ? day : date(serverNow() - (day === "today" ? 0 : DAY));
+    const ms = Date.parse(`${wanted}T${hour.padStart(2, "0")}${rest}${utc ? "Z" : ""}`);
+    return date(ms) === wanted ? ms : undefined;
+  };
+
   return {
     offset,
     date,
@@ -50,18 +77,12 @@ function createClock(utc: boolean) {
     millisecond: cut(23),
     exact: (ms: number) => `${full(ms).slice(0, 23)}${utc ? " UTC" : ""}`,
     tick: (ms: number, seconds: boolean) => full(ms).slice(11, seconds ? 19 : 16),
+    parse,
 
-    /**
-     * Makes "14:00" or "2026-12-23 14:00" absolute, because the console's machine may be in another time zone.
-     * Leaves other input, such as "2h" or an impossible date, for the console to read or reject.
-     */
+    /** Adds the zone to a time of day, because the console's machine may be in another. Leaves other input as it is. */
     absolute(input: string): string {
-      const pattern = /^(\d{4}-\d\d-\d\d|today|yesterday)?[ T]?(?:(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?))?$/;
-      const [match, day = "today", hour = "0", rest = ":00"] = pattern.exec(input.trim()) ?? [];
-      if (!match) return input.trim();
-      const wanted = day.includes("-") ? day : date(serverNow() - (day === "today" ? 0 : DAY));
-      const ms = Date.parse(`${wanted}T${hour.padStart(2, "0")}${rest}${utc ? "Z" : ""}`);
-      return date(ms) === wanted ? new Date(ms).toISOString() : input;
+      const ms = TIME_OF_DAY.test(input.trim()) ? parse(input) : undefined;
+      return ms === undefined ? input.trim() : new Date(ms).toISOString();
     },
 
     /** The inverse of absolute(), for input fields. */

@@ -10,8 +10,13 @@ export interface ButtonProps extends ButtonHTMLAttributes<HTMLButtonElement> {
 /** A disabled button stays focusable, so that a keyboard reaches the reason in its title. */
 export function Button({ kind, icon, disabled, onClick, className, children, ...rest }: ButtonProps) {
   return (
-    <button type="button" className={classes("button", kind, className)} aria-disabled={disabled}
-      onClick={disabled ? (event) => event.preventDefault() : onClick} {...rest}>
+    <button
+      type="button"
+      className={classes("button", kind, className)}
+      aria-disabled={disabled}
+      onClick={disabled ? (event) => event.preventDefault() : onClick}
+      {...rest}
+    >
       {icon && <Icon name={icon} />}
       {children}
     </button>

@@ -1,5 +1,5 @@
 import { lazy, Suspense } from "react";
-import { bytes, byteRate, duration, type Format, isKnown, type Maybe } from "@/lib/format";
+import { byteRate, bytes, duration, type Format, isKnown, type Maybe } from "@/lib/format";
 import { createStore, useStore } from "@/lib/store";
 import { visible } from "@/lib/text";
 import type { SeriesColor } from "./Figure";
@@ -23,6 +23,8 @@ export interface ChartProps {
   format: Format;
   limit?: Maybe<number>;
   events?: { at: number; text: string }[];
+  /** Indexes of values that are not complete. */
+  shaded?: number[];
   note?: string;
 }
 
@@ -41,7 +43,8 @@ export function gridStep(least: number, format: Format): number {
 function Legend({ times, series, format, limit }: ChartProps) {
   const at = useStore(cursor);
   // The last interval may not be complete yet.
-  const value = ({ values }: Series) => at === null ? (values.at(-1) ?? values.at(-2)) : values[times.findIndex((time) => time >= at)];
+  const value = ({ values }: Series) =>
+    at === null ? (values.at(-1) ?? values.at(-2)) : values[times.findIndex((time) => time >= at)];
   return (
     <ul className="legend">
       {series.map((one) => (
@@ -50,7 +53,12 @@ function Legend({ times, series, format, limit }: ChartProps) {
           {visible(one.label)} <b>{format(value(one))}</b>
         </li>
       ))}
-      {isKnown(limit) && <li><i className="line dashed" />Limit {format(limit)}</li>}
+      {isKnown(limit) && (
+        <li>
+          <i className="line dashed" />
+          Write limit {format(limit)}
+        </li>
+      )}
     </ul>
   );
 }
@@ -60,14 +68,20 @@ function Caption({ times, events, note }: ChartProps) {
   if (at === null) return <small className="caption">{note}</small>;
   const reach = ((times.at(-1) ?? 0) - (times[0] ?? 0)) / 80;
   const event = events?.find((one) => Math.abs(one.at - at) <= reach);
-  return <small className="caption"><Time ms={at} /> {event && visible(event.text)}</small>;
+  return (
+    <small className="caption">
+      <Time ms={at} /> {event && visible(event.text)}
+    </small>
+  );
 }
 
 export function Chart(props: ChartProps) {
   return (
     <Card title={props.title} aside={<Legend {...props} />}>
       <div className="plot">
-        <Suspense><Plot {...props} /></Suspense>
+        <Suspense>
+          <Plot {...props} />
+        </Suspense>
       </div>
       <Caption {...props} />
     </Card>

@@ -19,10 +19,16 @@ const MODE = {
 function completions(editor: CodeMirror.Editor, tables: Record<string, string[]>) {
   const to = editor.getCursor();
   const typed = /"?\w*$/.exec(editor.getLine(to.line).slice(0, to.ch))?.[0] ?? "";
-  const names = Object.entries(tables).flat(2).map((name) => `"${name.replaceAll('"', '""')}"`);
+  const names = Object.entries(tables)
+    .flat(2)
+    .map((name) => `"${name.replaceAll('"', '""')}"`);
   const bare = (word: string) => word.replace('"', "").toLowerCase();
   const words = [...new Set(names), ...KEYWORDS.map((word) => word.toUpperCase())];
-  return { list: words.filter((word) => bare(word).startsWith(bare(typed))), from: { ...to, ch: to.ch - typed.length }, to };
+  return {
+    list: words.filter((word) => bare(word).startsWith(bare(typed))),
+    from: { ...to, ch: to.ch - typed.length },
+    to,
+  };
 }
 
 export default function CodeMirrorEditor(props: EditorProps) {
@@ -60,7 +66,7 @@ export default function CodeMirrorEditor(props: EditorProps) {
   useEffect(() => {
     if (!editor || !error) return;
     const line = Math.min(error.line, editor.lineCount()) - 1;
-    const { start, end } = editor.getTokenAt({ line, ch: error.column });
+    const { start, end } = editor.getTokenAt({ line, ch: error.column }, true);
     const mark = editor.markText({ line, ch: start }, { line, ch: end }, { className: "underlined" });
     return () => mark.clear();
   }, [editor, error]);

@@ -13,5 +13,9 @@ export interface EditorProps extends Binding {
 
 /** An editor for SQL. CodeMirror loads when the first one is shown. */
 export function Editor(props: EditorProps) {
-  return <Suspense fallback={<div className="editor" />}><CodeMirrorEditor {...props} /></Suspense>;
+  return (
+    <Suspense fallback={<div className="editor" />}>
+      <CodeMirrorEditor {...props} />
+    </Suspense>
+  );
 }

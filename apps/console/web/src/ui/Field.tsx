@@ -10,15 +10,24 @@ export interface Binding {
 
 export interface Form<Name extends string> {
   values: Record<Name, string>;
+  /** Random, and new after every change. */
+  id: string;
   /** The props that connect a Field to a value. */
   bind(name: Name): Binding;
 }
 
+function withId<T>(values: T) {
+  return { values, id: crypto.getRandomValues(new Uint32Array(3)).join("-") };
+}
+
 export function useForm<Name extends string>(initial: Record<Name, string>): Form<Name> {
-  const [values, setValues] = useState(initial);
+  const [state, setState] = useState(() => withId(initial));
   return {
-    values,
-    bind: (name) => ({ value: values[name], onChange: (value) => setValues((old) => ({ ...old, [name]: value })) }),
+    ...state,
+    bind: (name) => ({
+      value: state.values[name],
+      onChange: (value) => setState(({ values }) => withId({ ...values, [name]: value })),
+    }),
   };
 }
 
@@ -46,10 +55,18 @@ export function Field({ label, hint, options, suggestions, rows, onChange, ...re
   return (
     <div className="field">
       <label htmlFor={id}>{label}</label>
-      {options && <select {...control}><Options options={options} /></select>}
+      {options && (
+        <select {...control}>
+          <Options options={options} />
+        </select>
+      )}
       {rows && <textarea rows={rows} {...control} />}
       {!options && !rows && <input list={suggestions && `${id}list`} {...control} />}
-      {suggestions && <datalist id={`${id}list`}><Options options={suggestions} /></datalist>}
+      {suggestions && (
+        <datalist id={`${id}list`}>
+          <Options options={suggestions} />
+        </datalist>
+      )}
       {hint && <small id={`${id}hint`}>{hint}</small>}
     </div>
   );
@@ -57,7 +74,15 @@ export function Field({ label, hint, options, suggestions, rows, onChange, ...re
 
 function Options({ options }: { options: string[] | Record<string, string> }) {
   const entries = Array.isArray(options) ? options.map((value) => [value, value] as const) : Object.entries(options);
-  return <>{entries.map(([value, label]) => <option key={value} value={value}>{visible(label)}</option>)}</>;
+  return (
+    <>
+      {entries.map(([value, label]) => (
+        <option key={value} value={value}>
+          {visible(label)}
+        </option>
+      ))}
+    </>
+  );
 }
 
 /** The page's filter. The key "/" moves the focus to it. */
@@ -67,8 +92,14 @@ export function Filter({ label, value, onChange }: Binding & { label: string }) 
   return (
     <div className="filter">
       <Icon name="search" />
-      <input ref={input} aria-label={label} placeholder={label} spellCheck={false} value={value}
-        onChange={(event) => onChange(event.target.value)} />
+      <input
+        ref={input}
+        aria-label={label}
+        placeholder={label}
+        spellCheck={false}
+        value={value}
+        onChange={(event) => onChange(event.target.value)}
+      />
       <kbd>/</kbd>
     </div>
   );

@@ -17,7 +17,12 @@ export function Sparkline({ values, color = "accent" }: { values: Maybe<Maybe<nu
     area += `${continues ? "" : `M${x} 100`}L${point}${isKnown(values[x + 1]) ? "" : "V100z"}`;
   });
   return (
-    <svg className={`sparkline ${color}`} viewBox={`0 0 ${Math.max((values?.length ?? 0) - 1, 1)} 100`} preserveAspectRatio="none" aria-hidden="true">
+    <svg
+      className={`sparkline ${color}`}
+      viewBox={`0 0 ${Math.max((values?.length ?? 0) - 1, 1)} 100`}
+      preserveAspectRatio="none"
+      aria-hidden="true"
+    >
       <path className="area" d={area} />
       <path d={line} />
     </svg>
@@ -29,15 +34,22 @@ interface FigureProps {
   /** A formatted number. What follows its digits is set as the unit. */
   value: string;
   note?: ReactNode;
+  /** The tone of a value above zero, where that means trouble. */
+  alarm?: "warning" | "problem";
   children?: ReactNode;
 }
 
-export function Figure({ label, value, note, children }: FigureProps) {
+export function Figure({ label, value, note, alarm, children }: FigureProps) {
   const [, number = value, unit, second, secondUnit] = /^([\d,.]+)(\D*)(\d*)(.*)$/.exec(value) ?? [];
   return (
     <section className="figure" aria-label={label}>
       <h2>{label}</h2>
-      <p className="figure-value">{number}<span>{unit}</span>{second}<span>{secondUnit}</span></p>
+      <p className={classes("figure-value", /[1-9]/.test(value) && alarm)}>
+        {number}
+        <span>{unit}</span>
+        {second}
+        <span>{secondUnit}</span>
+      </p>
       {note !== undefined && <small>{note}</small>}
       {children}
     </section>
@@ -54,7 +66,11 @@ interface MeterProps {
 
 export function Meter({ label, share, mark, tone }: MeterProps) {
   return (
-    <span className={classes("meter", tone)} role="img" aria-label={`${label}: ${isKnown(share) ? percent(share) : "unknown"}`}>
+    <span
+      className={classes("meter", tone)}
+      role="img"
+      aria-label={`${label}: ${isKnown(share) ? percent(share) : "unknown"}`}
+    >
       {isKnown(share) && <span style={{ width: `${Math.min(share, 1) * 100}%` }} />}
       {isKnown(mark) && <i style={{ left: `${mark * 100}%` }} />}
     </span>

@@ -18,7 +18,12 @@ export function Page({ title, parent, summary, actions, children }: PageProps) {
     <>
       <header className="page-head">
         <div className="page-title">
-          {parent && <><Link to={`/${parent.toLowerCase()}`}>{parent}</Link><Icon name="right" /></>}
+          {parent && (
+            <>
+              <Link to={`/${parent.toLowerCase()}`}>{parent}</Link>
+              <Icon name="right" />
+            </>
+          )}
           <h1>{visible(title)}</h1>
         </div>
         {summary && <div className="page-summary">{summary}</div>}
@@ -81,12 +86,14 @@ export const display = (value: ReactNode) => (typeof value === "string" ? visibl
 export function Facts({ facts }: { facts: Record<string, ReactNode> }) {
   return (
     <dl className="facts">
-      {Object.entries(facts).filter(([, value]) => value !== false).map(([label, value]) => (
-        <div key={label}>
-          <dt>{visible(label)}</dt>
-          <dd>{display(value)}</dd>
-        </div>
-      ))}
+      {Object.entries(facts)
+        .filter(([, value]) => value !== false)
+        .map(([label, value]) => (
+          <div key={label}>
+            <dt>{visible(label)}</dt>
+            <dd>{display(value)}</dd>
+          </div>
+        ))}
     </dl>
   );
 }

@@ -1,8 +1,8 @@
-import { createElement, type ReactNode, useMemo, useState } from "react";
+import { createElement, useMemo, useState } from "react";
 import { decode, hexDump } from "@/lib/bytes";
-import { indent, type Token, tokenize } from "@/lib/json";
+import { indent, type Token, textOf, tokenize } from "@/lib/json";
 import { visibleLines } from "@/lib/text";
-import { Segmented } from "./Button";
+import { IconButton, Segmented } from "./Button";
 import { Copy } from "./Copy";
 
 /** Later tokens are laid out but not coloured, which bounds the number of elements. */
@@ -10,9 +10,10 @@ const COLORED_TOKENS_MAX = 2000;
 
 function Tokens({ tokens }: { tokens: Token[] }) {
   const laidOut = indent(tokens);
-  const color = ({ kind, text }: Token) => kind === "punctuation" ? text : <span className={`json-${kind}`}>{visibleLines(text)}</span>;
-  const rest = laidOut.slice(COLORED_TOKENS_MAX).map((token) => token.text);
-  return createElement("pre", null, ...laidOut.slice(0, COLORED_TOKENS_MAX).map(color), visibleLines(rest.join("")));
+  const color = ({ kind, text }: Token) =>
+    kind === "punctuation" ? text : <span className={`json-${kind}`}>{visibleLines(text)}</span>;
+  const rest = textOf(laidOut.slice(COLORED_TOKENS_MAX));
+  return createElement("pre", null, ...laidOut.slice(0, COLORED_TOKENS_MAX).map(color), visibleLines(rest));
 }
 
 /** Text in a box, laid out if it is JSON. */
@@ -24,13 +25,38 @@ export function Code({ text }: { text: string }) {
 interface Props {
   data: Uint8Array;
   /** Where `data` begins in a payload of `size` bytes. */
-  offset?: number;
-  size?: number;
-  actions?: ReactNode;
+  offset: number;
+  size: number;
+  onSeek(offset: number): void;
+}
+
+const PART_BYTES = 64 * 1024;
+
+function Parts({ offset, size, onSeek }: Omit<Props, "data">) {
+  return (
+    <>
+      <IconButton icon="left" label="Previous 64 KiB" disabled={!offset} onClick={() => onSeek(offset - PART_BYTES)} />
+      <small>
+        Part {offset / PART_BYTES + 1} of {Math.ceil(size / PART_BYTES)}
+      </small>
+      <IconButton
+        icon="right"
+        label="Next 64 KiB"
+        disabled={offset + PART_BYTES >= size}
+        onClick={() => onSeek(offset + PART_BYTES)}
+      />
+    </>
+  );
+}
+
+export function WholePayload({ data }: { data: Uint8Array }) {
+  const [offset, setOffset] = useState(0);
+  const part = useMemo(() => data.subarray(offset, offset + PART_BYTES), [data, offset]);
+  return <Payload data={part} offset={offset} size={data.length} onSeek={setOffset} />;
 }
 
 /** A payload, or a part of one, as JSON, text or hex. It opens in the first of these that fits. */
-export function Payload({ data, offset = 0, size = data.length, actions }: Props) {
+export function Payload({ data, offset, size, onSeek }: Props) {
   const [choice, setChoice] = useState("");
   const partial = data.length < size;
   const { text, tokens } = useMemo(() => {
@@ -46,7 +72,7 @@ export function Payload({ data, offset = 0, size = data.length, actions }: Props
       <div className="row">
         <Segmented label="View" options={views} value={view} onChange={setChoice} />
         <div className="row end">
-          {actions}
+          {partial && <Parts offset={offset} size={size} onSeek={onSeek} />}
           {text !== null && !partial && <Copy text={text} what="data" />}
         </div>
       </div>

@@ -1,5 +1,14 @@
 /** The canvas of a Chart. Only this module uses Chart.js, so only pages with a chart load it. */
-import { Chart, type ChartDataset, type ChartOptions, Filler, LinearScale, LineController, LineElement, PointElement } from "chart.js";
+import {
+  Chart,
+  type ChartDataset,
+  type ChartOptions,
+  Filler,
+  LinearScale,
+  LineController,
+  LineElement,
+  PointElement,
+} from "chart.js";
 import { type PointerEvent, useEffect, useRef } from "react";
 import { isKnown } from "@/lib/format";
 import { useLatest } from "@/lib/hooks";
@@ -42,7 +51,12 @@ function options({ times, series, format, limit }: ChartProps, color: Palette, c
         min: times[0],
         max: times.at(-1),
         grid: { display: false, drawBorder: false },
-        ticks: { color: color("muted"), maxRotation: 0, align: "inner", callback: (ms, _, ticks) => timeLabel(Number(ms), ticks, clock) },
+        ticks: {
+          color: color("muted"),
+          maxRotation: 0,
+          align: "inner",
+          callback: (ms, _, ticks) => timeLabel(Number(ms), ticks, clock),
+        },
         afterBuildTicks(axis) {
           axis.ticks = times.length ? timeTicks(axis.min, axis.max, axis.chart.width, clock) : [];
         },
@@ -51,7 +65,12 @@ function options({ times, series, format, limit }: ChartProps, color: Palette, c
         min: Math.floor(low / step) * step,
         max: 2 * step,
         grid: { color: color("hairline"), drawBorder: false, drawTicks: false },
-        ticks: { color: color("muted"), stepSize: step, padding: 8, callback: (value) => (values.length && (top > low || !value) ? format(Number(value)) : "") },
+        ticks: {
+          color: color("muted"),
+          stepSize: step,
+          padding: 8,
+          callback: (value) => (values.length && (top > low || !value) ? format(Number(value)) : ""),
+        },
         afterFit(axis) {
           axis.width = 76;
         },
@@ -72,13 +91,16 @@ function datasets({ times, series }: ChartProps, color: Palette): ChartDataset<"
   }));
 }
 
-/** Draws the limit, the events and the cursor. */
-function annotate({ ctx, chartArea, scales: { x, y } }: Chart, { limit, events = [] }: ChartProps) {
+/** Draws the shading, the limit, the events and the cursor. */
+function annotate({ ctx, chartArea, scales: { x, y } }: Chart, { times, limit, events = [], shaded = [] }: ChartProps) {
   if (!x || !y) return;
   const { left, right, top, bottom } = chartArea;
   const vertical = (ms: number, from: number, to: number, width: number) => {
     if (ms >= x.min && ms <= x.max) ctx.fillRect(Math.round(x.getPixelForValue(ms)), from, width, to - from);
   };
+  const edge = (i: number) => Math.round(Math.min(left + (i * (right - left)) / (times.length - 1), right));
+  ctx.fillStyle = `${palette.get()("control")}2e`;
+  for (const i of shaded) ctx.fillRect(edge(i), top, edge(i + 1) - edge(i), bottom - top);
   ctx.fillStyle = palette.get()("control");
   if (limit && limit <= y.max) {
     for (let dash = left; dash < right; dash += 8) ctx.fillRect(dash, Math.round(y.getPixelForValue(limit)), 4, 1);
@@ -122,5 +144,13 @@ export default function Plot(props: ChartProps) {
     const at = chart.current?.scales.x?.getValueForPixel(event.nativeEvent.offsetX) ?? 0;
     cursor.set(props.times.find((time, i) => at < (time + (props.times[i + 1] ?? Infinity)) / 2) ?? null);
   };
-  return <canvas ref={canvas} role="img" aria-label={`${props.title} over time`} onPointerMove={onPointerMove} onPointerLeave={() => cursor.set(null)} />;
+  return (
+    <canvas
+      ref={canvas}
+      role="img"
+      aria-label={`${props.title} over time`}
+      onPointerMove={onPointerMove}
+      onPointerLeave={() => cursor.set(null)}
+    />
+  );
 }

@@ -1,7 +1,7 @@
 import type { ReactNode } from "react";
 import { Icon } from "./Icon";
 
-export type Tone = "good" | "warning" | "problem" | "busy" | "idle" | "info";
+export type Tone = "good" | "warning" | "problem" | "busy" | "live" | "idle" | "info";
 
 interface Props {
   tone: Tone;

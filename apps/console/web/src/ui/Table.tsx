@@ -1,5 +1,14 @@
-import { type KeyboardEvent, type MouseEvent, type ReactNode, type RefObject, useEffect, useRef, useState } from "react";
+import {
+  type KeyboardEvent,
+  type MouseEvent,
+  type ReactNode,
+  type RefObject,
+  useEffect,
+  useRef,
+  useState,
+} from "react";
 import { navigate } from "@/lib/router";
+import { createStore, useStore } from "@/lib/store";
 import { classes, visible } from "@/lib/text";
 import type { Binding } from "./Field";
 import { Icon } from "./Icon";
@@ -12,6 +21,8 @@ export interface Column<Row> {
   /** In pixels, so that live values move nothing. Columns without one share the rest. */
   width?: number;
   kind?: "number" | "data" | "prose" | "actions";
+  /** Left out on a phone. */
+  minor?: boolean;
   /** The server's name for this order. */
   sort?: string;
 }
@@ -34,6 +45,10 @@ const ROW_HEIGHT = 36;
 const WINDOW_ROWS = 100;
 const WINDOW_STEP = 10;
 const FLEXIBLE_WIDTH_MIN = 130;
+
+const phone = matchMedia("(max-width: 600px)");
+const isPhone = createStore(phone.matches);
+phone.addEventListener("change", () => isPhone.set(phone.matches));
 
 /** The first of the rows that a long table renders: those around the viewport. */
 function useFirstRow(body: RefObject<HTMLElement>, length: number): number {
@@ -75,7 +90,12 @@ function follow(event: MouseEvent, to: string) {
 }
 
 function Heading<Row>({ column: { title, width, kind, sort }, order }: { column: Column<Row>; order?: Binding }) {
-  if (!sort || !order) return <th className={kind} style={{ width }}><span>{visible(title)}</span></th>;
+  if (!sort || !order)
+    return (
+      <th className={kind} style={{ width }}>
+        <span>{visible(title)}</span>
+      </th>
+    );
   const direction = ({ [sort]: "ascending", [`-${sort}`]: "descending" } as const)[order.value];
   const descend = direction ? direction === "ascending" : kind === "number";
   return (
@@ -90,7 +110,9 @@ function Heading<Row>({ column: { title, width, kind, sort }, order }: { column:
 
 const Spacer = ({ rows }: { rows: number }) => (rows > 0 ? <tr style={{ height: rows * ROW_HEIGHT }} /> : null);
 
-export function Table<Row>({ label, columns, rows, id, to, selected, order, empty }: Props<Row>) {
+export function Table<Row>({ label, columns: all, rows, id, to, selected, order, empty }: Props<Row>) {
+  const narrow = useStore(isPhone);
+  const columns = all.filter((column) => !(narrow && column.minor));
   const body = useRef<HTMLTableSectionElement>(null);
   const [ordered, pointerHandlers] = useSteadyOrder(rows, id);
   const evenRows = columns.every((column) => column.kind !== "prose");
@@ -102,10 +124,18 @@ export function Table<Row>({ label, columns, rows, id, to, selected, order, empt
   const cell = (row: Row, column: Column<Row>) => {
     const content = display(column.cell(row));
     return (
-      <td key={column.title} className={column.kind} title={typeof content === "string" && content.length > 16 ? content : undefined}>
+      <td
+        key={column.title}
+        className={column.kind}
+        title={typeof content === "string" && content.length > 16 ? content : undefined}
+      >
         {to && column === columns[0] ? (
-          <Link to={to(row)} className="row-link" tabIndex={row === shown[0] ? 0 : -1} onKeyDown={moveFocus}>{content}</Link>
-        ) : content}
+          <Link to={to(row)} className="row-link" tabIndex={row === shown[0] ? 0 : -1} onKeyDown={moveFocus}>
+            {content}
+          </Link>
+        ) : (
+          content
+        )}
       </td>
     );
   };
@@ -113,13 +143,21 @@ export function Table<Row>({ label, columns, rows, id, to, selected, order, empt
     <div className="table">
       <table aria-label={label} aria-rowcount={rows.length + 1} style={{ minWidth }}>
         <thead>
-          <tr>{columns.map((column) => <Heading key={column.title} column={column} order={order} />)}</tr>
+          <tr>
+            {columns.map((column) => (
+              <Heading key={column.title} column={column} order={order} />
+            ))}
+          </tr>
         </thead>
         <tbody ref={body} {...pointerHandlers}>
           <Spacer rows={first} />
           {shown.map((row, i) => (
-            <tr key={id(row)} aria-rowindex={first + i + 2} className={classes(to && "linked", id(row) === selected && "selected")}
-              onClick={to && ((event) => follow(event, to(row)))}>
+            <tr
+              key={id(row)}
+              aria-rowindex={first + i + 2}
+              className={classes(to && "linked", id(row) === selected && "selected")}
+              onClick={to && ((event) => follow(event, to(row)))}
+            >
               {columns.map((column) => cell(row, column))}
             </tr>
           ))}

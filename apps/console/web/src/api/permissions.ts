@@ -1,0 +1,84 @@
+/** Finds out beforehand which buttons would be denied. This is a courtesy: the cluster decides every request. */
+import { useEffect, useState } from "react";
+import { useStore } from "@/lib/store";
+import { call, type Route, session } from "./client";
+import type { Permission } from "./types";
+
+const OPERATE = "weir:OperateCluster *";
+
+/** Action and resource; :name stands for an argument. */
+const NEEDS: Partial<Record<Route, string>> = {
+  "POST /brokers/:broker/drain": OPERATE,
+  "POST /brokers/:broker/undrain": OPERATE,
+  "POST /brokers/:broker/replace": OPERATE,
+  "POST /rebalance": OPERATE,
+  "DELETE /rebalance": OPERATE,
+  "POST /cluster/balance-leaders": OPERATE,
+  "POST /cluster/consent-failover": OPERATE,
+  "POST /streams/:stream/move-leader": OPERATE,
+  "PUT /streams/:stream/limits": OPERATE,
+  "POST /streams": "kinesis:CreateStream stream/:name",
+  "DELETE /streams/:stream": "kinesis:DeleteStream stream/:stream",
+  "PUT /streams/:stream/retention": "kinesis:IncreaseStreamRetentionPeriod stream/:stream",
+  "PUT /streams/:stream/mode": "kinesis:UpdateStreamMode stream/:stream",
+  "PUT /streams/:stream/record-size": "kinesis:UpdateMaxRecordSize stream/:stream",
+  "PUT /streams/:stream/encryption": "kinesis:StartStreamEncryption stream/:stream",
+  "DELETE /streams/:stream/encryption": "kinesis:StopStreamEncryption stream/:stream",
+  "PUT /streams/:stream/tags": "kinesis:AddTagsToStream stream/:stream",
+  "DELETE /streams/:stream/tags": "kinesis:RemoveTagsFromStream stream/:stream",
+  "POST /streams/:stream/reshard": "kinesis:UpdateShardCount stream/:stream",
+  "POST /streams/:stream/split": "kinesis:SplitShard stream/:stream",
+  "POST /streams/:stream/merge": "kinesis:MergeShards stream/:stream",
+  "POST /streams/:stream/records": "kinesis:PutRecords stream/:stream",
+  "POST /apps/:app/reset": "weir:ResetApplication app/:app",
+  "DELETE /apps/:app": "weir:DeleteApplication app/:app",
+  "POST /deliveries": "firehose:CreateDeliveryStream delivery/:name",
+  "PUT /deliveries/:name": "firehose:UpdateDestination delivery/:name",
+  "POST /deliveries/:name/pause": "firehose:UpdateDestination delivery/:name",
+  "POST /deliveries/:name/resume": "firehose:UpdateDestination delivery/:name",
+  "POST /deliveries/:name/rewind": "firehose:UpdateDestination delivery/:name",
+  "DELETE /deliveries/:name": "firehose:DeleteDeliveryStream delivery/:name",
+  "POST /queues": "sqs:CreateQueue queue/:name",
+  "PUT /queues/:queue": "sqs:SetQueueAttributes queue/:queue",
+  "POST /queues/:queue/messages": "sqs:SendMessage queue/:queue",
+  "POST /queues/:queue/redrive": "sqs:StartMessageMoveTask queue/:queue",
+  "DELETE /queues/:queue/redrive": "sqs:CancelMessageMoveTask queue/:queue",
+  "POST /queues/:queue/replay": "sqs:ReceiveMessage queue/:queue",
+  "POST /queues/:queue/purge": "sqs:PurgeQueue queue/:queue",
+  "DELETE /queues/:queue": "sqs:DeleteQueue queue/:queue",
+  "POST /topics/:topic/publish": "sns:Publish topic/:topic",
+};
+
+const CHECKS_MAX = 64;
+const waiting: { check: Permission; onReply(denied: boolean): void }[] = [];
+
+/** Sends the checks of one render together. */
+function flush() {
+  while (waiting.length) {
+    const batch = waiting.splice(0, CHECKS_MAX);
+    call("POST /may", { checks: batch.map(({ check }) => check) }).then(({ data }) => {
+      for (const [i, { onReply }] of batch.entries()) onReply(data?.allowed[i] === false);
+    });
+  }
+}
+
+/** "ACTION RESOURCE", or "" while the resource has no name. */
+export function permissionFor(route: Route, args: object): string {
+  const values = new Map(Object.entries(args));
+  const needs = NEEDS[route]?.replace(/\/:(\w+)$/, (_, name) => `/${values.get(name) ?? ""}`) ?? "";
+  return needs.endsWith("/") ? "" : needs;
+}
+
+/** Why the user cannot make a change that needs this permission, if that is known. */
+export function useObstacle(permission: string): string | undefined {
+  const readOnly = useStore(session)?.read_only;
+  const [denied, setDenied] = useState<string>();
+  useEffect(() => {
+    const [action, resource] = permission.split(" ");
+    if (!action || !resource) return;
+    waiting.push({ check: { action, resource }, onReply: (isDenied) => isDenied && setDenied(permission) });
+    queueMicrotask(flush);
+  }, [permission]);
+  if (readOnly) return "This console is read-only.";
+  return denied === permission ? `You need ${permission.replace(" ", " on ")}.` : undefined;
+}

@@ -1,0 +1,135 @@
+import { pageOf, pageOfRecord } from "@/api/subjects";
+import type { App, AppWorker, Lease } from "@/api/types";
+import { useApi } from "@/api/useApi";
+import { byteRate, count, decimal, duration, plural, rate } from "@/lib/format";
+import { useParam } from "@/lib/router";
+import { humanize, visible } from "@/lib/text";
+import { Chart } from "@/ui/Chart";
+import { LongId } from "@/ui/Copy";
+import { Figure } from "@/ui/Figure";
+import { chartOf, RangeChoice, useHistory } from "@/ui/History";
+import { Card, Empty, Page } from "@/ui/Layout";
+import { Link } from "@/ui/Link";
+import { Loaded } from "@/ui/Loaded";
+import { Status } from "@/ui/Status";
+import { type Column, Table } from "@/ui/Table";
+import { Ago } from "@/ui/Time";
+import { Delete, Reset } from "./actions";
+import { KINDS, Outlook } from "./Outlook";
+
+function Owner({ lease: { owner, stuck } }: { lease: Lease }) {
+  const text = visible([owner, stuck].filter(Boolean).join(": "));
+  return <span title={text}>{stuck ? <Status tone="warning">{text}</Status> : text}</span>;
+}
+
+function FirstUnread({ lease: { stream, shard, next_sequence_number: next, lag_records } }: { lease: Lease }) {
+  return stream && next && lag_records ? (
+    <Link className="button quiet" to={pageOfRecord(stream, shard, next)}>
+      First unread
+    </Link>
+  ) : null;
+}
+
+const LEASE_COLUMNS: Column<Lease>[] = [
+  { title: "Shard", width: 144, cell: ({ stream, shard }) => `${stream ? `${stream} / ` : ""}${shard}` },
+  { title: "Owner", cell: (lease) => <Owner lease={lease} /> },
+  {
+    title: "Checkpoint",
+    width: 212,
+    cell: ({ checkpoint }) =>
+      /^\d/.test(checkpoint) ? <LongId id={checkpoint} what="checkpoint" /> : humanize(checkpoint),
+  },
+  { title: "Saved", width: 96, kind: "number", cell: (lease) => <Ago ms={lease.checkpoint_ms} /> },
+  { title: "Lag", width: 96, kind: "number", cell: (lease) => duration(lease.lag_ms) },
+  { title: "Records behind", width: 116, kind: "number", cell: (lease) => count(lease.lag_records) },
+  { title: "Actions", width: 128, kind: "actions", cell: (lease) => <FirstUnread lease={lease} /> },
+];
+
+const WORKER_COLUMNS: Column<AppWorker>[] = [
+  { title: "Worker", cell: ({ worker, draining }) => (draining ? `${worker} (leaving)` : worker) },
+  { title: "Joined", width: 120, kind: "number", cell: (worker) => <Ago ms={worker.joined_ms} /> },
+  { title: "Shards", width: 96, kind: "number", cell: (worker) => count(worker.leases) },
+  { title: "Reads", width: 128, kind: "number", cell: (worker) => byteRate(worker.bytes_per_s) },
+];
+
+function Details({ app }: { app: App }) {
+  const history = useHistory(`${app.kind === "kcl" ? "kcl" : "app"}/${app.application}`);
+  const trend = app.trend_records_per_s;
+  return (
+    <>
+      <div className="figures">
+        <Figure label="Lag" value={duration(app.lag_ms)} note="of the slowest shard" />
+        <Figure
+          label="Records behind"
+          value={count(app.lag_records)}
+          note={trend ? `${trend > 0 ? "growing" : "shrinking"} by ${rate(Math.abs(trend))}` : ""}
+        />
+        <Figure label="Workers" value={count(app.workers)} />
+        <Figure
+          label="Shards without a worker"
+          value={count(app.unowned)}
+          alarm="warning"
+          note={`of ${plural(app.leases.length, "shard")}`}
+        />
+      </div>
+      <Loaded of={history}>
+        {(data) => (
+          <div className="columns">
+            <Chart title="Lag in time" format={duration} {...chartOf(data, ["lag_ms", "Lag", "blue"])} />
+            <Chart title="Lag in records" format={decimal} {...chartOf(data, ["lag_records", "Behind", "blue"])} />
+          </div>
+        )}
+      </Loaded>
+      <Card title="Shards" flush>
+        <Table
+          label="Shards"
+          columns={LEASE_COLUMNS}
+          rows={app.leases}
+          id={({ stream, shard }) => `${stream}/${shard}`}
+        />
+      </Card>
+      <Card title="Workers" flush>
+        <Table
+          label="Workers"
+          columns={WORKER_COLUMNS}
+          rows={app.worker_list}
+          id={({ worker }) => worker}
+          empty={<Empty title="No worker is running." />}
+        />
+      </Card>
+    </>
+  );
+}
+
+export function ConsumerPage({ name }: { name: string }) {
+  const [kind] = useParam("kind");
+  const resource = useApi("GET /apps/:app", { app: name, kind: kind === "kcl" ? kind : undefined });
+  const app = resource.data;
+  const summary = app && (
+    <>
+      <Outlook app={app} />
+      <span>{KINDS[app.kind]}</span>
+      {app.streams.map((stream) => (
+        <Link key={stream} to={pageOf("stream", stream)}>
+          {stream}
+        </Link>
+      ))}
+    </>
+  );
+  const actions = app && (
+    <>
+      <RangeChoice />
+      {app.kind === "weir" && (
+        <>
+          <Reset app={app} />
+          <Delete app={app} />
+        </>
+      )}
+    </>
+  );
+  return (
+    <Page title={name} parent="Consumers" summary={summary} actions={actions}>
+      <Loaded of={resource}>{(data) => <Details app={data} />}</Loaded>
+    </Page>
+  );
+}

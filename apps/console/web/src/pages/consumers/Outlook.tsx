@@ -1,0 +1,31 @@
+import type { AppRow } from "@/api/types";
+import { duration, isKnown } from "@/lib/format";
+import { HOUR } from "@/lib/time";
+import { Status } from "@/ui/Status";
+
+export const KINDS = { weir: "Native", kcl: "KCL", "fan-out": "Fan-out" };
+
+/** Checkpoints trail the records that are being processed, so this much lag is normal. */
+const CHECKPOINT_SLACK_MS = 15_000;
+
+/** Where a consumer is heading. */
+export function Outlook({ app }: { app: AppRow }) {
+  const { loses_records_in_ms: loss, caught_up_in_ms: caughtUp, lag_ms: lag } = app;
+  if (app.lag_records === 0) return <Status tone="good">Caught up</Status>;
+  if (isKnown(lag) && lag < CHECKPOINT_SLACK_MS && app.workers !== 0) return <Status tone="good">Keeping up</Status>;
+  if (isKnown(loss)) {
+    return (
+      <Status tone={loss < 6 * HOUR ? "problem" : "warning"}>
+        {loss > 0 ? `Loses records in ${duration(loss)}` : "Losing records"}
+      </Status>
+    );
+  }
+  if (app.workers === 0) return <Status tone="warning">No worker</Status>;
+  if (caughtUp) return <Status tone="busy">Caught up in {duration(caughtUp)}</Status>;
+  if (!isKnown(lag)) return <Status tone="idle">Unknown</Status>;
+  return (app.trend_records_per_s ?? 0) > 0 ? (
+    <Status tone="warning">Falling behind</Status>
+  ) : (
+    <Status tone="idle">Behind</Status>
+  );
+}

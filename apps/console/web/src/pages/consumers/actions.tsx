@@ -1,0 +1,70 @@
+import type { App } from "@/api/types";
+import { ONCE, useApi } from "@/api/useApi";
+import { count, plural } from "@/lib/format";
+import { useDebounced } from "@/lib/hooks";
+import { navigate } from "@/lib/router";
+import { sentence } from "@/lib/text";
+import { useClock } from "@/lib/time";
+import { Action, optionalNumber, POSITION_HINT } from "@/ui/Action";
+import { Field } from "@/ui/Field";
+import { Notice } from "@/ui/Status";
+
+function ResetPreview({ args }: { args: { app: string; from: string; stream: string; shard?: number } }) {
+  const from = useDebounced(args.from, 400);
+  const { data, error } = useApi("GET /apps/:app/reset", from && from === args.from ? args : null, ONCE);
+  if (!data) return <Notice tone="idle">{error ? sentence(error.message) : "Counting the records…"}</Notice>;
+  return (
+    <Notice
+      tone={data.skipped ? "warning" : "info"}
+    >{`In ${plural(data.shards, "shard")}, ${plural(data.repeated, "record")} will be read again and ${count(data.skipped)} skipped.`}</Notice>
+  );
+}
+
+export function Reset({ app: { application: app, streams } }: { app: App }) {
+  const clock = useClock();
+  const initial = { from: "trim-horizon", stream: streams.length === 1 ? (streams[0] ?? "") : "", shard: "" };
+  const args = ({ from, stream, shard }: typeof initial) => ({
+    app,
+    stream,
+    from: clock.absolute(from),
+    shard: optionalNumber(shard),
+  });
+  return (
+    <Action
+      label="Reset"
+      title={`Reset ${app}`}
+      route="POST /apps/:app/reset"
+      initial={initial}
+      args={args}
+      confirm={app}
+    >
+      {({ values, bind }) => (
+        <>
+          <Field label="Continue from" required hint={POSITION_HINT} {...bind("from")} />
+          <div className="fields">
+            <Field label="Stream" placeholder="all" suggestions={streams} {...bind("stream")} />
+            <Field label="Shard" type="number" min={0} placeholder="all" {...bind("shard")} />
+          </div>
+          <ResetPreview args={args(values)} />
+        </>
+      )}
+    </Action>
+  );
+}
+
+export function Delete({ app: { application: app, leases } }: { app: App }) {
+  return (
+    <Action
+      label="Delete"
+      title={`Delete ${app}`}
+      route="DELETE /apps/:app"
+      args={() => ({ app })}
+      confirm={app}
+      onDone={() => navigate("/consumers")}
+    >
+      <p>
+        This deletes <b>{plural(leases.length, "checkpoint")}</b>. The records stay, and a new worker starts over.
+      </p>
+    </Action>
+  );
+}

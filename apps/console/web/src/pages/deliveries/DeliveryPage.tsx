@@ -1,0 +1,154 @@
+import type { Delivery } from "@/api/types";
+import { ONCE, SLOW, useApi } from "@/api/useApi";
+import { bytes, count, duration, plural } from "@/lib/format";
+import { navigate } from "@/lib/router";
+import { useClock } from "@/lib/time";
+import { Action, POSITION_HINT, showOutput } from "@/ui/Action";
+import { Field } from "@/ui/Field";
+import { Figure } from "@/ui/Figure";
+import { Card, Facts, Page } from "@/ui/Layout";
+import { Loaded } from "@/ui/Loaded";
+import { DeliveryState, Flow, reported } from "./Flow";
+
+function Actions({ delivery }: { delivery: Delivery }) {
+  const clock = useClock();
+  const { name, state } = delivery;
+  const titled = (label: string) => ({ label, title: `${label} ${name}` });
+  const args = () => ({ name });
+  const waiting = reported(delivery, "behind_records");
+  return (
+    <>
+      <Action {...titled("Test")} route="POST /deliveries/:name/test" args={args} result={showOutput}>
+        <p>Checks that a worker can use the target.</p>
+      </Action>
+      {state === "paused" ? (
+        <Action {...titled("Resume")} route="POST /deliveries/:name/resume" args={args} />
+      ) : (
+        <Action {...titled("Pause")} route="POST /deliveries/:name/pause" args={args}>
+          <p>Records wait at the source for as long as it retains them.</p>
+        </Action>
+      )}
+      <Action
+        {...titled("Rewind")}
+        route="POST /deliveries/:name/rewind"
+        initial={{ from: "" }}
+        args={({ from }) => ({ name, from: clock.absolute(from) })}
+        confirm={name}
+      >
+        {({ bind }) => (
+          <>
+            <p>An earlier position delivers records again. A later one skips them.</p>
+            <Field label="Continue from" required hint={POSITION_HINT} {...bind("from")} />
+          </>
+        )}
+      </Action>
+      <Action
+        {...titled("Redrive")}
+        route="POST /deliveries/:name/redrive"
+        initial={{ since: "" }}
+        args={({ since }) => ({ name, since: clock.absolute(since) })}
+        result={showOutput}
+      >
+        {({ bind }) => (
+          <Field label="Process failed records again, since" placeholder="the beginning" {...bind("since")} />
+        )}
+      </Action>
+      <Action
+        {...titled("Delete")}
+        route="DELETE /deliveries/:name"
+        args={args}
+        confirm={name}
+        onDone={() => navigate("/deliveries")}
+      >
+        <p>
+          This deletes the delivery and its position. What it has delivered stays.{" "}
+          {waiting ? <b>{plural(waiting, "record")} will not be delivered.</b> : null}
+        </p>
+      </Action>
+    </>
+  );
+}
+
+function Settings({ delivery: { name, definition } }: { delivery: Delivery }) {
+  const change = (
+    <Action
+      label="Change buffering"
+      route="PUT /deliveries/:name"
+      initial={{ interval: "", size: "" }}
+      args={(values) => ({ name, ...values })}
+    >
+      {({ bind }) => (
+        <div className="fields">
+          <Field label="Interval" placeholder="unchanged" {...bind("interval")} />
+          <Field label="Size" placeholder="unchanged" {...bind("size")} />
+        </div>
+      )}
+    </Action>
+  );
+  return (
+    <Card title="Settings" aside={change}>
+      <Facts
+        facts={{
+          "Buffer interval": duration(definition.interval_ms),
+          "Buffer size": bytes(definition.size),
+          Bucket: definition.bucket ?? false,
+          Table: definition.table ?? false,
+          Prefix: definition.prefix ?? false,
+          "Error prefix": definition.error_prefix ?? false,
+          "Time zone": definition.time_zone ?? false,
+          Compression: definition.compression ?? false,
+          Columns: definition.columns ?? false,
+          Backup: definition.backup ?? false,
+        }}
+      />
+    </Card>
+  );
+}
+
+export function DeliveryPage({ name }: { name: string }) {
+  const resource = useApi("GET /deliveries/:name", { name }, SLOW);
+  const targets = useApi("GET /targets", {}, ONCE).data?.targets;
+  const { data } = resource;
+  return (
+    <Page
+      title={name}
+      parent="Deliveries"
+      summary={
+        data && (
+          <>
+            <DeliveryState delivery={data} />
+            {plural(data.workers, "worker")}
+          </>
+        )
+      }
+      actions={data && <Actions delivery={data} />}
+    >
+      <Loaded of={resource}>
+        {(delivery) => (
+          <>
+            <Flow delivery={delivery} targets={targets} />
+            <div className="figures">
+              <Figure label="Lag" value={duration(reported(delivery, "behind_ms"))} />
+              <Figure
+                label="Records behind"
+                value={count(reported(delivery, "behind_records"))}
+                note={bytes(reported(delivery, "behind_bytes"))}
+              />
+              <Figure
+                label="Records delivered"
+                value={count(reported(delivery, "records"))}
+                note={`${bytes(reported(delivery, "bytes"))}, by the present workers`}
+              />
+              <Figure
+                label="Objects or batches"
+                value={count(reported(delivery, "objects"))}
+                note={bytes(reported(delivery, "object_bytes"))}
+              />
+            </div>
+            <Settings delivery={delivery} />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,150 @@
+import type { Target } from "@/api/types";
+import { Action } from "@/ui/Action";
+import { Field, type Form } from "@/ui/Field";
+import { Empty } from "@/ui/Layout";
+import { type Column, Table } from "@/ui/Table";
+
+const TYPES: Record<string, string> = {
+  folder: "Directory",
+  s3: "S3-compatible store",
+  postgres: "PostgreSQL",
+  redshift: "Redshift",
+  search: "Elasticsearch or OpenSearch",
+  splunk: "Splunk",
+  http: "HTTP endpoint",
+  function: "Function",
+};
+
+export const typeOf = ({ target }: Target) => target.type ?? "folder";
+
+const BLANK = { name: "", type: "folder", location: "", region: "", addressing: "", user: "", secret: "" };
+const WITH_USER = ["postgres", "redshift", "search"];
+
+function argsOf({ name, type, location, region, addressing, user, secret }: typeof BLANK) {
+  if (type === "folder") return { name, folder: location };
+  if (type === "s3")
+    return {
+      name,
+      s3: location,
+      region,
+      path_style: Boolean(addressing),
+      access_key_id: user,
+      secret_access_key: secret,
+    };
+  return { name, [type]: location, user: WITH_USER.includes(type) ? user : "", password: secret };
+}
+
+function Fields({
+  form: {
+    values: { type },
+    bind,
+  },
+}: {
+  form: Form<keyof typeof BLANK>;
+}) {
+  if (type === "folder")
+    return <Field label="Path" required hint="On the machines of the delivery workers" {...bind("location")} />;
+  const s3 = type === "s3";
+  return (
+    <>
+      <Field label="URL" required {...bind("location")} />
+      {s3 && (
+        <div className="fields">
+          <Field label="Region" placeholder="us-east-1" {...bind("region")} />
+          <Field
+            label="Bucket name"
+            options={{ "": "In the host name", path: "In the path" }}
+            {...bind("addressing")}
+          />
+        </div>
+      )}
+      <div className="fields">
+        {(s3 || WITH_USER.includes(type)) && <Field label={s3 ? "Access key ID" : "User"} {...bind("user")} />}
+        <Field
+          label={s3 ? "Secret access key" : "Password or token"}
+          type="password"
+          autoComplete="new-password"
+          hint="Can be replaced, but never read"
+          {...bind("secret")}
+        />
+      </div>
+    </>
+  );
+}
+
+export function CreateTarget() {
+  return (
+    <Action label="Create target" route="POST /targets" initial={BLANK} args={argsOf}>
+      {(form) => (
+        <>
+          <div className="fields">
+            <Field label="Name" required {...form.bind("name")} />
+            <Field label="Type" options={TYPES} {...form.bind("type")} />
+          </div>
+          <Fields form={form} />
+        </>
+      )}
+    </Action>
+  );
+}
+
+function TargetActions({ row }: { row: Target }) {
+  const { name, target } = row;
+  const initial = {
+    ...BLANK,
+    name,
+    type: typeOf(row),
+    location: target.url ?? target.path ?? "",
+    region: target.region ?? "",
+    addressing: target.path_style ? "path" : "",
+    user: target.access_key ?? "",
+  };
+  return (
+    <>
+      <Action
+        label="Replace"
+        kind="quiet"
+        title={`Replace ${name}`}
+        route="PUT /targets/:name"
+        initial={initial}
+        args={argsOf}
+      >
+        {(form) => (
+          <>
+            <p>Replaces all settings, including the secret and a CA certificate.</p>
+            <Fields form={form} />
+          </>
+        )}
+      </Action>
+      <Action
+        label="Delete"
+        kind="quiet"
+        title={`Delete ${name}`}
+        route="DELETE /targets/:name"
+        args={() => ({ name })}
+        confirm={name}
+      >
+        <p>This deletes its address and secret. What was delivered there stays.</p>
+      </Action>
+    </>
+  );
+}
+
+const COLUMNS: Column<Target>[] = [
+  { title: "Name", width: 200, cell: ({ name }) => <b>{name}</b> },
+  { title: "Type", width: 200, cell: (row) => TYPES[typeOf(row)] ?? typeOf(row) },
+  { title: "Location", kind: "data", cell: ({ target }) => target.url ?? target.path },
+  { title: "Actions", width: 192, kind: "actions", cell: (row) => <TargetActions row={row} /> },
+];
+
+export function TargetTable({ targets }: { targets: Target[] }) {
+  return (
+    <Table
+      label="Targets"
+      columns={COLUMNS}
+      rows={targets}
+      id={({ name }) => name}
+      empty={<Empty title="No targets yet. A delivery needs one." />}
+    />
+  );
+}

@@ -1,0 +1,80 @@
+import { type FormEvent, useId, useState } from "react";
+import { useShortcut } from "@/lib/hooks";
+import { navigate, withQuery } from "@/lib/router";
+import type { Clock } from "@/lib/time";
+import { optionalNumber } from "@/ui/Action";
+import { Button } from "@/ui/Button";
+import { Field } from "@/ui/Field";
+import { TimeField } from "@/ui/Time";
+import type { Selection } from "./useRecords";
+
+const NAMES = ["match", "key", "where", "shard", "from", "to"] as const;
+type Filters = Record<(typeof NAMES)[number], string>;
+
+export const filtersOf = (address: URL) =>
+  Object.fromEntries(NAMES.map((name) => [name, address.searchParams.get(name) ?? ""])) as Filters;
+
+export const needsSearch = (filters: Filters) => NAMES.some((name) => name !== "shard" && filters[name]);
+
+export function selectionOf(stream: string, { match, key, where, shard, from, to }: Filters, clock: Clock): Selection {
+  const [, path, value] = /^\s*(.+?)\s*==?\s*(.*?)\s*$/.exec(where) ?? [];
+  return {
+    stream,
+    match,
+    key,
+    path,
+    value,
+    shard: optionalNumber(shard),
+    from_ms: clock.parse(from),
+    to_ms: clock.parse(to),
+  };
+}
+
+export function FilterBar({ filters }: { filters: Filters }) {
+  const id = useId();
+  const [edits, setEdits] = useState<Partial<Filters>>({});
+  useShortcut("/", () => document.getElementById(id)?.querySelector("input")?.focus());
+  const bind = (name: keyof Filters) => ({
+    value: edits[name] ?? filters[name],
+    onChange: (value: string) => setEdits({ ...edits, [name]: value }),
+  });
+  const apply = (next: Partial<Filters>) => {
+    navigate(withQuery(location.pathname, next));
+    setEdits({});
+  };
+  const onSubmit = (event: FormEvent) => {
+    event.preventDefault();
+    apply({ ...filters, ...edits });
+  };
+  return (
+    <form id={id} className="toolbar record-filters" aria-label="Filters" onSubmit={onSubmit}>
+      <Field label="Data" placeholder="regular expression" {...bind("match")} />
+      <Field label="Key" placeholder="any" {...bind("key")} />
+      <Field
+        label="JSON"
+        placeholder="path = value"
+        pattern=".+=.+"
+        title="For example: customer.tier = gold"
+        {...bind("where")}
+      />
+      <Field
+        label="Shard"
+        placeholder="all"
+        inputMode="numeric"
+        pattern="\d+"
+        title="The number of a shard"
+        {...bind("shard")}
+      />
+      <TimeField label="From" placeholder="oldest" {...bind("from")} />
+      <TimeField label="To" placeholder="now" {...bind("to")} />
+      <Button type="submit" icon="search">
+        Search
+      </Button>
+      {NAMES.some((name) => filters[name]) && (
+        <Button kind="quiet" onClick={() => apply({})}>
+          Clear
+        </Button>
+      )}
+    </form>
+  );
+}

@@ -1,0 +1,93 @@
+import { useMemo, useState } from "react";
+import { urlOf } from "@/api/client";
+import { pageOf } from "@/api/subjects";
+import type { RecordPart } from "@/api/types";
+import { ONCE, useApi } from "@/api/useApi";
+import { fromBase64 } from "@/lib/bytes";
+import { bytes } from "@/lib/format";
+import { path, withQuery } from "@/lib/router";
+import { visible } from "@/lib/text";
+import { optionalNumber } from "@/ui/Action";
+import { LongId } from "@/ui/Copy";
+import { Icon } from "@/ui/Icon";
+import { Facts } from "@/ui/Layout";
+import { Link } from "@/ui/Link";
+import { Loaded } from "@/ui/Loaded";
+import { Panel } from "@/ui/Overlay";
+import { Payload } from "@/ui/Payload";
+import { Notice } from "@/ui/Status";
+import { Time } from "@/ui/Time";
+import { PutRecord } from "./PutRecord";
+
+function Data({ part: { data_base64, offset, total }, onSeek }: { part: RecordPart; onSeek(offset: number): void }) {
+  const data = useMemo(() => fromBase64(data_base64), [data_base64]);
+  return <Payload data={data} offset={offset} size={total} onSeek={onSeek} />;
+}
+
+function Head({ stream, record }: { stream: string; record: RecordPart }) {
+  const { shard, sequence_number: sequence, sub_sequence, partition_key: key } = record;
+  const url = urlOf("GET /streams/:stream/records/:shard/:sequence/download", {
+    stream,
+    shard,
+    sequence,
+    sub_sequence: sub_sequence ?? undefined,
+  });
+  return (
+    <>
+      <Facts
+        facts={{
+          "Partition key": <code>{visible(key)}</code>,
+          Arrived: <Time ms={record.arrival_ms} to="exact" />,
+          Shard: <Link to={path`/streams/${stream}/shards?shard=${shard}`}>Shard {shard}</Link>,
+          "Sequence number": <LongId id={sequence} what="sequence number" />,
+          "Within aggregate": sub_sequence ?? false,
+          Size: record.gzip ? `${bytes(record.size)} of gzip, ${bytes(record.total)} unpacked` : bytes(record.size),
+        }}
+      />
+      <div className="row">
+        <a className="button" href={url} download>
+          <Icon name="download" />
+          Download
+        </a>
+        <PutRecord stream={stream} label="Put again" original={{ key, url }} />
+        <Link className="button" to={withQuery(pageOf("stream", stream), { key })}>
+          All with this key
+        </Link>
+      </div>
+    </>
+  );
+}
+
+function Details({ stream, id }: { stream: string; id: string }) {
+  const [offset, setOffset] = useState(0);
+  const [shard = "", sequence = "", sub = ""] = id.split(".");
+  const part = useApi(
+    "GET /streams/:stream/records/:shard/:sequence",
+    { stream, shard: Number(shard), sequence, sub_sequence: optionalNumber(sub), offset },
+    { ...ONCE, keep: true },
+  );
+  return (
+    <Loaded of={part}>
+      {(record) => (
+        <>
+          {record.sequence_number !== sequence && (
+            <Notice tone="info">This is the first record after the sequence number in the link.</Notice>
+          )}
+          <Head stream={stream} record={record} />
+          {record.truncated && (
+            <Notice tone="warning">Unpacking stopped after {bytes(record.total)}. The download is complete.</Notice>
+          )}
+          <Data part={record} onSeek={setOffset} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function RecordPanel({ stream, id, onClose }: { stream: string; id: string; onClose(): void }) {
+  return (
+    <Panel title="Record" onClose={onClose}>
+      <Details key={id} stream={stream} id={id} />
+    </Panel>
+  );
+}

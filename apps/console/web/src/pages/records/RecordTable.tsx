@@ -1,0 +1,53 @@
+import { memo } from "react";
+import type { RecordRow } from "@/api/types";
+import { decode, fromBase64, hex } from "@/lib/bytes";
+import { bytes } from "@/lib/format";
+import { here, useParam } from "@/lib/router";
+import { visible } from "@/lib/text";
+import { serverNow, useClock } from "@/lib/time";
+import { type Column, Table } from "@/ui/Table";
+import { recordId } from "./useRecords";
+
+const PREVIEW_BYTES = 256;
+
+const Preview = memo(({ record }: { record: RecordRow }) => {
+  const data = fromBase64(record.preview_base64);
+  const text = decode(data, data.length >= PREVIEW_BYTES);
+  const tags = [record.gzip && "gzip", text === null && "binary", text === "" && "empty"].filter(Boolean);
+  return (
+    <>
+      {tags.length > 0 && <span className="tag">{tags.join(", ")}</span>}
+      {text === null ? hex(data) : visible(text)}
+    </>
+  );
+});
+
+const COLUMNS: Column<RecordRow>[] = [
+  { title: "Shard", width: 56, kind: "number", minor: true, cell: (record) => record.shard },
+  { title: "Key", width: 168, kind: "data", minor: true, cell: (record) => record.partition_key },
+  { title: "Size", width: 80, kind: "number", minor: true, cell: (record) => bytes(record.size) },
+  { title: "Data", kind: "data", cell: (record) => <Preview record={record} /> },
+];
+
+export const RecordTable = memo(({ records }: { records: RecordRow[] }) => {
+  const clock = useClock();
+  const [selected] = useParam("record");
+  const today = [records[0], records.at(-1)].every(
+    (record) => record && clock.date(record.arrival_ms) === clock.date(serverNow()),
+  );
+  const time: Column<RecordRow> = {
+    title: "Time",
+    width: today ? 120 : 164,
+    cell: (record) => <time>{clock.millisecond(record.arrival_ms)}</time>,
+  };
+  return (
+    <Table
+      label="Records"
+      columns={[time, ...COLUMNS]}
+      rows={records}
+      id={recordId}
+      selected={selected}
+      to={(record) => here({ record: recordId(record) })}
+    />
+  );
+});

@@ -1,0 +1,52 @@
+import { useEffect, useRef, useState } from "react";
+import { watch } from "@/api/live";
+import type { End, Progress, SqlRow } from "@/api/types";
+
+const ROWS_MAX = 1000;
+const NOTES_MAX = 3;
+
+export interface NumberedRow extends SqlRow {
+  number: number;
+}
+
+export interface Run {
+  /** The last ones, oldest first. */
+  rows: NumberedRow[];
+  /** With those that were skipped or dropped. */
+  total: number;
+  notes: string[];
+  untilNow: boolean;
+  progress?: Progress;
+  end?: Pick<End, "reason" | "error">;
+}
+
+export function useQuery() {
+  const [run, setRun] = useState<Run>();
+  const stopWatch = useRef<() => void>();
+  const update = (change: (old: Run) => Partial<Run>) => setRun((old) => old && { ...old, ...change(old) });
+  useEffect(() => () => stopWatch.current?.(), []);
+
+  const start = (sql: string, from: string, untilNow: boolean) => {
+    stopWatch.current?.();
+    setRun({ rows: [], total: 0, notes: [], untilNow });
+    stopWatch.current = watch(
+      "POST /live/:live/queries",
+      { sql, from, until_now: untilNow },
+      {
+        rows: ({ rows, skipped }) =>
+          update((old) => ({
+            rows: [...old.rows, ...rows.map((row, i) => ({ ...row, number: old.total + i }))].slice(-ROWS_MAX),
+            total: old.total + rows.length + skipped,
+          })),
+        progress: (progress) =>
+          update((old) => ({ progress, notes: [...new Set([...old.notes, ...progress.notes])].slice(-NOTES_MAX) })),
+        end: (end) => update(() => ({ end })),
+      },
+    );
+  };
+  const stop = () => {
+    stopWatch.current?.();
+    update((old) => ({ end: old.end ?? { reason: "stopped", error: null } }));
+  };
+  return { run, start, stop };
+}

@@ -1,0 +1,96 @@
+import type { Topic } from "@/api/types";
+import { ONCE, useApi } from "@/api/useApi";
+import { count, plural } from "@/lib/format";
+import { useDebounced } from "@/lib/hooks";
+import { sentence, shell, visible } from "@/lib/text";
+import { attributesOf, awsAttributes, BLANK_MESSAGE, checkAttributes, MessageFields } from "@/pages/queues/attributes";
+import { Action } from "@/ui/Action";
+import { Field } from "@/ui/Field";
+import { Notice, Status } from "@/ui/Status";
+
+const MATCHES_SHOWN = 6;
+
+/** The name of a queue or stream instead of its ARN. */
+export const endpointName = (endpoint: string) => endpoint.replace(/^arn:([^:]*:){4}/, "");
+
+/** A number, an array or a quoted string if the text is one, and would not be rounded; otherwise the text. */
+function typedValue(text: string): unknown {
+  if (/^-?(0|[1-9]\d*)(\.\d+)?$/.test(text) && text.length <= 15) return Number(text);
+  try {
+    return /^["[]/.test(text) ? JSON.parse(text) : text;
+  } catch {
+    return text;
+  }
+}
+
+const typedAttributes = (text: string) =>
+  attributesOf(text).map(([name, value]): [string, unknown] => [name, typedValue(value)]);
+
+const contentOf = ({ body, attributes }: typeof BLANK_MESSAGE) => ({
+  message: body,
+  attributes: Object.fromEntries(typedAttributes(attributes)),
+});
+
+function Matches({ topic, values }: { topic: string; values: typeof BLANK_MESSAGE }) {
+  const content = contentOf(useDebounced(values, 300));
+  const { data, error } = useApi("POST /topics/:topic/match", content.message ? { topic, ...content } : null, {
+    ...ONCE,
+    keep: true,
+  });
+  if (!data) return error ? <Notice tone="idle">{sentence(error.message)}</Notice> : null;
+  return (
+    <Notice tone="info">
+      <b>
+        It would reach {count(data.passed)} of {plural(data.total, "subscription")}.
+      </b>
+      {data.subscriptions.slice(0, MATCHES_SHOWN).map(({ id, endpoint, passes }) => (
+        <Status key={id} tone={passes ? "good" : "idle"}>
+          {visible(endpointName(endpoint))}: {passes ? "passes" : "filtered out"}
+        </Status>
+      ))}
+    </Notice>
+  );
+}
+
+export function Publish({ topic: { name: topic, arn, fifo } }: { topic: Topic }) {
+  return (
+    <Action
+      label="Publish"
+      title={`Publish to ${topic}`}
+      kind="primary"
+      icon="plus"
+      route="POST /topics/:topic/publish"
+      initial={{ ...BLANK_MESSAGE, subject: "" }}
+      check={checkAttributes}
+      args={(values, id) => ({
+        topic,
+        ...contentOf(values),
+        subject: values.subject,
+        group: values.group,
+        deduplication_id: fifo ? id : "",
+      })}
+      command={({ body, subject, group, attributes }, id) =>
+        shell`aws sns publish --endpoint-url "$AWS_ENDPOINT_URL" ${{
+          "topic-arn": arn,
+          message: body || "MESSAGE",
+          subject,
+          "message-group-id": group,
+          "message-deduplication-id": fifo && id,
+          "message-attributes": awsAttributes(typedAttributes(attributes)),
+        }}`
+      }
+    >
+      {({ values, bind }) => (
+        <>
+          <MessageFields
+            bind={bind}
+            fifo={fifo}
+            hint={'One per line. 12 is a number, "12" a string, ["a", "b"] an array.'}
+          />
+          <Field label="Subject" placeholder="none" {...bind("subject")} />
+          <Matches topic={topic} values={values} />
+        </>
+      )}
+    </Action>
+  );
+}

@@ -1,0 +1,148 @@
+import type { Subscription, Topic } from "@/api/types";
+import { SLOW, useApi } from "@/api/useApi";
+import { count, duration } from "@/lib/format";
+import { here, useParam } from "@/lib/router";
+import { shell, visible } from "@/lib/text";
+import { useClock } from "@/lib/time";
+import { Action } from "@/ui/Action";
+import { Command } from "@/ui/Copy";
+import { Field, Filter } from "@/ui/Field";
+import { Card, Empty, Facts, Page } from "@/ui/Layout";
+import { Loaded } from "@/ui/Loaded";
+import { Panel } from "@/ui/Overlay";
+import { Pager, useListing } from "@/ui/Paging";
+import { Code } from "@/ui/Payload";
+import { Notice, Status } from "@/ui/Status";
+import { type Column, Table } from "@/ui/Table";
+import { Ago } from "@/ui/Time";
+import { endpointName, Publish } from "./Publish";
+
+function State({ of: { pending, replay, catching_up, last_error } }: { of: Subscription }) {
+  if (pending) return <Status tone="idle">Unconfirmed</Status>;
+  if (catching_up && last_error) return <Status tone="warning">Retrying</Status>;
+  if (catching_up || isReplaying(replay))
+    return <Status tone="busy">{isReplaying(replay) ? "Replaying" : "Catching up"}</Status>;
+  return <Status tone="good">Active</Status>;
+}
+
+const isReplaying = (replay: string | null) => /pending|progress|running/i.test(replay ?? "");
+
+const COLUMNS: Column<Subscription>[] = [
+  { title: "Subscriber", cell: (row) => endpointName(row.endpoint) },
+  { title: "State", width: 132, cell: (row) => <State of={row} /> },
+  { title: "Protocol", width: 88, cell: (row) => row.protocol },
+  { title: "Filter", kind: "data", cell: (row) => row.filter ?? <span className="tag">all messages</span> },
+  { title: "Lag", width: 96, kind: "number", cell: (row) => duration(row.behind_ms) },
+  { title: "Behind", width: 88, kind: "number", cell: (row) => count(row.behind_messages) },
+  { title: "Last error", cell: (row) => row.last_error ?? "" },
+];
+
+function Replay({ topic, of: { id: subscription, replay } }: { topic: string; of: Subscription }) {
+  const clock = useClock();
+  if (isReplaying(replay))
+    return (
+      <Action
+        label="Stop replay"
+        route="POST /topics/:topic/replay"
+        args={() => ({ topic, subscription, cancel: true })}
+      />
+    );
+  return (
+    <Action
+      label="Replay"
+      title="Replay messages to this subscriber"
+      route="POST /topics/:topic/replay"
+      initial={{ from: "1h", until: "" }}
+      args={({ from, until }) => ({ topic, subscription, from: clock.absolute(from), until: clock.absolute(until) })}
+    >
+      {({ bind }) => (
+        <div className="fields">
+          <Field label="Published since" required hint="A time, or trim-horizon" {...bind("from")} />
+          <Field label="Until" placeholder="now" {...bind("until")} />
+        </div>
+      )}
+    </Action>
+  );
+}
+
+function SubscriptionPanel({ topic, of, onClose }: { topic: string; of: Subscription; onClose(): void }) {
+  return (
+    <Panel title="Subscription" onClose={onClose}>
+      <Facts
+        facts={{
+          State: <State of={of} />,
+          Endpoint: <code>{visible(of.endpoint)}</code>,
+          ID: <code>{of.id}</code>,
+          Lag: duration(of.behind_ms),
+          "Messages behind": count(of.behind_messages),
+          Replay: of.replay ?? false,
+        }}
+      />
+      {of.last_error && (
+        <Notice tone="warning">
+          <p>
+            Last error, <Ago ms={of.last_error_ms} />: <code>{visible(of.last_error)}</code>
+          </p>
+        </Notice>
+      )}
+      <div>
+        <Replay topic={topic} of={of} />
+      </div>
+      {of.filter && (
+        <>
+          <h3>Filter on {of.filters_body ? "the body" : "attributes"}</h3>
+          <Code text={of.filter} />
+        </>
+      )}
+    </Panel>
+  );
+}
+
+const NoSubscriptions = ({ topic }: { topic: Topic }) => (
+  <Empty icon="topics" title="No subscriptions yet.">
+    <Command
+      text={shell`aws sns subscribe --endpoint-url "$AWS_ENDPOINT_URL" ${{ "topic-arn": topic.arn, protocol: "sqs", "notification-endpoint": "QUEUE_ARN" }}`}
+    />
+  </Empty>
+);
+
+export function TopicPage({ name }: { name: string }) {
+  const { filter, page } = useListing();
+  const [selected, select] = useParam("subscription");
+  const resource = useApi("GET /topics/:topic", { topic: name, ...page }, { ...SLOW, keep: true });
+  const topic = resource.data;
+  const subscription = topic?.subscriptions.find(({ id }) => id === selected);
+  return (
+    <Page
+      title={name}
+      parent="Topics"
+      summary={topic && (topic.fifo ? "FIFO" : "Standard")}
+      actions={
+        <>
+          <Filter label="Filter subscriptions" {...filter} />
+          {topic && <Publish topic={topic} />}
+        </>
+      }
+    >
+      <Card flush>
+        <Loaded of={resource}>
+          {(data) => (
+            <>
+              <Table
+                label="Subscriptions"
+                columns={COLUMNS}
+                rows={data.subscriptions}
+                id={({ id }) => id}
+                to={({ id }) => here({ subscription: id })}
+                selected={selected}
+                empty={page.q ? <Empty title="No subscription matches." /> : <NoSubscriptions topic={data} />}
+              />
+              <Pager page={data} shown={data.subscriptions.length} noun="subscription" />
+            </>
+          )}
+        </Loaded>
+      </Card>
+      {subscription && <SubscriptionPanel topic={name} of={subscription} onClose={() => select("")} />}
+    </Page>
+  );
+}

@@ -1,0 +1,151 @@
+import { type FormEvent, type ReactNode, useState } from "react";
+import { flushSync } from "react-dom";
+import { type Args, call, localError, type Reply, type Result, type Route } from "@/api/client";
+import { commandFor } from "@/api/command";
+import { permissionFor, useObstacle } from "@/api/permissions";
+import type { Done } from "@/api/types";
+import { changes } from "@/api/useApi";
+import { useDebounced } from "@/lib/hooks";
+import { createStore } from "@/lib/store";
+import { Button, type ButtonProps } from "./Button";
+import { Command } from "./Copy";
+import { Field, type Form, useForm } from "./Field";
+import { Failure } from "./Loaded";
+import { Dialog } from "./Overlay";
+import { Code } from "./Payload";
+import { Notice } from "./Status";
+
+interface Props<R extends Route, Name extends string> extends Pick<ButtonProps, "kind" | "icon"> {
+  label: string;
+  /** Of the dialog; by default the label. */
+  title?: string;
+  /** The label of the dialog's button; by default the first word of the title. */
+  verb?: string;
+  route: R;
+  initial?: Record<Name, string>;
+  /** Fetches values that replace the initial ones when the dialog opens. */
+  load?(): Promise<Record<Name, string>>;
+  /** `id` stays the same until a value changes, so that the console can recognize a repetition. */
+  args(values: Record<Name, string>, id: string): Args<R>;
+  /** For routes that api.def has no command for. */
+  command?(values: Record<Name, string>, id: string): string;
+  /** Why these values cannot be sent. */
+  check?(values: Record<Name, string>): string | undefined;
+  /** A name that the user must type, because the change cannot be undone. */
+  confirm?: string;
+  /** Replaces the form after success. Without it, the dialog closes. */
+  result?(reply: Reply<R>): ReactNode;
+  receipt?(reply: Reply<R>): Receipt;
+  onDone?(values: Record<Name, string>): void;
+  children?: ReactNode | ((form: Form<Name>) => ReactNode);
+}
+
+interface Receipt {
+  text: string;
+  /** The address of what was created. */
+  to?: string;
+}
+
+/** The last change that the cluster accepted. */
+export const accepted = createStore<Receipt | null>(null);
+
+/** A change: a button, and a dialog with its form and the same change as a command. */
+export function Action<R extends Route, Name extends string = never>(props: Props<R, Name>) {
+  const { label, title = label, kind, icon, route, args, initial = {} as Record<Name, string> } = props;
+  const [opened, setOpened] = useState<Record<Name, string> | Error>();
+  const obstacle = useObstacle(permissionFor(route, args(initial, "")));
+  const open = async () => setOpened(props.load ? await props.load().catch((error: Error) => error) : initial);
+  const close = () => setOpened(undefined);
+  return (
+    <>
+      <Button kind={kind} icon={obstacle ? "lock" : icon} disabled={Boolean(obstacle)} title={obstacle} onClick={open}>
+        {label}
+      </Button>
+      {opened && (
+        <Dialog title={title} onClose={close}>
+          {opened instanceof Error ? (
+            <Failure error={localError("failed", opened.message)} />
+          ) : (
+            <ActionForm {...props} title={title} initial={opened} onClose={close} />
+          )}
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+type FormProps<R extends Route, Name extends string> = Props<R, Name> & {
+  title: string;
+  initial: Record<Name, string>;
+  onClose(): void;
+};
+
+function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Name>) {
+  const { title, verb = title.split(" ")[0], route, confirm, result, children, onClose } = props;
+  const form = useForm(props.initial);
+  const [typed, setTyped] = useState("");
+  const [busy, setBusy] = useState(false);
+  const [outcome, setOutcome] = useState<Result<R>>();
+  const args = props.args(form.values, form.id);
+  const command = props.command?.(form.values, form.id) ?? commandFor(route, args);
+  const obstacle = useObstacle(useDebounced(permissionFor(route, args))) ?? props.check?.(form.values);
+  const blocked = busy || Boolean(obstacle) || typed !== (confirm ?? "");
+
+  const onSubmit = async (event: FormEvent) => {
+    event.preventDefault();
+    event.stopPropagation();
+    setBusy(true);
+    const reply = await call(route, args);
+    setBusy(false);
+    setOutcome(reply);
+    if (reply.error) return;
+    if (!result) {
+      accepted.set(props.receipt?.(reply.data) ?? { text: `${title}: accepted.` });
+      onClose();
+    }
+    // Leave the page of a deleted resource before it is refreshed.
+    flushSync(() => props.onDone?.(form.values));
+    changes.set(changes.get() + 1);
+  };
+
+  if (outcome?.data && result) {
+    return (
+      <>
+        {result(outcome.data)}
+        <Button className="end" autoFocus onClick={onClose}>
+          Done
+        </Button>
+      </>
+    );
+  }
+  return (
+    <form className="stack" onSubmit={onSubmit}>
+      {typeof children === "function" ? children(form) : children}
+      {confirm && <Field label={`Type ${confirm} to confirm`} value={typed} onChange={setTyped} />}
+      {command && (
+        <div className="field">
+          <small>The same as a command</small>
+          <Command text={command} />
+        </div>
+      )}
+      {obstacle && <Notice tone="info">{obstacle}</Notice>}
+      {!busy && <Failure error={outcome?.error} />}
+      <div className="row end">
+        <Button disabled={busy} onClick={onClose}>
+          Cancel
+        </Button>
+        <Button type="submit" kind={confirm ? "danger" : "primary"} icon={busy ? "busy" : undefined} disabled={blocked}>
+          {verb}
+        </Button>
+      </div>
+    </form>
+  );
+}
+
+/** A `result` that shows what the command printed. */
+export const showOutput = ({ output }: Done) => <Code text={output.trim() || "Done."} />;
+
+/** For the value of a number field that may be empty. */
+export const optionalNumber = (text: string) => (text ? Number(text) : undefined);
+
+export const POSITION_HINT = "trim-horizon (the oldest), latest, or a time such as 2h or 14:00";
