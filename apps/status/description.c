@@ -89,3 +89,19 @@ void lease_stuck_text(const struct description *d, size_t at, char out[WEIR_APP_
                        (unsigned long long)((d->time_ms - since) / 1000));
     }
 }
+
+void app_worker_write(const struct weir_app_worker *worker, struct json *json)
+{
+    json_object_begin(json, NULL);
+    json_string(json, "worker", worker->name);
+    json_number(json, "joined_ms", worker->joined_ms);
+    if (worker->seen) {
+        json_number(json, "renewal_age_ms", worker->age_ms);
+    } else {
+        json_null(json, "renewal_age_ms");
+    }
+    json_number(json, "leases", worker->leases);
+    json_number(json, "bytes_per_s", worker->bytes_per_s);
+    json_bool(json, "draining", worker->draining);
+    json_object_end(json);
+}

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "apps/status/lag.h"
+#include "base/json.h"
 
 struct description {
     struct weir_app app;
@@ -19,6 +20,8 @@ WEIR_NODISCARD enum weir_status description_get(const struct probe *probe,
                                                 enum weir_app_action action, const char *name,
                                                 struct description *d, struct weir_error *error);
 void description_release(struct description *d);
+
+void app_worker_write(const struct weir_app_worker *worker, struct json *json);
 
 enum { LEASE_POSITION_BYTES = 72 };
 

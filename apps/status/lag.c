@@ -51,6 +51,7 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
         uint64_t first = records->records[0].position.arrival_ms;
         lag->ms = read->all->time_ms > first ? read->all->time_ms - first : 0;
         lag->known = true;
+        weir_sequence_number(&records->records[0].position, lag->first_unread);
         if (!lag->records_known) { /* the lease begins at a time */
             lag->records_known = true;
             lag->records = weir_stream_records_from(read->stream, read->shard,

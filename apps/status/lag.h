@@ -11,6 +11,7 @@ struct lag {
     uint64_t ms, records;
     uint64_t retention_ms; /* of its stream; 0: unknown */
     char sequence_number[WEIR_SEQUENCE_NUMBER_BYTES];
+    char first_unread[WEIR_SEQUENCE_NUMBER_BYTES]; /* "": no record was read */
 };
 
 /* The age of a lag costs one read of the shard. */

@@ -153,7 +153,9 @@ static bool list_of_topic(struct view *v, const Weir__TopicControl *in, const We
             v->reply.next = (ProtobufCBinaryData){.len = POSITION_BYTES, .data = v->position};
             return false;
         }
-        row->settings->filter_policy = nothing;
+        if (!in->with_status) {
+            row->settings->filter_policy = nothing;
+        }
         v->subscriptions[v->reply.n_subscriptions++] =
             subscription_info(v, topic, row, in->with_status);
     }

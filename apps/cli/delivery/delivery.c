@@ -17,29 +17,6 @@
 
 /* ---- options ---- */
 
-/* --partition user=.user.id,day=.ts|strftime("%d"): a comma in quotes or brackets is the path's. */
-static enum status take_keys(const char *text, struct spec *out, struct error *error)
-{
-    out->key_count = 0;
-    while (*text != '\0') {
-        const char *equals = strchr(text, '=');
-        size_t name = equals == NULL ? 0 : (size_t)(equals - text);
-        size_t length = equals == NULL ? 0 : expression_length(equals + 1);
-        if (name == 0 || name >= SPEC_NAME_BYTES || length >= SPEC_PATH_BYTES ||
-            out->key_count == SPEC_KEYS_MAX) {
-            return error_set(error, STATUS_INVALID,
-                             "--partition must be KEY=PATH,KEY=PATH, such as user=.user.id");
-        }
-        struct spec_key *key = &out->keys[out->key_count++];
-        memset(key, 0, sizeof(*key));
-        memcpy(key->name, text, name);
-        memcpy(key->path, equals + 1, length);
-        text = equals + 1 + length;
-        text += *text == ',';
-    }
-    return STATUS_OK;
-}
-
 static enum status take_text(const char *option, const char *name, char *out, size_t size,
                              struct error *error)
 {
@@ -197,7 +174,7 @@ static enum status take_options(const struct program *program, struct spec *out,
     status = status == STATUS_OK ? take_numbers(program, out, error) : status;
     status = status == STATUS_OK ? take_special(program, out, error) : status;
     if (status == STATUS_OK && given->partition != NULL) {
-        status = take_keys(given->partition, out, error);
+        status = spec_parse_keys(given->partition, out, error);
     }
     if (status == STATUS_OK && out->error_prefix[0] == '\0') {
         (void)snprintf(out->error_prefix, sizeof(out->error_prefix), "errors/");

@@ -65,6 +65,22 @@ struct plan *sql_plan(const char *path, struct bytes code, const struct plan_giv
     return plan;
 }
 
+bool sql_is_allowed(const struct plan *plan, struct sql_errors *errors)
+{
+    const char *denied = getenv("WEIR_SQL_DENY");
+    if (denied && strstr(denied, "files") && plan->table_count > 0) {
+        sql_error_add(errors, plan->tables[0].place, "run it from the command line",
+                      "FROM FILE is not allowed here");
+        return false;
+    }
+    if (denied && strstr(denied, "outputs") && plan->output_count > 0) {
+        sql_error_add(errors, plan->outputs[0].target_place, NULL,
+                      "writing to a stream is not allowed here");
+        return false;
+    }
+    return true;
+}
+
 /* ---- reference tables ---- */
 
 void table_files_release(struct table_files *tables)
@@ -106,6 +122,9 @@ int sql_read_tables(const char *path, struct bytes code, struct plan *plan, bool
 {
     struct sql_errors errors = {0};
     int exit_code = EXIT_CODE_FAILED;
+    if (!sql_is_allowed(plan, &errors)) {
+        return sql_report(path, code, &errors);
+    }
     for (size_t i = 0; i < plan->table_count; i++) {
         plan->warnings.count = 0; /* those so far were printed */
         enum status status = read_table(path, plan, i, may_lack, &out->files[i], &errors);

@@ -18,6 +18,9 @@ int sql_report(const char *path, struct bytes code, const struct sql_errors *err
 /* Plans a text, and prints its warnings to standard error. NULL: its errors were printed. */
 struct plan *sql_plan(const char *path, struct bytes code, const struct plan_given *given);
 
+/* False, with an error added, if the plan uses what WEIR_SQL_DENY names. */
+bool sql_is_allowed(const struct plan *plan, struct sql_errors *errors);
+
 /* The files of a plan's reference tables. Zeroed it is empty. */
 struct table_files {
     struct buf files[PLAN_INPUTS_MAX];

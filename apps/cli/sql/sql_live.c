@@ -8,8 +8,9 @@
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/sql/sql.h"
+#include "base/clock.h"
 
-enum { SAMPLE_RECORDS = 200 };
+enum { SAMPLE_RECORDS = 200, PROGRESS_EVERY_MS = 500 };
 
 static volatile sig_atomic_t is_stopped;
 
@@ -89,6 +90,28 @@ struct plan_given sql_given(struct program *program)
     return (struct plan_given){.describe = describe, .context = program};
 }
 
+static int print_columns(const struct program *program, struct sample *sample, struct bytes sql)
+{
+    struct record_format format;
+    struct record_column *columns;
+    struct json json = {0};
+    size_t count = sample_columns(sample, &format, &columns);
+    json_object_begin(&json, NULL);
+    json_array_begin(&json, "columns");
+    for (size_t i = 0; i < count; i++) {
+        char type[TYPE_TEXT_BYTES];
+        type_print(columns[i].type, type);
+        json_object_begin(&json, NULL);
+        json_text(&json, "name", columns[i].name);
+        json_string(&json, "type", type);
+        json_object_end(&json);
+    }
+    json_array_end(&json);
+    json_text(&json, "sql", sql);
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
 int run_sql_discover(struct program *program, const char *const *words)
 {
     struct arena arena = {0};
@@ -102,11 +125,59 @@ int run_sql_discover(struct program *program, const char *const *words)
                            : program_fail(program, WEIR_NO_MEMORY, "out of memory");
     } else {
         sample_print(sample, bytes_of_string(words[0]), bytes_of_string(words[0]), &text);
-        (void)fwrite(text.data, 1, text.size, stdout);
+        if (program->json) {
+            exit_code = print_columns(program, sample, buf_bytes(&text));
+        } else {
+            (void)fwrite(text.data, 1, text.size, stdout);
+        }
     }
     buf_release(&text);
     arena_release(&arena);
     return exit_code;
+}
+
+/* ---- checking ---- */
+
+static void write_messages(const struct sql_errors *messages, const char *severity,
+                           struct json *json)
+{
+    for (size_t i = 0; i < messages->count; i++) {
+        const struct sql_error *one = &messages->list[i];
+        size_t prefix = strncmp(one->text, "warning: ", 9) == 0 ? 9 : 0;
+        json_object_begin(json, NULL);
+        json_string(json, "severity", severity);
+        json_number(json, "line", one->place.line);
+        json_number(json, "column", one->place.column);
+        json_number(json, "length", one->place.length);
+        json_string(json, "message", one->text + prefix);
+        if (one->hint[0]) {
+            json_string(json, "hint", one->hint);
+        } else {
+            json_null(json, "hint");
+        }
+        json_object_end(json);
+    }
+}
+
+static int check_as_json(const struct program *program, struct bytes code,
+                         const struct plan_given *given)
+{
+    struct sql_errors errors = {0};
+    struct json json = {0};
+    struct plan *plan = plan_new(code, given, &errors);
+    bool is_good = plan && sql_is_allowed(plan, &errors);
+    json_object_begin(&json, NULL);
+    json_array_begin(&json, "messages");
+    write_messages(&errors, "error", &json);
+    if (plan) {
+        write_messages(&plan->warnings, "warning", &json);
+    }
+    json_array_end(&json);
+    json_bool(&json, "has_output", plan && plan->output_count > 0);
+    json_object_end(&json);
+    plan_free(plan);
+    int exit_code = program_print_json(program, &json);
+    return is_good ? exit_code : EXIT_CODE_FAILED;
 }
 
 /* ---- running ---- */
@@ -114,8 +185,26 @@ int run_sql_discover(struct program *program, const char *const *words)
 struct running {
     struct show *show;
     uint64_t most;
+    const struct plan *plan;
     struct table_files *tables;
+    struct live_counts counts;
+    bool shows_progress;
+    uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
+
+static void print_progress(struct running *running, const struct live_counts *counts)
+{
+    running->progress_ms = clock_steady_ms() + PROGRESS_EVERY_MS;
+    if (running->shows_progress) {
+        int64_t period_ms = running->plan->tumble_ms;
+        (void)printf("{\"progress\":{\"records\":%" PRIu64, counts->records);
+        if (period_ms > 0 && counts->records > 0 && counts->time_ms < INT64_MAX - period_ms) {
+            (void)printf(",\"window_closes_ms\":%" PRIi64,
+                         (counts->time_ms / period_ms + 1) * period_ms);
+        }
+        (void)puts("}}");
+    }
+}
 
 static void on_rows(void *context, size_t stream, const struct batch *rows)
 {
@@ -127,7 +216,11 @@ static bool is_over(void *context)
 {
     struct running *running = context;
     table_files_release(running->tables); /* a run has copied their rows before its first round */
-    return !show_flush(running->show) || is_stopped || show_count(running->show) >= running->most;
+    if (clock_steady_ms() >= running->progress_ms) {
+        print_progress(running, &running->counts);
+    }
+    return !show_flush(running->show) || is_stopped || running->plan->flow.is_complete ||
+           show_count(running->show) >= running->most;
 }
 
 static int take_options(struct program *program, struct live_options *out)
@@ -150,7 +243,11 @@ static int take_options(struct program *program, struct live_options *out)
 int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,
                  enum show_mode mode)
 {
-    struct running running = {.most = UINT64_MAX, .tables = tables};
+    struct running running = {.most = UINT64_MAX,
+                              .plan = plan,
+                              .tables = tables,
+                              .shows_progress =
+                                  args_given(&program->args, "--progress", 0) != NULL};
     struct live_options options = {.client = program->client,
                                    .plan = plan,
                                    .by_shard = plan->order == ORDER_BY_SHARD,
@@ -159,6 +256,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                    .tables = tables->texts,
                                    .rows = on_rows,
                                    .is_over = is_over,
+                                   .counts = &running.counts,
                                    .context = &running};
     struct live_counts counts = {0};
     struct weir_error error;
@@ -175,7 +273,8 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
         exit_code = live_run(&options, &counts, &error) == WEIR_OK ? EXIT_CODE_OK
                                                                    : program_error(program, &error);
         (void)show_flush(running.show);
-        if (!program->quiet) {
+        print_progress(&running, &counts);
+        if (!program->quiet && !running.shows_progress) {
             (void)fprintf(stderr,
                           "%" PRIu64 " records read, %" PRIu64 " rows, %" PRIu64 " put, %" PRIu64
                           " errors\n",
@@ -189,6 +288,10 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
 int sql_run(struct program *program, const char *path, struct bytes code)
 {
     struct plan_given given = sql_given(program);
+    bool only_checks = args_given(&program->args, "--check", 0) != NULL;
+    if (only_checks && program->json) {
+        return check_as_json(program, code, &given);
+    }
     struct plan *plan = sql_plan(path, code, &given);
     if (!plan) {
         return EXIT_CODE_FAILED;
@@ -197,8 +300,9 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     int exit_code = plan->input_count > 0
                         ? sql_read_tables(path, code, plan, false, &tables)
                         : program_fail(program, WEIR_INVALID, "%s reads no stream", path);
-    exit_code =
-        exit_code == EXIT_CODE_OK ? sql_run_plan(program, plan, &tables, SHOW_ALL) : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK && !only_checks
+                    ? sql_run_plan(program, plan, &tables, SHOW_ALL)
+                    : exit_code;
     plan_free(plan);
     return exit_code;
 }

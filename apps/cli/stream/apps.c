@@ -83,15 +83,7 @@ static int print_json(const struct program *program, const struct description *d
     json_number(&json, "created_ms", d->app.created_ms);
     json_array_begin(&json, "workers");
     for (size_t i = 0; i < d->worker_count; i++) {
-        const struct weir_app_worker *worker = &d->workers[i];
-        json_object_begin(&json, NULL);
-        json_string(&json, "worker", worker->name);
-        json_number(&json, "joined_ms", worker->joined_ms);
-        number_or_null(&json, "renewal_age_ms", worker->seen, worker->age_ms);
-        json_number(&json, "leases", worker->leases);
-        json_number(&json, "bytes_per_s", worker->bytes_per_s);
-        json_bool(&json, "draining", worker->draining);
-        json_object_end(&json);
+        app_worker_write(&d->workers[i], &json);
     }
     json_array_end(&json);
     json_array_begin(&json, "leases");

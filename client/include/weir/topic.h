@@ -48,6 +48,8 @@ struct weir_topic_subscription {
     uint64_t behind_ms;
     const char *last_error; /* or "" */
     uint64_t last_error_ms;
+    const char *filter_policy; /* or "" */
+    bool filters_body;         /* else it filters by attributes */
 };
 
 /* An internal stream that stores topics. */

@@ -293,3 +293,25 @@ enum status spec_parse(struct bytes body, struct spec *out, struct error *error)
     }
     return status;
 }
+
+enum status spec_parse_keys(const char *text, struct spec *out, struct error *error)
+{
+    out->key_count = 0;
+    while (*text != '\0') {
+        const char *equals = strchr(text, '=');
+        size_t name = equals == NULL ? 0 : (size_t)(equals - text);
+        size_t length = equals == NULL ? 0 : expression_length(equals + 1);
+        if (name == 0 || name >= SPEC_NAME_BYTES || length >= SPEC_PATH_BYTES ||
+            out->key_count == SPEC_KEYS_MAX) {
+            return error_set(error, STATUS_INVALID,
+                             "--partition must be KEY=PATH,KEY=PATH, such as user=.user.id");
+        }
+        struct spec_key *key = &out->keys[out->key_count++];
+        memset(key, 0, sizeof(*key));
+        memcpy(key->name, text, name);
+        memcpy(key->path, equals + 1, length);
+        text = equals + 1 + length;
+        text += *text == ',';
+    }
+    return STATUS_OK;
+}

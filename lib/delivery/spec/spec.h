@@ -151,6 +151,10 @@ void spec_init(struct spec *spec);
 /* INVALID with a sentence for whoever defines it. */
 NODISCARD enum status spec_check(const struct spec *spec, struct error *error);
 
+/* Sets the partition keys from "KEY=PATH,KEY=PATH"; a comma in quotes or brackets is the path's.
+ * INVALID with a sentence. */
+NODISCARD enum status spec_parse_keys(const char *text, struct spec *out, struct error *error);
+
 /* The definition's columns, which it has. As columns_parse(). */
 struct columns;
 NODISCARD enum status spec_columns(const struct spec *spec, struct columns *out,

@@ -19,12 +19,12 @@ export type Overview = Rates & { commit_p99_ms: number | null; lag_ms: number | 
 export type Cluster = { cluster: string; software: string; active_controller: string | null; /** when a controller last responded */ status_ms: number; streams: number; shards: number; shards_without_leader: number | null; shards_without_majority: number | null; shards_under_replicated: number | null; controllers: Controller[]; brokers: Broker[]; rebalancing: boolean; waits_for: string | null; moves: Move[] };
 export type Controller = { name: string; host: string; port: number; /** of the broker on the same host, if there is exactly one */ zone: string | null; /** active, follower, candidate or unreachable */ state: string; voter: boolean; software: string | null; certificate_end_ms: number | null };
 export type Broker = Rates & { name: string; zone: string; host: string; port: number; /** unreachable: only the console gets no response */ state: "up" | "away" | "unreachable"; /** as in `weirctl moves list` */ mode: string; away_since_ms: number | null; replicas: number | null; leaders: number | null; disk_state: string | null; disk_bytes: number | null; disk_free_bytes: number | null; disk_reserve_bytes: number | null; commit_p99_ms: number | null; software: string | null; certificate_end_ms: number | null; unfit_to_lead: string | null };
-export type Move = { /** null if the user cannot see it */ stream: string | null; shard: number; from: string | null; to: string | null; started_ms: number; /** 0 to 1 */ progress: number | null };
+export type Move = { /** null if the user cannot see it */ stream: string | null; shard: number; from: string | null; to: string | null; started_ms: number; /** 1 once the log is copied */ progress: number | null };
 export type Placement = { complete: boolean; shards: PlacedShard[] };
 export type PlacedShard = { stream: string; shard: number; leader: string | null; replicas: string[]; has_majority: boolean };
 export type History = { from_ms: number; step_ms: number; /** value i covers the step that starts at from_ms + i * step_ms */ series: Series; /** indexes of values that lack a broker's share */ incomplete: number[] };
 export type Series = { in_bytes_per_s?: (number | null)[]; in_records_per_s?: (number | null)[]; out_bytes_per_s?: (number | null)[]; out_records_per_s?: (number | null)[]; throttles_per_s?: (number | null)[]; /** of a stream */ iterator_age_ms?: (number | null)[]; /** of the cluster, for 15m */ commit_p99_ms?: (number | null)[]; /** of an application; of the cluster, for 15m */ lag_ms?: (number | null)[]; /** of an application */ lag_records?: (number | null)[] };
-export type Events = Paged & { events: ClusterEvent[] };
+export type Events = Paged & { /** here, `total` counts only until past this page */ events: ClusterEvent[] };
 export type ClusterEvent = { time_ms: number; ongoing: boolean; by: string | null; topic: string; stream: string | null; shards: number[]; what: string; without_leader_ms: number };
 export type Log = { /** oldest first */ lines: string[] };
 export type Streams = Paged & { streams: StreamRow[] };
@@ -39,7 +39,7 @@ export type Replica = { broker: string; zone: string; leader: boolean; alive: bo
 export type Location = { hash_key: string; /** oldest first; the last one is open */ shards: number[] };
 export type HotKeys = { sampled_ms: number; records: number; bytes: number; keys: HotKey[]; /** load in 64 equal parts of the hash range */ buckets: number[]; /** the hash key that halves the load */ split_at: string | null };
 export type HotKey = { key: string; /** 0 to 1 */ share: number; hash_key: string };
-export type Timeline = { from_ms: number; step_ms: number; counts: number[]; /** false: estimated from some of the shards */ complete: boolean };
+export type Timeline = { from_ms: number; step_ms: number; /** empty if no shard responds */ counts: number[]; /** false: estimated from some of the shards */ complete: boolean };
 export type StreamAccess = { identities: Grant[]; complete: boolean };
 export type Grant = { who: string; put: boolean; read: boolean; manage: boolean };
 export type RecordHead = { shard: number; sequence_number: string; /** within an aggregated record */ sub_sequence: number | null; partition_key: string; arrival_ms: number; size: number; gzip: boolean };
@@ -113,7 +113,7 @@ export type KeyWithSecret = Key & { secret_access_key: string };
 /** `params` go into the query of a GET, and into the JSON body of other methods. */
 export interface Routes {
   "POST /session": { path: Record<never, never>; params: { access_key_id?: string; secret_access_key?: string; session_token?: string; role?: string; code?: string }; reply: Envelope & Session };
-  "GET /session": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Session };
+  "GET /session": { path: Record<never, never>; params: { optional?: boolean }; reply: Envelope & Session };
   "DELETE /session": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Empty };
   "POST /links": { path: Record<never, never>; params: { access_key_id?: string; secret_access_key?: string; session_token?: string; role?: string }; reply: Envelope & Link };
   "POST /may": { path: Record<never, never>; params: { checks: Permission[] }; reply: Envelope & Decisions };

@@ -1,0 +1,22 @@
+# The web console. request/ is pure; docs/internals/console.md describes the threads of the rest.
+weir_require(CURL libcurl>=7.85)
+weir_require(PCRE2 libpcre2-8>=10.36)
+weir_require(ZLIB zlib)
+add_subdirectory(web)
+
+weir_library(console_request
+    SOURCES request/command_line.c request/filter.c request/guard.c request/gzip.c request/reply.c request/routes.c
+    LINK aws delivery_spec http iam weir_headers PkgConfig::PCRE2 PkgConfig::ZLIB m)
+
+weir_library(console_api
+    SOURCES core/call.c core/collector.c core/figures.c core/response.c core/sessions.c core/subprocess.c core/view.c
+            records/newest.c records/reading.c records/scan.c
+            api/access.c api/cluster.c api/commands.c api/consumers.c api/deliveries.c api/find.c api/history.c
+            api/lists.c api/live.c api/queues.c api/records.c api/shards.c api/sign_in.c api/sns.c api/sql.c
+            api/streams.c api/tail.c api/topics.c
+    LINK console_request analytics_definition client_program status topics weir_client PkgConfig::CURL)
+target_compile_definitions(console_api
+    PUBLIC WEIR_VERSION="${PROJECT_VERSION}"
+    PRIVATE WEIR_SANITIZED=$<BOOL:${SANITIZE}>)
+
+weir_program(weir-console SOURCES server/front.c server/main.c LINK console_api console_web process PkgConfig::UV)

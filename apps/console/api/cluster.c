@@ -1,0 +1,376 @@
+/* Health, brokers, controllers, events and logs. */
+#include "apps/console/api/shared.h"
+#include "apps/status/prom.h"
+
+enum { PLACED_SHARDS_MAX = 1000, MOVES_SHOWN = 50, RECENT_STEPS = 5, EVENTS_MAX = 20000 };
+
+/* ---- health ---- */
+
+/* A finding about an application can name any of its streams. */
+static bool is_visible(const struct view *view, const struct judge_finding *finding)
+{
+    bool is_seen = false;
+    if (strcmp(finding->kind, "app") != 0) {
+        return true;
+    }
+    for (int is_kcl = 0; is_kcl < 2; is_kcl++) {
+        const struct tracked_app *app =
+            tracked_find(&view->collector->apps, app_key(finding->name, is_kcl != 0));
+        for (size_t i = 0; app != NULL && i < app->lag_count; i++) {
+            if (view_stream(view, app->lags[i].stream) == NULL) {
+                return false;
+            }
+        }
+        is_seen |= view_app(view, finding->name, is_kcl != 0) != NULL;
+    }
+    return is_seen;
+}
+
+/* Problems, then warnings. Returns the first, or NULL. */
+static const struct judge_finding *write_findings(const struct view *view, struct json *json)
+{
+    const struct collector *c = view->collector;
+    const struct judge_finding *first = NULL;
+    for (size_t i = 0, count = c->findings.count; i < 2 * count; i++) {
+        const struct judge_finding *finding = &c->findings.finding[i % count];
+        if (finding->is_problem == (i < count) && is_visible(view, finding)) {
+            first = first == NULL ? finding : first;
+            json_object_begin(json, NULL);
+            finding_write(finding, json);
+            json_number(json, "since_ms", c->since_ms[i % count]);
+            json_object_end(json);
+        }
+    }
+    return first;
+}
+
+void health_write(struct call *call, const struct view *view, struct json *json)
+{
+    const struct collector *c = view->collector;
+    bool is_allowed = call->session->sees_cluster, is_known = is_allowed && c->is_status_current;
+    char summary[JUDGE_TEXT_BYTES] =
+        "the cluster's health needs the permission weir:DescribeCluster";
+    json_array_begin(json, "findings");
+    const struct judge_finding *first = is_allowed ? write_findings(view, json) : NULL;
+    json_array_end(json);
+    if (is_known) {
+        health_all_clear(c->processes.cluster, summary);
+    }
+    json_string(json, "verdict",
+                first != NULL ? (first->is_problem ? "problem" : "warning")
+                : is_known    ? "healthy"
+                              : "unknown");
+    json_string(json, "summary", first != NULL ? first->what : summary);
+    json_bool_if(json, "takes_records", is_known, !judge_stops(&c->findings));
+    json_nonzero(json, "no_controller_since_ms", c->no_controller_since_ms);
+}
+
+void handle_health(struct call *call)
+{
+    AUTO(view_close) struct view view = {0};
+    if (view_open(&view, call)) {
+        health_write(call, &view, &call->json);
+    }
+}
+
+/* ---- processes ---- */
+
+static void write_process(const char *name, const char *host, uint16_t port,
+                          const struct weir_process_answer *answer, struct json *json)
+{
+    char file[PROM_LABEL_BYTES];
+    double end_s = UNKNOWN, value = 0;
+    for (const char *at = answer == NULL ? "" : answer->text;
+         prom_next(&at, "weir_certificate_end_seconds", "file", file, &value);) {
+        end_s = fmin(end_s, value);
+    }
+    json_string(json, "name", name);
+    json_string(json, "host", host);
+    json_number(json, "port", port);
+    json_nonempty(json, "software", answer == NULL ? NULL : answer->software);
+    json_figure(json, "certificate_end_ms", end_s * 1000);
+}
+
+/* Controllers have no zone of their own. */
+static const char *zone_of_host(const struct weir_cluster *cluster, const char *host)
+{
+    const char *zone = NULL;
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        const struct weir_broker_status *broker = &cluster->brokers[i];
+        if (strcmp(broker->host, host) == 0) {
+            if (zone != NULL && strcmp(zone, broker->zone) != 0) {
+                return NULL;
+            }
+            zone = broker->zone;
+        }
+    }
+    return zone;
+}
+
+static void write_controller(const struct collector *c,
+                             const struct weir_controller_status *controller, struct json *json)
+{
+    const struct weir_process_answer *answer = processes_answer(&c->processes, controller->name);
+    json_object_begin(json, NULL);
+    write_process(controller->name, controller->host, controller->port, answer, json);
+    json_nonempty(json, "zone", zone_of_host(c->processes.cluster, controller->host));
+    json_string(json, "state",
+                answer == NULL         ? "unreachable"
+                : c->is_status_current ? controller->state
+                                       : "follower");
+    json_bool(json, "voter", controller->voter);
+    json_object_end(json);
+}
+
+static bool is_away(const struct collector *c, const struct weir_broker_status *broker)
+{
+    return c->has_controller ? judge_is_away(c->processes.cluster, broker)
+                             : processes_answer(&c->processes, broker->name) == NULL;
+}
+
+static uint64_t away_since_ms(const struct collector *c, const struct tracked_broker *broker)
+{
+    for (size_t i = 0; c->moves != NULL && i < c->moves->broker_count; i++) {
+        if (c->moves->brokers[i].broker == broker->entry.node.key &&
+            c->moves->brokers[i].down_since_ms != 0) {
+            return c->moves->brokers[i].down_since_ms;
+        }
+    }
+    return broker->away_since_ms;
+}
+
+static void write_broker(const struct collector *c, size_t at, struct json *json)
+{
+    static const struct tracked_broker untracked;
+    const struct weir_cluster *cluster = c->processes.cluster;
+    const struct weir_broker_status *broker = &cluster->brokers[at];
+    const struct weir_process_answer *answer = processes_answer(&c->processes, broker->name);
+    const struct tracked_broker *tracked = tracked_find(&c->brokers, broker->id);
+    bool has_details = cluster->broker_details != NULL,
+         has_disk = broker->session && !is_away(c, broker) && broker->disk_bytes > 0;
+    const struct weir_broker_details details =
+        has_details ? cluster->broker_details[at] : (struct weir_broker_details){0};
+    json_object_begin(json, NULL);
+    write_process(broker->name, broker->host, broker->port, answer, json);
+    json_string(json, "zone", broker->zone);
+    json_string(json, "state", is_away(c, broker) ? "away" : answer == NULL ? "unreachable" : "up");
+    json_string(json, "mode", weir_broker_mode_name((enum weir_broker_mode)details.mode));
+    json_nonzero(json, "away_since_ms", tracked == NULL ? 0 : away_since_ms(c, tracked));
+    json_figure(json, "replicas", figure_if(has_details, details.assigned_replicas));
+    json_figure(json, "leaders", figure_if(has_details, details.assigned_leaders));
+    json_nonempty(json, "disk_state", has_disk ? broker->disk_state : NULL);
+    json_figure(json, "disk_bytes", figure_if(has_disk, broker->disk_bytes));
+    json_figure(json, "disk_free_bytes", figure_if(has_disk, broker->disk_free_bytes));
+    json_figure(json, "disk_reserve_bytes",
+                figure_if(has_disk && has_details, details.disk_reserve_bytes));
+    json_nonempty(json, "unfit_to_lead", broker->unfit);
+    tracked = tracked == NULL || answer == NULL ? &untracked : tracked;
+    json_figure(json, "commit_p99_ms", series_mean(&tracked->commit_p99_ms, c->step, RECENT_STEPS));
+    for (enum rate rate = 0; rate < RATES; rate++) {
+        json_figure(json, rate_names[rate], series_get(&tracked->rates[rate], c->step));
+    }
+    json_object_end(json);
+}
+
+static const char *node_name(struct call *call, const char *kind, uint32_t id)
+{
+    return id == 0 ? NULL : call_format(call, "%s-%u", kind, id);
+}
+
+static void write_moves(struct call *call, const struct view *view)
+{
+    const struct weir_moves *moves = view->collector->moves;
+    struct json *json = &call->json;
+    bool sees_all = view->stream_count >= view->collector->streams.count;
+    json_bool(json, "rebalancing", moves != NULL && moves->rebalancing);
+    json_nonempty(json, "waits_for", moves != NULL && sees_all ? moves->waits_for : NULL);
+    json_array_begin(json, "moves");
+    for (size_t i = 0; moves != NULL && i < moves->move_count && i < MOVES_SHOWN; i++) {
+        const struct weir_move *move = &moves->moves[i];
+        const struct seen_stream *seen = view_stream(view, (uint32_t)(move->shard >> 32));
+        json_object_begin(json, NULL);
+        json_nonempty(json, "stream", seen == NULL ? NULL : seen->stream->name);
+        json_number(json, "shard", (uint32_t)move->shard);
+        json_nonempty(json, "from", node_name(call, "broker", move->from));
+        json_nonempty(json, "to", node_name(call, "broker", move->to));
+        json_number(json, "started_ms", move->started_ms);
+        json_figure(json, "progress", figure_if(move->joining, 1));
+        json_object_end(json);
+    }
+    json_array_end(json);
+}
+
+void handle_cluster(struct call *call)
+{
+    AUTO(view_close) struct view view = {0};
+    if (!call_require_cluster(call) || !view_open(&view, call)) {
+        return;
+    }
+    const struct collector *c = call->collector;
+    const struct weir_cluster *cluster = c->processes.cluster;
+    struct json *json = &call->json;
+    json_string(json, "cluster", cluster->id);
+    json_string(json, "software", cluster->software);
+    json_nonempty(
+        json, "active_controller",
+        node_name(call, "controller", c->has_controller ? cluster->active_controller : 0));
+    json_number(json, "status_ms", c->status_ms);
+    json_number(json, "streams", cluster->streams);
+    json_number(json, "shards", cluster->shards);
+    json_figure(json, "shards_without_leader",
+                figure_if(c->has_controller, cluster->shards_without_leader));
+    json_figure(json, "shards_without_majority",
+                figure_if(c->has_controller, cluster->shards_without_majority));
+    json_figure(json, "shards_under_replicated",
+                figure_if(c->has_controller, cluster->shards_under_replicated));
+    json_array_begin(json, "controllers");
+    for (size_t i = 0; i < cluster->controller_count; i++) {
+        write_controller(c, &cluster->controllers[i], json);
+    }
+    json_array_end(json);
+    json_array_begin(json, "brokers");
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        write_broker(c, i, json);
+    }
+    json_array_end(json);
+    write_moves(call, &view);
+}
+
+static void write_placed(struct call *call, const char *stream, const struct weir_shard *shard)
+{
+    LOCKED(&call->collector->lock);
+    const struct weir_cluster *cluster = call->collector->processes.cluster;
+    struct json *json = &call->json;
+    uint32_t present = 0;
+    json_object_begin(json, NULL);
+    json_string(json, "stream", stream);
+    json_number(json, "shard", shard->number);
+    json_nonempty(json, "leader", shard->leader);
+    json_array_begin(json, "replicas");
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        json_string(json, NULL, shard->replicas[i].broker);
+        for (size_t b = 0; b < cluster->broker_count; b++) {
+            present += cluster->brokers[b].id == shard->replicas[i].broker_id &&
+                       !is_away(call->collector, &cluster->brokers[b]);
+        }
+    }
+    json_array_end(json);
+    json_bool(json, "has_majority", 2 * present > shard->replica_count);
+    json_object_end(json);
+}
+
+void handle_placement(struct call *call)
+{
+    struct weir_stream_list *list = NULL;
+    size_t count = 0;
+    if (!call_require_cluster(call) ||
+        !call_ok(call,
+                 weir_stream_list_cached(call->client, call_left_ms(call), &list, &call->error))) {
+        return;
+    }
+    json_array_begin(&call->json, "shards");
+    for (size_t i = 0; i < list->count && count <= PLACED_SHARDS_MAX; i++) {
+        AUTO(stream_release) struct weir_stream *stream = NULL;
+        if (weir_stream_describe_cached(call->client, list->streams[i].name, false,
+                                        call_left_ms(call), &stream, NULL) != WEIR_OK) {
+            continue;
+        }
+        for (uint32_t k = 0; k < stream->shard_count; k++) {
+            if (stream->shards[k].takes_records && ++count <= PLACED_SHARDS_MAX) {
+                write_placed(call, stream->name, &stream->shards[k]);
+            }
+        }
+    }
+    json_array_end(&call->json);
+    json_bool(&call->json, "complete", count <= PLACED_SHARDS_MAX);
+    weir_stream_list_free(list);
+}
+
+/* ---- events and logs ---- */
+
+static void write_event(const struct weir_event *event, struct json *json)
+{
+    json_object_begin(json, NULL);
+    json_number(json, "time_ms", event->time_ms);
+    json_bool(json, "ongoing", event->number == 0);
+    json_nonempty(json, "by", event->by);
+    json_string(json, "topic", event->topic);
+    json_nonempty(json, "stream", event->stream);
+    json_array_begin(json, "shards");
+    for (size_t i = 0; i < event->shard_count; i++) {
+        json_number(json, NULL, event->shards[i]);
+    }
+    json_array_end(json);
+    json_string(json, "what", event->text);
+    json_number(json, "without_leader_ms", event->without_leader_ms);
+    json_object_end(json);
+}
+
+void handle_events(struct call *call)
+{
+    const char *topic = params_text(&call->params, "topic");
+    struct weir_events *events = NULL;
+    struct list_page page;
+    if (!page_open(&page, call)) {
+        return;
+    }
+    const struct weir_events_query query = {
+        .from_ms = params_number(&call->params, "from_ms", 0),
+        .until_ms = params_number(&call->params, "to_ms", 0),
+        .stream = params_text(&call->params, "stream"),
+        .most = topic == NULL && page.query == NULL ? page.first + page.limit + 1 : EVENTS_MAX};
+    if (!call_ok(call, weir_events_get(call->client, &query, call_left_ms(call), &events,
+                                       &call->error))) {
+        return;
+    }
+    json_array_begin(&call->json, "events");
+    for (size_t i = events->count; i-- > 0;) {
+        const struct weir_event *event = &events->events[i];
+        if ((topic == NULL || strcmp(topic, event->topic) == 0) &&
+            page_takes(&page,
+                       call_format(call, "%s %s %s", event->stream, event->text, event->by))) {
+            write_event(event, &call->json);
+        }
+    }
+    json_array_end(&call->json);
+    page_write(&page, call);
+    weir_events_free(events);
+}
+
+static bool find_process(struct call *call, struct weir_process_ask *out)
+{
+    LOCKED(&call->collector->lock);
+    const struct processes *processes = &call->collector->processes;
+    const char *name = params_text(&call->params, "process");
+    for (size_t i = 0; i < processes->count; i++) {
+        if (strcmp(processes->asks[i].name, name) == 0) {
+            *out = processes->asks[i];
+            return true;
+        }
+    }
+    call_fail(call, FAULT_NOT_FOUND, "there is no process %s", name);
+    return false;
+}
+
+void handle_log(struct call *call)
+{
+    struct weir_process_ask ask;
+    struct weir_process_answer answer = {0};
+    if (!find_process(call, &ask)) {
+        return;
+    }
+    ask.question = WEIR_PROCESS_LOG;
+    if (!call_ok(call, weir_processes_ask(call->client, &ask, 1, call_left_ms(call), &answer,
+                                          &call->error))) {
+        return;
+    }
+    call->error = answer.error;
+    if (call_ok(call, answer.error.status)) {
+        json_array_begin(&call->json, "lines");
+        for (struct bytes rest = bytes_of(answer.text, answer.text_bytes); rest.size > 0;) {
+            json_text(&call->json, NULL, bytes_split(&rest, '\n'));
+        }
+        json_array_end(&call->json);
+    }
+    weir_process_answers_release(&answer, 1);
+}

@@ -1,0 +1,325 @@
+/* Consumer applications: their lag, where it is heading, and what a reset would do. */
+#include "apps/cli/common/place.h"
+#include "apps/console/api/shared.h"
+#include "apps/console/records/reading.h"
+#include "apps/status/description.h"
+#include "base/minmax.h"
+
+enum {
+    TREND_STEPS = 60,
+    TREND_STEPS_MIN = 5,
+    /* Below this, lag rises and falls with the application's checkpoints. */
+    FALLING_BEHIND_MS = 2 * 60 * 1000,
+};
+
+enum { WORKERS, UNOWNED, LAG_MS, LAG_RECORDS, TREND, CAUGHT_UP, LOSES, FIGURES };
+static const char *const columns[] = {"application",
+                                      "workers",
+                                      "unowned",
+                                      "lag_ms",
+                                      "lag_records",
+                                      "trend_records_per_s",
+                                      "caught_up_in_ms",
+                                      "loses_records_in_ms",
+                                      NULL};
+
+/* One of the two. */
+struct consumer {
+    const struct tracked_app *app;
+    const struct seen_stream *fan_out_of;
+};
+
+/* The change per second over up to two minutes. */
+static double slope(const struct series *series, uint64_t step)
+{
+    uint64_t back = TREND_STEPS;
+    while (back > TREND_STEPS_MIN && isnan(series_get(series, step - back))) {
+        back--;
+    }
+    return (series_get(series, step) - series_get(series, step - back)) * 1000 /
+           (double)(back * SERIES_STEP_MS);
+}
+
+static double loses_records_in_ms(const struct view *view, const struct tracked_app *app,
+                                  const double *figures)
+{
+    double aging =
+               app->app.workers == 0 ? 1 : slope(&app->lag_ms, view->collector->lag_step) / 1000,
+           left_ms = UNKNOWN;
+    bool falls_behind =
+        app->app.workers == 0 || (figures[TREND] >= 0 && figures[LAG_MS] > FALLING_BEHIND_MS);
+    for (size_t i = 0; i < app->lag_count; i++) {
+        const struct seen_stream *seen = view_stream(view, app->lags[i].stream);
+        if (seen != NULL && app->lags[i].records > 0) {
+            left_ms = fmin(left_ms, fmax(0, (double)seen->stream->retention_hours * HOUR_MS -
+                                                (double)app->lags[i].ms));
+        }
+    }
+    return falls_behind && aging > 0 && figures[LAG_RECORDS] > 0 ? round(left_ms / fmin(aging, 1))
+                                                                 : UNKNOWN;
+}
+
+static struct list_row row_of(const struct view *view, const char *name,
+                              const struct consumer *consumer)
+{
+    const struct tracked_app *app = consumer->app;
+    uint64_t step = view->collector->lag_step;
+    struct list_row row = {.name = name, .item = consumer};
+    double *figures = row.figures;
+    for (size_t i = 0; i < FIGURES; i++) {
+        figures[i] = UNKNOWN;
+    }
+    if (app != NULL && app->entry.seen == step) {
+        figures[WORKERS] = app->app.workers;
+        figures[UNOWNED] = app->app.unowned;
+        figures[LAG_MS] = series_get(&app->lag_ms, step);
+        figures[LAG_RECORDS] = app->records;
+        figures[TREND] = slope(&app->lag_records, step);
+        if (figures[TREND] < 0 && figures[LAG_RECORDS] > 0 && app->app.workers > 0) {
+            figures[CAUGHT_UP] = round(figures[LAG_RECORDS] / -figures[TREND] * 1000);
+        }
+        figures[LOSES] = loses_records_in_ms(view, app, figures);
+    }
+    return row;
+}
+
+static void write_members(const struct view *view, const struct list_row *row, struct json *json)
+{
+    const struct consumer *consumer = row->item;
+    const struct tracked_app *app = consumer->app;
+    row_write(row, columns, json);
+    json_string(json, "kind", app == NULL ? "fan-out" : app->is_kcl ? "kcl" : "weir");
+    json_array_begin(json, "streams");
+    for (size_t i = 0; i < (app == NULL ? 1 : app->lag_count); i++) {
+        const struct seen_stream *seen =
+            app == NULL ? consumer->fan_out_of : view_stream(view, app->lags[i].stream);
+        if (seen != NULL) {
+            json_string(json, NULL, seen->stream->name);
+        }
+    }
+    json_array_end(json);
+    spark_write(app == NULL ? NULL : &app->lag_records, view->collector->lag_step, json);
+}
+
+static bool reads(const struct view *view, const struct tracked_app *app, const char *stream)
+{
+    for (size_t i = 0; i < app->lag_count; i++) {
+        const struct seen_stream *seen = view_stream(view, app->lags[i].stream);
+        if (seen != NULL && strcmp(seen->stream->name, stream) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct list_row *list_rows(struct call *call, const struct view *view, size_t *out_count)
+{
+    const char *stream = params_text(&call->params, "stream");
+    size_t most = view->app_count, count = 0;
+    for (size_t i = 0; i < view->stream_count; i++) {
+        most += view->streams[i].consumers;
+    }
+    struct list_row *rows = call_take(call, most, sizeof(*rows));
+    struct consumer *consumers = call_take(call, most, sizeof(*consumers));
+    if (rows == NULL || consumers == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < view->app_count; i++) {
+        if (stream == NULL || reads(view, view->apps[i], stream)) {
+            consumers[count].app = view->apps[i];
+            rows[count] = row_of(view, view->apps[i]->app.name, &consumers[count]);
+            count++;
+        }
+    }
+    for (size_t i = 0; i < view->stream_count; i++) {
+        const struct seen_stream *seen = &view->streams[i];
+        bool is_wanted =
+            seen->tracked != NULL && (stream == NULL || strcmp(stream, seen->stream->name) == 0);
+        const struct weir_stream_settings *settings = is_wanted ? seen->tracked->settings : NULL;
+        for (size_t k = 0; settings != NULL && k < settings->consumer_count; k++, count++) {
+            consumers[count].fan_out_of = seen;
+            rows[count] = row_of(view, settings->consumers[k].name, &consumers[count]);
+        }
+    }
+    *out_count = count;
+    return rows;
+}
+
+void handle_apps(struct call *call)
+{
+    AUTO(view_close) struct view view = {0};
+    struct list_page page;
+    size_t count = 0;
+    struct list_row *rows =
+        page_open(&page, call) && view_open(&view, call) ? list_rows(call, &view, &count) : NULL;
+    if (rows == NULL ||
+        !rows_sort(call, rows, count, columns, params_text(&call->params, "sort"))) {
+        return;
+    }
+    json_array_begin(&call->json, "applications");
+    for (size_t i = 0; i < count; i++) {
+        if (page_takes(&page, rows[i].name)) {
+            json_object_begin(&call->json, NULL);
+            write_members(&view, &rows[i], &call->json);
+            json_object_end(&call->json);
+        }
+    }
+    json_array_end(&call->json);
+    page_write(&page, call);
+}
+
+/* ---- one application ---- */
+
+static bool describe(struct call *call, struct description *d)
+{
+    const struct probe probe = {.client = call->client, .until_ms = call->deadline_ms};
+    bool is_kcl = bytes_are(params_bytes(&call->params, "kind"), "kcl");
+    if (!call_require_controller(call) ||
+        !call_ok(call, description_get(&probe, is_kcl ? WEIR_APP_DESCRIBE_KCL : WEIR_APP_DESCRIBE,
+                                       params_text(&call->params, "app"), d, &call->error))) {
+        return false;
+    }
+    /* The age of a lag takes a read, and a page that is open must not fill the log with denials. */
+    bool may_read = d->lease_count > 0 &&
+                    call_may(call, "kinesis:GetRecords", "stream", d->leases[0].stream) == WEIR_OK;
+    lags_work_out(&probe, d->leases, d->lease_count, d->time_ms,
+                  may_read ? LAG_ALL_AGES : LAG_NO_AGES, d->lags);
+    return true;
+}
+
+static void write_workers(const struct description *d, struct json *json)
+{
+    json_array_begin(json, "worker_list");
+    for (size_t i = 0; i < d->worker_count; i++) {
+        app_worker_write(&d->workers[i], json);
+    }
+    json_array_end(json);
+}
+
+static void write_lease(const struct view *view, const struct description *d, size_t at,
+                        struct json *json)
+{
+    const struct weir_app_lease *lease = &d->leases[at];
+    const struct lag *lag = &d->lags[at];
+    char position[LEASE_POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
+    lease_position_text(&lease->checkpoint, lag, position);
+    lease_stuck_text(d, at, stuck);
+    json_object_begin(json, NULL);
+    json_nonempty(json, "stream",
+                  view_stream(view, lease->stream_id) == NULL ? NULL : lease->stream);
+    json_number(json, "shard", lease->shard);
+    json_nonempty(json, "owner", lease->owner);
+    json_string(json, "checkpoint", position);
+    json_nonzero(json, "checkpoint_ms", lease->checkpoint_ms);
+    json_figure(json, "lag_ms", figure_if(lag->known, lag->ms));
+    json_figure(json, "lag_records", figure_if(lag->records_known, lag->records));
+    json_nonempty(json, "stuck", stuck);
+    json_nonempty(json, "next_sequence_number", lag->first_unread);
+    json_object_end(json);
+}
+
+void handle_app(struct call *call)
+{
+    AUTO(description_release) struct description d = {0};
+    AUTO(view_close) struct view view = {0};
+    double records = 0, age_ms = 0;
+    if (!describe(call, &d) || !view_open(&view, call)) {
+        return;
+    }
+    json_number(&call->json, "created_ms", d.app.created_ms);
+    write_workers(&d, &call->json);
+    json_array_begin(&call->json, "leases");
+    for (size_t i = 0; i < d.lease_count; i++) {
+        write_lease(&view, &d, i, &call->json);
+        records += figure_if(d.lags[i].records_known, d.lags[i].records);
+        age_ms = d.lags[i].known && !isnan(age_ms) ? fmax(age_ms, (double)d.lags[i].ms) : UNKNOWN;
+    }
+    json_array_end(&call->json);
+
+    /* The totals agree with the leases where these are known; else they are the collector's. */
+    const struct tracked_app *app = view_app(&view, d.app.name, d.is_kcl),
+                             untracked = {.is_kcl = d.is_kcl};
+    const struct consumer consumer = {.app = app == NULL ? &untracked : app};
+    struct list_row row = row_of(&view, d.app.name, &consumer);
+    row.figures[WORKERS] = d.app.workers;
+    row.figures[UNOWNED] = d.app.unowned;
+    row.figures[LAG_RECORDS] = isnan(records) ? row.figures[LAG_RECORDS] : records;
+    row.figures[LAG_MS] = isnan(age_ms) ? row.figures[LAG_MS] : age_ms;
+    write_members(&view, &row, &call->json);
+}
+
+/* ---- resets ---- */
+
+/* The number of a shard's records from a position on, or UNKNOWN. */
+static double records_from(struct call *call, const struct weir_stream *stream, uint32_t shard,
+                           const struct weir_app_position *at)
+{
+    uint64_t offset = at->type == WEIR_APP_AT_OFFSET ? at->offset : 0;
+    if (stream == NULL || shard >= stream->shard_count) {
+        return UNKNOWN;
+    }
+    if (at->type == WEIR_APP_LATEST || at->type == WEIR_APP_SHARD_END ||
+        !shard_has_log(&stream->shards[shard])) {
+        return 0;
+    }
+    bool is_known = shard_has_offsets(&stream->shards[shard]) &&
+                    (at->type != WEIR_APP_AT_TIMESTAMP ||
+                     (clock_steady_ms() < call->deadline_ms &&
+                      weir_offsets_get(call->client, stream->name, shard, &at->timestamp_ms, 1,
+                                       call_left_ms(call), &offset, NULL) == WEIR_OK));
+    return figure_if(is_known, weir_stream_records_from(stream, shard, offset));
+}
+
+static bool read_position(struct call *call, struct weir_app_position *out)
+{
+    const char *from = params_text(&call->params, "from");
+    struct read_place place;
+    struct error error = {.text = "it must be trim-horizon, latest or a time"};
+    if (place_wants_more(from) || place_read(from, NULL, &place, &error) != STATUS_OK ||
+        place.sequence_number != NULL) {
+        call_fail(call, FAULT_INVALID, "from: %s", error.text);
+        return false;
+    }
+    *out = (struct weir_app_position){.timestamp_ms = place.timestamp_ms,
+                                      .type = place.from == WEIR_LATEST ? WEIR_APP_LATEST
+                                              : place.from == WEIR_AT_TIMESTAMP
+                                                  ? WEIR_APP_AT_TIMESTAMP
+                                                  : WEIR_APP_TRIM_HORIZON};
+    return true;
+}
+
+void handle_reset_preview(struct call *call)
+{
+    AUTO(description_release) struct description d = {0};
+    AUTO(stream_release) struct weir_stream *stream = NULL;
+    const char *only = params_text(&call->params, "stream");
+    struct weir_app_position to;
+    double repeated = 0, skipped = 0;
+    uint32_t shards = 0, described = 0;
+    if (!read_position(call, &to) || !describe(call, &d)) {
+        return;
+    }
+    for (size_t i = 0; i < d.lease_count; i++) {
+        const struct weir_app_lease *lease = &d.leases[i];
+        if (lease->stream[0] == '\0' || (only != NULL && strcmp(only, lease->stream) != 0) ||
+            params_number(&call->params, "shard", lease->shard) != lease->shard) {
+            continue;
+        }
+        if (described != lease->stream_id) {
+            described = lease->stream_id;
+            weir_stream_free(stream);
+            if (weir_stream_describe_cached(call->client, lease->stream, true, call_left_ms(call),
+                                            &stream, NULL) != WEIR_OK) {
+                stream = NULL;
+            }
+        }
+        double more = records_from(call, stream, lease->shard, &to) -
+                      records_from(call, stream, lease->shard, &lease->checkpoint);
+        repeated += more < 0 ? 0 : more;
+        skipped -= more > 0 ? 0 : more;
+        shards++;
+    }
+    json_number(&call->json, "shards", shards);
+    json_figure(&call->json, "repeated", repeated);
+    json_figure(&call->json, "skipped", skipped);
+}

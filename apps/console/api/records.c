@@ -1,0 +1,295 @@
+/* Records: the newest, one, a put, and downloads. */
+#include <inttypes.h>
+
+#include "apps/cli/common/text.h"
+#include "apps/cli/data/worker.h"
+#include "apps/console/api/shared.h"
+#include "apps/console/records/newest.h"
+#include "apps/console/records/scan.h"
+#include "apps/console/request/gzip.h"
+#include "base/hash_key.h"
+#include "base/minmax.h"
+#include "base/text.h"
+
+enum { PART_BYTES = 64 * 1024, PUT_MS = 10000, PIECE_BYTES = 256 * 1024, DRAIN_POLL_MS = 5 };
+
+void handle_records(struct call *call)
+{
+    AUTO(stream_release) struct weir_stream *stream = call_describe(call, true);
+    struct list_page page;
+    if (stream == NULL || !page_open(&page, call)) {
+        return;
+    }
+    struct newest newest = {.wanted = page.limit,
+                            .rows = call_take(call, page.limit, sizeof(struct record_row))};
+    if (newest.rows == NULL) {
+        return;
+    }
+    json_number(&call->json, "unread_shards", newest_read_stream(&newest, call, stream));
+    newest_sort(&newest);
+    json_array_begin(&call->json, "records");
+    for (size_t i = newest.count; i-- > 0;) {
+        record_row_write(&newest.rows[i], &call->json);
+    }
+    json_array_end(&call->json);
+}
+
+/* ---- one record ---- */
+
+static void read_named(struct call *call,
+                       bool (*on_record)(const struct weir_read_record *record, void *call))
+{
+    AUTO(stream_release) struct weir_stream *stream = call_describe(call, false);
+    uint64_t shard = params_number(&call->params, "shard", 0);
+    struct weir_read_record wanted = {
+        .sub_sequence = (uint32_t)params_number(&call->params, "sub_sequence", 0)};
+    struct weir_position first;
+    if (stream == NULL) {
+        return;
+    }
+    if (weir_sequence_number_parse(params_text(&call->params, "sequence"), &wanted.position) !=
+            WEIR_OK ||
+        weir_sequence_number_parse(stream->shards[shard].first_sequence_number, &first) !=
+            WEIR_OK ||
+        wanted.position.shard != shard ||
+        wanted.position.shard_created_s != first.shard_created_s) {
+        call_fail(call, FAULT_INVALID, "this is not a sequence number of shard %" PRIu64 " of %s",
+                  shard, stream->name);
+        return;
+    }
+    reading_visit_one(call, stream, &wanted, on_record);
+}
+
+static bool on_shown_record(const struct weir_read_record *record, void *context)
+{
+    AUTO(buf_release) struct buf plain = {0};
+    struct call *call = context;
+    struct bytes data = bytes_of(record->data, record->data_size);
+    struct record_row row;
+    bool is_truncated = false;
+    record_row_fill(&row, record);
+    if (row.is_gzip && params_number(&call->params, "raw", false) == 0) {
+        is_truncated = gzip_unpack(data, UNPACKED_BYTES_MAX, &plain) != STATUS_OK;
+        data = buf_bytes(&plain);
+    }
+    size_t offset = min_u64(params_number(&call->params, "offset", 0), data.size);
+    record_row_write_head(&row, &call->json);
+    json_number(&call->json, "offset", offset);
+    json_number(&call->json, "total", data.size);
+    json_bool(&call->json, "truncated", is_truncated);
+    json_base64(&call->json, "data_base64",
+                data.size == 0
+                    ? data
+                    : bytes_of(data.data + offset, min_u64(data.size - offset, PART_BYTES)));
+    return false;
+}
+
+void handle_record(struct call *call)
+{
+    read_named(call, on_shown_record);
+}
+
+/* The stream exists, so its name has no character that would need quoting. */
+static struct response_head begin_download(struct call *call, const char *suffix)
+{
+    call->has_replied = true;
+    return (struct response_head){.status = 200,
+                                  .type = "application/octet-stream",
+                                  .disposition =
+                                      call_format(call, "attachment; filename=\"%s.%s\"",
+                                                  params_text(&call->params, "stream"), suffix)};
+}
+
+static bool on_downloaded_record(const struct weir_read_record *record, void *context)
+{
+    struct call *call = context;
+    struct buf body = {0};
+    if (buf_append(&body, record->data, record->data_size) == STATUS_OK) {
+        const struct response_head head =
+            begin_download(call, call_format(call, "%u.%" PRIu64 ".bin", record->position.shard,
+                                             record->position.offset));
+        response_send(&call->response, &head, &body);
+    } else {
+        call_fail(call, FAULT_UNAVAILABLE, "out of memory");
+    }
+    return false;
+}
+
+void handle_download(struct call *call)
+{
+    read_named(call, on_downloaded_record);
+}
+
+/* ---- export ---- */
+
+struct exporter {
+    struct call *call;
+    struct record_scan *scan;
+    struct json piece;
+    bool is_csv;
+    uint64_t left; /* records */
+};
+
+static enum status write_csv(const char *shard, const struct weir_read_record *record,
+                             struct buf *out)
+{
+    AUTO(buf_release) struct buf encoded = {0};
+    char sequence[WEIR_SEQUENCE_NUMBER_BYTES], arrival[TEXT_TIME_BYTES];
+    struct bytes data = bytes_of(record->data, record->data_size);
+    weir_sequence_number(&record->position, sequence);
+    text_time(record->position.arrival_ms, arrival);
+    if (data.size > 0 && (!utf8_is_valid(data) || memchr(data.data, '\0', data.size) != NULL)) {
+        if (buf_reserve(&encoded, base64_encoded_size(data.size)) != STATUS_OK) {
+            return STATUS_NO_MEMORY;
+        }
+        base64_encode(data, encoded.data);
+        encoded.size = base64_encoded_size(data.size);
+        data.size = 0;
+    }
+    const struct bytes cells[] = {bytes_of_string(shard), bytes_of_string(sequence),
+                                  bytes_of_string(arrival), bytes_of(record->key, record->key_size),
+                                  data};
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]) && status == STATUS_OK; i++) {
+        status = csv_write_cell(cells[i], ",", out);
+    }
+    return status == STATUS_OK ? csv_write_cell(buf_bytes(&encoded), "\r\n", out) : status;
+}
+
+/* Waits for a slow client. False: the export has failed. */
+static bool send_piece(struct exporter *exporter)
+{
+    struct call *call = exporter->call;
+    response_write(&call->response, buf_bytes(&exporter->piece.out));
+    exporter->piece.out.size = 0;
+    while (response_backlog(&call->response) > 0 && !call_is_cancelled(call)) {
+        clock_sleep_ms(DRAIN_POLL_MS);
+    }
+    return !exporter->piece.failed && !call_is_cancelled(call);
+}
+
+static bool on_exported_record(const struct weir_read_record *record, void *context)
+{
+    struct exporter *exporter = context;
+    const char *shard = exporter->scan->stream->shards[record->position.shard].id;
+    if (!record_scan_matches(exporter->scan, record)) {
+        return exporter->call->fault == FAULT_NONE;
+    }
+    if (exporter->is_csv) {
+        exporter->piece.failed |= write_csv(shard, record, &exporter->piece.out) != STATUS_OK;
+    } else {
+        print_record(&exporter->piece, shard, record);
+    }
+    return --exporter->left > 0 && (exporter->piece.out.size < PIECE_BYTES || send_piece(exporter));
+}
+
+void handle_export(struct call *call)
+{
+    AUTO(record_scan_release) struct record_scan scan = {0};
+    const char *format = params_text(&call->params, "format");
+    struct exporter exporter = {.call = call,
+                                .scan = &scan,
+                                .is_csv = strcmp(format, "csv") == 0,
+                                .left = params_number(&call->params, "limit", UINT64_MAX)};
+    if (!record_scan_open(&scan, call)) {
+        return;
+    }
+    const struct response_head head = begin_download(call, format);
+    response_begin(&call->response, &head);
+    if (exporter.is_csv) {
+        response_write(
+            &call->response,
+            bytes_of_string("shard,sequence_number,arrival,partition_key,data,data_base64\r\n"));
+    }
+    scan.reading.on_record = on_exported_record;
+    scan.reading.context = &exporter;
+    if (exporter.left > 0) {
+        reading_run(&scan.reading);
+    }
+    /* An incomplete file must not look like a whole one. */
+    response_end(&call->response, !send_piece(&exporter) || call->fault != FAULT_NONE ||
+                                      scan.reading.unavailable > 0);
+    json_release(&exporter.piece);
+}
+
+/* ---- put ---- */
+
+static bool take_record(struct call *call, struct weir_record *out)
+{
+    struct bytes key = params_bytes(&call->params, "partition_key"),
+                 data = params_bytes(&call->params, "data");
+    const struct param *encoded = params_find(&call->params, "data_base64");
+    if ((encoded == NULL) == (params_find(&call->params, "data") == NULL)) {
+        call_fail(call, FAULT_INVALID, "give either data or data_base64");
+    } else if (key.size == 0) {
+        call_fail(call, FAULT_INVALID, "the partition key is empty");
+    } else if (encoded != NULL) {
+        uint8_t *decoded = call_take(call, base64_decoded_max(encoded->text.size), 1);
+        if (decoded == NULL || base64_decode(encoded->text, decoded, &data.size) != BASE64_OK) {
+            call_fail(call, FAULT_INVALID, "data_base64 is not base64");
+        }
+        data.data = decoded;
+    }
+    *out = (struct weir_record){
+        .key = key.data, .key_size = key.size, .data = data.data, .data_size = data.size};
+    return call->fault == FAULT_NONE;
+}
+
+/* A form that was edited and sent with the same id is another record. */
+static uint64_t digest_of(const struct params *params)
+{
+    static const char *const names[] = {"id", "stream", "partition_key", "data", "data_base64"};
+    uint64_t digest = 0;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        digest = idmap_mix(digest ^ hash_key_of_partition_key(params_bytes(params, names[i])).low);
+    }
+    return digest;
+}
+
+static enum weir_status put_record(struct call *call, const struct weir_record *record,
+                                   struct weir_position *out)
+{
+    const struct weir_producer_options options = {.delivery_timeout_ms = PUT_MS};
+    const char *stream = params_text(&call->params, "stream");
+    struct weir_producer *producer = NULL;
+    enum weir_status status =
+        weir_producer_open(call->client, stream, &options, PUT_MS, &producer, &call->error);
+    if (status == WEIR_OK) {
+        status = weir_put_wait(producer, record, out, &call->error);
+        weir_producer_close(producer);
+    } else if (status == WEIR_NOT_FOUND) { /* or hidden from this user */
+        (void)call_require(call, "kinesis:PutRecords", "stream", stream);
+    }
+    return status;
+}
+
+void handle_put(struct call *call)
+{
+    struct user_session *session = call->session;
+    struct recent_put put = {.digest = digest_of(&call->params)};
+    struct weir_record record;
+    char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
+    size_t at = 0;
+    if (!take_record(call, &record)) {
+        return;
+    }
+    LOCKED(&session->puts.lock);
+    while (at < PUTS_REMEMBERED && session->puts.recent[at].digest != put.digest) {
+        at++;
+    }
+    if (at < PUTS_REMEMBERED) {
+        put = session->puts.recent[at];
+    } else {
+        put.is_stored = call_ok(call, put_record(call, &record, &put.position));
+        if (put.is_stored || call->fault == FAULT_UNCERTAIN) {
+            session->puts.recent[session->puts.next++ % PUTS_REMEMBERED] = put;
+        }
+    }
+    if (!put.is_stored) {
+        call_fail(call, FAULT_UNCERTAIN, "an earlier attempt may have stored this record");
+        return;
+    }
+    weir_sequence_number(&put.position, sequence);
+    json_number(&call->json, "shard", put.position.shard);
+    json_string(&call->json, "sequence_number", sequence);
+}

@@ -1,0 +1,206 @@
+/* Streams with their figures, and the overview. */
+#include "apps/console/api/shared.h"
+#include "lib/delivery/spec/spec.h"
+
+enum { BUSIEST = 5, BUSY_STEPS = 30, RECENT_STEPS = 5 };
+
+/* The figures of a row; the rates come first. */
+enum { SHARDS = RATES, BYTES, RECORDS, LAST_WRITE, CONSUMERS, LAG };
+static const char *const columns[] = {"name",
+                                      "in_bytes_per_s",
+                                      "in_records_per_s",
+                                      "out_bytes_per_s",
+                                      "out_records_per_s",
+                                      "throttles_per_s",
+                                      "shard_count",
+                                      "bytes",
+                                      "records",
+                                      "last_write_ms",
+                                      "consumers",
+                                      "lag_ms",
+                                      NULL};
+
+static struct list_row row_of(const struct collector *c, const struct seen_stream *seen)
+{
+    static const struct tracked_stream untracked;
+    const struct tracked_stream *tracked = seen->tracked == NULL ? &untracked : seen->tracked;
+    const struct weir_stream_size *size = &tracked->size;
+    struct list_row row = {
+        .name = seen->stream->name,
+        .item = seen,
+        .figures = {[SHARDS] = figure_if(tracked->open_shards > 0, tracked->open_shards),
+                    [BYTES] = figure_if(size->known, size->bytes),
+                    [RECORDS] = figure_if(size->known, size->records),
+                    [LAST_WRITE] = figure_if(size->known && size->written_ms > 0, size->written_ms),
+                    [CONSUMERS] =
+                        figure_if(c->has_controller || seen->consumers > 0, seen->consumers),
+                    [LAG] = seen->lag_ms}};
+    for (enum rate rate = 0; rate < RATES; rate++) {
+        row.figures[rate] = series_get(&tracked->rates[rate], c->step);
+    }
+    return row;
+}
+
+static void write_members(struct call *call, const struct list_row *row)
+{
+    const struct seen_stream *seen = row->item;
+    row_write(row, columns, &call->json);
+    json_string(&call->json, "state", weir_stream_state_name(seen->stream->state));
+    json_nonempty(&call->json, "lag_app", seen->lag_app);
+    spark_write(seen->tracked == NULL ? NULL : &seen->tracked->rates[RATE_IN_BYTES],
+                call->collector->step, &call->json);
+}
+
+static void write_row(struct call *call, const struct seen_stream *seen)
+{
+    const struct list_row row = row_of(call->collector, seen);
+    json_object_begin(&call->json, NULL);
+    write_members(call, &row);
+    json_object_end(&call->json);
+}
+
+static struct list_row *open_rows(struct call *call, struct view *view)
+{
+    struct list_row *rows =
+        view_open(view, call) ? call_take(call, view->stream_count, sizeof(*rows)) : NULL;
+    for (size_t i = 0; rows != NULL && i < view->stream_count; i++) {
+        rows[i] = row_of(call->collector, &view->streams[i]);
+    }
+    return rows;
+}
+
+void handle_streams(struct call *call)
+{
+    AUTO(view_close) struct view view = {0};
+    struct list_page page;
+    struct list_row *rows = page_open(&page, call) ? open_rows(call, &view) : NULL;
+    if (rows == NULL ||
+        !rows_sort(call, rows, view.stream_count, columns, params_text(&call->params, "sort"))) {
+        return;
+    }
+    json_array_begin(&call->json, "streams");
+    for (size_t i = 0; i < view.stream_count; i++) {
+        if (page_takes(&page, rows[i].name)) {
+            write_row(call, rows[i].item);
+        }
+    }
+    json_array_end(&call->json);
+    page_write(&page, call);
+}
+
+void handle_overview(struct call *call)
+{
+    AUTO(view_close) struct view view = {0};
+    const struct collector *c = call->collector;
+    struct json *json = &call->json;
+    struct list_row *rows = open_rows(call, &view);
+    const struct seen_stream *slowest = NULL;
+    if (rows == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < view.stream_count; i++) {
+        const struct seen_stream *seen = &view.streams[i];
+        if (seen->lag_app != NULL && (slowest == NULL || seen->lag_ms > slowest->lag_ms)) {
+            slowest = seen;
+        }
+        if (seen->tracked != NULL) { /* ranked by the last minute, so that the order is calm */
+            rows[i].figures[RATE_IN_BYTES] =
+                series_mean(&seen->tracked->rates[RATE_IN_BYTES], c->step, BUSY_STEPS);
+        }
+    }
+    for (enum rate rate = 0; rate < RATES; rate++) {
+        json_figure(json, rate_names[rate], total_rate(call, &view, rate, c->step));
+    }
+    json_figure(json, "commit_p99_ms",
+                call->session->sees_cluster ? series_mean(&c->commit_p99_ms, c->step, RECENT_STEPS)
+                                            : UNKNOWN);
+    json_figure(json, "lag_ms", slowest == NULL ? UNKNOWN : slowest->lag_ms);
+    json_nonempty(json, "lag_app", slowest == NULL ? NULL : slowest->lag_app);
+    json_number(json, "streams", view.stream_count);
+    (void)rows_sort(call, rows, view.stream_count, columns, "-in_bytes_per_s");
+    json_array_begin(json, "busiest");
+    for (size_t i = 0; i < view.stream_count && i < BUSIEST; i++) {
+        write_row(call, rows[i].item);
+    }
+    json_array_end(json);
+}
+
+/* ---- one stream ---- */
+
+static void write_settings(struct call *call, const char *name)
+{
+    struct weir_stream_settings *settings = NULL;
+    struct json *json = &call->json;
+    bool is_known = weir_stream_settings_cached(call->client, name, call_left_ms(call), &settings,
+                                                NULL) == WEIR_OK;
+    json_nonempty(json, "mode",
+                  !is_known             ? NULL
+                  : settings->on_demand ? "on-demand"
+                                        : "provisioned");
+    json_nonempty(json, "encryption_key", is_known ? settings->encryption_key : NULL);
+    json_nonzero(json, "max_record_bytes",
+                 is_known ? (uint64_t)settings->max_record_kib * 1024 : 0);
+    if (is_known && call_may(call, "kinesis:ListTagsForStream", "stream", name) == WEIR_OK) {
+        json_array_begin(json, "tags");
+        for (size_t i = 0; i < settings->tag_count; i++) {
+            json_object_begin(json, NULL);
+            json_string(json, "key", settings->tags[i].key);
+            json_string(json, "value", settings->tags[i].value);
+            json_object_end(json);
+        }
+        json_array_end(json);
+    } else {
+        json_null(json, "tags");
+    }
+    weir_stream_settings_free(settings);
+}
+
+static void write_deliveries(struct call *call, const char *name)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_LIST, .definition.kind = SPEC_KIND, .bodies = true};
+    struct weir_definitions *list = NULL;
+    struct spec *spec = call_take(call, 1, sizeof(*spec));
+    struct error error;
+    if (spec == NULL || !call->collector->has_controller ||
+        weir_define(call->client, &options, call_left_ms(call), &list, NULL) != WEIR_OK) {
+        json_null(&call->json, "deliveries");
+        return;
+    }
+    json_array_begin(&call->json, "deliveries");
+    for (size_t i = 0; i < list->count; i++) {
+        const struct weir_definition *one = &list->definitions[i];
+        if (spec_parse(bytes_of(one->body, one->body_size), spec, &error) == STATUS_OK &&
+            !spec->from_queue && strcmp(spec->source, name) == 0) {
+            json_string(&call->json, NULL, one->name);
+        }
+    }
+    json_array_end(&call->json);
+    weir_definitions_free(list);
+}
+
+void handle_stream(struct call *call)
+{
+    AUTO(stream_release) struct weir_stream *stream = call_describe(call, false);
+    const struct weir_identity *user = call->session->identity;
+    if (stream == NULL) {
+        return;
+    }
+    json_string(&call->json, "arn",
+                call_format(call, "arn:aws:kinesis:%s:%s:stream/%s", user->region, user->account,
+                            stream->name));
+    json_number(&call->json, "created_ms", stream->created_ms);
+    json_number(&call->json, "retention_hours", stream->retention_hours);
+    write_settings(call, stream->name);
+    write_deliveries(call, stream->name);
+    limits_write(call, stream);
+
+    AUTO(view_close) struct view view = {0};
+    if (view_open(&view, call)) {
+        const struct seen_stream *seen = view_stream(&view, stream->id),
+                                 unseen = {.stream = stream, .lag_ms = UNKNOWN};
+        struct list_row row = row_of(call->collector, seen == NULL ? &unseen : seen);
+        row.figures[SHARDS] = stream_open_shards(stream);
+        write_members(call, &row);
+    }
+}

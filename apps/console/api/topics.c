@@ -1,0 +1,216 @@
+/* Topics, their subscriptions, and publishing. */
+#include "apps/console/api/shared.h"
+#include "apps/console/api/sns.h"
+#include "lib/topics/filter.h"
+
+enum weir_status topics_each(struct call *call, const char *name,
+                             void (*visit)(const struct weir_topics *page, void *context),
+                             void *context)
+{
+    struct weir_topics *page = NULL;
+    enum weir_status status;
+    do {
+        const struct weir_topic_request request = {
+            .action = name == NULL ? WEIR_TOPIC_LIST : WEIR_TOPIC_SUBSCRIPTIONS,
+            .name = name,
+            .after = page};
+        struct weir_topics *next = NULL;
+        status = weir_topic_admin(call->client, &request, call_left_ms(call), &next, &call->error);
+        weir_topics_free(page);
+        page = next;
+        if (status == WEIR_OK) {
+            visit(page, context);
+        }
+    } while (status == WEIR_OK && page->next_size > 0);
+    weir_topics_free(page);
+    return status;
+}
+
+struct listing {
+    struct call *call;
+    struct list_page page;
+    struct weir_topic topic;       /* whose subscriptions are listed */
+    struct filter_message message; /* that they are tried with */
+    uint64_t passed;
+};
+
+static void write_list(struct listing *listing, const char *key,
+                       void (*visit)(const struct weir_topics *page, void *context))
+{
+    struct call *call = listing->call;
+    if (call->fault == FAULT_NONE && call_require_controller(call)) {
+        json_array_begin(&call->json, key);
+        (void)call_ok(call, topics_each(call, params_text(&call->params, "topic"), visit, listing));
+        json_array_end(&call->json);
+    }
+}
+
+static void write_topic(const char *name, const struct weir_topic *topic, struct json *json)
+{
+    json_string(json, "name", name);
+    json_bool(json, "fifo", topic->fifo);
+    json_number(json, "created_ms", topic->created_ms);
+    json_number(json, "confirmed", topic->confirmed);
+    json_number(json, "pending", topic->pending);
+}
+
+static void on_topics(const struct weir_topics *page, void *context)
+{
+    struct listing *listing = context;
+    struct json *json = &listing->call->json;
+    for (size_t i = 0; i < page->count; i++) {
+        if (page_takes(&listing->page, page->topics[i].name)) {
+            json_object_begin(json, NULL);
+            write_topic(page->topics[i].name, &page->topics[i], json);
+            json_object_end(json);
+        }
+    }
+}
+
+void handle_topics(struct call *call)
+{
+    struct listing listing = {.call = call};
+    if (page_open(&listing.page, call)) {
+        write_list(&listing, "topics", on_topics);
+        page_write(&listing.page, call);
+    }
+}
+
+static void on_subscriptions(const struct weir_topics *page, void *context)
+{
+    struct listing *listing = context;
+    struct json *json = &listing->call->json;
+    if (page->count > 0) {
+        listing->topic = page->topics[0];
+    }
+    for (size_t i = 0; i < page->subscription_count; i++) {
+        const struct weir_topic_subscription *one = &page->subscriptions[i];
+        if (!page_takes(&listing->page, one->endpoint)) {
+            continue;
+        }
+        json_object_begin(json, NULL);
+        json_string(json, "id", one->id);
+        json_string(json, "protocol", one->protocol);
+        json_string(json, "endpoint", one->endpoint);
+        json_bool(json, "pending", one->pending);
+        json_bool(json, "catching_up", one->catching_up);
+        json_nonempty(json, "filter", one->filter_policy);
+        json_bool(json, "filters_body", one->filters_body);
+        json_number(json, "behind_messages", one->behind_messages);
+        json_number(json, "behind_ms", one->behind_ms);
+        json_nonempty(json, "replay", one->replay);
+        json_nonempty(json, "last_error", one->last_error);
+        json_nonzero(json, "last_error_ms", one->last_error_ms);
+        json_object_end(json);
+    }
+}
+
+static const char *arn_of(struct call *call)
+{
+    const struct weir_identity *user = call->session->identity;
+    return call_format(call, "arn:aws:sns:%s:%s:%s", user->region, user->account,
+                       params_text(&call->params, "topic"));
+}
+
+void handle_topic(struct call *call)
+{
+    struct listing listing = {.call = call};
+    if (page_open(&listing.page, call)) {
+        write_list(&listing, "subscriptions", on_subscriptions);
+        page_write(&listing.page, call);
+        write_topic(params_text(&call->params, "topic"), &listing.topic, &call->json);
+        json_string(&call->json, "arn", arn_of(call));
+    }
+}
+
+/* ---- messages ---- */
+
+static struct filter_message message_of(struct call *call)
+{
+    const struct node *given = params_node(&call->params, "attributes");
+    struct filter_attribute *attributes =
+        call_take(call, given == NULL ? 0 : given->count, sizeof(*attributes));
+    struct filter_message message = {.body = params_bytes(&call->params, "message"),
+                                     .attributes = attributes};
+    NODE_FOR_EACH(one, attributes == NULL ? NULL : given)
+    {
+        if (strchr("\"[-0123456789", one->source.data[0]) == NULL) {
+            call_fail(call, FAULT_INVALID, "an attribute must be a string, a number or an array");
+        }
+        attributes[message.attribute_count++] = (struct filter_attribute){
+            .name = one->name,
+            .type = bytes_of_string(one->kind == NODE_STRING ? "String"
+                                    : one->kind == NODE_LIST ? "String.Array"
+                                                             : "Number"),
+            .value = one->kind == NODE_STRING ? one->text : one->source};
+    }
+    return message;
+}
+
+static void on_filters(const struct weir_topics *page, void *context)
+{
+    struct listing *listing = context;
+    struct json *json = &listing->call->json;
+    for (size_t i = 0; i < page->subscription_count; i++) {
+        const struct weir_topic_subscription *one = &page->subscriptions[i];
+        struct filter *filter = NULL;
+        struct error error;
+        bool passes = true;
+        if (filter_compile(bytes_of_string(one->filter_policy),
+                           one->filters_body ? FILTER_ON_BODY : FILTER_ON_ATTRIBUTES, &filter,
+                           &error) != STATUS_OK ||
+            (filter != NULL && filter_test(filter, &listing->message, &passes) != STATUS_OK)) {
+            call_fail(listing->call, FAULT_FAILED,
+                      "the filter of subscription %s cannot be evaluated", one->id);
+        }
+        filter_free(filter);
+        listing->passed += passes;
+        if (page_takes(&listing->page, one->endpoint)) {
+            json_object_begin(json, NULL);
+            json_string(json, "id", one->id);
+            json_string(json, "endpoint", one->endpoint);
+            json_bool(json, "passes", passes);
+            json_object_end(json);
+        }
+    }
+}
+
+void handle_match(struct call *call)
+{
+    struct listing listing = {.call = call, .page.limit = PAGE_MAX, .message = message_of(call)};
+    write_list(&listing, "subscriptions", on_filters);
+    json_number(&call->json, "total", listing.page.total);
+    json_number(&call->json, "passed", listing.passed);
+}
+
+void handle_publish(struct call *call)
+{
+    static const char *const fields[][2] = {{"Message", "message"},
+                                            {"Subject", "subject"},
+                                            {"MessageGroupId", "group"},
+                                            {"MessageDeduplicationId", "deduplication_id"}};
+    AUTO(buf_release) struct buf form = {0};
+    const struct filter_message message = message_of(call);
+    query_add(call, &form, "Action", bytes_of_string("Publish"));
+    query_add(call, &form, "Version", bytes_of_string("2010-03-31"));
+    query_add(call, &form, "TopicArn", bytes_of_string(arn_of(call)));
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        struct bytes value = params_bytes(&call->params, fields[i][1]);
+        if (value.size > 0) {
+            query_add(call, &form, fields[i][0], value);
+        }
+    }
+    for (size_t i = 0; i < message.attribute_count; i++) {
+        const char *entry = call_format(call, "MessageAttributes.entry.%zu", i + 1);
+        query_add(call, &form, call_format(call, "%s.Name", entry), message.attributes[i].name);
+        query_add(call, &form, call_format(call, "%s.Value.DataType", entry),
+                  message.attributes[i].type);
+        query_add(call, &form, call_format(call, "%s.Value.StringValue", entry),
+                  message.attributes[i].value);
+    }
+    /* The gateway will see the console's address, so the cluster is first asked with the browser's. */
+    if (call->fault == FAULT_NONE &&
+        call_require(call, "sns:Publish", "topic", params_text(&call->params, "topic"))) {
+        json_string(&call->json, "id", sns_request(call, buf_bytes(&form), "MessageId"));
+    }
+}

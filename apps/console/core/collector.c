@@ -1,0 +1,234 @@
+#include "apps/console/core/collector.h"
+
+#include <stdio.h>
+
+#include "apps/console/core/figures.h"
+#include "apps/status/backlog.h"
+#include "apps/status/rules.h"
+
+enum { BACKLOGS_EVERY_MS = 4000, BROKERS_NAMED = 8, HOUR_MS = 3600 * 1000 };
+
+/* False: the collector is stopping. */
+static bool sleep_until(struct collector *c, uint64_t steady_ms)
+{
+    LOCKED(&c->lock);
+    while (!c->is_stopping && clock_wait(&c->wake, &c->lock, clock_timespec(steady_ms * 1000))) {
+    }
+    return !c->is_stopping;
+}
+
+/* ---- health ---- */
+
+static uint64_t first_seen_ms(const struct collector *c, const struct judge_finding *finding)
+{
+    for (size_t i = 0; i < c->findings.count; i++) {
+        const struct judge_finding *known = &c->findings.finding[i];
+        if (strcmp(known->code, finding->code) == 0 && strcmp(known->name, finding->name) == 0) {
+            return c->since_ms[i];
+        }
+    }
+    return c->as_of_ms;
+}
+
+static void take_findings(struct collector *c, struct judge *judge)
+{
+    uint64_t since_ms[JUDGE_FINDINGS_MAX] = {0};
+    for (size_t i = 0;
+         c->has_controller && i < c->backlogs.count && judge->count < JUDGE_FINDINGS_MAX; i++) {
+        judge->finding[judge->count++] = c->backlogs.finding[i];
+    }
+    for (size_t i = 0; i < judge->count; i++) {
+        since_ms[i] = first_seen_ms(c, &judge->finding[i]);
+    }
+    c->findings = *judge;
+    memcpy(c->since_ms, since_ms, sizeof(since_ms));
+}
+
+static void take_health(struct collector *c, struct health *health, uint64_t since)
+{
+    LOCKED(&c->lock);
+    c->as_of_ms = clock_unix_ms();
+    c->is_status_current = health->processes.cluster != NULL;
+    c->has_controller = c->is_status_current && health->processes.cluster->active_controller != 0;
+    if (c->is_status_current) {
+        c->status_ms = c->as_of_ms;
+    } else {
+        health->processes.cluster = c->processes.cluster;
+        c->processes.cluster = NULL;
+    }
+    processes_release(&c->processes);
+    c->processes = health->processes;
+    if (c->has_controller || c->no_controller_since_ms == 0) {
+        c->no_controller_since_ms = c->has_controller ? 0 : c->as_of_ms;
+    }
+    bool is_degraded = !c->has_controller;
+    for (size_t i = 0; i < c->processes.count; i++) {
+        is_degraded |= c->processes.answers[i].error.status != WEIR_OK;
+    }
+    c->is_degraded = is_degraded;
+    take_findings(c, &health->judge);
+    if (c->processes.cluster != NULL) {
+        figures_take_metrics(c, since);
+    }
+}
+
+static void collect_health(struct collector *c, uint64_t since)
+{
+    AUTO(free_pointer) struct health *health = malloc(sizeof(*health));
+    struct weir_error error = {0};
+    if (health == NULL) {
+        return;
+    }
+    if (health_check(&c->options, health, &error) != WEIR_OK) {
+        judge_add(&health->judge, ABOUT("console_cut_off", "cluster", "", "weirctl health"),
+                  PROBLEM, "check the console's certificate and its list of controllers",
+                  "the console cannot read the cluster's status: %s", error.text);
+    }
+    if (health->processes.cluster == NULL && c->processes.cluster != NULL &&
+        processes_ask_of(c->options.client, c->processes.cluster, WEIR_PROCESS_METRICS, NULL, NULL,
+                         COLLECT_MS, &health->processes, &error) != WEIR_OK) {
+        return;
+    }
+    take_health(c, health, since);
+}
+
+static void collect_moves(struct collector *c)
+{
+    struct weir_moves *moves = NULL;
+    bool is_known = c->has_controller &&
+                    weir_moves_status(c->options.client, COLLECT_MS, &moves, NULL) == WEIR_OK;
+    LOCKED(&c->lock);
+    weir_moves_free(c->moves);
+    c->moves = is_known ? moves : NULL;
+}
+
+static void collect_region(struct collector *c)
+{
+    struct weir_identity *identity = NULL;
+    if (c->region[0] == '\0' && c->processes.cluster != NULL &&
+        weir_identity_get(c->options.client, NULL, 0, COLLECT_MS, &identity, NULL) == WEIR_OK) {
+        LOCKED(&c->lock);
+        (void)snprintf(c->region, sizeof(c->region), "%s", identity->region);
+    }
+    weir_identity_free(identity);
+}
+
+/* Rounds start at whole steps, so that a rate is an amount divided by a known time. */
+static void *collect(void *context)
+{
+    struct collector *c = context;
+    uint64_t start_ms = clock_steady_ms(), first = c->step + 1, elapsed = 0;
+    do {
+        uint64_t since = c->step;
+        elapsed = (clock_steady_ms() - start_ms) / SERIES_STEP_MS;
+        figures_collect_traffic(c, first + elapsed);
+        collect_health(c, since);
+        figures_collect_lags(c);
+        collect_moves(c);
+        collect_region(c);
+        c->rounds++;
+        elapsed = (clock_steady_ms() - start_ms) / SERIES_STEP_MS;
+    } while (sleep_until(c, start_ms + (elapsed + 1) * SERIES_STEP_MS));
+    return NULL;
+}
+
+/* ---- backlogs: a request for each idle application, so they have a thread of their own ---- */
+
+/* The console cannot read records, so their age is the controller's. False: nothing waits. */
+static bool estimate_backlog(struct collector *c, bool is_kcl, struct judge_backlog *backlog)
+{
+    LOCKED(&c->lock);
+    const struct tracked_app *app = tracked_find(&c->apps, app_key(backlog->app->name, is_kcl));
+    double worst = 0;
+    for (size_t i = 0; app != NULL && i < app->lag_count; i++) {
+        const struct tracked_stream *of = tracked_find(&c->streams, app->lags[i].stream);
+        if (of != NULL && (double)app->lags[i].ms / of->stream.retention_hours > worst) {
+            worst = (double)app->lags[i].ms / of->stream.retention_hours;
+            backlog->age_ms = app->lags[i].ms;
+            backlog->retention_ms = (uint64_t)of->stream.retention_hours * HOUR_MS;
+            memcpy(backlog->stream, of->stream.name, sizeof(backlog->stream));
+        }
+    }
+    return app != NULL && series_get(&app->lag_records, c->lag_step) != 0;
+}
+
+static void judge_app(struct collector *c, const struct probe *probe, const struct weir_app *app,
+                      bool is_kcl, struct judge *judge)
+{
+    struct judge_backlog backlog = {.app = app};
+    if (estimate_backlog(c, is_kcl, &backlog) && (is_kcl || app->unowned > 0)) {
+        const struct judge_backlog idle = backlog_measure(probe, app, is_kcl, LAG_NO_AGES);
+        backlog.idle_shards = idle.idle_shards;
+        backlog.idle_records = idle.idle_records;
+        backlog.unknown_shards = idle.unknown_shards;
+    }
+    judge_backlog(judge, &backlog);
+}
+
+static void *collect_backlogs(void *context)
+{
+    const struct weir_app_request list = {.action = WEIR_APP_LIST};
+    struct collector *c = context;
+    while (sleep_until(c, clock_steady_ms() + BACKLOGS_EVERY_MS)) {
+        const struct probe probe = {.client = c->options.client,
+                                    .until_ms = clock_steady_ms() + HEALTH_DEFAULT_MS};
+        AUTO(free_pointer) struct judge *judge = calloc(1, sizeof(*judge));
+        struct weir_apps *apps = NULL;
+        if (judge == NULL || !c->has_controller ||
+            weir_app(probe.client, &list, COLLECT_MS, &apps, NULL) != WEIR_OK) {
+            continue;
+        }
+        for (size_t i = 0; i < apps->app_count && judge->count < JUDGE_FINDINGS_MAX; i++) {
+            judge_app(c, &probe, &apps->apps[i], strncmp(apps->kinds[i], "kcl", 3) == 0, judge);
+        }
+        weir_apps_free(apps);
+        LOCKED(&c->lock);
+        c->backlogs = *judge;
+    }
+    return NULL;
+}
+
+/* ---- for other threads ---- */
+
+bool collector_start(struct collector *collector, const struct health_options *options)
+{
+    collector->options = *options;
+    collector->step = collector->lag_step = SERIES_STEPS;
+    (void)pthread_mutex_init(&collector->lock, NULL);
+    (void)pthread_cond_init(&collector->wake, NULL);
+    return pthread_create(&collector->thread, NULL, collect, collector) == 0 &&
+           pthread_create(&collector->backlog_thread, NULL, collect_backlogs, collector) == 0;
+}
+
+void collector_stop(struct collector *collector)
+{
+    {
+        LOCKED(&collector->lock);
+        collector->is_stopping = true;
+        (void)pthread_cond_broadcast(&collector->wake);
+    }
+    (void)pthread_join(collector->thread, NULL);
+    (void)pthread_join(collector->backlog_thread, NULL);
+    processes_release(&collector->processes);
+    weir_moves_free(collector->moves);
+    figures_release(collector);
+}
+
+const char *collector_brokers(struct collector *collector, struct arena *arena)
+{
+    LOCKED(&collector->lock);
+    const struct weir_cluster *cluster = collector->processes.cluster;
+    const char *list = "";
+    size_t count = cluster == NULL ? 0 : cluster->broker_count, named = 0;
+    for (size_t i = 0; i < 2 * count && named < BROKERS_NAMED && list != NULL; i++) {
+        const struct weir_broker_status *broker = &cluster->brokers[i % count];
+        if ((processes_answer(&collector->processes, broker->name) != NULL) == (i < count)) {
+            list = (const char *)arena_format(
+                       arena, strchr(broker->host, ':') != NULL ? "%s%s[%s]:%u" : "%s%s%s:%u", list,
+                       named > 0 ? "," : "", broker->host, (unsigned)broker->port)
+                       .data;
+            named++;
+        }
+    }
+    return list == NULL ? "" : list;
+}

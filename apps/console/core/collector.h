@@ -1,0 +1,107 @@
+/* Asks the cluster every two seconds, however many browsers there are, and keeps 15 minutes of its
+ * figures. It has the console's own handle, which sees the names and figures of all streams and no
+ * records: view.h reduces them to what a user may see.
+ *
+ * The collector's thread writes under `lock`. Others read under it, and must not block meanwhile. */
+#pragma once
+
+#include <stdatomic.h>
+
+#include "apps/console/core/lock.h"
+#include "apps/status/health.h"
+#include "apps/status/meter.h"
+#include "apps/status/series.h"
+#include "base/arena.h"
+#include "base/idmap.h"
+#include "base/metrics.h"
+#include "base/stream_name.h"
+
+enum rate {
+    RATE_IN_BYTES,
+    RATE_IN_RECORDS,
+    RATE_OUT_BYTES,
+    RATE_OUT_RECORDS,
+    RATE_THROTTLES,
+    RATES
+};
+/* Their names in the API, and their values in a set of counters. */
+extern const char *const rate_names[RATES];
+uint64_t rate_counter(const struct weir_counters *counters, enum rate rate);
+
+/* The first member of what the collector's maps hold. */
+struct tracked {
+    struct idmap_node node;
+    uint64_t seen; /* the last step in which it was listed */
+};
+
+struct tracked_stream {
+    struct tracked entry; /* by id */
+    struct weir_stream stream;
+    uint32_t open_shards;
+    struct weir_stream_settings *settings; /* or NULL */
+    struct weir_stream_size size;
+    struct series rates[RATES], iterator_age_ms;
+};
+
+struct tracked_app {
+    struct tracked entry; /* by app_key() */
+    struct weir_app app;
+    bool is_kcl;
+    const struct weir_lag *lags; /* in collector.sizes */
+    size_t lag_count;
+    double records; /* their exact sum, or NAN */
+    struct series lag_ms, lag_records;
+};
+
+struct tracked_broker {
+    struct tracked entry;                  /* by id */
+    uint64_t away_since_ms;                /* 0: it responds */
+    double commits[HISTOGRAM_BUCKETS + 1]; /* its histogram, cumulative */
+    bool has_commits;
+    struct series rates[RATES], commit_p99_ms;
+};
+
+struct collector {
+    struct health_options options;
+    pthread_t thread, backlog_thread;
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    bool is_stopping;
+    _Atomic uint64_t rounds, apps_generation;
+    atomic_bool has_controller, is_degraded; /* degraded: a process does not respond */
+
+    char region[64]; /* "": no status yet, and nobody can sign in */
+    bool has_queues, has_topics;
+    uint64_t as_of_ms, status_ms, no_controller_since_ms; /* Unix */
+    /* .cluster is the last status that a controller gave, or NULL; the answers are always current. */
+    struct processes processes;
+    bool is_status_current;
+    struct weir_moves *moves; /* or NULL */
+    struct judge findings, backlogs;
+    uint64_t since_ms[JUDGE_FINDINGS_MAX];
+
+    /* The newest step of the rates, with the Unix time of its end; and that of the lags. */
+    uint64_t step, step_ms, lag_step;
+    uint64_t metadata_version;
+    struct meter meter;
+    struct weir_sizes *sizes;
+    struct idmap streams, apps, brokers;
+    struct series rates[RATES], commit_p99_ms;
+    struct series silent_brokers; /* whose share the rates lack */
+};
+
+/* `collector` starts zeroed. False: no thread could be started. */
+bool collector_start(struct collector *collector, const struct health_options *options);
+void collector_stop(struct collector *collector);
+
+/* "host:port,host:port" of the brokers, those that respond first. Takes the lock. */
+const char *collector_brokers(struct collector *collector, struct arena *arena);
+
+uint64_t app_key(const char *name, bool is_kcl);
+uint32_t stream_open_shards(const struct weir_stream *stream);
+
+/* The tracked_stream, tracked_app or tracked_broker with this key, or NULL. */
+static inline void *tracked_find(const struct idmap *map, uint64_t key)
+{
+    return idmap_find(map, key);
+}

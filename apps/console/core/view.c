@@ -1,0 +1,140 @@
+#include "apps/console/core/view.h"
+
+#include "base/array.h"
+
+enum { APPS_EVERY_MS = 10000, APPS_MS = 600 };
+
+/* The keys of the applications that the cluster shows to the user. Free them. NULL: out of memory. */
+static uint64_t *list_apps(struct call *call, size_t *out_count)
+{
+    struct user_session *session = call->session;
+    LOCKED(&session->rights.lock);
+    struct weir_sizes *sizes = NULL;
+    uint64_t generation = call->collector->apps_generation, now_ms = clock_steady_ms();
+    bool is_stale = generation != session->rights.apps_generation ||
+                    (generation != 0 && now_ms >= session->rights.apps_ms + APPS_EVERY_MS);
+    if (is_stale && call->collector->has_controller) {
+        enum weir_status status = weir_sizes_get(call->client, APPS_MS, &sizes, NULL);
+        if (status == WEIR_OK || status == WEIR_DENIED) {
+            weir_sizes_free(session->rights.apps);
+            session->rights.apps = sizes;
+        }
+        session->rights.apps_generation = generation;
+        session->rights.apps_ms = now_ms;
+    }
+    sizes = session->rights.apps;
+    *out_count = sizes == NULL ? 0 : sizes->lag_count;
+    uint64_t *keys = calloc(*out_count + 1, sizeof(*keys));
+    for (size_t i = 0; keys != NULL && i < *out_count; i++) {
+        keys[i] = app_key(sizes->lags[i].application, sizes->lags[i].is_kcl);
+    }
+    return keys;
+}
+
+static int by_id(const void *left, const void *right)
+{
+    const struct seen_stream *a = left, *b = right;
+    return (a->stream->id > b->stream->id) - (a->stream->id < b->stream->id);
+}
+
+static void add_streams(struct view *view)
+{
+    for (size_t i = 0; i < view->list->count; i++) {
+        const struct weir_stream *stream = &view->list->streams[i];
+        const struct tracked_stream *tracked = tracked_find(&view->collector->streams, stream->id);
+        bool has_settings = tracked != NULL && tracked->settings != NULL;
+        if (!stream_is_internal(stream->name)) {
+            view->streams[view->stream_count++] = (struct seen_stream){
+                .stream = stream,
+                .tracked = tracked,
+                .lag_ms = UNKNOWN,
+                .consumers = has_settings ? (uint32_t)tracked->settings->consumer_count : 0};
+        }
+    }
+    array_sort(view->streams, view->stream_count, sizeof(*view->streams), by_id);
+}
+
+/* An application is left out if the user sees none of its streams. */
+static void add_app(struct view *view, const struct tracked_app *app)
+{
+    bool is_current = app->entry.seen == view->collector->lag_step, is_seen = false;
+    for (size_t i = 0; i < app->lag_count; i++) {
+        const struct weir_lag *lag = &app->lags[i];
+        struct seen_stream *stream = view_stream(view, lag->stream);
+        if (stream == NULL) {
+            continue;
+        }
+        is_seen = true;
+        stream->consumers++;
+        if (is_current && lag->known &&
+            (stream->lag_app == NULL || (double)lag->ms > stream->lag_ms)) {
+            stream->lag_ms = (double)lag->ms;
+            stream->lag_app = app->app.name;
+        }
+    }
+    if (is_seen && view->app_count < view->collector->apps.count) {
+        view->apps[view->app_count++] = app;
+    }
+}
+
+bool view_open(struct view *view, struct call *call)
+{
+    struct collector *c = call->collector;
+    size_t key_count = 0;
+    if (!call_ok(call, weir_stream_list_cached(call->client, call_left_ms(call), &view->list,
+                                               &call->error))) {
+        return false;
+    }
+    AUTO(free_pointer) uint64_t *keys = list_apps(call, &key_count);
+    (void)pthread_mutex_lock(&c->lock);
+    view->collector = c;
+    view->streams = calloc(view->list->count + 1, sizeof(*view->streams));
+    view->apps = calloc(c->apps.count + (size_t)1, sizeof(const struct tracked_app *));
+    if (keys == NULL || view->streams == NULL || view->apps == NULL) {
+        call_fail(call, FAULT_UNAVAILABLE, "out of memory");
+        return false;
+    }
+    call->as_of_ms = c->as_of_ms;
+    add_streams(view);
+    IDMAP_FOR_EACH (node, &c->apps) {
+        const struct tracked_app *app = (const struct tracked_app *)node;
+        if (app->lag_count == 0 && call->session->sees_all_apps) {
+            view->apps[view->app_count++] = app;
+        }
+    }
+    for (size_t i = 0; i < key_count; i++) {
+        const struct tracked_app *app = tracked_find(&c->apps, keys[i]);
+        if (app != NULL && (i == 0 || keys[i] != keys[i - 1])) {
+            add_app(view, app);
+        }
+    }
+    return true;
+}
+
+void view_close(struct view *view)
+{
+    if (view->collector != NULL) {
+        (void)pthread_mutex_unlock(&view->collector->lock);
+    }
+    weir_stream_list_free(view->list);
+    free(view->streams);
+    free(view->apps);
+    *view = (struct view){0};
+}
+
+struct seen_stream *view_stream(const struct view *view, uint32_t id)
+{
+    ARRAY_SEARCH(size_t, at, view->stream_count, view->streams[at].stream->id < id);
+    return at < view->stream_count && view->streams[at].stream->id == id ? &view->streams[at]
+                                                                         : NULL;
+}
+
+const struct tracked_app *view_app(const struct view *view, const char *name, bool is_kcl)
+{
+    for (size_t i = 0; i < view->app_count; i++) {
+        if (view->apps[i]->is_kcl == is_kcl && strcmp(view->apps[i]->app.name, name) == 0) {
+            return view->apps[i];
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,186 @@
+#include "apps/console/records/newest.h"
+
+#include "apps/console/request/gzip.h"
+#include "base/array.h"
+#include "base/minmax.h"
+
+enum { FIRST_WINDOW_MAX = 8, WINDOW_GROWTH = 3 };
+
+void record_row_fill(struct record_row *row, const struct weir_read_record *record)
+{
+    AUTO(buf_release) struct buf plain = {0};
+    struct bytes data = bytes_of(record->data, record->data_size);
+    row->is_gzip = gzip_is_packed(data) &&
+                   (gzip_unpack(data, PREVIEW_BYTES, &plain) == STATUS_OK || plain.size > 0);
+    data = row->is_gzip ? buf_bytes(&plain) : data;
+    row->record = *record;
+    row->record.key = row->record.data = NULL;
+    row->record.key_size = min_u64(record->key_size, ROW_KEY_BYTES);
+    row->preview_size = min_u64(data.size, PREVIEW_BYTES);
+    if (record->key_size > 0) {
+        memcpy(row->key, record->key, row->record.key_size);
+    }
+    if (data.size > 0) {
+        memcpy(row->preview, data.data, row->preview_size);
+    }
+}
+
+void record_row_write_head(const struct record_row *row, struct json *json)
+{
+    const struct weir_read_record *record = &row->record;
+    char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
+    weir_sequence_number(&record->position, sequence);
+    json_number(json, "shard", record->position.shard);
+    json_string(json, "sequence_number", sequence);
+    json_figure(json, "sub_sequence", figure_if(record->aggregated, record->sub_sequence));
+    json_text(json, "partition_key", bytes_of(row->key, record->key_size));
+    json_number(json, "arrival_ms", record->position.arrival_ms);
+    json_number(json, "size", record->data_size);
+    json_bool(json, "gzip", row->is_gzip);
+}
+
+void record_row_write(const struct record_row *row, struct json *json)
+{
+    json_object_begin(json, NULL);
+    record_row_write_head(row, json);
+    json_base64(json, "preview_base64", bytes_of(row->preview, row->preview_size));
+    json_object_end(json);
+}
+
+static struct record_row *oldest_of(const struct newest *newest)
+{
+    struct record_row *oldest = &newest->rows[0];
+    for (size_t i = 1; i < newest->count; i++) {
+        oldest = record_compare(&newest->rows[i].record, &oldest->record) < 0 ? &newest->rows[i]
+                                                                              : oldest;
+    }
+    return oldest;
+}
+
+void newest_offer(struct newest *newest, const struct weir_read_record *record)
+{
+    bool has_room = newest->count < newest->wanted;
+    struct record_row *row = has_room ? &newest->rows[newest->count++] : oldest_of(newest);
+    if (has_room || record_compare(record, &row->record) > 0) {
+        record_row_fill(row, record);
+    }
+    newest->total++;
+}
+
+static int by_arrival(const void *left, const void *right)
+{
+    const struct record_row *a = left, *b = right;
+    return record_compare(&a->record, &b->record);
+}
+
+void newest_sort(struct newest *newest)
+{
+    array_sort(newest->rows, newest->count, sizeof(*newest->rows), by_arrival);
+}
+
+/* How far back a shard has been read. */
+struct depth {
+    uint64_t offset;
+    struct weir_read_record oldest; /* arrival_ms 0: none yet */
+    bool has_failed;
+};
+
+struct descent {
+    struct newest *newest;
+    struct depth *depths; /* by shard number */
+};
+
+static bool on_record(const struct weir_read_record *record, void *context)
+{
+    struct descent *descent = context;
+    struct weir_read_record *oldest = &descent->depths[record->position.shard].oldest;
+    if (oldest->position.arrival_ms == 0 || record->position.offset < oldest->position.offset) {
+        *oldest = *record;
+    }
+    newest_offer(descent->newest, record);
+    return true;
+}
+
+static size_t plan_windows(const struct descent *descent, const struct range *ranges, size_t count,
+                           uint64_t size, struct range *out)
+{
+    const struct newest *newest = descent->newest;
+    const struct record_row *bar = newest->count == newest->wanted ? oldest_of(newest) : NULL;
+    size_t planned = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct depth *depth = &descent->depths[ranges[i].shard];
+        bool is_too_old = bar != NULL && depth->oldest.position.arrival_ms != 0 &&
+                          record_compare(&depth->oldest, &bar->record) <= 0;
+        if (depth->offset > ranges[i].next && !is_too_old && !depth->has_failed) {
+            uint64_t end = depth->offset;
+            depth->offset -= min_u64(size, end - ranges[i].next);
+            out[planned++] =
+                (struct range){.shard = ranges[i].shard, .next = depth->offset, .end = end};
+        }
+    }
+    return planned;
+}
+
+size_t newest_read(struct newest *newest, struct call *call, const struct weir_stream *stream,
+                   struct range *ranges, size_t count)
+{
+    AUTO(free_pointer) struct depth *depths = calloc(stream->shard_count, sizeof(*depths));
+    AUTO(free_pointer) struct range *windows = calloc(count + 1, sizeof(*windows));
+    struct descent descent = {newest, depths};
+    struct reading reading = {.call = call,
+                              .stream = stream,
+                              .ranges = windows,
+                              .on_record = on_record,
+                              .context = &descent,
+                              .deadline_ms = clock_steady_ms() + call_left_ms(call)};
+    size_t unread = 0;
+    if (depths == NULL || windows == NULL || count == 0) {
+        return count;
+    }
+    for (size_t i = 0; i < count; i++) {
+        depths[ranges[i].shard].offset = ranges[i].end;
+    }
+    uint64_t size = min_u64(FIRST_WINDOW_MAX, newest->wanted / count + 1);
+    while (call->fault == FAULT_NONE &&
+           (reading.range_count = plan_windows(&descent, ranges, count, size, windows)) > 0) {
+        reading_run(&reading);
+        for (size_t i = 0; i < reading.range_count; i++) {
+            depths[windows[i].shard].has_failed = !windows[i].is_done;
+        }
+        size = min_u64(size * WINDOW_GROWTH, newest->wanted + FIRST_WINDOW_MAX);
+    }
+    for (size_t i = 0; i < count; i++) {
+        uint32_t shard = ranges[i].shard;
+        ranges[i].is_done = !depths[shard].has_failed;
+        if (ranges[i].is_done) {
+            newest->total += weir_stream_records_from(stream, shard, ranges[i].next) -
+                             weir_stream_records_from(stream, shard, depths[shard].offset);
+        } else {
+            unread++;
+        }
+    }
+    return unread;
+}
+
+size_t newest_read_stream(struct newest *newest, struct call *call,
+                          const struct weir_stream *stream)
+{
+    struct range *ranges = call_take(call, stream->shard_count, sizeof(*ranges));
+    size_t count = 0, unknown = 0;
+    for (uint32_t i = 0; ranges != NULL && i < stream->shard_count; i++) {
+        const struct weir_shard *shard = &stream->shards[i];
+        if (!shard_has_log(shard) || params_number(&call->params, "shard", i) != i) {
+            continue;
+        }
+        if (!shard_has_offsets(shard)) {
+            unknown++;
+        } else if (weir_stream_records_from(stream, i, 0) > 0) {
+            ranges[count++] =
+                (struct range){.shard = i, .next = shard->log_start, .end = shard->commit};
+        }
+    }
+    if (count == 0) { /* no broker will decide */
+        (void)call_require(call, "kinesis:GetRecords", "stream", stream->name);
+    }
+    return unknown + newest_read(newest, call, stream, ranges, count);
+}

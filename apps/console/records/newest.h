@@ -1,0 +1,37 @@
+/* The newest records of a stream, as rows for a list. */
+#pragma once
+
+#include "apps/console/records/reading.h"
+
+enum { PREVIEW_BYTES = 256, ROW_KEY_BYTES = 1024 };
+
+struct record_row {
+    struct weir_read_record record; /* without its pointers */
+    bool is_gzip;
+    size_t preview_size;
+    uint8_t key[ROW_KEY_BYTES], preview[PREVIEW_BYTES];
+};
+
+void record_row_fill(struct record_row *row, const struct weir_read_record *record);
+/* The members of a RecordHead; and a whole RecordRow. */
+void record_row_write_head(const struct record_row *row, struct json *json);
+void record_row_write(const struct record_row *row, struct json *json);
+
+/* Keeps the newest `wanted` (at least 1) of the records that it is offered. */
+struct newest {
+    struct record_row *rows; /* room for `wanted` */
+    size_t wanted, count;
+    uint64_t total; /* those offered, and those that newest_read() passed over */
+};
+
+void newest_offer(struct newest *newest, const struct weir_read_record *record);
+void newest_sort(struct newest *newest); /* oldest first */
+
+/* Offers the end of each range, and reads further back only where older records could still be among
+ * the newest. `stream` has its leaders' offsets. Returns the number of ranges that were not read by the
+ * call's deadline; the others are done. */
+size_t newest_read(struct newest *newest, struct call *call, const struct weir_stream *stream,
+                   struct range *ranges, size_t count);
+/* The same for whole shards: all, or that of the parameter `shard`. */
+size_t newest_read_stream(struct newest *newest, struct call *call,
+                          const struct weir_stream *stream);

@@ -1,0 +1,31 @@
+/* Which records a tail, a search or an export wants, and how it writes them as CSV. Pure. */
+#pragma once
+
+#include <weir/reader.h>
+
+#include "apps/console/request/routes.h"
+
+enum { UNPACKED_BYTES_MAX = 10 * 1024 * 1024 };
+
+/* A zeroed struct accepts every record. */
+struct record_filter {
+    struct bytes key; /* empty: any */
+    struct pattern *pattern;
+    const char *path, *value; /* without a value, the path only has to exist */
+    struct buf plain;
+    struct arena scratch;
+};
+
+/* From the parameters key, match, path and value, which it borrows, as it does the arena. Release it after
+ * any status. INVALID with a sentence; NO_MEMORY. */
+NODISCARD enum status record_filter_open(struct record_filter *filter, const struct params *params,
+                                         struct arena *arena, struct error *error);
+void record_filter_release(struct record_filter *filter);
+bool record_filter_is_empty(const struct record_filter *filter);
+
+/* Looks into gzip. OK: it matches. NOT_FOUND: it does not. LIMIT: the expression is too expensive. */
+NODISCARD enum status record_filter_test(struct record_filter *filter,
+                                         const struct weir_read_record *record);
+
+/* Appends a quoted cell that a spreadsheet does not take for a formula, and then `end`. NO_MEMORY. */
+NODISCARD enum status csv_write_cell(struct bytes text, const char *end, struct buf *out);

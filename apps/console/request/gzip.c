@@ -1,0 +1,60 @@
+#include "apps/console/request/gzip.h"
+
+#define ZLIB_CONST
+#include <zlib.h>
+
+#include "base/minmax.h"
+
+enum { GZIP_WINDOW = 16 + MAX_WBITS, LEVEL = 4, MEMORY_LEVEL = 8, STEP_BYTES = 64 * 1024 };
+
+bool gzip_is_packed(struct bytes data)
+{
+    return data.size > 3 && memcmp(data.data, "\x1f\x8b\x08", 3) == 0;
+}
+
+enum status gzip_pack(struct bytes plain, struct buf *out)
+{
+    z_stream z = {.next_in = plain.data, .avail_in = (uInt)plain.size};
+    if (deflateInit2(&z, LEVEL, Z_DEFLATED, GZIP_WINDOW, MEMORY_LEVEL, Z_DEFAULT_STRATEGY) !=
+        Z_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    out->size = 0;
+    z.avail_out = (uInt)deflateBound(&z, plain.size);
+    enum status status = buf_reserve(out, z.avail_out);
+    z.next_out = out->data;
+    if (status == STATUS_OK && deflate(&z, Z_FINISH) != Z_STREAM_END) {
+        status = STATUS_NO_MEMORY;
+    }
+    out->size = z.total_out;
+    (void)deflateEnd(&z);
+    return status;
+}
+
+enum status gzip_unpack(struct bytes packed, size_t most, struct buf *out)
+{
+    z_stream z = {.next_in = packed.data, .avail_in = (uInt)packed.size};
+    int code = inflateInit2(&z, GZIP_WINDOW);
+    out->size = 0;
+    while (code == Z_OK && out->size <= most) {
+        z.avail_out = (uInt)min_u64(STEP_BYTES, most + 1 - out->size);
+        if (buf_reserve(out, z.avail_out) != STATUS_OK) {
+            code = Z_MEM_ERROR;
+            break;
+        }
+        z.next_out = out->data + out->size;
+        code = inflate(&z, Z_NO_FLUSH);
+        out->size = (size_t)(z.next_out - out->data);
+        if (code == Z_STREAM_END && z.avail_in > 0) { /* members can be concatenated */
+            code = inflateReset(&z);
+        }
+    }
+    (void)inflateEnd(&z);
+    if (out->size > most) {
+        out->size = most;
+        return STATUS_TOO_LARGE;
+    }
+    return code == Z_STREAM_END  ? STATUS_OK
+           : code == Z_MEM_ERROR ? STATUS_NO_MEMORY
+                                 : STATUS_CORRUPT;
+}

@@ -1,0 +1,195 @@
+/* weir-console: serves the web console of a cluster until SIGTERM or SIGINT. */
+#include <libgen.h>
+#include <malloc.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include "apps/console/server/front.h"
+#include "base/clock.h"
+#include "base/descriptors.h"
+#include "base/trace.h"
+#include "lib/process/daemon.h"
+#include "lib/process/memory.h"
+
+enum { SESSION_MS_MIN = 1000, SESSION_MS_MAX = 24 * 3600 * 1000, SWEEP_MS = 500 };
+
+#define KEY(name, type, field, fallback, help)                             \
+    {                                                                      \
+        name, type, offsetof(struct console_config, field), fallback, help \
+    }
+
+static const struct config_key keys[] = {
+    KEY("controllers", CONFIG_STRING, controllers, NULL,
+        "the cluster's controllers, any of them: host:port,host:port"),
+    KEY("ca-file", CONFIG_STRING, ca_file, NULL, "CA certificate of the cluster (PEM)"),
+    KEY("cert-file", CONFIG_STRING, cert_file, NULL,
+        "certificate for the cluster, with the role console (PEM)"),
+    KEY("key-file", CONFIG_STRING, key_file, NULL, "private key of the certificate (PEM)"),
+    KEY("listen", CONFIG_STRING, listen, "127.0.0.1:7380", "HOST:PORT for browsers"),
+    KEY("public-url", CONFIG_STRING, public_url, "",
+        "the only URL by which browsers can open the console; empty: that of listen"),
+    KEY("console-cert-file", CONFIG_STRING, console_cert_file, "",
+        "certificate chain for browsers (PEM); empty: plain HTTP"),
+    KEY("console-key-file", CONFIG_STRING, console_key_file, "",
+        "private key of that certificate (PEM)"),
+    KEY("trusted-proxies", CONFIG_STRING, trusted_proxies, "",
+        "networks of proxies that may use plain HTTP and set X-Forwarded-For"),
+    KEY("api-endpoint", CONFIG_STRING, api_endpoint, "",
+        "URL of the cluster's AWS APIs, for examples and for publishing to topics"),
+    KEY("api-ca-file", CONFIG_STRING, api_ca_file, "",
+        "CA certificate that verifies api-endpoint (PEM); empty: ca-file and the system's"),
+    KEY("session-idle", CONFIG_DURATION, session_idle_ms, "1h",
+        "a session ends after this long without a visible tab"),
+    KEY("session-life", CONFIG_DURATION, session_life_ms, "12h",
+        "a session ends this long after sign-in; at most 24h"),
+    KEY("read-only", CONFIG_BOOL, read_only, "false",
+        "reject all changes, whatever the user's permissions"),
+    PROCESS_CONFIG_KEYS,
+};
+
+static const struct config_spec spec = {
+    .program = "weir-console",
+    .summary = "Serves the web console of a cluster.",
+    .version = WEIR_VERSION,
+    .keys = keys,
+    .key_count = sizeof(keys) / sizeof(keys[0]),
+};
+
+static enum status check(const void *config, struct error *error)
+{
+    const struct console_config *c = config;
+    if (c->session_idle_ms < SESSION_MS_MIN || c->session_life_ms < SESSION_MS_MIN ||
+        c->session_life_ms > SESSION_MS_MAX) {
+        return error_set(error, STATUS_INVALID,
+                         "session-idle must be at least 1s, and session-life from 1s to 24h");
+    }
+    if ((c->console_cert_file[0] == '\0') != (c->console_key_file[0] == '\0')) {
+        return error_set(error, STATUS_INVALID,
+                         "set both console-cert-file and console-key-file, or neither");
+    }
+    return process_config_check(0, c->log_level, c->log_format, error);
+}
+
+static struct process_config loader = {.spec = &spec, .check = check};
+
+struct program {
+    struct console console;
+    struct console_config scratch;
+    struct console_front front;
+    struct daemon daemon;
+    struct weir_client *client;
+};
+
+static void write_metrics(void *context, struct metrics *m)
+{
+    struct program *p = context;
+    metrics_one(m, "weir_console_sessions", METRIC_GAUGE, "Sessions of signed-in users.",
+                (double)sessions_count(&p->console.sessions));
+    metrics_one(m, "weir_console_calls", METRIC_GAUGE,
+                "API requests, event streams, tails, searches and queries in progress.",
+                p->front.calls);
+}
+
+/* With an administrator's certificate, a mistake in the console could do anything. */
+static enum status check_role(const struct console_config *config, struct error *error)
+{
+    struct net_tls *tls = NULL;
+    enum status status =
+        net_tls_open(config->ca_file, config->cert_file, config->key_file, &tls, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    bool is_console = net_tls_identity(tls)->role == RPC_ROLE_CONSOLE;
+    net_tls_close(tls);
+    return is_console ? STATUS_OK
+                      : error_set(error, STATUS_INVALID, "%s does not have the role console",
+                                  config->cert_file);
+}
+
+static enum status open_all(struct program *p, struct error *error)
+{
+    struct console *console = &p->console;
+    const struct console_config *config = &console->config;
+    const struct daemon_options daemon = {.program = &loader,
+                                          .config = config,
+                                          .scratch = &p->scratch,
+                                          .name = "console",
+                                          .log_level = config->log_level,
+                                          .metrics_listen = config->metrics_listen,
+                                          .context = p,
+                                          .metrics = write_metrics};
+    struct weir_error why = {0};
+    console->connection = (struct weir_options){.bootstrap = config->controllers,
+                                                .ca_file = config->ca_file,
+                                                .cert_file = config->cert_file,
+                                                .key_file = config->key_file};
+    if (readlink("/proc/self/exe", console->directory, sizeof(console->directory) - 1) > 0) {
+        (void)dirname(console->directory);
+    }
+    sessions_init(&console->sessions, config->session_idle_ms);
+    (void)unsetenv("WEIR_ACCESS_KEY_ID"); /* or the console's own handle would be that user's */
+    enum status status = check_role(config, error);
+    if (status == STATUS_OK &&
+        weir_client_open(&console->connection, &p->client, &why) != WEIR_OK) {
+        status = error_set(error, (enum status)why.status, "%s", why.text);
+    }
+    status = status == STATUS_OK ? daemon_open(&p->daemon, &daemon, error) : status;
+    return status == STATUS_OK ? console_front_open(&p->front, console, p->daemon.loop, error)
+                               : status;
+}
+
+/* Closing a handle blocks, so this is not done on the loop. */
+static void *sweep(void *context)
+{
+    struct console *console = context;
+    while (!console->is_stopping) {
+        sessions_sweep(&console->sessions, false);
+        clock_sleep_ms(SWEEP_MS);
+    }
+    return NULL;
+}
+
+static enum status serve(struct program *p, struct error *error)
+{
+    struct console *console = &p->console;
+    const struct health_options health = {.client = p->client,
+                                          .bootstrap = console->config.controllers,
+                                          .cert_file = console->config.cert_file,
+                                          .total_ms = HEALTH_DEFAULT_MS,
+                                          .skips_apps = true};
+    pthread_t sweeper;
+    if (!collector_start(&console->collector, &health) ||
+        pthread_create(&sweeper, NULL, sweep, console) != 0) {
+        return error_set(error, STATUS_NO_MEMORY, "cannot start a thread");
+    }
+    trace(TRACE_INFO, "console", "ready at %s", console->site.origin);
+    daemon_wait(&p->daemon);
+    console_front_close(&p->front);
+    (void)pthread_join(sweeper, NULL);
+    sessions_sweep(&console->sessions, true);
+    collector_stop(&console->collector);
+    return STATUS_OK;
+}
+
+int main(int argc, char **argv)
+{
+    static struct program program;
+    struct error error = {0};
+    bool exit_now = false;
+    descriptors_keep_standard();
+    (void)setenv("TZ", "UTC", 1); /* for times without a zone, as in child processes */
+    /* Otherwise each of many threads keeps the memory of its largest reply. */
+    (void)mallopt(M_ARENA_MAX, 2);
+    process_keep_memory(1 << 20, 4 << 20);
+    enum status status =
+        process_config_load(&loader, argc, argv, &program.console.config, &exit_now, &error);
+    if (status == STATUS_OK && !exit_now) {
+        status = open_all(&program, &error);
+        status = status == STATUS_OK ? serve(&program, &error) : status;
+        weir_client_close(program.client);
+    }
+    if (status != STATUS_OK) {
+        (void)fprintf(stderr, "weir-console: %s\n", error.text);
+    }
+    return status == STATUS_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+}
