@@ -22,7 +22,7 @@ static bool grant(struct world *w, uint32_t epoch)
     if (!g->made) {
         return false;
     }
-    uint32_t s = g->leader.broker - 1;
+    uint32_t s = site_of(g->leader);
     struct replica_input in = {.type = REPLICA_GRANT,
                                .epoch = epoch,
                                .id = g->leader,
@@ -35,19 +35,19 @@ static bool grant(struct world *w, uint32_t epoch)
 /* The controllers let the leader of the newest epoch feed a site that is no voter. */
 static bool learn(struct world *w, uint32_t s)
 {
-    if (w->row.phase != ELECTION_ACTIVE || w->site[s].disk_gen > 1) {
+    if (w->row.phase != ELECTION_ACTIVE || !w->site[s].exists) {
         return false;
     }
     struct replica_config fenced = controllers_fence_list(w);
     for (uint32_t i = 0; i < fenced.voter_count; i++) {
-        if (fenced.voter[i].broker == s + 1) {
+        if (site_of(fenced.voter[i]) == s) {
             return false;
         }
     }
     struct replica_input in = {.type = REPLICA_LEARN, .epoch = w->row.epoch};
     in.config.voter_count = 1;
     in.config.voter[0] = site_id(w, s);
-    return site_step(w, w->row.leader.broker - 1, &in);
+    return site_step(w, site_of(w->row.leader), &in);
 }
 
 static bool propose(struct world *w, uint32_t s)

@@ -28,12 +28,12 @@ bool controllers_reconfigure(struct world *w, uint32_t leaves, uint32_t comes)
     next.version++;
     bool found = false;
     for (uint32_t i = 0; i < next.voter_count; i++) {
-        if (next.voter[i].broker == comes + 1) {
+        if (next.voter[i].broker == broker_of(comes) &&
+            (site_of(next.voter[i]) != leaves || leaves == comes)) {
             return false;
         }
-        if (next.voter[i].broker == leaves + 1) {
-            next.voter[i] =
-                (struct replica_id){.broker = comes + 1, .disk_gen = w->site[comes].disk_gen};
+        if (site_of(next.voter[i]) == leaves) {
+            next.voter[i] = site_id(w, comes);
             found = true;
         }
     }
@@ -72,7 +72,7 @@ void controllers_hear(struct world *w, uint32_t s, uint32_t epoch,
         return; /* a late fence: the row is ahead already */
     }
     w->report[s] = (struct election_report){
-        .replica = {.broker = s + 1, .disk_gen = w->site[s].disk_gen},
+        .replica = site_id(w, s),
         .epoch = epoch,
         .ok = true,
         .certain = report->certain,
@@ -104,7 +104,7 @@ static void feed_reports(struct question *q, const struct world *w, uint32_t epo
         const struct election_report *r = &w->report[s];
         if (r->epoch == epoch && epoch > 0) {
             feed(q, &(struct election_input){.type = ELECTION_REPORT,
-                                             .broker = s + 1,
+                                             .broker = broker_of(s),
                                              .shard = w->row.shard,
                                              .report = *r});
         }
@@ -135,11 +135,12 @@ static void ask(struct question *q, const struct world *w)
      */
     for (uint32_t s = 0; s < bounds.replicas; s++) {
         if (w->report[s].epoch > 0) {
-            feed(q, &(struct election_input){
-                        .type = ELECTION_BROKER_UP,
-                        .broker = s + 1,
-                        .boot = w->report[s].boot,
-                        .disks = &(struct disk_set){1, {w->report[s].replica.disk_gen}}});
+            struct disk_set disks = {1, {w->report[s].replica.disk_gen}};
+            disk_set_add(&disks, w->report[sibling_of(s)].replica.disk_gen);
+            feed(q, &(struct election_input){.type = ELECTION_BROKER_UP,
+                                             .broker = broker_of(s),
+                                             .boot = w->report[s].boot,
+                                             .disks = &disks});
         }
     }
 }
@@ -153,11 +154,11 @@ static void release(struct question *q)
 /* who leads with a hole that nobody who replied can fill has heard of everybody. */
 static void check_choice(const struct world *w, const struct election_effect *e)
 {
-    const struct election_report *best = &w->report[e->leader.broker - 1];
+    const struct election_report *best = &w->report[site_of(e->leader)];
     struct replica_config voters = controllers_fence_list(w);
     bool above = best->holes > 0, silent = false;
     for (uint32_t i = 0; i < voters.voter_count; i++) {
-        const struct election_report *r = &w->report[voters.voter[i].broker - 1];
+        const struct election_report *r = &w->report[site_of(voters.voter[i])];
         bool replied = r->epoch == e->epoch && r->replica.disk_gen == voters.voter[i].disk_gen;
         silent = silent || !replied;
         above = above && (r == best || !replied || r->end < best->holes_end);

@@ -159,7 +159,7 @@ static const char *const usage =
     "usage: weir-model [--replicas 3|4] [--epochs N] [--records N] [--crashes N] [--corruptions N]\n"
     "                  [--disks N] [--reconfigurations N] [--holes N] [--retries N] [--sequences]\n"
     "                  [--learner] [--seal] [--trim] [--tell] [--timeouts] [--settled] [--prompt]\n"
-    "                  [--limit MILLIONS] [--path]\n"
+    "                  [--two-disks] [--limit MILLIONS] [--path]\n"
     "\n"
     "Searches every state of one shard's replicas within the bounds, with the real cores of\n"
     "replication and elections. Ends with \"exhausted\", \"limit\" or \"VIOLATION\" (exit status 1).\n"
@@ -174,6 +174,7 @@ static const char *const usage =
     "  --retries N           records that clients send again, known by their tokens (0)\n"
     "  --sequences           they are known by their producer's numbers instead\n"
     "  --learner             the fourth replica may be fed as a learner\n"
+    "  --two-disks           it is on a second disk of the third broker; --disks at most 1\n"
     "  --seal, --trim        the shard may be sealed; its log may be trimmed once\n"
     "  --tell                a commit may be told by itself, not only by the next append\n"
     "  --timeouts            leaders ask again for what nobody answered\n"
@@ -278,6 +279,7 @@ static const struct knob knobs[] = {
     {"sequences", NULL, 0, &bounds.sequences},
     {"limit", &limit_millions, 4000, NULL},
     {"learner", NULL, 0, &bounds.learner},
+    {"two-disks", NULL, 0, &bounds.two_disks},
     {"seal", NULL, 0, &bounds.seal},
     {"trim", NULL, 0, &bounds.trim},
     {"tell", NULL, 0, &bounds.tell},
@@ -316,6 +318,10 @@ static void read_options(int argc, char **argv)
     weir_mutant = (int)mutant;
 #endif
     search.limit = limit_millions * 1000000ull;
+    if (bounds.two_disks && (bounds.replicas < 4 || bounds.disks > 1)) {
+        fprintf(stderr, "weir-model: --two-disks needs 4 replicas, and --disks at most 1\n");
+        exit(2);
+    }
     bool four = bounds.learner || bounds.reconfigurations > 0;
     if (bounds.replicas < 3 || (bounds.replicas < 4 && four)) {
         fprintf(stderr, "weir-model: 3 replicas, or 4 with --learner or --reconfigurations\n");

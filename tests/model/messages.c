@@ -57,7 +57,7 @@ bool message_is_dead(const struct world *w, const struct message *m)
     }
     for (uint32_t i = 0; i < core->member_count; i++) {
         const struct member *v = &core->member[i];
-        if (v->id.broker == m->from + 1u && v->id.disk_gen == m->from_gen) {
+        if (v->id.broker == broker_of(m->from) && v->id.disk_gen == m->from_gen) {
             return m->boot < v->boot || (m->ok && v->state == MEMBER_STREAM && !m->uncertain &&
                                          m->boot == v->boot && m->end <= v->match);
         }
@@ -97,7 +97,7 @@ void send_append(struct world *w, uint32_t s, struct replica_id to)
         memset(&m, 0, sizeof m);
         m.kind = MESSAGE_APPEND;
         m.from = (uint8_t)s;
-        m.to = (uint8_t)(to.broker - 1);
+        m.to = (uint8_t)(site_of(to));
         m.from_gen = site->disk_gen;
         m.to_gen = to.disk_gen;
         m.epoch = a.epoch;
@@ -125,7 +125,7 @@ void send_answer(struct world *w, uint32_t s, const struct replica_effect *e)
     memset(&m, 0, sizeof m);
     m.kind = MESSAGE_ANSWER;
     m.from = (uint8_t)s;
-    m.to = (uint8_t)(e->to.broker - 1);
+    m.to = (uint8_t)(site_of(e->to));
     m.from_gen = w->site[s].disk_gen;
     m.to_gen = e->to.disk_gen;
     m.ok = a->ok;
@@ -149,7 +149,7 @@ bool site_deliver(struct world *w, const struct message *m)
 {
     struct replica_input in = {0};
     struct replica_batch batch[MODEL_LOG];
-    in.from = (struct replica_id){.broker = m->from + 1u, .disk_gen = m->from_gen};
+    in.from = (struct replica_id){.broker = broker_of(m->from), .disk_gen = m->from_gen};
     if (m->kind == MESSAGE_APPEND) {
         in.type = REPLICA_RECEIVE_APPEND;
         in.append = (struct replica_append){.epoch = m->epoch,

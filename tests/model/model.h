@@ -46,6 +46,7 @@ struct bounds {
     uint32_t replicas, epochs, records, crashes, corruptions, disks, reconfigurations, holes,
         retries;
     bool sequences, learner, seal, trim, tell, timeouts, settled, prompt;
+    bool two_disks; /* the fourth site is a second disk of the third broker */
 };
 
 enum damage { DAMAGE_NONE, DAMAGE_HIDDEN, DAMAGE_KNOWN };
@@ -152,6 +153,24 @@ extern struct bounds bounds;
 /* Set by model_violated(); NULL: none. */
 extern const char *violation;
 void model_violated(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+enum { FIRST_DISK_SITE = 2, SECOND_DISK_SITE = 3, SECOND_DISK_GEN = 3 };
+
+static inline uint32_t site_of(struct replica_id id)
+{
+    return bounds.two_disks && id.disk_gen >= SECOND_DISK_GEN ? SECOND_DISK_SITE : id.broker - 1;
+}
+
+/* The other site of its broker; itself if there is none. */
+static inline uint32_t sibling_of(uint32_t s)
+{
+    return bounds.two_disks && s >= FIRST_DISK_SITE ? FIRST_DISK_SITE + SECOND_DISK_SITE - s : s;
+}
+
+static inline uint32_t broker_of(uint32_t s)
+{
+    return 1 + (s == SECOND_DISK_SITE ? sibling_of(s) : s);
+}
 
 /* state.c */
 void world_init(

@@ -6,7 +6,7 @@
 
 struct replica_id site_id(const struct world *w, uint32_t s)
 {
-    return (struct replica_id){.broker = s + 1, .disk_gen = w->site[s].disk_gen};
+    return (struct replica_id){.broker = broker_of(s), .disk_gen = w->site[s].disk_gen};
 }
 
 /* ---- logs and disks ---- */
@@ -342,6 +342,17 @@ static void tell_others(struct world *w, uint32_t s)
     }
 }
 
+/* Its broker's other disk restarts with it, and loses what was not synced. */
+static void restart_sibling(struct world *w, uint32_t s)
+{
+    uint32_t sibling = sibling_of(s);
+    if (sibling != s) {
+        w->site[sibling].boot++;
+        site_recover(w, sibling);
+        tell_others(w, sibling);
+    }
+}
+
 void site_crash(struct world *w, uint32_t s, uint32_t kept, uint32_t damaged)
 {
     struct site *site = &w->site[s];
@@ -358,6 +369,7 @@ void site_crash(struct world *w, uint32_t s, uint32_t kept, uint32_t damaged)
     }
     site->boot++;
     site_recover(w, s);
+    restart_sibling(w, s);
     tell_others(w, s);
 }
 
@@ -365,9 +377,11 @@ void site_replace_disk(struct world *w, uint32_t s)
 {
     struct site *site = &w->site[s];
     site->disk = (struct medium){0};
-    site->disk_gen++;
+    bool keeps_name = MUTANT(GROUP_FORGETS) && sibling_of(s) != s;
+    site->disk_gen += keeps_name ? 0 : 1;
     site->boot++;
     site_recover(w, s);
-    site->exists = MUTANT(AMNESIAC_VOTES); /* an empty disk is taken for the old */
+    site->exists = MUTANT(AMNESIAC_VOTES) || keeps_name; /* an empty disk is taken for the old */
+    restart_sibling(w, s);
     tell_others(w, s);
 }

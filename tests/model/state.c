@@ -32,6 +32,9 @@ void world_init(struct world *w)
     for (uint32_t s = 0; s < bounds.replicas; s++) {
         w->site[s].exists = true;
         w->site[s].disk_gen = w->site[s].boot = 1;
+        if (sibling_of(s) < s) {
+            w->site[s].disk_gen = SECOND_DISK_GEN;
+        }
         if (s < 3) {
             w->row.cfg.voter[s] = (struct replica_id){.broker = s + 1, .disk_gen = 1};
         }
@@ -291,7 +294,7 @@ static struct mixer mix_nameless(const struct world *w, uint32_t s)
     mix_report(&m, w, s);
     mix(&m, (uint64_t)site->core.role << 48 | (uint64_t)site->core.promised << 40 |
                 (uint64_t)site->core.epoch << 32 | site->core.commit << 16 | site->core.verified);
-    mix(&m, site->core.acked);
+    mix(&m, site->core.acked << 1 | (sibling_of(s) != s));
     return m;
 }
 
