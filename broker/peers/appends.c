@@ -173,23 +173,15 @@ void peers_copy_stop(struct peers *peers)
 }
 
 /* Whether one more read is within the bandwidth that followers that lag may have of the disk and
- * the network; a quarter of a second's worth may be used at once. */
+ * the network. */
 static bool copy_is_due(struct peers *peers)
 {
     uint64_t rate = peers->options.copy_bytes, now_ms = now(peers);
-    if (rate == 0) {
-        return true;
-    }
-    int64_t most = (int64_t)(rate / 4);
-    uint64_t passed_ms = now_ms - peers->copy_ms < 1000 ? now_ms - peers->copy_ms : 1000;
-    peers->copy_credit += (int64_t)(rate / 1000 * passed_ms + rate % 1000 * passed_ms / 1000);
-    peers->copy_credit = peers->copy_credit < most ? peers->copy_credit : most;
-    peers->copy_ms = now_ms;
-    if (peers->copy_credit >= 0) {
+    uint64_t wait_ms = rate == 0 ? 0 : presence_copy_wait_ms(peers->options.presence, rate, now_ms);
+    if (wait_ms == 0) {
         return true;
     }
     if (!net_timer_is_set(&peers->copy_timer)) {
-        uint64_t wait_ms = (uint64_t)-peers->copy_credit * 1000 / rate + 1;
         status_ignore(
             net_timer_start(peers->options.loop, &peers->copy_timer, now_ms + wait_ms, copy_again),
             "the next ping's turn goes on");
@@ -275,7 +267,7 @@ static void read_done(struct log_read *read)
     struct shard_peer *to = c->to;
     bool failed = false;
     peer->reads--;
-    peer->peers->copy_credit -= (int64_t)read->data.size;
+    presence_note_copied(peer->peers->options.presence, read->data.size);
     if (to != NULL) {
         to->link_data = NULL;
     }

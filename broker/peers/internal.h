@@ -89,9 +89,6 @@ struct peers {
     struct list backlogs;
     size_t backlog_bytes;
     struct list catch_ups; /* all that the store has; appends.c */
-    /* What may be read for catching up: refilled with time, spent by reads, down to below 0. */
-    int64_t copy_credit;
-    uint64_t copy_ms; /* when it was refilled */
     struct net_timer copy_timer;
     uint32_t lacking;  /* shards that we lead and that lack a replica */
     uint64_t stall_ms; /* the latest that the timer was since it was asked for */

@@ -46,7 +46,7 @@ struct peers_options {
     struct presence *presence; /* shared by all groups */
     const struct route *route;
     struct shards *shards;
-    uint64_t copy_bytes; /* a second, read from segments for followers that lag; 0: no limit */
+    uint64_t copy_bytes; /* per second of all groups, for followers that lag; 0: no limit */
     void *context;
     /* End of turn, please: peers_turn(). */
     void (*schedule)(void *context);

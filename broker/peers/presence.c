@@ -20,6 +20,8 @@ struct presence {
     pthread_rwlock_t lock; /* guards what follows */
     struct entry *entry;   /* ascending by broker */
     size_t count, capacity;
+    int64_t copy_credit; /* bytes: refilled with time, spent by reads, down to below 0 */
+    uint64_t copy_ms;    /* when it was refilled */
     uint32_t group_count;
     struct group_health group[DISKS_MAX];
 };
@@ -243,6 +245,27 @@ void presence_own_health(struct presence *p, struct broker_health *out)
             disk_set_add(&out->low, group->disk_gen);
         }
     }
+    unlock(p);
+}
+
+uint64_t presence_copy_wait_ms(struct presence *p, uint64_t rate, uint64_t now_ms)
+{
+    lock_exclusive(p);
+    now_ms = max_u64(now_ms, p->copy_ms); /* another loop's time may be ahead */
+    uint64_t passed_ms = min_u64(now_ms - p->copy_ms, 1000);
+    int64_t most = (int64_t)(rate / 4);
+    int64_t credit =
+        p->copy_credit + (int64_t)(rate / 1000 * passed_ms + rate % 1000 * passed_ms / 1000);
+    p->copy_credit = credit < most ? credit : most;
+    p->copy_ms = now_ms;
+    unlock(p);
+    return credit >= 0 ? 0 : (uint64_t)-credit * 1000 / rate + 1;
+}
+
+void presence_note_copied(struct presence *p, size_t bytes)
+{
+    lock_exclusive(p);
+    p->copy_credit -= (int64_t)bytes;
     unlock(p);
 }
 

@@ -92,6 +92,12 @@ void presence_set_group(struct presence *p, uint32_t group, const struct group_h
 /* The figures are the median sync time of the groups that write, and the longest stall. */
 void presence_own_health(struct presence *p, struct broker_health *out);
 
+/* The bandwidth for followers that lag is the broker's: one group may use all of it. Returns for how
+ * many milliseconds copies must pause at `rate` bytes per second, which is not 0. A quarter of a
+ * second's worth may be used at once. */
+uint64_t presence_copy_wait_ms(struct presence *p, uint64_t rate, uint64_t now_ms);
+void presence_note_copied(struct presence *p, size_t bytes);
+
 /* Counts the shards led here that lack a replica and have a voter on `broker` (Ping.lacking). Each
  * group adds the changes of its own count. False: out of memory, and nothing was added. */
 bool presence_add_lacking(struct presence *p, uint32_t broker, int64_t change);

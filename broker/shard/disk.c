@@ -54,7 +54,7 @@ void shards_fail(struct shards *set, enum status status, const char *what)
     }
     set->out = true;
     trace(TRACE_ERROR, "shards",
-          "the disk has failed (%s: %s): this broker reads and writes nothing new until it is "
+          "the disk has failed (%s: %s): nothing new is read or written there until the broker is "
           "restarted",
           what, status_text(status));
     /* What waits may still be committed by the others' disks, but nobody here will hear of it. */
