@@ -117,6 +117,7 @@ OTHERS = {
     ("docs/using/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",
     ("docs/operating/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
     ("docs/operating/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",
+    ("docs/operating/disks.md", "data-dir"): "a broker's configuration: tests/integration/disks.py",
     ("docs/using/spark.md", ""): "needs Spark: tests/integration/spark.py",
     ("docs/operating/install.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
     ("docs/operating/install.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
