@@ -54,16 +54,23 @@ static char *text_of(const struct node *node, struct arena *arena)
         .data;
 }
 
-/* The AWS APIs keep them in the body: {"api": {"tags": [{"Key": ..., "Value": ...}]}}. */
-static void add_tags(struct rights_request *request, struct bytes body, struct arena *arena)
+/* NULL if it is no JSON. */
+static const struct node *parse(struct bytes text, struct arena *arena)
 {
     const struct node *tree = NULL;
-    struct error error;
-    if (body.size == 0 || strstr((const char *)body.data, "\"tags\"") == NULL ||
-        node_parse(arena, body, JSON_DEPTH_MAX, &tree, &error) != STATUS_OK) {
-        return;
-    }
-    const struct node *list = node_get(node_get(tree, "api"), "tags");
+    return node_parse(arena, text, JSON_DEPTH_MAX, &tree, &(struct error){0}) == STATUS_OK ? tree
+                                                                                           : NULL;
+}
+
+/* The AWS APIs keep [{"Key": ..., "Value": ...}] in the body's member "api". That of a delivery is an
+ * object with "tags"; that of an SQL application is a string of JSON with "Tags". */
+static void add_tags(struct rights_request *request, struct bytes body, struct arena *arena)
+{
+    bool has_api = body.size > 0 && strstr((const char *)body.data, "\"api\"") != NULL;
+    const struct node *api = has_api ? node_get(parse(body, arena), "api") : NULL;
+    const struct node *list = api != NULL && api->kind == NODE_STRING
+                                  ? node_get(parse(api->text, arena), "Tags")
+                                  : node_get(api, "tags");
     size_t count = list == NULL ? 0 : list->count;
     Weir__Tag *tag = arena_take(arena, (count + 1) * sizeof(*tag));
     Weir__Tag **tags = arena_take(arena, (count + 1) * sizeof(Weir__Tag *));

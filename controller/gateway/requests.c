@@ -86,7 +86,7 @@ static enum status native_key(struct session *session, const struct session_user
                               const char *date, struct session_key *out)
 {
     struct controller *c = ((struct client *)session_data(session))->controller;
-    struct lookup at = {c, watch_settings(c->watch)->region, signing_services[SIGNING_KINESIS]};
+    struct lookup at = {c, watch_settings(c->watch)->region, ACT_AS_CONTROLLER_SERVICE};
     enum sigv4_key found = c->options.secrets == NULL
                                ? SIGV4_KEY_UNKNOWN
                                : look_up(user->access_key, date, session_user_token(user), out->key,

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/json_reader.h"
+#include "base/stream_name.h"
 #include "controller/context/definitions.h"
 #include "controller/rpc/judge.h"
 #include "lib/delivery/spec/report.h"
@@ -214,20 +215,23 @@ static bool allows_target(const struct asking *a, bool is_update)
 
 /* ---- SQL applications ---- */
 
-static bool allows_streams(const struct asking *a, const struct node *list,
+/* Empty unless it is a string. */
+static struct bytes member(const struct node *body, const char *name)
+{
+    const struct node *found = node_get(body, name);
+    return found != NULL && found->kind == NODE_STRING ? found->text : bytes_of_string("");
+}
+
+static bool allows_streams(const struct asking *a, struct bytes list,
                            bool (*require)(struct controller *c, struct session_call *call,
                                            const char *stream))
 {
-    char *rest = list == NULL || list->kind != NODE_STRING
-                     ? NULL
-                     : (char *)(uintptr_t)arena_copy(a->arena, list->text).data;
-    if (rest == NULL || rest[0] == '\0' || strlen(rest) != list->text.size) {
-        return reject(
-            a, STATUS_DENIED,
-            "the application does not declare its streams: update it with this release's weirctl and a certificate of the role admin");
-    }
     bool is_allowed = true;
-    while (is_allowed && rest != NULL) {
+    char *rest = (char *)(uintptr_t)arena_copy(a->arena, list).data;
+    if (rest == NULL || strlen(rest) != list.size) {
+        return reject(a, STATUS_INVALID, "the application's list of streams cannot be read");
+    }
+    while (is_allowed && list.size > 0 && rest != NULL) {
         is_allowed = require(a->c, a->call, strsep(&rest, ","));
     }
     return is_allowed;
@@ -235,26 +239,55 @@ static bool allows_streams(const struct asking *a, const struct node *list,
 
 /* Controllers do not parse SQL. The body lists its streams, and workers refuse to run one that uses
  * any other. */
-static bool allows_sql_body(const struct asking *a, struct bytes body)
+static bool allows_declared(const struct asking *a, const struct node *body)
 {
-    const struct node *tree;
-    struct error error;
-    if (node_parse(a->arena, body, JSON_DEPTH_MAX, &tree, &error) != STATUS_OK) {
-        return reject(a, STATUS_INVALID, error.text);
-    }
-    if (a->body.size > 0 && node_get(tree, "api") != NULL) {
+    if (member(body, "reads").size == 0) {
         return reject(a, STATUS_DENIED,
-                      "users change an application of the AWS API through that API");
+                      "the application does not declare its streams: run weirctl sql update");
     }
-    return allows_streams(a, node_get(tree, "reads"), rights_require_reading) &&
-           allows_streams(a, node_get(tree, "writes"), rights_require_putting);
+    return allows_streams(a, member(body, "reads"), rights_require_reading) &&
+           allows_streams(a, member(body, "writes"), rights_require_putting);
+}
+
+/* One of an earlier release may use any stream. "*" comes first, so that a rejection names none. */
+static bool allows_undeclared(const struct asking *a)
+{
+    size_t count = 0;
+    const struct db_stream *streams = watch_streams(a->c->watch, &count);
+    bool is_allowed = true;
+    for (size_t i = 0; is_allowed && i <= count; i++) {
+        const char *name = i == 0 ? "*" : streams[i - 1].name;
+        is_allowed = stream_is_hidden(name) || (rights_require_reading(a->c, a->call, name) &&
+                                                rights_require_putting(a->c, a->call, name));
+    }
+    return is_allowed;
+}
+
+/* *out stays NULL for an empty text. A member that comes twice is an error. */
+static bool read_json(const struct asking *a, struct bytes text, const struct node **out)
+{
+    struct error error;
+    return text.size == 0 || node_parse(a->arena, text, JSON_DEPTH_MAX, out, &error) == STATUS_OK ||
+           reject(a, STATUS_INVALID, error.text);
 }
 
 /* The stored version counts for a new one too, which takes over its state. */
 static bool allows_sql(const struct asking *a)
 {
-    return (a->stored.size == 0 || allows_sql_body(a, a->stored)) &&
-           (a->body.size == 0 || allows_sql_body(a, a->body));
+    const struct node *stored = NULL, *body = NULL;
+    const char *name = a->definition->name;
+    if (!read_json(a, a->stored, &stored) || !read_json(a, a->body, &body)) {
+        return false;
+    }
+    if (member(stored, "sql").size > 0 &&
+        !(member(stored, "reads").size > 0 ? allows_declared(a, stored) : allows_undeclared(a))) {
+        return false;
+    }
+    bool keeps_tags =
+        stored == NULL || body == NULL || bytes_equal(member(stored, "api"), member(body, "api"));
+    return (body == NULL || allows_declared(a, body)) &&
+           (keeps_tags || (allows(a, "kinesisanalytics:TagResource", "sql", name) &&
+                           allows(a, "kinesisanalytics:UntagResource", "sql", name)));
 }
 
 /* ---- the call ---- */

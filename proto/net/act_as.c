@@ -51,15 +51,17 @@ void act_as_send(struct session *session, const char *region, const char *date)
 {
     struct tls_credentials *own = session->options.tls->credentials;
     uint8_t key[SIGNING_KEY_BYTES], signature[SHA256_BYTES];
+    const char *service =
+        session->peer.role == RPC_ROLE_CONTROLLER ? ACT_AS_CONTROLLER_SERVICE : "kinesis";
     if (region[0] == '\0') {
         session_refuse(session, STATUS_UNSUPPORTED,
                        "%s runs a release that takes no access keys from native clients",
                        session->conn.address);
         return;
     }
-    bool is_signed = signing_key_derive(bytes_of_string(own->secret), date, region, "kinesis",
-                                        key) == STATUS_OK &&
-                     sign(session, key, signature);
+    bool is_signed =
+        signing_key_derive(bytes_of_string(own->secret), date, region, service, key) == STATUS_OK &&
+        sign(session, key, signature);
     OPENSSL_cleanse(key, sizeof(key));
     Weir__ActAs body = WEIR__ACT_AS__INIT;
     body.access_key = own->access_key;

@@ -11,6 +11,9 @@
 
 enum { SESSION_PRINCIPAL_BYTES = 256, SESSION_REGION_BYTES = 33, ACT_AS_TOKEN_MAX = 8 * 1024 };
 
+/* Brokers verify with the signing key of "kinesis", and controllers with one that brokers lack. */
+#define ACT_AS_CONTROLLER_SERVICE "sts"
+
 /* ---- diallers ---- */
 
 struct net_credentials {
@@ -55,7 +58,7 @@ struct session_key_scope {
 };
 
 struct session_key {
-    uint8_t key[SIGNING_KEY_BYTES]; /* of the service "kinesis" */
+    uint8_t key[SIGNING_KEY_BYTES];
     char principal[SESSION_PRINCIPAL_BYTES];
 };
 

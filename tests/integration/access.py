@@ -195,7 +195,7 @@ def an_sql_application_gives_no_permission(world):
                allow("kinesisanalytics:*"))
     path = pathlib.Path(world.cluster.dir, "copy.sql")
     path.write_text("CREATE INPUT source (word VARCHAR(20)) FROM STREAM 'orders' FORMAT JSON;\nCREATE STREAM words (word VARCHAR(20));\n"
-                    "CREATE PUMP copy AS INSERT INTO words SELECT STREAM word FROM source;\nCREATE OUTPUT words TO STREAM 'copies';\n")
+                    "CREATE PUMP copy AS INSERT INTO words SELECT STREAM word FROM source;\nCREATE OUTPUT FROM words TO STREAM 'copies' FORMAT JSON;\n")
     sue.run(f"weirctl sql create mine {path} --from trim-horizon")
     wait_for("a row", 60, lambda: "public" in sue.run("weir get copies"))
     for verb in ("stop mine", "start mine", f"update mine {path}", "describe mine"):
@@ -209,7 +209,13 @@ def an_sql_application_gives_no_permission(world):
         sue.run("weir-probe define", CREATE, "sql", name, json.dumps(body | {"sql": body["sql"].replace(declared, "secret")}))
         wait_for("the worker refuses it", 60, lambda name=name: "does not declare" in sue.run(f"weirctl sql describe {name}"))
     expect("classified" not in sue.run("weir get copies") and "public" not in world.cluster.run("weir", "get", "secret").stdout, "it has run")
-    for name in ("mine", "input", "output"):
+    admin, tags = Client(world, certificate="admin"), json.dumps({"Tags": [{"Key": "locked", "Value": "yes"}]})
+    admin.run("weir-probe define", CREATE, "sql", "earlier", json.dumps(body | {"reads": "", "writes": "", "api": tags}))
+    sue.fails("weirctl sql start earlier", says="stream/*")
+    Client(world, world.root).run("weirctl sql start earlier")
+    locked = allow("*", Effect="Deny", Condition={"StringEquals": {"aws:ResourceTag/locked": "yes"}})
+    user(world, "tom", allow("*"), locked).fails("weirctl sql stop earlier", says="explicit deny")
+    for name in ("mine", "input", "output", "earlier"):
         sue.run(f"weirctl sql delete {name}")
 
 
@@ -230,9 +236,10 @@ def figures_agree_and_show_only_ones_own(world):
     world.weirctl("leader", "move", "counted", "0", "broker-2" if world.cluster.shards("counted")[0]["leader"] == "broker-1" else "broker-1")
     joe.run("weir put counted --key-field 1", stdin=lines)
     [[_, number, *_]] = joe.rows("streams")
+    read = total(joe.rows("traffic"), 3) + len(joe.run("weir get counted").splitlines())
     for line in ("traffic", "traffic counted", "history counted"):
         rows = joe.rows(line)
-        expect([total(rows, column) for column in (1, 2, 3)] == [6001, 6000 * 15 + 2, 2], f"{line}: {rows}")
+        expect([total(rows, column) for column in (1, 2, 3)] == [6001, 6000 * 15 + 2, read], f"{line}: {rows}")
     expect(all(row[0] for row in rows), f"the history is incomplete: {rows}")
     wait_for("size and lag", 60, lambda: joe.rows("sizes") == [["-", number, 6001], ["joes", number, 6000]])
     wait_for("the lag's history", 60, lambda: any(row[4] == 6000 for row in joe.rows("history counted joes")))
@@ -251,7 +258,7 @@ def a_user_signs_in_without_controllers(world):
     world.cluster.local("kill", "broker-2" if leader == "broker-1" else "broker-1")
     expect(kim.rows("identity kinesis:GetRecords stream/orders kinesis:GetRecords stream/secret") == [["kim", 1, 0]], "another identity")
     expect([row[0] for row in kim.rows("streams")] == ["orders"], "it sees other streams")
-    expect("public" in kim.run("weir get orders --follow --count 1"), "it cannot read")
+    expect("public" in kim.run("weir-probe read orders"), "it cannot read")
     expect(not any(row[0] for row in kim.rows("history orders")), "the history is complete without a broker")
     Client(world, (key[0], "wrong"), WEIR_BROKERS=brokers).fails("weir-probe identity")
     world.cluster.no_reports()

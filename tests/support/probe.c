@@ -131,6 +131,22 @@ static void offsets(char **words)
     (void)printf("%" PRIu64 "\n", found[1] - found[0]);
 }
 
+/* STREAM: the first record of its first shard. */
+static void read_first(char **words)
+{
+    const struct weir_reader_options options = {.from = WEIR_TRIM_HORIZON};
+    struct weir_reader *reader;
+    struct weir_records *got;
+    must(weir_reader_open(client, words[0], 0, &options, TIMEOUT_MS, &reader, &error));
+    enum weir_status status = weir_reader_get(reader, TIMEOUT_MS, &got, &error);
+    if (status == WEIR_OK && got->count > 0) {
+        (void)fwrite(got->records[0].data, 1, got->records[0].data_size, stdout);
+    }
+    weir_records_free(status == WEIR_OK ? got : NULL);
+    weir_reader_close(reader);
+    must(status);
+}
+
 /* FORM */
 static void rights(char **words)
 {
@@ -165,7 +181,8 @@ int main(int argc, char **argv)
         void (*run)(char **words);
     } calls[] = {{"identity", identity}, {"streams", streams}, {"traffic", traffic},
                  {"sizes", sizes},       {"history", history}, {"hot-keys", hot_keys},
-                 {"offsets", offsets},   {"rights", rights},   {"define", define}};
+                 {"offsets", offsets},   {"read", read_first}, {"rights", rights},
+                 {"define", define}};
     for (size_t i = 0; argc > 1 && i < sizeof(calls) / sizeof(calls[0]); i++) {
         if (strcmp(argv[1], calls[i].name) == 0) {
             struct weir_options options;

@@ -1,6 +1,6 @@
 /* Automatic balancing: what the active controller sees of brokers' loads, what it moves or would
- * move, and the settings that decide it (docs/reference/configuration.md). Changes are for administrators
- * (role `admin` of the certificate), hold at once and for all controllers. */
+ * move, and the settings that decide it (docs/reference/configuration.md). Changes need
+ * weir:OperateCluster, and hold at once and for all controllers. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /* Definitions: what a cluster is to run beside its streams (deliveries, their targets, SQL
  * applications), by kind and name. The controllers keep their bodies, version by version; workers
  * fetch and run them, and report how that goes. Only workers get the values of secrets. A user needs
- * permissions for the definition and for all that it reads and writes (docs/operating/security.md).
+ * permissions for the definition and for all that it reads and writes (docs/reference/policies.md).
  *
  * Errors beside those of <weir/admin.h>: NOT_FOUND, EXISTS, LIMIT (1,000 of a kind), TOO_LARGE (256
  * KiB), STALE (the expected version is not the newest), UNSUPPORTED (secrets without a cluster

@@ -18,7 +18,7 @@ struct weir_credentials {
     /* The user's IP address, for aws:SourceIp and the audit log. It needs a certificate of the role
      * `console`. NULL: the address of the connection. */
     const char *source_address;
-    /* "host:port,host:port": brokers to get the metadata from if no controller answers; or NULL. */
+    /* "host:port,host:port": up to 16 brokers to get the metadata from if no controller answers; or NULL. */
     const char *brokers;
 };
 

@@ -1,5 +1,5 @@
-/* Access keys: what clients of the Kinesis API sign their requests with. These calls need a
- * certificate of the role `admin`; users manage keys with <weir/rights.h>.
+/* Access keys: what clients of the Kinesis API sign their requests with. A user needs IAM's
+ * action on the key's owner, who must exist.
  *
  * Errors beside those of <weir/admin.h>: UNSUPPORTED (the controllers have no cluster key, so there
  * are no access keys), NOT_FOUND (no such key), LIMIT (too many keys), INVALID (a bad name). */

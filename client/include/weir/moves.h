@@ -1,5 +1,5 @@
 /* Replicas and leaderships that move: brokers that are drained, replaced, removed, labelled; even
- * numbers of replicas. For administrators (role `admin` of the certificate).
+ * numbers of replicas. Changes need weir:OperateCluster; a forced recovery needs the role `admin`.
  *
  * What is asked is kept by the controllers, goes on by itself, and is safe to ask again. Errors
  * beside those of <weir/admin.h>: NOT_FOUND (no such broker, stream or shard), PLACEMENT (it would

@@ -109,3 +109,25 @@ TEST(a_clock_that_was_ahead_does_not_swallow_later_samples)
     assert_int_equal(read_orders(history, START, 1)->minute[0], START);
     finish(history);
 }
+
+TEST(replies_of_two_loops_merge_by_minute)
+{
+    struct history *loops[2];
+    Weir__History replies[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        loops[i] = history_new(HISTORY_BYTES, ms_of(START + i));
+        history_record(loops[i], orders, HISTORY_INCOMING_BYTES, 1);
+        go_to(loops[i], START + i + 1);
+        history_record(loops[i], orders, HISTORY_INCOMING_BYTES, 10);
+        (void)read_orders(loops[i], START, 1);
+        replies[i] = reply;
+    }
+    assert_int_equal(history_merge(&replies[0], &replies[1], &arena), STATUS_OK);
+    const Weir__HistorySeries *sum = replies[0].series[0];
+    assert_int_equal(sum->n_sum, 3);
+    assert_memory_equal(sum->sum, ((uint64_t[]){1, 11, 10}), 3 * sizeof(uint64_t));
+    assert_true(sum->count[1] == 2 && sum->min[1] == 1 && sum->max[1] == 10);
+    assert_int_equal(replies[0].complete_since_ms, ms_of(START + 1));
+    history_free(loops[0]);
+    finish(loops[1]);
+}

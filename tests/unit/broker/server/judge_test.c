@@ -72,8 +72,8 @@ static enum status status_of(enum rpc_method method, const char *body)
     return status;
 }
 
-static const enum rpc_method methods[] = {RPC_PUT, RPC_READ, RPC_SUBSCRIBE, RPC_RESOLVE,
-                                          RPC_PRODUCER_MARK};
+static const enum rpc_method methods[] = {RPC_PUT,     RPC_READ,          RPC_SUBSCRIBE,
+                                          RPC_RESOLVE, RPC_PRODUCER_MARK, RPC_HOT_KEYS};
 
 TEST(the_shard_is_read_as_its_handler_reads_it)
 {
@@ -90,4 +90,13 @@ TEST(a_replica_that_the_metadata_do_not_list_is_not_served)
 {
     assert_int_equal(status_of(RPC_READ, "\x08" UNLISTED), STATUS_UNAVAILABLE);
     assert_int_equal(status_of(RPC_READ, "\x08\x01"), STATUS_OK); /* its handler finds nothing */
+}
+
+TEST(figures_need_a_permission_on_the_stream_or_the_cluster)
+{
+    assert_int_equal(status_of(RPC_SHARD_STATUS, "\x08" LISTED), STATUS_DENIED);
+    assert_int_equal(status_of(RPC_SHARD_STATUS, "\x08" UNLISTED), STATUS_DENIED);
+    assert_int_equal(status_of(RPC_SHARD_STATUS, ""), STATUS_DENIED);
+    assert_int_equal(status_of(RPC_HISTORY, "\x0a\x02\x10\x01"), STATUS_DENIED); /* stream 1 */
+    assert_int_equal(status_of(RPC_HISTORY, "\x0a\x02\x08\x01"), STATUS_DENIED); /* the totals */
 }

@@ -77,3 +77,22 @@ TEST(only_records_count_as_lag)
     assert_int_equal(lag_behind_records(lag_find(lag, 1), 20), 0);
     lag_free(lag);
 }
+
+TEST(a_trend_has_the_maxima_of_a_day_and_forgets_the_rest)
+{
+    enum { START = 30000000, DAY = 24 * 60 };
+    static struct trend trend;
+    struct trend_point points[TREND_POINTS];
+    for (uint32_t now = START; now < START + 2 * DAY; now++) {
+        trend_record(&trend, (struct trend_point){now, now, 1});
+        trend_record(&trend, (struct trend_point){now, 0, 2});
+        size_t count = trend_read(&trend, now, points);
+        assert_true(points[0].minute == START || points[0].minute + DAY <= now);
+        for (size_t i = 0; i < count; i++) { /* each ends where the next begins */
+            uint32_t end = i + 1 < count ? points[i + 1].minute : now + 1;
+            assert_true(points[i].records == end - 1 && points[i].ms == 2);
+            assert_true(end == points[i].minute + 1 || end + 3 * 60 <= now);
+        }
+    }
+    assert_int_equal(trend_read(&trend, START + 3 * DAY + TREND_QUARTER, points), 0);
+}
