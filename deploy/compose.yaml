@@ -5,6 +5,8 @@
 #   docker-compose -f deploy/compose.yaml run --rm tools weirctl cluster status
 #   docker-compose -f deploy/compose.yaml --profile monitoring up -d      Prometheus and Grafana as well
 #
+# The console is at http://127.0.0.1:7380. Sign in with a key from: ... run --rm tools weirctl key create --name NAME
+#
 # Addresses. Brokers report to their clients where they are, so that address must be good inside the network and on the host:
 # each has a fixed one in 172.30.73.0/24, which a Linux host reaches directly. The Kinesis ports are published on the host
 # as 7441 to 7443, the native ones as 7301 to 7303 and 7311 to 7313. For clients on other machines, and on Docker Desktop, set
@@ -71,6 +73,7 @@ services:
       - broker-certificates:/etc/weir/issued/broker
       - client-certificates:/etc/weir/issued/client
       - worker-certificates:/etc/weir/issued/worker
+      - console-certificates:/etc/weir/issued/console
 
   # docker-compose run --rm tools weirctl ...
   tools:
@@ -192,6 +195,22 @@ services:
     networks: [weir]
     volumes: ["worker-certificates:/etc/weir/certs:ro", "/var/tmp"] # the latter for windows that need more than memory
 
+  # The web console (docs/using/console.md). It has no TLS here, so its port is published on loopback whatever WEIR_BIND says.
+  console:
+    <<: *server
+    hostname: console-1
+    command: [console]
+    environment:
+      <<: *controllers
+      WEIR_LISTEN: 0.0.0.0:7380
+      WEIR_PUBLIC_URL: http://127.0.0.1:7380
+      WEIR_TRUSTED_PROXIES: 172.30.73.1,192.168.65.1 # where the host's connections come from: Linux, Docker Desktop
+      WEIR_API_ENDPOINT: https://${WEIR_HOST:-172.30.73.21}:7441
+      WEIR_METRICS_LISTEN: 0.0.0.0:9341
+    ports: ["127.0.0.1:7380:7380"]
+    networks: [weir]
+    volumes: ["console-certificates:/etc/weir/certs:ro"]
+
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v2.53.4}
     profiles: [monitoring]
@@ -231,6 +250,7 @@ volumes:
   broker-certificates:
   client-certificates:
   worker-certificates:
+  console-certificates:
   delivery:
   controller-1:
   controller-2:

@@ -1,4 +1,4 @@
-# One host of a cluster: a controller, a broker and both workers, on the host's network. /etc/weir has the files that
+# One host of a cluster: a controller, a broker, both workers and the console, on the host's network. /etc/weir has the files that
 # `weirctl certificates` created for this host (docs/operating/install.md).
 #
 #   docker-compose -f host.yaml up -d                            the first three hosts
@@ -65,6 +65,12 @@ services:
     entrypoint: [weir-analyst, --config, /etc/weir/analyst.conf]
     healthcheck: {<<: *healthcheck, test: [CMD, curl, -fsS, "http://127.0.0.1:9331/healthz"]}
     volumes: ["/var/tmp", "/etc/weir:/etc/weir:ro"]
+
+  console:
+    <<: *server
+    entrypoint: [weir-console, --config, /etc/weir/console.conf]
+    healthcheck: {<<: *healthcheck, test: [CMD, curl, -fsS, "http://127.0.0.1:9341/healthz"]}
+    volumes: ["/etc/weir:/etc/weir:ro"]
 
 volumes:
   controller:

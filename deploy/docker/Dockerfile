@@ -24,7 +24,8 @@ RUN export DEBIAN_FRONTEND=noninteractive \
  && usermod --uid 7311 weir && groupmod --gid 7311 weir \
  && install -d -o weir -g weir -m 0700 /var/lib/weir /var/lib/weir/data /run/weir \
  && install -d -o weir -g weir -m 0755 /etc/weir /etc/weir/certs /etc/weir/authority \
-      /etc/weir/issued /etc/weir/issued/controller /etc/weir/issued/broker /etc/weir/issued/client /etc/weir/issued/worker
+      /etc/weir/issued /etc/weir/issued/controller /etc/weir/issued/broker /etc/weir/issued/client /etc/weir/issued/worker \
+      /etc/weir/issued/console
 COPY deploy/docker/entrypoint deploy/docker/healthcheck deploy/docker/certificates deploy/docker/prestop /usr/lib/weir/
 USER 7311:7311
 WORKDIR /var/lib/weir

@@ -27,3 +27,7 @@ scrape_configs:
     static_configs:
       - targets: ["analyst:9331"]
     relabel_configs: *names
+  - job_name: weir-console
+    static_configs:
+      - targets: ["console:9341"]
+    relabel_configs: *names

@@ -6,6 +6,7 @@ install(TARGETS weir weirctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONE
 install(TARGETS weir-controller RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-controller)
 install(TARGETS weir-delivery RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-delivery)
 install(TARGETS weir-analyst RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-analyst)
+install(TARGETS weir-console RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-console)
 install(TARGETS weir-broker weir_inspect RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-broker)
 
 # Manual pages: the text that is in --help comes from there, so that a page cannot be out of date.
@@ -29,10 +30,11 @@ weir_manual(weir-broker weir-broker.8 weir-broker)
 weir_manual(weir_inspect weir-inspect.8 weir-broker)
 weir_manual(weir-delivery weir-delivery.8 weir-delivery)
 weir_manual(weir-analyst weir-analyst.8 weir-analyst)
+weir_manual(weir-console weir-console.8 weir-console)
 add_custom_target(manuals ALL DEPENDS ${pages})
 
 # One completion for all programs: it asks them for their usage.
-foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery weir-analyst)
+foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery weir-analyst weir-console)
     set(component ${program})
     if(program STREQUAL "weirctl")
         set(component weir)
@@ -42,7 +44,7 @@ foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery 
 endforeach()
 
 # Units and configuration name paths, which are known when it is installed: /etc belongs to the prefix /usr.
-foreach(role IN ITEMS controller broker delivery analyst)
+foreach(role IN ITEMS controller broker delivery analyst console)
     install(CODE "
         set(CMAKE_INSTALL_FULL_BINDIR \${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR})
         set(CMAKE_INSTALL_FULL_SYSCONFDIR \${CMAKE_INSTALL_PREFIX}/etc)
@@ -66,6 +68,14 @@ foreach(package IN ITEMS weir weir-controller weir-broker weir-delivery weir-ana
         DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${package} COMPONENT ${package})
 endforeach()
 
+# The licences of what is compiled into the console. They are outside doc/, which minimal systems and the image delete.
+install(FILES deploy/debian/weir-console/copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/weir-console COMPONENT weir-console)
+foreach(package IN ITEMS node-react node-chart.js libjs-codemirror fonts-inter-variable)
+    file(REAL_PATH /usr/share/doc/${package}/copyright licence)
+    install(FILES ${licence} RENAME ${package} DESTINATION ${CMAKE_INSTALL_DATADIR}/weir-console/licenses COMPONENT weir-console
+        OPTIONAL) # other distributions keep them elsewhere
+endforeach()
+
 # Not under doc/: minimal systems delete that directory, and Prometheus loads the rules from here.
 install(FILES deploy/monitoring/rules/weir.yaml RENAME alerts.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir)
 install(FILES deploy/monitoring/grafana/dashboards/weir.json RENAME dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir)
@@ -82,7 +92,7 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_STRIP_FILES ON)
-set(CPACK_COMPONENTS_ALL weir weir-controller weir-broker weir-delivery weir-analyst libweir0 libweir-dev)
+set(CPACK_COMPONENTS_ALL weir weir-controller weir-broker weir-delivery weir-analyst weir-console libweir0 libweir-dev)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
@@ -112,7 +122,7 @@ function(weir_package name summary)
 endfunction()
 
 weir_package(weir "distributed stream store: the programs weir and weirctl"
-    RECOMMENDS "weir-controller, weir-broker, weir-delivery, weir-analyst" SUGGESTS "bash-completion"
+    RECOMMENDS "weir-controller, weir-broker, weir-delivery, weir-analyst, weir-console" SUGGESTS "bash-completion"
     TEXT "Puts records into the streams of a Weir cluster, reads them, inspects and operates clusters."
          "Includes the manual, alert rules and a dashboard. 'weir dev' needs the recommended packages.")
 weir_package(weir-controller "distributed stream store: the controller"
@@ -127,6 +137,9 @@ weir_package(weir-delivery "distributed stream store: delivery of streams"
 weir_package(weir-analyst "distributed stream store: SQL on streams"
     DEPENDS "passwd, tzdata" SUGGESTS "weir"
     TEXT "Runs SQL applications on the streams of a Weir cluster, and stores each row of their results once.")
+weir_package(weir-console "distributed stream store: the web console"
+    DEPENDS "passwd, tzdata, weir (= ${PROJECT_VERSION})"
+    TEXT "Shows the health, streams, records, consumers and deliveries of a Weir cluster in a browser, with each user's own permissions.")
 weir_package(libweir0 "distributed stream store: the shared C client library" SECTION libs
     TEXT "The runtime library for programs that link libweir dynamically.")
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON) # and with it the calls of ldconfig

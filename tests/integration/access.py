@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 
-from cluster import Cluster, arguments_of, expect, patient, run_all, wait_for
+from cluster import Cluster, arguments_of, expect, patient, run_all, wait_for, wait_until
 from iam import World, name_of, told
 from kinesis_api import with_boto3
 
@@ -194,10 +194,12 @@ def an_sql_application_gives_no_permission(world):
     sue = user(world, "sue", allow(READ, [stream("orders"), stream("copies")]), allow("kinesis:PutRecords", stream("copies")),
                allow("kinesisanalytics:*"))
     path = pathlib.Path(world.cluster.dir, "copy.sql")
-    path.write_text("CREATE INPUT source (word VARCHAR(20)) FROM STREAM 'orders' FORMAT JSON;\nCREATE STREAM words (word VARCHAR(20));\n"
-                    "CREATE PUMP copy AS INSERT INTO words SELECT STREAM word FROM source;\nCREATE OUTPUT FROM words TO STREAM 'copies' FORMAT JSON;\n")
+    path.write_text("""CREATE INPUT source ("word" VARCHAR(20)) FROM STREAM 'orders' FORMAT JSON;
+        CREATE STREAM words (word VARCHAR(20));
+        CREATE PUMP copy AS INSERT INTO words SELECT STREAM "word" FROM source;
+        CREATE OUTPUT FROM words TO STREAM 'copies' FORMAT JSON;""")
     sue.run(f"weirctl sql create mine {path} --from trim-horizon")
-    wait_for("a row", 60, lambda: "public" in sue.run("weir get copies"))
+    wait_until(lambda: "public" in sue.run("weir get copies"), 30, lambda: sue.run("weirctl sql describe mine"))
     for verb in ("stop mine", "start mine", f"update mine {path}", "describe mine"):
         sue.run(f"weirctl sql {verb}")
     body = json.loads(sue.run("weir-probe define", GET, "sql", "mine", ""))
@@ -207,7 +209,7 @@ def an_sql_application_gives_no_permission(world):
     sue.fails("weir-probe define", CREATE, "sql", "more", json.dumps(body)[:-1] + ', "r\\u0065ads": "secret"}', code=1)
     for name, declared in (("input", "orders"), ("output", "copies")):
         sue.run("weir-probe define", CREATE, "sql", name, json.dumps(body | {"sql": body["sql"].replace(declared, "secret")}))
-        wait_for("the worker refuses it", 60, lambda name=name: "does not declare" in sue.run(f"weirctl sql describe {name}"))
+        wait_for("the worker refuses it", 30, lambda name=name: "does not declare" in sue.run(f"weirctl sql describe {name}"))
     expect("classified" not in sue.run("weir get copies") and "public" not in world.cluster.run("weir", "get", "secret").stdout, "it has run")
     admin, tags = Client(world, certificate="admin"), json.dumps({"Tags": [{"Key": "locked", "Value": "yes"}]})
     admin.run("weir-probe define", CREATE, "sql", "earlier", json.dumps(body | {"reads": "", "writes": "", "api": tags}))

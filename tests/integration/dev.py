@@ -234,11 +234,30 @@ def default_port():
         expect("without authentication" in weir.stderr.read(), "there is no warning")
 
 
+def sign_in(link):
+    origin, code = link.strip().split("/#login=")
+    request = urllib.request.Request(f"{origin}/api/v1/session", json.dumps({"code": code}).encode(),
+                                     {"Origin": origin, "Content-Type": "application/json"})
+    with urllib.request.urlopen(request, timeout=patient(20)) as response:
+        expect(b":user/dev" in response.read(), "it is not the user dev")
+
+
+def links_sign_in():
+    for options in ((), ("--host", "0.0.0.0", "--console-port", "7380")):
+        with dev("--dir", "with a console", *options, port=4566) as weir:
+            line = weir.stdout.readline()
+            expect(line.startswith("Console: http://127.0.0.1:" + "".join(options[3:])), line)
+            sign_in(line.split()[1])
+            sign_in(run("weir", "dev", "console"))
+            expect(len(client(weir.endpoint, "iam").list_access_keys()["AccessKeyMetadata"]) == 1, "keys pile up")
+
+
 def leaves_nothing():
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL):
         with dev() as weir:
+            shell(weir, "true")  # the child that prints the link has exited
             pids = children(weir)
-            expect(len(pids) == 7 and temporary_files(), f"children: {pids}")
+            expect(len(pids) == 8 and temporary_files(), f"children: {pids}")
             os.killpg(weir.pid, number)
             code = weir.wait(patient(20))
             if number == signal.SIGKILL:
@@ -294,7 +313,7 @@ def main():
         del os.environ[name]
     path = os.pathsep.join([os.path.abspath(options.bin), os.path.dirname(sys.executable), os.environ["PATH"]])
     tests = (any_key_and_region, issued_keys_have_their_policies, frozen_clocks_and_browsers, workers, largest_records, side_by_side,
-             default_port, leaves_nothing, keeps_its_directory, bad_options, habits_from_other_emulators, documented_examples)
+             default_port, links_sign_in, leaves_nothing, keeps_its_directory, bad_options, habits_from_other_emulators, documented_examples)
     with tempfile.TemporaryDirectory() as home, contextlib.chdir(home):
         os.environ.update(PATH=path, HOME=home, TMPDIR=home, AWS_EC2_METADATA_DISABLED="true")
         return run_all([(test.__name__.replace("_", " "), test) for test in tests], options.only)

@@ -12,6 +12,7 @@ resources:
   - brokers.yaml
   - delivery.yaml
   - analyst.yaml
+  - console.yaml
   - services.yaml
   - disruption.yaml
   - network.yaml

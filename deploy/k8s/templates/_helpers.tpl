@@ -114,7 +114,7 @@
 {{- define "weir.certManager" }}
   {{- $object := last . }}
   {{- $pod := $object.spec.template.spec }}
-  {{- $files := list "overlays/production/certificates.yaml" "overlays/production/delivery.yaml" "overlays/production/analyst.yaml" }}
+  {{- $files := list (printf "overlays/production/%s.yaml" (eq $object.kind "Deployment" | ternary $object.metadata.name "certificates")) }}
   {{- range $patch := include "weir.load" (list (first .) $files) | fromJsonArray }}
     {{- if eq $patch.metadata.name $object.metadata.name }}
       {{- range $patch.spec.template.spec.volumes }}

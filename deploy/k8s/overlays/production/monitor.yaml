@@ -13,7 +13,7 @@ spec:
         - {sourceLabels: [job], regex: "(broker|controller)", targetLabel: job, replacement: "weir-$1"}
   targetLabels: [app.kubernetes.io/component]
 ---
-# Workers have no service.
+# Workers and the console have no service for metrics.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -21,7 +21,7 @@ metadata:
 spec:
   selector:
     matchExpressions:
-      - {key: app.kubernetes.io/component, operator: In, values: [delivery, analyst]}
+      - {key: app.kubernetes.io/component, operator: In, values: [delivery, analyst, console]}
   podMetricsEndpoints:
     - port: metrics
       interval: 15s

@@ -1,5 +1,6 @@
-# An authority and certificates, into the secrets weir-authority, weir-controller, weir-broker, weir-client and weir-worker. Safe to run
-# again: kubectl -n weir delete job certificates, and apply; with a higher WEIR_BROKER_COUNT before brokers are added.
+# An authority and certificates, into the secrets weir-authority, weir-controller, weir-broker, weir-client, weir-worker and
+# weir-console. Safe to run again: kubectl -n weir delete job certificates, and apply; with a higher WEIR_BROKER_COUNT
+# before brokers are added.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -57,7 +58,7 @@ rules:
     verbs: [create]
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [weir-authority, weir-controller, weir-broker, weir-client, weir-worker]
+    resourceNames: [weir-authority, weir-controller, weir-broker, weir-client, weir-worker, weir-console]
     verbs: [get, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
