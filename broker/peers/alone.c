@@ -8,7 +8,7 @@ enum { ALONE_MS = REPLICA_STALL_MS - PEER_HEARD_MS };
 static bool all_answer(const struct peers *peers)
 {
     for (uint32_t i = 0; i < peers->count; i++) {
-        if (!peer_is_responsive(peers->peer[i])) {
+        if (peers->peer[i]->link != NULL && !peer_is_responsive(peers->peer[i])) {
             return false;
         }
     }

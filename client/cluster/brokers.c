@@ -1,4 +1,4 @@
-/* Our sessions with brokers: one for each group, opened when somebody needs it, dialled again when lost. */
+/* Our sessions with brokers: one for each group, opened when needed, dialled again when lost. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

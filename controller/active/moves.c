@@ -179,6 +179,15 @@ static uint32_t other_leader(const struct controller *c, const struct db_shard *
     return best;
 }
 
+static bool disk_takes_replicas(const struct controller *c, const struct db_broker *broker,
+                                uint32_t disk_gen)
+{
+    struct placement_disks disks;
+    disks_describe(c, broker, &disks);
+    const struct placement_disk *disk = placement_find_disk(&disks, disk_gen);
+    return disk != NULL && placement_disk_takes(disk);
+}
+
 static void feed_one(struct controller *c, const struct db_shard *row)
 {
     struct move move = move_of(row);
@@ -191,8 +200,8 @@ static void feed_one(struct controller *c, const struct db_shard *row)
         propose_end(c, row, "that broker is dead, or its disk is gone");
     } else if (to->mode != DB_BROKER_NORMAL) {
         propose_end(c, row, "that broker is not to have replicas");
-    } else if (disk_set_has(&to->disks.draining, move.to.disk_gen)) {
-        propose_end(c, row, "that disk is drained");
+    } else if (!disk_takes_replicas(c, to, move.to.disk_gen)) {
+        propose_end(c, row, "that disk is drained, full or slow");
     } else if (move_next(&move, &seen) != MOVE_COPY) {
         propose_end(c, row, "there is nothing left to replace");
     } else {

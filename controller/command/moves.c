@@ -25,6 +25,16 @@ static bool zones_are_kept(struct db *db, const struct db_config *cfg, uint32_t 
     return plan_zones(then, cfg->voter_count) >= plan_zones(now, cfg->voter_count);
 }
 
+/* That order would delete the learner. One for another disk, which may hang, does no harm. */
+static bool owes_drop(struct db *db, const struct db_broker *broker, uint32_t disk_gen,
+                      uint64_t shard)
+{
+    uint64_t next = 0;
+    return db_drops_get(db, broker->id, broker->disks.are_listed ? disk_gen : 0, shard - 1, &next,
+                        1) > 0 &&
+           next == shard;
+}
+
 static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in)
 {
     struct db_shard row;
@@ -47,7 +57,7 @@ static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in)
     bool fits = there == row.cfg.voter_count ||
                 (!adds && there == at && row.cfg.voter[at].disk_gen != disk_gen);
     if (!good || !fits || db_moves_to(db, to.id) >= PLAN_LEARNERS_MAX ||
-        db_drops_count(db, to.id, row.id) > 0 || !zones_are_kept(db, &row.cfg, at, &to)) {
+        owes_drop(db, &to, disk_gen, row.id) || !zones_are_kept(db, &row.cfg, at, &to)) {
         return;
     }
     row.move = (struct db_move){

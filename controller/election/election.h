@@ -90,7 +90,7 @@ enum election_input_type {
     ELECTION_DEACTIVATED, /* it is no longer: everything is forgotten */
     ELECTION_ROW,         /* .row was loaded, or has committed */
     ELECTION_BROKER_UP,   /* the control session of .broker, .boot is established, or a disk has
- failed: .disks are in service */
+                             failed: .disks are in service */
     ELECTION_BROKER_DOWN, /* liveness judges .broker dead (not: one session was lost) */
     ELECTION_REPORT,      /* .broker answers a fence: .shard, .report */
     ELECTION_OPENED,      /* ACTIVE_OK: the leader .broker, .boot has committed EPOCH_START of

@@ -2,9 +2,9 @@
  *
  * In this order: replicas whose disk is gone from a broker that is back; those of brokers that have
  * been dead for too long, or are to be replaced; those of drained brokers and disks; and, when it
- * was asked for, those that make brokers, then their disks, carry uneven numbers. A shard has one move at a time, a
- * broker takes PLAN_LEARNERS_MAX at a time, and a move never leaves a shard's replicas in fewer
- * zones.
+ * was asked for, those that make brokers, then their disks, carry uneven numbers. A shard has one
+ * move at a time, a broker takes PLAN_LEARNERS_MAX at a time, and a move never leaves a shard's
+ * replicas in fewer zones.
  *
  * Pure: no I/O, no clock; what it returns are proposals, which the rows judge once more. */
 #pragma once

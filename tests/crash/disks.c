@@ -1,6 +1,6 @@
 /* Crash points of the start of a broker with several groups (broker/disks).
  *
- * usage: weir-crash-disks [--forget-directories]
+ * usage: weir-crash-disks [--all | --forget-directories]
  *
  * A broker starts with one group, then with two directories of two groups, without one of them, and
  * with both again. After a power failure at any step, every group must open: none may look restored
@@ -89,6 +89,11 @@ static void check_image(void *context, const struct image *image)
     stop(disks);
 }
 
+static bool has_option(int argc, char **argv, const char *name)
+{
+    return argc > 1 && strcmp(argv[1], name) == 0;
+}
+
 int main(int argc, char **argv)
 {
     static struct run r;
@@ -101,8 +106,7 @@ int main(int argc, char **argv)
     r.f.options.backend = JOURNAL_BACKEND_THREAD;
     r.f.options.buffered = true; /* a write, then a sync: two steps */
     trace_init(&r.trace, NULL);
-    record_forget_directories(argc > 1 && strcmp(argv[1], "--forget-directories") == 0 ? "/group-2"
-                                                                                       : NULL);
+    record_forget_directories(has_option(argc, argv, "--forget-directories") ? "/group-2" : NULL);
     record_begin(r.f.dir, &r.trace);
     turns_begin(1);
     serve(&r, 1, 1);
@@ -113,7 +117,7 @@ int main(int argc, char **argv)
     record_end();
     record_forget_directories(NULL);
     points_init(&r.points, &r.trace, 1);
-    r.points.random = 1;
+    r.points.plain = !has_option(argc, argv, "--all");
     r.points.each = check_image;
     r.points.expected = count_notes;
     r.points.context = &r;

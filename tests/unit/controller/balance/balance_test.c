@@ -415,3 +415,20 @@ TEST_IN(set_up, tear_down, as_many_shards_cost_as_much_on_more_brokers)
     clock_t few = look_at_large(FEW_BROKERS), many = look_at_large(MANY_BROKERS);
     assert_true(many < 4 * few);
 }
+
+TEST(the_reports_of_groups_are_summed_with_their_busiest_shards)
+{
+    enum { GROUPS = 2 * BALANCE_REPORT_SHARDS_MAX };
+    struct balance_sum sum = {0};
+    for (uint64_t i = 1; i <= GROUPS; i++) {
+        const struct balance_report_shard one = {.shard = i, .traffic.in = i};
+        balance_sum_add(&sum, &(struct balance_report){
+                                  .traffic.in = i, .leaders = 1, .shards = &one, .shard_count = 1});
+    }
+    assert_int_equal(sum.report.leaders, GROUPS);
+    assert_int_equal(sum.report.traffic.in, GROUPS * (GROUPS + 1) / 2);
+    assert_int_equal(sum.report.shard_count, BALANCE_REPORT_SHARDS_MAX);
+    for (size_t i = 0; i < sum.report.shard_count; i++) {
+        assert_true(sum.report.shards[i].shard > GROUPS / 2);
+    }
+}

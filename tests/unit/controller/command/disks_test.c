@@ -151,6 +151,15 @@ TEST_IN(set_up, rows_tear_down, a_move_within_a_broker_drops_only_the_old_replic
     assert_int_equal(drops_on(1), 1); /* for when it returns */
 }
 
+TEST_IN(set_up, rows_tear_down, a_drop_on_one_disk_delays_no_move_to_another)
+{
+    assert_int_equal(START(1, 3, {1, 2, 1}, {2, 2, 0}, {3, 0, 0}), STATUS_OK);
+    begin_move(1, 1, 2);
+    rows_move_end();
+    begin_move(1, 1, 3);
+    assert_int_equal(rows_shard(0).move.to.disk_gen, 3);
+}
+
 TEST_IN(set_up, rows_tear_down, a_cancelled_move_within_a_broker_drops_only_the_learner)
 {
     begin_move(1, 1, 2);
