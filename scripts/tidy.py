@@ -120,17 +120,21 @@ LAYERS = {
 }
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
-    "apps/analytics": "lib/analytics lib/aws lib/http lib/process",
+    "apps/analytics": "lib/delivery/name lib/analytics lib/aws lib/http lib/process",
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
+    "apps/console": "apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
+                    "lib/process lib/topics proto/net",
     "apps/cli": "lib/analytics apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
                 "apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
-        "broker/gateway", "client/cluster", "client/handle", "client/reader",
+        "apps/analytics/definition", "apps/analytics/operator", "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
-PURE = ("lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
+# Further public headers of other folders.
+PUBLIC = ("apps/analytics/live/owners.h", "apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")
+PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",
@@ -174,7 +178,8 @@ def layer_findings(path: str, number: int, folder: str, name: str) -> InFile:
         yield number, f"{home} may not depend on {folder}"
     elif (home, name) == ("controller/active", "engine.h"):
         yield number, "a duty gets what context.h has, and not the engine"
-    elif folder not in OPEN and part_of(folder) != "apps/cli" and name not in (folder.split("/")[-1] + ".h", "mutant.h"):
+    elif (folder not in OPEN and f"{folder}/{name}" not in PUBLIC and part_of(folder) not in ("apps/cli", "apps/console")
+          and name not in (folder.split("/")[-1] + ".h", "mutant.h")):
         yield number, f"{folder}/{name} is private to {folder}"
 
 

@@ -31,9 +31,13 @@ weir_library(analytics_plan
 
 weir_library(analytics_task SOURCES task/task.c task/errors.c task/replay.c LINK analytics_plan)
 
+weir_library(analytics_exchange SOURCES exchange/sender.c exchange/lane.c plan/partition.c LINK analytics_task)
+weir_library(analytics_schedule
+    SOURCES schedule/schedule.c schedule/records.c schedule/coordinator.c schedule/sizing.c
+    LINK analytics_operator weir_headers)
 weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c live/merge.c live/course.c live/trail.c
-            live/handover.c
-    LINK analytics_task weir_client)
+            live/handover.c live/owners.c
+    LINK analytics_exchange analytics_schedule weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base weir_headers)
@@ -42,7 +46,9 @@ weir_library(analytics_tables SOURCES tables/stream.c tables/abandoned.c LINK an
 weir_library(analytics_prepare SOURCES definition/prepare.c LINK analytics_live analytics_streams)
 weir_library(analytics_requests SOURCES requests/compile.c requests/discover.c requests/requests.c
     LINK analytics_prepare analytics_tables aws)
-weir_library(analytics_server SOURCES server/slots.c server/tasks.c server/keeper.c server/renewal.c
-    LINK analytics_live analytics_definition analytics_tables process)
+weir_library(analytics_server
+    SOURCES server/keeper.c server/log.c server/definitions.c server/slots.c server/streams.c server/metrics.c
+            server/tasks.c server/text.c server/profile.c server/snapshots.c server/renewal.c
+    LINK analytics_live analytics_schedule analytics_snapshots analytics_streams analytics_tables process)
 weir_program(weir-analyst SOURCES server/main.c LINK analytics_server analytics_requests PkgConfig::UV)
 target_compile_definitions(weir-analyst PRIVATE WEIR_VERSION="${PROJECT_VERSION}")

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """SQL applications write each row once: workers, brokers and controllers are killed at random moments, streams are
-split and merged and the applications are updated, and then their rows are those that a replay of the same records gives.
+split and merged, the applications are updated and get other numbers of tasks, and then their rows are
+those that a replay of the same records gives.
 
 usage: exactly_once.py --bin DIR [--only NAME] [--kills N] [--seed N]
 
-The default is some dozens of kills in less than a minute; `--kills 1000` takes a quarter of an hour."""
+The default is some dozens of kills in a minute; `--kills 1000` takes half an hour."""
 import collections
 import json
 import os
@@ -17,7 +18,7 @@ from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_until
 from feeder import Feeder
 
 KILLS = 36
-OUTPUTS = ("windows", "running", "large", "small", "by_event", "error_stream")
+OUTPUTS = ("windows", "running", "large", "small", "by_event", "error_stream", "by_key", "recent", "last_rows")
 IN_ONE_ORDER = """
 CREATE INPUT events ("k" VARCHAR(8), "n" BIGINT) FROM STREAM 'events' FORMAT JSON;
 CREATE STREAM windows (k VARCHAR(8), rows_of_it BIGINT, total BIGINT, ended TIMESTAMP);
@@ -28,9 +29,24 @@ CREATE PUMP p2 AS INSERT INTO running SELECT STREAM "n", COUNT(*) OVER (PARTITIO
     FROM events;
 CREATE STREAM large (n BIGINT);
 CREATE PUMP p3 AS INSERT INTO large SELECT STREAM "n" FROM events WHERE MOD("n", 3) = 0;
+CREATE STREAM last_rows (n BIGINT, total BIGINT);
+CREATE PUMP p4 AS INSERT INTO last_rows SELECT STREAM "n", SUM("n") OVER (PARTITION BY "k" ROWS 50 PRECEDING)
+    FROM events WHERE MOD("n", 10) = 0;
+CREATE OUTPUT FROM last_rows TO STREAM 'last_rows' FORMAT JSON;
 CREATE OUTPUT FROM windows TO STREAM 'windows' FORMAT JSON;
 CREATE OUTPUT FROM running TO STREAM 'running' FORMAT JSON;
 CREATE OUTPUT FROM large TO STREAM 'large' FORMAT JSON;
+"""
+BY_KEY = """
+CREATE INPUT events ("k" VARCHAR(8), "n" BIGINT) FROM STREAM 'events' FORMAT JSON;
+CREATE STREAM by_key (k VARCHAR(8), rows_of_it BIGINT, latest BIGINT, ended TIMESTAMP);
+CREATE PUMP p1 AS INSERT INTO by_key SELECT STREAM "k", COUNT(*), LAST_VALUE("n"), ROWTIME
+    FROM events GROUP BY "k", STEP(events.ROWTIME BY INTERVAL '2' SECOND);
+CREATE STREAM recent (k VARCHAR(8), n BIGINT, total BIGINT);
+CREATE PUMP p2 AS INSERT INTO recent SELECT STREAM "k", "n", SUM("n") OVER (PARTITION BY "k" RANGE INTERVAL '2' SECOND PRECEDING)
+    FROM events WHERE MOD("n", 5) = 0;
+CREATE OUTPUT FROM by_key TO STREAM 'by_key' FORMAT JSON;
+CREATE OUTPUT FROM recent TO STREAM 'recent' FORMAT JSON KEY (k);
 """
 BY_SHARD = """
 CREATE INPUT events ("n" BIGINT) FROM STREAM 'events' FORMAT JSON;
@@ -52,7 +68,8 @@ CREATE OUTPUT FROM error_stream TO STREAM 'error_stream' FORMAT JSON;
 A_WINDOW = """CREATE STREAM counts (n BIGINT);
 CREATE PUMP q AS INSERT INTO counts SELECT STREAM COUNT(*) FROM small GROUP BY STEP(small.ROWTIME BY INTERVAL '1' SECOND);
 """
-APPLICATIONS = {"app": IN_ONE_ORDER, "by-shard": BY_SHARD, "by-event-time": BY_EVENT_TIME}
+APPLICATIONS = {"app": IN_ONE_ORDER, "by-shard": BY_SHARD, "by-event-time": BY_EVENT_TIME, "by-key": BY_KEY}
+WORKERS = ("analyst-1", "analyst-2")
 
 
 def record(n):
@@ -71,6 +88,7 @@ class Tests:
         self.folder = os.path.join(cluster.dir, "sql")
         os.mkdir(self.folder)
         self.version, self.changes, self.killed = 0, 0, 0
+        self.layouts = {name: [] for name in APPLICATIONS}  # the stages of its tasks, each time that they were seen to change
         self.wanted = {stream: 2 for stream in ("events", *OUTPUTS)}
 
     def write(self, name, text):
@@ -81,7 +99,7 @@ class Tests:
 
     def change_something(self):
         """A stream gets other shards, or an application another text that gives the same. Controllers may be away."""
-        stream = self.random.choice(["events", "windows", "running", "small", "by_event", None])
+        stream = self.random.choice(["events", "events", "windows", "running", "small", "by_event", "by_key", None])
         if stream is None:
             self.version += 1
             name = self.random.choice(list(APPLICATIONS))
@@ -92,6 +110,20 @@ class Tests:
             self.wanted[stream] = self.random.choice([n for n in (1, 2, 3, 4) if n != self.wanted[stream]])
             done = self.c.run("weirctl", "stream", "reshard", stream, str(self.wanted[stream]), check=False)
         self.changes += done.returncode == 0
+
+    def watch_layouts(self):
+        """Returns the applications that run their newest version."""
+        listed = self.c.run("weirctl", "sql", "list", "--json", check=False)
+        running = [a for a in json.loads(listed.stdout)["applications"] if a["state"] == "RUNNING"] if listed.returncode == 0 else []
+        for application in running:
+            stages, seen = [task["stage"] for task in application["tasks"]], self.layouts[application["name"]]
+            if seen[-1:] != [stages]:
+                seen.append(stages)
+        return [a["name"] for a in running]
+
+    def scale_something(self, names):
+        if names:
+            self.c.run("weirctl", "sql", "scale", self.random.choice(names), self.random.choice(["1", "2", "3", "1+2", "2+2", "2+3"]), check=False)
 
     def restart(self, name):
         """A machine may be so busy that a killed process needs a while to end: the others' kills go on."""
@@ -106,7 +138,7 @@ class Tests:
         """Three processes at a time, whichever."""
         while self.killed < count:
             some = [threading.Thread(target=self.restart, args=(name,))
-                    for name in self.random.sample(["analyst-1", "analyst-2", *self.c.names()], 3)]
+                    for name in self.random.sample([*WORKERS, *self.c.names()], 3)]
             for thread in some:
                 thread.start()
             for thread in some:
@@ -114,6 +146,9 @@ class Tests:
             self.killed += 3
             if self.killed % 12 == 6:
                 self.change_something()
+            if self.killed % 12 == 0:
+                time.sleep(2)  # an exchange can be created only while all brokers are up
+                self.scale_something(self.watch_layouts())
             if self.killed % 99 == 0:
                 print(f"{self.killed} kills", flush=True)
 
@@ -143,6 +178,9 @@ class Tests:
             self.c.create(stream, 2)
         for name, text in APPLICATIONS.items():
             self.c.run("weirctl", "sql", "create", name, self.write("app.sql", text))
+            self.c.run("weirctl", "sql", "scale", name, "2+2")
+        wait_until(lambda: len(self.watch_layouts()) == len(APPLICATIONS) and all(len(seen[-1]) > 1 for seen in self.layouts.values()),
+                   60, lambda: f"not all are divided: {self.layouts}", every=0.5)
         with Feeder(self.c, "events", 400, record, pause=0.05) as feeder:
             self.kill(self.kills)
         count, wanted = self.undisturbed()
@@ -154,7 +192,7 @@ class Tests:
         found = self.stored()
         expect(found == wanted, self.differences(wanted, found))
         return f"{count} records, {size_of(found)} rows, {self.killed} kills, " \
-               f"{self.changes} changes"
+               f"{self.changes} reshardings and updates, layouts seen: { {name: len(seen) for name, seen in self.layouts.items()} }"
 
     @staticmethod
     def differences(wanted, found):
@@ -170,7 +208,9 @@ def main():
     options = arguments_of(__doc__, "--only", "--kills", "--seed")
     seed = int(options.seed or random.randrange(1 << 30))
     print(f"seed {seed}", flush=True)
-    with Cluster(options.bin, analysts=2) as cluster:
+    with Cluster(options.bin, analysts=len(WORKERS)) as cluster:
+        for name in WORKERS:
+            cluster.configure(name, "snapshot-interval = 2s\ntask-log-size = 64KiB")
         t = Tests(cluster, int(options.kills or KILLS), seed)
         tests = [("each row is stored once", t.each_row_is_stored_once)]
         return run_all([(name, function) for name, function in tests if options.only in name])

@@ -5,7 +5,6 @@ usage: sql.py --bin DIR [--main] [--only NAME]"""
 import collections
 import json
 import os
-import re
 import signal
 import socket
 import subprocess
@@ -17,7 +16,7 @@ import urllib.request
 from cluster import Cluster, arguments_of, expect, patient, run_all, wait_until
 from feeder import Feeder
 
-READINGS, APPLICATIONS_MAX = 6000, 96
+READINGS = 6000
 APPLICATION = """
 CREATE INPUT s ("k" VARCHAR(8), "v" INTEGER) FROM STREAM 'readings' FORMAT JSON START AT TRIM_HORIZON;
 CREATE STREAM seconds (k VARCHAR(8), total BIGINT, n BIGINT);
@@ -262,43 +261,6 @@ class Tests:
                    lambda: f"of {feeder.count} records: {self.c.json('weirctl', 'sql', 'describe', 'busy')}")
         self.c.run("weirctl", "sql", "delete", "busy")
 
-    def no_application_takes_the_position_of_another(self):
-        """All that a cluster may have run and are resumed; one more is refused, until one is deleted."""
-        for stream in ("few", "copies"):
-            self.c.create(stream, 1)
-        application = self.write("copy.sql", """
-            CREATE INPUT s ("n" INTEGER) FROM STREAM 'few' FORMAT JSON START AT TRIM_HORIZON;
-            CREATE STREAM o (n INTEGER); CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM s;
-            CREATE OUTPUT FROM o TO STREAM 'copies' FORMAT JSON;""")
-        self.c.run("weir", "put", "few", stdin='{"n": 1}\n')
-        put_at = time.time()
-        for i in range(APPLICATIONS_MAX):
-            self.c.run("weirctl", "sql", "create", f"copy-{i}", application)
-        refused = self.c.run("weirctl", "sql", "create", "more", application, check=False)
-        expect(refused.returncode != 0 and "at most 96 SQL applications" in refused.stderr, f"one more: {refused}")
-        self.c.run("weir", "get", "copies", "--follow", "--count", str(APPLICATIONS_MAX))
-        self.c.run("weirctl", "sql", "delete", "copy-50")
-        self.c.run("weirctl", "sql", "create", "more", application)
-        self.c.run("weir", "get", "copies", "--follow", "--count", str(APPLICATIONS_MAX + 1))
-
-        def are_past_the_record():
-            age = time.time() - put_at
-            return all(a["records"] > 0 and a["behind_s"] < age - 2 for a in self.c.json("weirctl", "sql", "list")["applications"])
-        wait_until(are_past_the_record, 120, "some have no position")
-        self.c.local("term", "analyst-1")
-        before = len(self.log_of_the_worker())
-        self.c.local("start", "analyst-1")
-        wait_until(lambda: len(re.findall(r": (resuming|starting)", self.log_of_the_worker()[before:])) >= APPLICATIONS_MAX, 120,
-                   lambda: self.log_of_the_worker()[before:])
-        anew = re.findall(r"\S+: starting", self.log_of_the_worker()[before:])
-        expect(not anew, f"positions were lost: {anew}")
-        for row in self.c.json("weirctl", "sql", "list")["applications"]:
-            self.c.run("weirctl", "sql", "delete", row["name"])
-
-    def log_of_the_worker(self):
-        with open(os.path.join(self.c.dir, "analyst-1", "log"), encoding="utf-8") as file:
-            return file.read()
-
     def mistakes(self):
         """Each is named, and nothing runs."""
         for query, code, words in (
@@ -343,7 +305,6 @@ def main():
                  ("many shards are read in one order", t.many_shards_are_read_in_one_order),
                  ("an application starts at a time", t.an_application_starts_at_a_time),
                  ("a busy stream has positions", t.a_busy_stream_has_positions),
-                 ("no application takes the position of another", t.no_application_takes_the_position_of_another),
                  ("the worker reads its configuration again", lambda: the_worker_reads_its_configuration_again(cluster)),
                  ("mistakes are named", t.mistakes),
                  ("columns are discovered", t.discovery)]

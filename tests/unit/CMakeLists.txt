@@ -68,7 +68,7 @@ weir_test_needs(controller/pipeline/pipeline ALONE LINK controller_command
     SOURCES controller/pipeline/pipeline.c controller/pipeline/gate.c)
 
 weir_test_needs(apps/analytics LINK analytics_plan)
-weir_test_needs(apps/analytics/definition LINK analytics_definition)
+weir_test_needs(apps/analytics/definition LINK analytics_streams)
 weir_test_needs(apps/analytics/live/course LINK analytics_live broker_shard)
 
 weir_test_needs(client/producer LINK client_producer_core)

@@ -205,6 +205,7 @@ void definition_report_write(const struct definition_report *report, struct json
         json_string(out, "worker", task->worker);
         json_number(out, "millicores", task->millicores);
         json_number(out, "records", task->records);
+        json_number(out, "spilled_bytes", task->spilled_bytes);
         json_signed(out, "time_ms", task->time_ms);
         json_object_end(out);
     }
@@ -225,15 +226,17 @@ static enum status read_task(struct json_reader *json, void *context)
     }
     struct task_report *task = &report->tasks[report->task_count++];
     struct bytes worker = {0};
-    int64_t stage = 0, millicores = 0, records = 0;
+    int64_t stage = 0, millicores = 0, records = 0, spilled = 0;
     const struct member members[] = {{.name = "stage", .number = &stage},
                                      {.name = "worker", .text = &worker},
                                      {.name = "millicores", .number = &millicores},
+                                     {.name = "spilled_bytes", .number = &spilled},
                                      {.name = "records", .number = &records},
                                      {.name = "time_ms", .number = &task->time_ms}};
     enum status status = read_object(json, members, sizeof(members) / sizeof(members[0]));
     task->stage = (enum task_stage)stage;
     task->millicores = (uint32_t)millicores;
+    task->spilled_bytes = (uint64_t)spilled;
     task->records = (uint64_t)records;
     copy_text(worker, task->worker, sizeof(task->worker));
     return status;
@@ -315,39 +318,4 @@ size_t positions_read(struct bytes note, struct position out[POSITIONS_MAX])
         }
     }
     return count;
-}
-
-/* Ids rise: one above all of the list may have been made since. */
-static bool is_deleted(const struct weir_definitions *all, uint64_t id)
-{
-    bool has_newer = false;
-    for (size_t i = 0; i < all->count; i++) {
-        if (all->definitions[i].id == id) {
-            return false;
-        }
-        has_newer |= all->definitions[i].id > id;
-    }
-    return has_newer;
-}
-
-size_t positions_forget_deleted(struct position *positions, size_t count,
-                                const struct weir_definitions *all)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (!is_deleted(all, positions[i].id)) {
-            positions[kept++] = positions[i];
-        }
-    }
-    return kept;
-}
-
-bool position_has_room(const struct weir_definitions *all, uint64_t id)
-{
-    size_t older = 0;
-    for (size_t i = 0; i < all->count; i++) {
-        uint64_t other = all->definitions[i].id;
-        older += other < id && other % DEFINITION_SLOTS == id % DEFINITION_SLOTS;
-    }
-    return older < POSITIONS_MAX;
 }

@@ -8,8 +8,8 @@
 #include "base/status.h"
 
 #define DEFINITION_KIND "sql"
-#define DEFINITION_STREAM \
-    "_weir_sql" /* its shards are the slots: who has a slot's lease runs its tasks */
+/* Its shards are the slots, by which workers up to 557dabd share applications (server/slots.c). */
+#define DEFINITION_STREAM "_weir_sql"
 
 enum {
     DEFINITION_SLOTS = 8,
@@ -83,6 +83,7 @@ struct task_report {
     uint32_t millicores;             /* thousandths of a core that it uses */
     uint64_t records;
     int64_t time_ms;
+    uint64_t spilled_bytes; /* of its state, on disk */
 };
 
 struct definition_report {
@@ -101,11 +102,7 @@ NODISCARD enum status definition_report_read(struct bytes text, struct arena *ar
 /* ---- positions ---- */
 
 /* What a slot's lease remembers: how far each of its applications is. */
-enum {
-    POSITIONS_MAX = 12,
-    POSITION_BYTES = 21,
-    APPLICATIONS_MAX = DEFINITION_SLOTS * POSITIONS_MAX
-};
+enum { POSITIONS_MAX = 12, POSITION_BYTES = 21 };
 struct position {
     uint64_t id; /* of the definition */
     uint32_t begin;
@@ -117,9 +114,3 @@ struct position {
 size_t positions_write(const struct position *positions, size_t count,
                        uint8_t out[POSITIONS_MAX * POSITION_BYTES]);
 size_t positions_read(struct bytes note, struct position out[POSITIONS_MAX]);
-/* Without those of applications that `all` shows to be deleted; returns how many are left. */
-size_t positions_forget_deleted(struct position *positions, size_t count,
-                                const struct weir_definitions *all);
-/* Whether the application is among the POSITIONS_MAX oldest of its slot. Only those run, so that
- * none takes another's position. Once true, it stays true. */
-bool position_has_room(const struct weir_definitions *all, uint64_t id);

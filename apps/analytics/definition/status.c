@@ -72,6 +72,7 @@ void application_status_write(const struct application_status *status, struct js
         json_string(json, "stage", task_stage_name(task->stage));
         json_string(json, "worker", task->worker);
         json_number(json, "records", task->records);
+        json_number(json, "spilled_bytes", task->spilled_bytes);
         json_number(json, "millicores", task->millicores);
         json_number(json, "behind_s", status->task_behind_s[i]);
         json_object_end(json);

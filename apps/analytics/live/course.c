@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "apps/analytics/operator/codec.h"
 #include "base/array.h"
 
 enum { SLACK_MS = 2000, ATTEMPT_FACTOR = 8, SEARCH_DAYS = 7 };
@@ -9,6 +10,7 @@ enum { SLACK_MS = 2000, ATTEMPT_FACTOR = 8, SEARCH_DAYS = 7 };
 /* A shard that is read by itself. */
 struct strand {
     bool has_begun;
+    int64_t parents_ms; /* see course_wait_for_parents(); 0: it does not wait */
     struct origins origins;
     struct error_tally errors;
     struct weir_mark last_marks[]; /* of each stream */
@@ -22,6 +24,11 @@ static struct weir_mark next_mark(struct weir_mark mark, int64_t time_ms, uint32
     const struct weir_mark first = {(uint64_t)time_ms ^ sign, (uint64_t)origin << 32 | 1};
     bool is_later = first.high > mark.high || (first.high == mark.high && first.low > mark.low);
     return is_later ? first : (struct weir_mark){mark.high, mark.low + 1};
+}
+
+int64_t mark_rank(struct weir_mark mark)
+{
+    return (int64_t)(mark.high << 1 | (mark.low >> 32 != 0));
 }
 
 static uint32_t next_origin(struct origins *origins, int64_t time_ms)
@@ -43,7 +50,7 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
         uint32_t origin = rows->origins[row] - (time == others.time_ms ? others.count : 0);
         course->marks[row] = last[stream] = next_mark(last[stream], time, origin);
     }
-    if (!course->is_silent) {
+    if (!course->is_silent && !course->options.sender) {
         course->options.rows(course->options.context, shard, stream, rows, course->marks);
     }
 }
@@ -51,16 +58,19 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
 bool course_init(struct course *course, const struct course_options *options)
 {
     bool is_in_order = !options->by_shard || options->plan->has_state;
-    *course = (struct course){.options = *options,
-                              .last = INT64_MIN,
-                              .newest = INT64_MIN,
-                              .settled = INT64_MIN,
-                              .current = SIZE_MAX,
-                              .is_in_order = is_in_order,
-                              .is_silent = options->resume_ms != 0 && is_in_order};
+    *course =
+        (struct course){.options = *options,
+                        .last = options->sender ? options->resume_ms : INT64_MIN,
+                        .limit_ms = INT64_MAX,
+                        .peers_ms = INT64_MAX,
+                        .newest = INT64_MIN,
+                        .settled = INT64_MIN,
+                        .current = SIZE_MAX,
+                        .is_in_order = is_in_order,
+                        .is_silent = options->resume_ms != 0 && is_in_order && !options->sender};
     course->task = task_new(options->plan, &options->limits, on_rows, course);
     course->last_marks = calloc(options->plan->stream_count + 1, sizeof(*course->last_marks));
-    bool needs_trail = trail_is_needed(options->plan);
+    bool needs_trail = !options->sender && trail_is_needed(options->plan);
     course->trail = needs_trail ? trail_new(options->plan) : NULL;
     return course->task && course->last_marks && (course->trail || !needs_trail);
 }
@@ -101,8 +111,11 @@ int64_t course_reach(const struct course *course)
 {
     const struct plan *plan = course->options.plan;
     int64_t resume_ms = course->options.resume_ms;
-    if (resume_ms == 0 || !course->is_in_order) {
+    if (resume_ms == 0 || !course->is_in_order || course->options.sender) {
         return 0;
+    }
+    if (course->snapshot_ms != 0) {
+        return resume_ms - course->snapshot_ms;
     }
     int64_t reach = task_wants_errors(course->task) ? MS_SECOND : 0;
     for (size_t i = 0; i < plan->operator_count; i++) {
@@ -116,9 +129,47 @@ int64_t course_reach(const struct course *course)
     return reach;
 }
 
+int64_t course_start(const struct course *course)
+{
+    int64_t start_ms = course->options.resume_ms - course_reach(course);
+    start_ms = start_ms > course->options.floor_ms ? start_ms : course->options.floor_ms;
+    return start_ms > 1 ? start_ms : 1;
+}
+
+/* The trail has no samples from before a snapshot. */
 int64_t course_from(struct course *course, int64_t position_ms)
 {
-    return course->trail ? trail_from(course->trail, position_ms) : position_ms;
+    int64_t from_ms = course->trail ? trail_from(course->trail, position_ms) : position_ms;
+    return course->snapshot_ms != 0 && from_ms < course->options.from_ms ? course->options.from_ms
+                                                                         : from_ms;
+}
+
+bool course_save(struct course *course, bool (*write)(void *context, struct bytes bytes),
+                 void *context)
+{
+    struct encoder marks = {0};
+    for (size_t i = 0; i < course->options.plan->stream_count; i++) {
+        integer_encode(&marks, (int64_t)course->last_marks[i].high);
+        integer_encode(&marks, (int64_t)course->last_marks[i].low);
+    }
+    bool is_saved = !marks.failed && task_save(course->task, encoded(&marks), write, context);
+    buf_release(&marks.buf);
+    return is_saved;
+}
+
+enum status course_restore(struct course *course, int64_t time_ms,
+                           bool (*read)(void *context, void *out, size_t size), void *context)
+{
+    struct buf marks = {0};
+    enum status status = task_restore(course->task, &marks, read, context);
+    struct reader in = reader_of(buf_bytes(&marks));
+    for (size_t i = 0; i < course->options.plan->stream_count; i++) {
+        course->last_marks[i].high = (uint64_t)integer_decode(&in);
+        course->last_marks[i].low = (uint64_t)integer_decode(&in);
+    }
+    course->snapshot_ms = course->last = course->settled = time_ms;
+    buf_release(&marks);
+    return status == STATUS_OK && (in.failed || in.rest.size > 0) ? STATUS_INVALID : status;
 }
 
 /* The first records that were read do not count: they may have been late, and then seem to begin
@@ -126,7 +177,8 @@ int64_t course_from(struct course *course, int64_t position_ms)
 static bool has_read_enough(struct course *course)
 {
     int64_t resume_ms = course->options.resume_ms, reach = course_reach(course);
-    if (!course->trail || resume_ms - reach <= course->options.floor_ms) {
+    if (!course->trail || course->snapshot_ms != 0 ||
+        resume_ms - reach <= course->options.floor_ms) {
         return true;
     }
     reach -= trail_lead(course->trail, resume_ms);
@@ -153,10 +205,48 @@ size_t course_add(struct course *course, uint64_t order)
     return number;
 }
 
+void course_wait_for_parents(struct course *course, size_t shard, int64_t closed_ms)
+{
+    if (course->strands) {
+        course->strands[shard]->parents_ms = closed_ms;
+    }
+}
+
+/* A lane without a record may yet bring one of any shard. */
+void course_set_lane(struct course *course, size_t shard, const struct lane *lane)
+{
+    course->merge.items[shard].order =
+        lane->has_record ? ((uint64_t)lane->input << 32 | lane->shard) + 1 : 0;
+    merge_set(&course->merge, shard, lane->time_ms, lane->has_record);
+}
+
+static int64_t limit_of(const struct course *course)
+{
+    int64_t resume_ms = course->options.resume_ms;
+    return course->limit_ms > resume_ms ? course->limit_ms : resume_ms;
+}
+
+int64_t course_available(const struct course *course)
+{
+    size_t first = merge_first(&course->merge);
+    return first == SIZE_MAX ? course->last : course->merge.items[first].time;
+}
+
+bool course_is_at_limit(const struct course *course)
+{
+    return course_available(course) >= limit_of(course);
+}
+
+static bool are_parents_stored(const struct course *course, size_t shard)
+{
+    return course->peers_ms >= course->strands[shard]->parents_ms ||
+           course->peers_ms >= course->merge.items[shard].time;
+}
+
 static bool has_record(const struct course *course, size_t shard, bool may_pause)
 {
     const struct merge_item *item = &course->merge.items[shard];
-    return item->place != SIZE_MAX && item->has_record &&
+    return item->place != SIZE_MAX && item->has_record && item->time < limit_of(course) &&
            (item->time <= course->newest || !(may_pause || course->is_halting));
 }
 
@@ -172,7 +262,8 @@ size_t course_next(const struct course *course, bool may_pause)
     for (size_t i = 0; !may_pause && i < count; i++) {
         size_t shard = (course->cursor + i) % count;
         if (has_record(course, shard, false) &&
-            (course->strands[shard]->has_begun || shard == first)) {
+            (course->strands[shard]->has_begun ||
+             (shard == first && are_parents_stored(course, shard)))) {
             return shard;
         }
     }
@@ -236,15 +327,26 @@ void course_put(struct course *course, size_t shard, size_t input, struct task_r
         sample(course, true);
     }
     course->newest = record->time_ms > course->newest ? record->time_ms : course->newest;
+    course->bytes += record->data.size;
+    if (course->options.sender) {
+        sender_put(course->options.sender, input, (uint32_t)course->merge.items[shard].order,
+                   record);
+        return;
+    }
     record->origin = course->strands ? turn_to(course, shard, record->time_ms)
                                      : next_origin(&course->origins, record->time_ms);
     task_put(course->task, input, record);
 }
 
+void course_idle(struct course *course, int64_t now_ms)
+{
+    now_ms = now_ms > course->newest ? now_ms : course->newest + 1;
+    course->last = now_ms > course->last ? now_ms : course->last;
+}
+
 void course_settle(struct course *course)
 {
-    size_t first = merge_first(&course->merge);
-    int64_t time = first == SIZE_MAX ? course->last : course->merge.items[first].time;
+    int64_t time = course_is_at_limit(course) ? limit_of(course) : course_available(course);
     course->last = time > course->last ? time : course->last;
     end_silence(course);
     task_settle(course->task, course->last);

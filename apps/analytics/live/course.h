@@ -11,6 +11,7 @@
 
 #include <weir/producer.h>
 
+#include "apps/analytics/exchange/exchange.h"
 #include "apps/analytics/live/merge.h"
 #include "apps/analytics/live/trail.h"
 #include "apps/analytics/task/task.h"
@@ -19,6 +20,7 @@ struct course_options {
     struct plan *plan;
     struct task_limits limits;
     bool by_shard;
+    struct sender *sender; /* gets the records in one order, instead of the plan; may be NULL */
     /* A position: everything before it was handled and put. What is read of that is only to fill
      * windows that were open then. 0: it begins. */
     int64_t resume_ms;
@@ -44,10 +46,15 @@ struct course {
     struct course_options options;
     struct task *task;
     struct merge merge;
-    int64_t last;    /* up to which all is there */
-    int64_t newest;  /* time of the latest record that was put */
-    int64_t settled; /* `last` at the last course_settle() */
-    bool is_silent;  /* until resume_ms */
+    int64_t last;        /* up to which all is there */
+    int64_t newest;      /* time of the latest record that was put */
+    int64_t settled;     /* `last` at the last course_settle() */
+    int64_t snapshot_ms; /* of the state that was restored; 0: none was */
+    uint64_t bytes;      /* of the records that were put */
+    /* The owner raises these two; they begin at INT64_MAX, and may be lowered before any record. */
+    int64_t limit_ms; /* in one order: time stops here, or at resume_ms if that is later */
+    int64_t peers_ms; /* by shard: all tasks of the application have stored the rows before this */
+    bool is_silent;   /* until resume_ms */
     /* At resume_ms its windows proved to need older records than were read: it gives nothing, and
      * a new course must try again. So it is when a window that was read in part set the time. */
     bool is_short;
@@ -73,9 +80,33 @@ void course_release(struct course *course);
 /* How long before `resume_ms` records matter for what comes later. */
 int64_t course_reach(const struct course *course);
 
+/* The time from which it needs records; at least 1. */
+int64_t course_start(const struct course *course);
+
+/* At a position, as task_save(). */
+bool course_save(struct course *course, bool (*write)(void *context, struct bytes bytes),
+                 void *context);
+/* Before any shard is added, as task_restore(). `time_ms`: the position at which it was saved, at
+ * most resume_ms. */
+NODISCARD enum status course_restore(struct course *course, int64_t time_ms,
+                                     bool (*read)(void *context, void *out, size_t size),
+                                     void *context);
+
 /* The number of a further shard; `order` decides between records of one time. SIZE_MAX: out of
  * memory. What it has is told with merge_set() and merge_end(). */
 size_t course_add(struct course *course, uint64_t order);
+
+/* By shard: other tasks may read the parents of this one, which have no record of `closed_ms` or
+ * later (INT64_MAX: unknown). Its first record waits for `peers_ms`. */
+void course_wait_for_parents(struct course *course, size_t shard, int64_t closed_ms);
+
+/* In place of merge_set(), for a lane of an exchange that was added as a shard. */
+void course_set_lane(struct course *course, size_t shard, const struct lane *lane);
+
+/* The time to which it could come without a limit. */
+int64_t course_available(const struct course *course);
+/* Whether it waits for `limit_ms` to rise. */
+bool course_is_at_limit(const struct course *course);
 
 /* The shard whose record is to be put next; SIZE_MAX: some shard has to say more first, or, where
  * `may_pause`, an application could go on here. */
@@ -84,6 +115,13 @@ void course_put(struct course *course, size_t shard, size_t input, struct task_r
 
 /* Gives what is due until now. Records that were put need not be kept any longer. */
 void course_settle(struct course *course);
+
+/* All its shards have ended, and their children belong to other tasks: any time is now true. */
+void course_idle(struct course *course, int64_t now_ms);
+
+/* Orders the rows of an output whichever task gave them: by time, and the results of windows before
+ * the rows of records. */
+int64_t mark_rank(struct weir_mark mark);
 
 /* Whether everything before *out was given; and nothing of then or later was read, if in order. */
 bool course_position(const struct course *course, int64_t *out);

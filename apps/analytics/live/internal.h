@@ -12,9 +12,11 @@ enum {
     READ_WAIT_MS = 1000,
     IDLE_PAUSE_MS = 50,
     IDLE_MARGIN_MS = 150,
-    PROMISE_MARGIN_MS = 50, /* by which clocks of brokers may differ: the next leader's counts */
-    POSITION_MS = 1000,     /* between two positions that are stored */
-    HALT_MS = 1000,         /* for all shards to come to one time, at the end */
+    PROMISE_MARGIN_MS = 50,  /* by which clocks of brokers may differ: the next leader's counts */
+    POSITION_MS = 1000,      /* between two positions that are stored */
+    HALT_MS = 1000,          /* for all shards to come to one time, at the end */
+    BLOCK_MS = 50,           /* for which a reader gathers rows, unless they fill a piece */
+    CLOCK_MARGIN_MS = 10000, /* by which clocks may differ, where more only costs time */
     ROUND_RECORDS = 20000
 };
 
@@ -35,13 +37,19 @@ struct shard {
     bool is_asked, at_tip, has_ended;
     int64_t time;         /* of its last record, or before which none will come */
     uint64_t rests_until; /* it had nothing, and no broker waits: not asked again before */
+    struct lane lane;     /* if it is a shard of the exchange */
 };
 
 struct outputs;
 
 struct live {
     const struct live_options *options;
+    enum task_stage stage;
+    uint32_t idle_ms;
     struct course course;
+    struct sender *sender; /* of STAGE_READ */
+    uint64_t block_due_ms; /* by the steady clock */
+    bool has_gap;
     struct shard *shards, **by_number;
     size_t by_number_count;
     struct weir_records **done; /* whose rows may still be in a batch */
@@ -67,6 +75,8 @@ bool shards_begin(struct live *live);
 bool shards_take(struct live *live, uint32_t wait_ms);
 /* Behind the last record of queue[0], and when a shard becomes idle. */
 bool shard_update(struct shard *shard);
+/* Behind the record of its lane. */
+bool shard_advance_lane(struct shard *shard);
 bool shards_are_at_tip(const struct live *live);
 void shards_close(struct live *live);
 
@@ -76,6 +86,8 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
 /* `from`: the shard whose own marks they have; NULL: they have those of all. */
 void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
                  const struct batch *rows, const struct weir_mark *marks);
+/* A reader's only output is the exchange. */
+void outputs_send(struct outputs *outputs, uint32_t writer, struct bytes piece);
 /* False: a record could not be put. */
 bool outputs_are_good(struct outputs *outputs, struct weir_error *error);
 /* Waits for what was put. */

@@ -16,6 +16,12 @@ static void on_rows(void *context, size_t shard, size_t stream, const struct bat
     live->options->rows(live->options->context, stream, rows);
 }
 
+static void on_piece(void *context, uint32_t writer, struct bytes piece)
+{
+    struct live *live = context;
+    outputs_send(live->outputs, writer, piece);
+}
+
 /* ---- records ---- */
 
 static void put_record(struct live *live, const struct shard *shard)
@@ -47,6 +53,11 @@ static bool keep_done(struct live *live, struct weir_records *records)
 
 static bool next_record(struct live *live, struct shard *shard)
 {
+    if (live->stage == STAGE_COMPUTE) {
+        struct task_record record = shard->lane.record;
+        course_put(&live->course, shard->number, shard->lane.input, &record);
+        return shard_advance_lane(shard);
+    }
     put_record(live, shard);
     if (++shard->at == shard->queue[0]->count) {
         struct weir_records *records = shard->queue[0];
@@ -67,6 +78,25 @@ static bool position_is_due(const struct live *live)
            clock_steady_ms() >= live->position_due_ms;
 }
 
+static bool send_blocks(struct live *live, bool is_urgent)
+{
+    if (!live->sender || (!is_urgent && clock_steady_ms() < live->block_due_ms &&
+                          sender_buffered(live->sender) < EXCHANGE_PIECE_BYTES)) {
+        return true;
+    }
+    live->block_due_ms = clock_steady_ms() + BLOCK_MS;
+    if (!sender_flush(live->sender, live->course.last)) {
+        live->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+        return false;
+    }
+    return true;
+}
+
+static bool is_whole(const struct live *live)
+{
+    return layout_tasks(&live->options->part.layout) <= 1;
+}
+
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
  * milliseconds, and a busy stream's round ends there only on purpose. */
 static bool take_round(struct live *live)
@@ -78,7 +108,13 @@ static bool take_round(struct live *live)
             return false;
         }
     }
+    if (!is_whole(live) && merge_first(&live->course.merge) == SIZE_MAX) {
+        course_idle(&live->course, (int64_t)clock_unix_ms() - live->clock_ahead_ms);
+    }
     course_settle(&live->course);
+    for (struct shard *s = live->shards; s && live->stage == STAGE_COMPUTE; s = s->next) {
+        lane_settle(&s->lane);
+    }
     for (size_t i = 0; i < live->done_count; i++) {
         weir_records_free(live->done[i]);
     }
@@ -89,17 +125,20 @@ static bool take_round(struct live *live)
         live->error.status = WEIR_INVALID;
         (void)snprintf(live->error.text, sizeof(live->error.text), "%s", failure);
     }
-    return !failure && outputs_are_good(live->outputs, &live->error);
+    return !failure && send_blocks(live, false) && outputs_are_good(live->outputs, &live->error);
 }
 
 static struct live_counts counts_of(const struct live *live)
 {
-    const struct task_counts counts = task_counts(live->course.task);
+    const struct task_counts counts =
+        live->sender ? sender_counts(live->sender) : task_counts(live->course.task);
     return (struct live_counts){.records = counts.records,
                                 .errors = counts.errors,
+                                .spilled_bytes = counts.spilled_bytes,
                                 .put = outputs_count(live->outputs),
                                 .time_ms = live->course.last,
-                                .is_short = live->course.is_short};
+                                .is_short = live->course.is_short,
+                                .has_gap = live->has_gap};
 }
 
 /* What was put must be stored before the position is. */
@@ -115,7 +154,7 @@ static bool tell_position(struct live *live, bool is_end)
         return true;
     }
     live->position_due_ms = clock_steady_ms() + POSITION_MS;
-    if (!outputs_flush(live->outputs, &live->error)) {
+    if (!send_blocks(live, true) || !outputs_flush(live->outputs, &live->error)) {
         return false;
     }
     for (const struct shard *shard = live->shards; shard; shard = shard->next) {
@@ -132,15 +171,16 @@ static bool tell_position(struct live *live, bool is_end)
 static bool step(struct live *live)
 {
     bool has_more = course_next(&live->course, false) != SIZE_MAX;
-    return shards_take(live, has_more ? 0 : IDLE_PAUSE_MS) && take_round(live);
+    uint32_t wait_ms = course_is_at_limit(&live->course) ? live->idle_ms / 10 : live->idle_ms;
+    return shards_take(live, has_more ? 0 : wait_ms) && take_round(live);
 }
 
 /* What goes on may be another text, whose windows have other rows. */
 static bool halt(struct live *live)
 {
-    uint64_t until_ms = clock_steady_ms() + HALT_MS;
+    uint64_t until_ms = clock_steady_ms() + HALT_MS + live->idle_ms;
     course_halt(&live->course);
-    while (live->options->position && !course_has_halted(&live->course) &&
+    while (live->options->position && !live->sender && !course_has_halted(&live->course) &&
            clock_steady_ms() < until_ms) {
         if (!step(live)) {
             return false;
@@ -152,8 +192,11 @@ static bool halt(struct live *live)
 static bool run(struct live *live)
 {
     const struct live_options *options = live->options;
-    for (size_t i = 0; i < options->plan->table_count; i++) {
+    for (size_t i = 0; !live->sender && i < options->plan->table_count; i++) {
         task_put_table(live->course.task, i, options->tables[i]);
+    }
+    if (options->on_start && !options->on_start(options->context, &live->course)) {
+        return true;
     }
     if (!shards_begin(live)) {
         return false;
@@ -168,7 +211,7 @@ static bool run(struct live *live)
         if (!tell_position(live, false)) {
             return live->error.status == WEIR_OK;
         }
-        bool is_read = merge_first(&live->course.merge) == SIZE_MAX ||
+        bool is_read = (is_whole(live) && merge_first(&live->course.merge) == SIZE_MAX) ||
                        (options->until_now && shards_are_at_tip(live));
         if (is_read) {
             task_finish(live->course.task);
@@ -180,24 +223,42 @@ static bool run(struct live *live)
     }
 }
 
-enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,
-                          struct weir_error *error)
+static bool init_course(struct live *live)
 {
-    struct live live = {.options = options};
+    const struct live_options *options = live->options;
+    const struct sender_options sender = {.plan = options->plan,
+                                          .writers = options->part.layout.writers,
+                                          .keys = options->part.layout.keys,
+                                          .from_ms = options->resume_ms,
+                                          .piece_bytes = EXCHANGE_PIECE_BYTES,
+                                          .on_piece = on_piece,
+                                          .context = live};
+    live->sender = live->stage == STAGE_READ ? sender_new(&sender) : NULL;
     const struct course_options course = {.plan = options->plan,
                                           .limits = options->limits,
                                           .by_shard = options->by_shard,
+                                          .sender = live->sender,
                                           .resume_ms = options->resume_ms,
                                           .from_ms = options->from_ms,
                                           .floor_ms = shards_floor(options),
                                           .attempts = options->attempts,
                                           .rows = on_rows,
-                                          .context = &live};
+                                          .context = live};
+    return course_init(&live->course, &course) && (live->sender || live->stage != STAGE_READ);
+}
+
+enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,
+                          struct weir_error *error)
+{
+    struct live live = {.options = options,
+                        .stage = layout_stage(&options->part.layout, options->part.task),
+                        .idle_ms =
+                            options->idle_ms > IDLE_PAUSE_MS ? options->idle_ms : IDLE_PAUSE_MS};
     list_init(&live.arrived);
     (void)pthread_mutex_init(&live.lock, NULL);
     (void)pthread_cond_init(&live.news, NULL);
     *error = (struct weir_error){.status = WEIR_OK};
-    bool has_course = course_init(&live.course, &course);
+    bool has_course = init_course(&live);
     live.outputs = has_course ? outputs_open(options, error) : NULL;
     if (!has_course) {
         error->status = WEIR_NO_MEMORY;
@@ -215,6 +276,7 @@ enum weir_status live_run(const struct live_options *options, struct live_counts
     free(live.done);
     arena_release(&live.texts);
     course_release(&live.course);
+    sender_free(live.sender);
     (void)pthread_cond_destroy(&live.news);
     (void)pthread_mutex_destroy(&live.lock);
     return error->status;

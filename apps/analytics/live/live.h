@@ -9,8 +9,19 @@
 
 #include <weir/weir.h>
 
+#include "apps/analytics/live/course.h"
 #include "apps/analytics/live/handover.h"
+#include "apps/analytics/schedule/schedule.h"
 #include "apps/analytics/task/task.h"
+
+/* The part of an application that one of its tasks runs. Zeroed: all of it. */
+struct live_part {
+    struct layout layout;
+    uint32_t task;
+    char exchange[WEIR_STREAM_NAME_BYTES]; /* a lane is the shard reader * writers + writer */
+    /* Rows up to these mark_rank()s were put under other identities, and are left out. */
+    struct output_end ends[SCHEDULE_STREAMS_MAX];
+};
 
 struct live_options {
     struct weir_client *client; /* that runs its own thread */
@@ -42,14 +53,23 @@ struct live_options {
      * then or later was read: false ends the run. NULL: nobody asks. */
     bool (*position)(void *context, int64_t time_ms);
     struct live_counts *counts; /* kept up to date for other threads to look at; may be NULL */
+    struct live_part part;
+    uint32_t idle_ms; /* between two questions to an idle shard, up to 900; 0: 50 */
+    /* Before anything is read. The course may be restored here, and used in the other callbacks.
+     * False ends the run. May be NULL. */
+    bool (*on_start)(void *context, struct course *course);
 };
 
 struct live_counts {
-    uint64_t records, errors, put;
+    uint64_t records, errors, put, spilled_bytes;
     int64_t time_ms; /* up to which all shards were read */
     int64_t from_ms; /* while `position` is called: from when its windows need records */
     bool is_short;   /* it put nothing, and must run again with a new plan, to read older records */
+    bool has_gap;    /* the exchange is gone, or lacks rows */
 };
+
+/* For output_end.output: changes with the producer identity of this output of the plan. Never 0. */
+uint32_t live_output_sum(const struct plan *plan, struct bytes generations, size_t output);
 
 /* Blocks; not on the client's thread. Errors as those of readers and producers; INVALID when the
  * application cannot go on. */

@@ -3,6 +3,7 @@
 
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
+#include "base/crc32c.h"
 #include "base/text.h"
 
 enum {
@@ -22,6 +23,7 @@ struct output {
     struct weir_producer **own;
     size_t own_count, own_capacity;
     char name[WEIR_STREAM_NAME_BYTES];
+    int64_t end; /* of live_part.ends; 0: none */
 };
 
 struct outputs {
@@ -29,6 +31,7 @@ struct outputs {
     struct arena arena;
     struct output *list;
     size_t count;
+    struct weir_stream *exchange; /* of a reader */
     uint64_t put, unflushed_bytes;
     struct json text;
     struct buf key;
@@ -65,9 +68,47 @@ static bool open_producer(const struct live_options *options, const struct outpu
                               error) == WEIR_OK;
 }
 
+uint32_t live_output_sum(const struct plan *plan, struct bytes generations, size_t output)
+{
+    struct bytes name = plan->streams[plan->outputs[output].stream].name;
+    struct bytes target = plan->outputs[output].target;
+    uint32_t sum = crc32c(handover_generation(generations, output), name.data, name.size);
+    return crc32c(sum + 1, target.data, target.size) | 1;
+}
+
+static bool open_output(struct outputs *outputs, size_t number, struct weir_error *error)
+{
+    const struct live_options *options = outputs->options;
+    struct output *output = &outputs->list[outputs->count++];
+    uint32_t sum = live_output_sum(options->plan, options->generations, number);
+    output->plan = &options->plan->outputs[number];
+    output->stream = &options->plan->streams[output->plan->stream];
+    output->writer = record_writer_new(&outputs->arena, &output->plan->format,
+                                       output->stream->columns, output->stream->count);
+    (void)snprintf(output->name, sizeof(output->name), "%.*s", (int)output->plan->target.size,
+                   (const char *)output->plan->target.data);
+    for (size_t i = 0; i < SCHEDULE_STREAMS_MAX; i++) {
+        output->end = options->part.ends[i].output == sum ? options->part.ends[i].end : output->end;
+    }
+    return open_producer(options, output, NULL, &output->producer, error);
+}
+
+/* Without an identity: writers skip what comes twice. */
+static bool open_exchange(struct outputs *outputs, struct weir_error *error)
+{
+    const struct live_options *options = outputs->options;
+    const char *name = options->part.exchange;
+    const struct weir_producer_options how = {.linger_ms = 1};
+    return weir_stream_describe(options->client, name, false, options->timeout_ms,
+                                &outputs->exchange, error) == WEIR_OK &&
+           weir_producer_open(options->client, name, &how, options->timeout_ms,
+                              &outputs->list[outputs->count++].producer, error) == WEIR_OK;
+}
+
 struct outputs *outputs_open(const struct live_options *options, struct weir_error *error)
 {
-    const struct plan *plan = options->plan;
+    bool is_reader = layout_stage(&options->part.layout, options->part.task) == STAGE_READ;
+    size_t count = is_reader ? 1 : options->plan->output_count;
     struct outputs *outputs = calloc(1, sizeof(*outputs));
     if (!outputs) {
         error->status = WEIR_NO_MEMORY;
@@ -76,16 +117,9 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
     (void)pthread_mutex_init(&outputs->lock, NULL);
     outputs->options = options;
     outputs->text.compact = true;
-    outputs->list = arena_take(&outputs->arena, (plan->output_count + 1) * sizeof(struct output));
-    for (size_t i = 0; outputs->list && i < plan->output_count; i++) {
-        struct output *output = &outputs->list[outputs->count++];
-        output->plan = &plan->outputs[i];
-        output->stream = &plan->streams[output->plan->stream];
-        output->writer = record_writer_new(&outputs->arena, &output->plan->format,
-                                           output->stream->columns, output->stream->count);
-        (void)snprintf(output->name, sizeof(output->name), "%.*s", (int)output->plan->target.size,
-                       (const char *)output->plan->target.data);
-        if (!open_producer(options, output, NULL, &output->producer, error)) {
+    outputs->list = arena_take(&outputs->arena, (count + 1) * sizeof(struct output));
+    for (size_t i = 0; outputs->list && i < count; i++) {
+        if (!(is_reader ? open_exchange(outputs, error) : open_output(outputs, i, error))) {
             outputs_close(outputs);
             return NULL;
         }
@@ -198,7 +232,11 @@ static void put_rows(struct outputs *outputs, struct output *output, const struc
 {
     struct weir_record records[ROWS_AT_ONCE];
     struct weir_producer *producer = producer_of(outputs, output, from);
-    for (size_t first = 0, count = 0; producer && first < rows->count; first += count) {
+    size_t first = 0;
+    while (output->end != 0 && first < rows->count && mark_rank(marks[first]) <= output->end) {
+        first++;
+    }
+    for (size_t count = 0; producer && first < rows->count; first += count) {
         count = write_rows(outputs, output, rows, first, records);
         for (size_t i = 0; i < count && outputs->options->identity; i++) {
             records[i].mark = marks[first + i];
@@ -228,6 +266,27 @@ void outputs_put(struct outputs *outputs, const struct shard *from, size_t strea
         if (outputs->list[i].plan->stream == stream && outputs_are_good(outputs, &error)) {
             put_rows(outputs, &outputs->list[i], from, rows, marks);
         }
+    }
+}
+
+void outputs_send(struct outputs *outputs, uint32_t writer, struct bytes piece)
+{
+    const struct live_part *part = &outputs->options->part;
+    uint32_t lane = (part->task - part->layout.writers) * part->layout.writers + writer;
+    if (lane >= outputs->exchange->shard_count) {
+        fail(outputs, WEIR_NOT_FOUND, "the exchange has too few shards");
+        return;
+    }
+    const struct weir_record record = {.key = "-",
+                                       .key_size = 1,
+                                       .data = piece.data,
+                                       .data_size = piece.size,
+                                       .explicit_hash_key =
+                                           outputs->exchange->shards[lane].hash_first,
+                                       .context = outputs};
+    enum weir_status status = weir_put(outputs->list[0].producer, &record, on_ack);
+    if (status != WEIR_OK) {
+        fail(outputs, status, NULL);
     }
 }
 
@@ -285,6 +344,7 @@ void outputs_close(struct outputs *outputs)
             free(output->own);
             weir_producer_close(output->producer);
         }
+        weir_stream_free(outputs->exchange);
         json_release(&outputs->text);
         buf_release(&outputs->key);
         arena_release(&outputs->arena);

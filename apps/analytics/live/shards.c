@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "apps/analytics/live/internal.h"
+#include "apps/analytics/live/owners.h"
 #include "base/clock.h"
 
 /* ---- the client's thread ---- */
@@ -43,7 +44,7 @@ static bool fail(struct live *live, enum weir_status status, const char *text)
 static bool ask(struct shard *shard)
 {
     struct live *live = shard->live;
-    bool rests = clock_steady_ms() < shard->rests_until;
+    bool rests = shard->rests_until != 0 && clock_steady_ms() < shard->rests_until;
     if (rests || shard->is_asked || shard->has_ended || shard->queued == QUEUE_MAX ||
         !shard->reader) {
         return true;
@@ -57,7 +58,8 @@ static bool ask(struct shard *shard)
     return true;
 }
 
-static bool begin(struct live *live, size_t input, uint32_t number,
+/* `parents_ms`: as for course_wait_for_parents(); 0: no other task has a parent of it. */
+static bool begin(struct live *live, size_t input, uint32_t number, int64_t parents_ms,
                   const struct weir_reader_options *from)
 {
     for (const struct shard *s = live->shards; s; s = s->next) {
@@ -86,7 +88,13 @@ static bool begin(struct live *live, size_t input, uint32_t number,
         return fail(live, WEIR_NO_MEMORY, "out of memory");
     }
     live->by_number[live->by_number_count++] = shard;
-    const struct bytes source = live->options->plan->inputs[input].source;
+    course_wait_for_parents(&live->course, shard->number, parents_ms);
+    struct bytes source = live->options->plan->inputs[input].source;
+    if (live->stage == STAGE_COMPUTE) {
+        source = bytes_of_string(live->options->part.exchange);
+        shard->lane =
+            (struct lane){.plan = live->options->plan, .time_ms = course_start(&live->course)};
+    }
     char stream[WEIR_STREAM_NAME_BYTES];
     (void)snprintf(stream, sizeof(stream), "%.*s", (int)source.size, (const char *)source.data);
     enum weir_status status = weir_reader_open_async(live->options->client, stream, number, from,
@@ -135,7 +143,7 @@ static struct weir_reader_options from_of(const struct live *live, size_t input)
     }
     from.deaggregate = true;
     from.confirm_tip = true; /* an idle shard must say so, that time may go on */
-    from.confirm_after_ms = options->until_now ? 0 : IDLE_PAUSE_MS;
+    from.confirm_after_ms = options->until_now ? 0 : live->idle_ms;
     return from;
 }
 
@@ -171,9 +179,75 @@ static void compare_clocks(struct live *live)
     weir_apps_free(apps);
 }
 
+/* Among how many tasks the input shards are divided; at most 1: they are not. */
+static uint32_t group_count(const struct live *live)
+{
+    const struct layout *layout = &live->options->part.layout;
+    return layout->readers > 0 ? layout->readers : layout->writers;
+}
+
+static int64_t parents_closed_ms(const struct weir_stream *stream, const struct weir_shard *shard)
+{
+    int64_t latest = 0;
+    for (uint32_t i = 0; i < shard->parent_count; i++) {
+        uint64_t closed_ms = stream->shards[shard->parents[i]].closed_ms;
+        int64_t time = closed_ms != 0 ? (int64_t)closed_ms + CLOCK_MARGIN_MS : INT64_MAX;
+        latest = time > latest ? time : latest;
+    }
+    return latest;
+}
+
+/* All shards of this task but those to which the end of another leads. */
+static bool begin_group(struct live *live, size_t input, const struct weir_stream *stream,
+                        uint32_t *turn)
+{
+    const struct live_part *part = &live->options->part;
+    const struct weir_reader_options from = from_of(live, input);
+    uint32_t known = part->layout.shards[input];
+    uint32_t group = part->task - (live->stage == STAGE_READ ? part->layout.writers : 0);
+    if (known > stream->shard_count) {
+        return fail(live, WEIR_UNAVAILABLE, "an input stream has fewer shards than it had");
+    }
+    uint32_t *owners = calloc(stream->shard_count + (size_t)1, sizeof(*owners));
+    if (!owners) {
+        return fail(live, WEIR_NO_MEMORY, "out of memory");
+    }
+    shard_owners(stream, known, group_count(live), turn, owners);
+    bool is_good = true;
+    for (uint32_t i = 0; is_good && i < stream->shard_count; i++) {
+        const struct weir_shard *shard = &stream->shards[i];
+        bool follows = i >= known && shard->parent_count > 0 &&
+                       strcmp(stream->shards[shard->parents[0]].state, "DELETED") != 0;
+        if (owners[i] == group && !follows && strcmp(shard->state, "DELETED") != 0) {
+            is_good = begin(live, input, i, parents_closed_ms(stream, shard), &from);
+        }
+    }
+    free(owners);
+    return is_good;
+}
+
+/* A block arrives after the records that it has. */
+static bool begin_lanes(struct live *live)
+{
+    const struct live_part *part = &live->options->part;
+    int64_t start_ms = course_start(&live->course) - CLOCK_MARGIN_MS;
+    const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
+                                             .timestamp_ms = start_ms > 0 ? (uint64_t)start_ms : 1};
+    for (uint32_t i = 0; i < part->layout.readers; i++) {
+        if (!begin(live, 0, i * part->layout.writers + part->task, 0, &from)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool shards_begin(struct live *live)
 {
     const struct plan *plan = live->options->plan;
+    uint32_t turn = 0;
+    if (live->stage == STAGE_COMPUTE) {
+        return begin_lanes(live);
+    }
     compare_clocks(live);
     live->reach_ms = course_reach(&live->course);
     for (size_t input = 0; input < plan->input_count; input++) {
@@ -186,10 +260,11 @@ bool shards_begin(struct live *live)
                                  &stream, &live->error) != WEIR_OK) {
             return false;
         }
-        bool is_good = true;
-        for (uint32_t i = 0; is_good && i < stream->shard_count; i++) {
+        bool has_all = group_count(live) <= 1;
+        bool is_good = has_all || begin_group(live, input, stream, &turn);
+        for (uint32_t i = 0; has_all && is_good && i < stream->shard_count; i++) {
             is_good =
-                !is_first(stream, &stream->shards[i], from.from) || begin(live, input, i, &from);
+                !is_first(stream, &stream->shards[i], from.from) || begin(live, input, i, 0, &from);
         }
         weir_stream_free(stream);
         if (!is_good) {
@@ -214,8 +289,39 @@ static int64_t idle_time(const struct live *live, const struct weir_records *rec
                : (int64_t)clock_unix_ms() - live->clock_ahead_ms - IDLE_MARGIN_MS;
 }
 
+/* Feeds the lane until it has a record. `status`: of what was last done with it. */
+static bool fill_lane(struct shard *shard, enum status status)
+{
+    bool has_read = !shard->lane.has_record;
+    while (status == STATUS_OK && !shard->lane.has_record && shard->queued > 0) {
+        const struct weir_read_record *piece = &shard->queue[0]->records[shard->at++];
+        status = lane_add(&shard->lane, bytes_of(piece->data, piece->data_size));
+        if (shard->at == shard->queue[0]->count) {
+            weir_records_free(shard->queue[0]);
+            shard->queue[0] = shard->queue[1];
+            shard->queued--;
+            shard->at = 0;
+        }
+    }
+    if (status != STATUS_OK) {
+        shard->live->has_gap = status == STATUS_OUT_OF_ORDER || status == STATUS_CORRUPT;
+        return fail(shard->live, (enum weir_status)status,
+                    "the rows of another task cannot be read");
+    }
+    course_set_lane(&shard->live->course, shard->number, &shard->lane);
+    return !has_read || ask(shard);
+}
+
+bool shard_advance_lane(struct shard *shard)
+{
+    return fill_lane(shard, lane_advance(&shard->lane));
+}
+
 bool shard_update(struct shard *shard)
 {
+    if (shard->live->stage == STAGE_COMPUTE) {
+        return fill_lane(shard, STATUS_OK);
+    }
     if (shard->queued > 0) {
         shard->time = (int64_t)shard->queue[0]->records[shard->at].position.arrival_ms;
     }
@@ -232,9 +338,14 @@ static bool end_shard(struct shard *shard, const struct weir_records *records)
 {
     struct weir_reader_options from = from_of(shard->live, shard->input);
     from.from = from.from == WEIR_AT_TIMESTAMP ? WEIR_AT_TIMESTAMP : WEIR_TRIM_HORIZON;
+    bool has_all = group_count(shard->live) <= 1;
+    uint32_t known = shard->live->options->part.layout.shards[shard->input];
     shard->has_ended = true;
     for (size_t i = 0; i < records->child_count; i++) {
-        if (!begin(shard->live, shard->input, records->children[i].shard, &from)) {
+        const struct weir_child *child = &records->children[i];
+        bool is_ours = has_all || (child->shard >= known && child->parents[0] == shard->shard);
+        if (is_ours &&
+            !begin(shard->live, shard->input, child->shard, has_all ? 0 : INT64_MAX, &from)) {
             return false;
         }
     }
@@ -250,6 +361,11 @@ static bool take(struct shard *shard)
     if (shard->opened) {
         shard->reader = shard->opened;
         shard->opened = NULL;
+    }
+    if (shard->live->stage == STAGE_COMPUTE &&
+        (shard->error.status == WEIR_NOT_FOUND || (records && records->ended))) {
+        weir_records_free(records);
+        return fill_lane(shard, STATUS_OUT_OF_ORDER); /* somebody has deleted or resharded it */
     }
     if (shard->error.status != WEIR_OK) {
         char text[sizeof(shard->error.text)];
@@ -341,6 +457,7 @@ void shards_close(struct live *live)
         for (size_t i = 0; i < shard->queued; i++) {
             weir_records_free(shard->queue[i]);
         }
+        lane_release(&shard->lane);
         free(shard);
     }
     free(live->by_number);

@@ -1,178 +1,339 @@
-#include <stdlib.h>
-
+/* Keeps this worker's threads in step with its leases, and the schedule with its threads. */
 #include "apps/analytics/server/server.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/trace.h"
 
-enum { LOOK_MS = 500, CALL_MS = 5000 };
+enum {
+    READ_MS = 25,
+    RETRY_MS = 200,
+    STARTS_MAX = 32,                     /* in one round */
+    ISOLATED_MS = 2 * SCHEDULE_LEASE_MS, /* without the log for so long, tasks are stopped */
+};
 
-static void end_task(struct task_thread *task)
+struct keeper {
+    struct server *server;
+    struct task_thread **tasks; /* by lease */
+    size_t count, capacity;
+    size_t leases;
+    uint64_t terms;
+    uint64_t heartbeat_ms, appended_ms, warned_ms; /* the latest ones, by the steady clock */
+    uint64_t seen_bytes, seen_wakes;
+    uint32_t seen_number;
+    bool has_joined;
+};
+
+/* ---- for the other threads ---- */
+
+void server_post(struct server *server, const struct entry *entry)
 {
-    list_remove(&task->node);
-    task_thread_free(task);
+    (void)pthread_mutex_lock(&server->lock);
+    entries_add(&server->outbox, entry);
+    (void)pthread_mutex_unlock(&server->lock);
 }
 
-static const struct weir_definition *definition_of(const struct weir_definitions *list,
-                                                   const struct task_thread *task)
+bool server_is_coordinator(struct server *server)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        if (list->definitions[i].id == task->id) {
-            return &list->definitions[i];
+    (void)pthread_mutex_lock(&server->lock);
+    bool is_coordinator = server->term != 0;
+    (void)pthread_mutex_unlock(&server->lock);
+    return is_coordinator;
+}
+
+static void wake_locked(struct server *server)
+{
+    server->wakes++;
+    (void)pthread_cond_broadcast(&server->wake);
+}
+
+void server_wake(struct server *server)
+{
+    (void)pthread_mutex_lock(&server->lock);
+    wake_locked(server);
+    (void)pthread_mutex_unlock(&server->lock);
+}
+
+bool server_sleep(struct server *server, uint32_t ms, uint64_t *seen)
+{
+    (void)pthread_mutex_lock(&server->lock);
+    if (*seen == server->wakes && !atomic_load(&server->quit)) {
+        (void)clock_wait(&server->wake, &server->lock, clock_after_ms(ms));
+    }
+    *seen = server->wakes;
+    (void)pthread_mutex_unlock(&server->lock);
+    return !atomic_load(&server->quit);
+}
+
+/* ---- tasks; with the server's lock ---- */
+
+static struct task_view view_of(const struct keeper *k, const struct scheduled_app *app,
+                                uint32_t index)
+{
+    struct task_view view = {.app = *app,
+                             .stored = app->tasks[index].status.checkpoint,
+                             .peers_ms = app_checkpoint(app).time_ms,
+                             .now_ms = k->server->log.schedule.time_ms,
+                             .neighbours = k->leases,
+                             .has_lease = true};
+    view.app.tasks = NULL;
+    return view;
+}
+
+static bool may_run(const struct keeper *k, const struct scheduled_app *app, uint32_t index)
+{
+    const struct wanted_app *wanted = wanted_app(&k->server->wanted, app->id);
+    return wanted && !wanted->is_paused && !app->tasks[index].is_revoked &&
+           !atomic_load(&k->server->quit) && clock_steady_ms() - k->appended_ms < ISOLATED_MS;
+}
+
+/* If it fails, the next round tries again. */
+static void start_task(struct keeper *k, const struct scheduled_app *app, uint32_t index, size_t at)
+{
+    const struct task_status *last = &app->tasks[index].status;
+    struct task_thread *task =
+        ARRAY_ROOM(k->tasks, k->count, k->capacity) ? malloc(sizeof(*task)) : NULL;
+    if (!task) {
+        return;
+    }
+    *task = (struct task_thread){.server = k->server,
+                                 .app = app->id,
+                                 .lease = app->tasks[index].lease,
+                                 .index = index,
+                                 .lock = PTHREAD_MUTEX_INITIALIZER,
+                                 .view = view_of(k, app, index),
+                                 .news.status = {.checkpoint = last->checkpoint,
+                                                 .time_ms = last->time_ms,
+                                                 .millicores = last->millicores}};
+    memcpy(task->name, wanted_app(&k->server->wanted, app->id)->name, sizeof(task->name));
+    if (pthread_create(&task->thread, NULL, task_run, task) != 0) {
+        trace(TRACE_WARNING, "sql", "%s: cannot start a thread", task->name);
+        free(task);
+        return;
+    }
+    memmove((void *)&k->tasks[at + 1], (void *)&k->tasks[at],
+            (k->count++ - at) * sizeof(*k->tasks));
+    k->tasks[at] = task;
+}
+
+static void free_task(struct task_thread *task)
+{
+    (void)pthread_join(task->thread, NULL);
+    (void)pthread_mutex_destroy(&task->lock);
+    free(task);
+}
+
+/* Leases that have no thread get one, or are released. */
+static void follow_leases(struct keeper *k)
+{
+    struct server *server = k->server;
+    const struct schedule *schedule = &server->log.schedule;
+    size_t leases = 0, starts = 0;
+    for (size_t a = 0; a < schedule->app_count; a++) {
+        const struct scheduled_app *app = &schedule->apps[a];
+        for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+            const struct scheduled_task *task = &app->tasks[i];
+            if (task->worker != server->self.id) {
+                continue;
+            }
+            leases++;
+            ARRAY_SEARCH(size_t, at, k->count, k->tasks[at]->lease < task->lease);
+            if (at < k->count && k->tasks[at]->lease == task->lease) {
+                continue;
+            }
+            if (task->is_revoked) {
+                entries_add(&server->outbox, &(struct entry){.type = ENTRY_RELEASE,
+                                                             .app = app->id,
+                                                             .task = i,
+                                                             .number = task->lease});
+            } else if (may_run(k, app, i) && starts++ < STARTS_MAX) {
+                start_task(k, app, i, at);
+            }
         }
     }
-    return NULL;
+    k->leases = leases;
 }
 
-static bool is_at_work(const struct server *server, uint64_t id)
+/* Threads see the schedule, and stop if they should. Those that are done with go. */
+static void update_tasks(struct keeper *k)
 {
-    LIST_FOR_EACH (node, &server->tasks) {
-        if (CONTAINER_OF(node, struct task_thread, node)->id == id) {
+    size_t kept = 0;
+    for (size_t i = 0; i < k->count; i++) {
+        struct task_thread *task = k->tasks[i];
+        const struct scheduled_app *app = schedule_app(&k->server->log.schedule, task->app);
+        bool has_lease = app && task->index < layout_tasks(&app->layout) &&
+                         app->tasks[task->index].lease == task->lease &&
+                         app->tasks[task->index].worker == k->server->self.id &&
+                         app->layout.number == task->view.app.layout.number;
+        (void)pthread_mutex_lock(&task->lock);
+        task->view.has_lease = false;
+        if (has_lease) {
+            task->view = view_of(k, app, task->index);
+        }
+        (void)pthread_mutex_unlock(&task->lock);
+        if (!has_lease || !may_run(k, app, task->index)) {
+            atomic_store(&task->stop, true);
+        }
+        if (!has_lease && atomic_load(&task->has_ended)) {
+            free_task(task);
+        } else {
+            k->tasks[kept++] = task;
+        }
+    }
+    k->count = kept;
+}
+
+/* The profile comes first, since it may reset the status; the ends precede the checkpoint. */
+static void report_task(struct task_thread *task, bool has_ended, struct entries *out)
+{
+    const struct task_news *news = &task->news;
+    struct entry entry = {.app = task->app, .task = task->index, .number = task->lease};
+    (void)pthread_mutex_lock(&task->lock);
+    if (news->profile.division != DIVISION_UNKNOWN &&
+        memcmp(&news->profile, &task->view.app.profile, sizeof(news->profile)) != 0) {
+        entry.type = ENTRY_PROFILE;
+        entry.profile = news->profile;
+        entries_add(out, &entry);
+    }
+    for (size_t i = 0; i < SCHEDULE_STREAMS_MAX && news->ends[i].output != 0; i++) {
+        entry.type = ENTRY_OUTPUT_END;
+        entry.end = news->ends[i];
+        entries_add(out, &entry);
+    }
+    entry.type = ENTRY_STATUS;
+    entry.status = news->status;
+    entries_add(out, &entry);
+    (void)pthread_mutex_unlock(&task->lock);
+    if (has_ended) {
+        entry.type = ENTRY_RELEASE;
+        entries_add(out, &entry);
+    }
+}
+
+static void report(struct keeper *k, bool is_heartbeat)
+{
+    struct server *server = k->server;
+    if (is_heartbeat) {
+        struct entry entry = {.type = k->has_joined ? ENTRY_HEARTBEAT : ENTRY_JOIN,
+                              .worker = server->self};
+        entry.worker.is_leaving = atomic_load(&server->quit);
+        entries_add(&server->outbox, &entry);
+        k->heartbeat_ms = clock_steady_ms();
+    }
+    for (size_t i = 0; i < k->count; i++) {
+        struct task_thread *task = k->tasks[i];
+        bool has_ended = atomic_load(&task->has_ended);
+        if (task->view.has_lease &&
+            (atomic_exchange(&task->is_urgent, false) || has_ended || is_heartbeat)) {
+            report_task(task, has_ended, &server->outbox);
+        }
+    }
+}
+
+/* A new coordinator first fetches the definitions, so that it undoes nothing of the last one. */
+static void lead(struct keeper *k)
+{
+    struct server *server = k->server;
+    struct schedule *schedule = &server->log.schedule;
+    if (schedule_coordinator(schedule) != server->self.id) {
+        server->term = 0;
+    } else if (server->term == 0) {
+        server->term = ++k->terms;
+        trace(TRACE_INFO, "sql", "this worker coordinates the tasks");
+        wake_locked(server);
+    } else if (server->wanted_term == server->term) {
+        coordinate(schedule, &server->wanted, &server->scaling, &server->outbox);
+        if (k->seen_number != schedule->last_number) { /* a layout may need an exchange */
+            k->seen_number = schedule->last_number;
+            wake_locked(server);
+        }
+    }
+}
+
+/* ---- rounds ---- */
+
+static bool has_running_tasks(const struct keeper *k)
+{
+    for (size_t i = 0; i < k->count; i++) {
+        if (!atomic_load(&k->tasks[i]->has_ended)) {
             return true;
         }
     }
     return false;
 }
 
-/* Ends what is no more wanted as it is, and begins what lacks. */
-static void apply(struct server *server, const struct weir_definitions *list)
+/* Returns the record to append, which is the caller's. */
+static struct encoder decide(struct keeper *k, bool is_last)
 {
-    LIST_FOR_EACH_SAFE (node, &server->tasks) {
-        struct task_thread *task = CONTAINER_OF(node, struct task_thread, node);
-        const struct weir_definition *wanted = definition_of(list, task);
-        if (!wanted || wanted->paused || wanted->version != task->version ||
-            atomic_load(&task->has_ended)) {
-            end_task(task);
-        }
-    }
-    slots_forget_deleted(server, list);
-    for (size_t i = 0; i < list->count; i++) {
-        const struct weir_definition *definition = &list->definitions[i];
-        struct slot *slot = definition->paused ? NULL : slot_of(server, definition->id);
-        if (slot && !is_at_work(server, definition->id) &&
-            position_has_room(list, definition->id)) {
-            struct task_thread *task = task_thread_new(server, slot, definition);
-            if (task) {
-                list_push(&server->tasks, &task->node);
-            }
-        }
-    }
-}
-
-/* ---- reports ---- */
-
-struct reports {
-    struct weir_report list[TASKS_MAX];
-    struct json texts[TASKS_MAX];
-    size_t count;
-};
-
-static void count_all(struct server *server)
-{
-    uint64_t records = atomic_load(&server->records), put = atomic_load(&server->put);
-    uint64_t errors = atomic_load(&server->errors);
+    struct server *server = k->server;
+    bool is_heartbeat =
+        !k->has_joined || clock_steady_ms() - k->heartbeat_ms >= SCHEDULE_HEARTBEAT_MS;
     (void)pthread_mutex_lock(&server->lock);
-    server->figure_count = 0;
-    LIST_FOR_EACH (node, &server->tasks) {
-        const struct task_thread *task = CONTAINER_OF(node, struct task_thread, node);
-        records += task->counts.records;
-        put += task->counts.put;
-        errors += task->counts.errors;
-        if (server->figure_count < TASKS_MAX) {
-            struct task_figures *figures = &server->figures[server->figure_count++];
-            memcpy(figures->name, task->name, sizeof(figures->name));
-            figures->counts = task->counts;
-        }
+    const struct scheduled_worker *self = schedule_worker(&server->log.schedule, server->self.id);
+    k->has_joined |= self != NULL;
+    is_heartbeat |= self && self->is_leaving != atomic_load(&server->quit);
+    if (is_heartbeat || k->seen_bytes != server->log.bytes || k->seen_wakes != server->wakes) {
+        k->seen_bytes = server->log.bytes;
+        k->seen_wakes = server->wakes;
+        follow_leases(k);
+        update_tasks(k);
+        lead(k);
     }
+    report(k, is_heartbeat);
+    if (is_last) {
+        entries_add(&server->outbox, &(struct entry){.type = ENTRY_LEAVE});
+    }
+    const struct encoder record = server->outbox.record;
+    server->outbox.record = (struct encoder){0};
     (void)pthread_mutex_unlock(&server->lock);
-    atomic_store(&server->all_records, records);
-    atomic_store(&server->all_put, put);
-    atomic_store(&server->all_errors, errors);
+    return record;
 }
 
-static void write_reports(struct server *server, struct reports *out)
+static void run_round(struct keeper *k, bool is_last)
 {
-    LIST_FOR_EACH (node, &server->tasks) {
-        struct task_thread *task = CONTAINER_OF(node, struct task_thread, node);
-        struct definition_report report = {.records = task->counts.records,
-                                           .errors = task->counts.errors,
-                                           .put = task->counts.put,
-                                           .time_ms = task->counts.time_ms,
-                                           .version = task->version};
-        if (out->count == TASKS_MAX) {
-            return;
-        }
-        (void)pthread_mutex_lock(&task->lock);
-        memcpy(report.trouble, task->trouble, sizeof(report.trouble));
-        (void)pthread_mutex_unlock(&task->lock);
-        struct json *text = &out->texts[out->count];
-        definition_report_write(&report, text);
-        out->list[out->count++] = (struct weir_report){
-            .definition = task->id, .body = text->out.data, .body_size = text->out.size};
-    }
-}
-
-static void look(struct server *server)
-{
-    struct reports *reports = calloc(1, sizeof(*reports));
-    struct weir_definitions *list = NULL;
+    struct schedule_log *log = &k->server->log;
     struct weir_error error = {0};
-    if (!reports) {
-        return;
+    enum weir_status status = log_read(log, READ_MS, &error);
+    struct encoder record = decide(k, is_last);
+    if (status == WEIR_OK && record.buf.size > 0 && !record.failed) {
+        status = log_append(log, encoded(&record), &error);
+        k->appended_ms = status == WEIR_OK ? clock_steady_ms() : k->appended_ms;
     }
-    count_all(server);
-    write_reports(server, reports);
-    const struct weir_define_options options = {.what = WEIR_DEFINE_LIST,
-                                                .definition = {.kind = DEFINITION_KIND},
-                                                .reports = reports->list,
-                                                .report_count = reports->count};
-    if (weir_define(server->client, &options, CALL_MS, &list, &error) == WEIR_OK) {
-        if (list->count > 0 && !server->consumer && !slots_open(server, &error)) {
-            trace(TRACE_WARNING, "sql", "cannot acquire slot leases: %s", error.text);
+    buf_release(&record.buf);
+    if (status != WEIR_OK) {
+        if (clock_steady_ms() - k->warned_ms >= SCHEDULE_LEASE_MS) {
+            k->warned_ms = clock_steady_ms();
+            trace(TRACE_WARNING, "sql", "the log of tasks is unavailable: %s", error.text);
         }
-        apply(server, list);
-        if (!slots_fill(server, &error)) {
-            trace(TRACE_WARNING, "sql", "a slot cannot be written: %s", error.text);
+        k->heartbeat_ms = 0;
+        clock_sleep_ms(RETRY_MS);
+    }
+}
+
+/* A cluster without SQL applications gets no streams for them. False: it is to quit. */
+static bool wait_for_applications(struct server *server)
+{
+    for (uint64_t seen = 0; server_sleep(server, SCHEDULE_HEARTBEAT_MS, &seen);) {
+        (void)pthread_mutex_lock(&server->lock);
+        size_t count = server->wanted.count;
+        (void)pthread_mutex_unlock(&server->lock);
+        if (count > 0) {
+            return true;
         }
-        weir_definitions_free(list);
-    } else {
-        trace(TRACE_WARNING, "sql", "the definitions cannot be read: %s", error.text);
     }
-    for (size_t i = 0; i < reports->count; i++) {
-        json_release(&reports->texts[i]);
-    }
-    free(reports);
+    return false;
 }
 
-static bool wait_for_next(struct server *server)
+void *keeper_run(void *server)
 {
-    (void)pthread_mutex_lock(&server->lock);
-    if (!server->quit && !server->has_news) {
-        (void)clock_wait(&server->wake, &server->lock, clock_after_ms(LOOK_MS));
+    struct keeper k = {.server = server};
+    for (bool is_last = !wait_for_applications(server); !is_last;) {
+        is_last = atomic_load(&k.server->quit) && !has_running_tasks(&k);
+        run_round(&k, is_last);
     }
-    server->has_news = false;
-    bool goes_on = !server->quit;
-    (void)pthread_mutex_unlock(&server->lock);
-    return goes_on;
-}
-
-void keeper_wake(struct server *server)
-{
-    (void)pthread_mutex_lock(&server->lock);
-    server->has_news = true;
-    (void)pthread_cond_signal(&server->wake);
-    (void)pthread_mutex_unlock(&server->lock);
-}
-
-void keeper_run(struct server *server)
-{
-    do {
-        look(server);
-    } while (wait_for_next(server));
-    LIST_FOR_EACH (node, &server->tasks) { /* all end at the same time */
-        atomic_store(&CONTAINER_OF(node, struct task_thread, node)->stop, true);
+    for (size_t i = 0; i < k.count; i++) {
+        free_task(k.tasks[i]);
     }
-    while (!list_empty(&server->tasks)) {
-        end_task(CONTAINER_OF(server->tasks.next, struct task_thread, node));
-    }
-    slots_close(server);
+    free((void *)k.tasks);
+    log_close(&k.server->log);
+    return NULL;
 }

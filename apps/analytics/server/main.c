@@ -2,21 +2,25 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
+#include <unistd.h>
+#include <uv.h>
 
 #include "apps/analytics/requests/requests.h"
 #include "apps/analytics/server/renewal.h"
 #include "apps/analytics/server/server.h"
-#include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/trace.h"
 #include "lib/process/daemon.h"
 
-enum { MEMORY_MIN = 1024 * 1024 };
+enum { MEMORY_MIN = 1024 * 1024, LOG_MIN = 16 * 1024, LOG_MAX = 256 * 1024 * 1024 };
 
 struct analyst_config {
     char *name, *controllers, *ca_file, *cert_file, *key_file;
     uint64_t memory, scratch;
     char *scratch_directory;
+    uint32_t cores, split_cpu;
+    uint64_t split_after, snapshot_interval, task_log_size;
     char *metrics_listen, *log_level, *log_format;
 };
 
@@ -27,12 +31,21 @@ struct analyst_config {
 
 static const struct config_key keys[] = {
     DAEMON_CONFIG_KEYS,
-    KEY("memory", CONFIG_BYTES, memory, "256MiB",
-        "memory limit for the windows of one application"),
+    KEY("memory", CONFIG_BYTES, memory, "256MiB", "memory limit for the windows of one task"),
     KEY("scratch-directory", CONFIG_STRING, scratch_directory, "/var/tmp",
         "directory where windows spill to unnamed temporary files"),
     KEY("scratch", CONFIG_BYTES, scratch, "16GiB",
-        "disk limit for the spilled windows of one application"),
+        "disk limit for the spilled windows of one task"),
+    KEY("snapshot-interval", CONFIG_DURATION, snapshot_interval, "1m",
+        "input time between snapshots of a task's state"),
+    KEY("cores", CONFIG_U32, cores, "0",
+        "cores that this worker offers to tasks; 0 means all that it may use"),
+    KEY("split-cpu", CONFIG_U32, split_cpu, "70",
+        "percent of a core at which a task is overloaded"),
+    KEY("split-after", CONFIG_DURATION, split_after, "30s",
+        "time after which overloaded tasks are split; idle ones are joined after ten times as long"),
+    KEY("task-log-size", CONFIG_BYTES, task_log_size, "16MiB",
+        "size at which the log of leases and positions moves to a new stream"),
     PROCESS_CONFIG_KEYS,
 };
 
@@ -47,8 +60,18 @@ static const struct config_spec spec = {
 static enum status check(const void *config, struct error *error)
 {
     const struct analyst_config *c = config;
-    return c->memory < MEMORY_MIN ? error_set(error, STATUS_INVALID, "memory must be at least 1MiB")
-                                  : process_config_check(0, c->log_level, c->log_format, error);
+    const char *wrong = c->memory < MEMORY_MIN ? "memory must be at least 1MiB"
+                        : c->snapshot_interval < MS_SECOND || c->snapshot_interval > MS_HOUR
+                            ? "snapshot-interval must be between 1s and 1h"
+                        : c->split_cpu < 1 || c->split_cpu > 100
+                            ? "split-cpu must be between 1 and 100"
+                        : c->split_after < MS_SECOND || c->split_after > MS_DAY
+                            ? "split-after must be between 1s and 1d"
+                        : c->task_log_size < LOG_MIN || c->task_log_size > LOG_MAX
+                            ? "task-log-size must be between 16KiB and 256MiB"
+                            : NULL;
+    return wrong ? error_set(error, STATUS_INVALID, "%s", wrong)
+                 : process_config_check(0, c->log_level, c->log_format, error);
 }
 
 static struct process_config loader = {.spec = &spec, .check = check};
@@ -61,76 +84,15 @@ struct program {
     struct daemon daemon;
 };
 
-static double lag_seconds(const struct live_counts *counts)
-{
-    double lag = ((double)clock_unix_ms() - (double)counts->time_ms) / 1000;
-    return counts->time_ms > 0 && lag > 0 ? lag : 0;
-}
-
-static void write_applications(struct server *server, struct metrics *m)
-{
-    static const struct {
-        const char *name, *help;
-        enum metric_type type;
-    } all[] = {
-        {"weir_sql_application_lag_seconds", "How far an application is behind its streams.",
-         METRIC_GAUGE},
-        {"weir_sql_application_records_total", "Records read by the application.", METRIC_COUNTER},
-        {"weir_sql_application_rows_total", "Rows written by the application.", METRIC_COUNTER},
-        {"weir_sql_application_errors_total", "Failed records and rows of the application.",
-         METRIC_COUNTER},
-    };
-    (void)pthread_mutex_lock(&server->lock);
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        metrics_family(m, all[i].name, all[i].type, all[i].help);
-        for (size_t k = 0; k < server->figure_count; k++) {
-            const struct live_counts *counts = &server->figures[k].counts;
-            const double values[] = {lag_seconds(counts), (double)counts->records,
-                                     (double)counts->put, (double)counts->errors};
-            metrics_put(m, values[i], "application", server->figures[k].name, NULL);
-        }
-    }
-    (void)pthread_mutex_unlock(&server->lock);
-}
-
-static void write_metrics(void *context, struct metrics *m)
-{
-    struct server *server = context;
-    const struct {
-        const char *name, *help;
-        enum metric_type type;
-        uint64_t value;
-    } all[] = {
-        {"weir_sql_applications", "SQL applications running on this worker.", METRIC_GAUGE,
-         atomic_load(&server->running)},
-        {"weir_sql_records_total", "Records read by all applications.", METRIC_COUNTER,
-         atomic_load(&server->all_records)},
-        {"weir_sql_rows_total", "Rows written to streams by all applications.", METRIC_COUNTER,
-         atomic_load(&server->all_put)},
-        {"weir_sql_errors_total", "Records and rows that went to an error stream.", METRIC_COUNTER,
-         atomic_load(&server->all_errors)},
-    };
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        metrics_one(m, all[i].name, all[i].type, all[i].help, (double)all[i].value);
-    }
-    write_applications(server, m);
-}
-
-static void *keep(void *context)
-{
-    keeper_run(context);
-    return NULL;
-}
-
 static enum status open_all(struct program *p, struct error *error)
 {
     const struct analyst_config *config = &p->config;
-    const struct weir_options options = {.bootstrap = config->controllers,
-                                         .ca_file = config->ca_file,
-                                         .cert_file = config->cert_file,
-                                         .key_file = config->key_file};
+    p->server.client_options = (struct weir_options){.bootstrap = config->controllers,
+                                                     .ca_file = config->ca_file,
+                                                     .cert_file = config->cert_file,
+                                                     .key_file = config->key_file};
     struct weir_error why = {0};
-    if (weir_client_open(&options, &p->server.client, &why) != WEIR_OK) {
+    if (weir_client_open(&p->server.client_options, &p->server.client, &why) != WEIR_OK) {
         return error_set(error, (enum status)why.status, "%s", why.text);
     }
     const struct daemon_options daemon = {.program = &loader,
@@ -140,37 +102,66 @@ static enum status open_all(struct program *p, struct error *error)
                                           .log_level = config->log_level,
                                           .metrics_listen = config->metrics_listen,
                                           .context = &p->server,
-                                          .metrics = write_metrics};
+                                          .metrics = server_metrics};
     return daemon_open(&p->daemon, &daemon, error);
+}
+
+/* False: there are no random numbers. */
+static bool init_server(struct server *server, const struct analyst_config *config)
+{
+    struct scheduled_worker *self = &server->self;
+    char host[64] = "";
+    if (getrandom(&self->id, sizeof(self->id), 0) != (ssize_t)sizeof(self->id)) {
+        return false;
+    }
+    self->id |= 1;
+    self->cores = config->cores > 0 ? config->cores : uv_available_parallelism();
+    if (config->name[0] != '\0') {
+        (void)snprintf(self->name, sizeof(self->name), "%s", config->name);
+    } else {
+        (void)gethostname(host, sizeof(host) - 1);
+        (void)snprintf(self->name, sizeof(self->name), "%s:%d:%04x", host, (int)getpid(),
+                       (unsigned)(self->id >> 48));
+    }
+    server->limits = (struct task_limits){.memory = (size_t)config->memory,
+                                          .scratch = config->scratch_directory,
+                                          .scratch_max = config->scratch};
+    server->scaling = (struct scaling){config->split_cpu * 10, (int64_t)config->split_after};
+    server->snapshot_ms = (int64_t)config->snapshot_interval;
+    server->log_bytes_max = config->task_log_size;
+    server->log = (struct schedule_log){.author = self->id, .lock = &server->lock};
+    server->outbox.author = self->id;
+    slots_init(server);
+    (void)pthread_mutex_init(&server->lock, NULL);
+    (void)pthread_cond_init(&server->wake, NULL);
+    return true;
 }
 
 static enum status run(struct program *p, struct error *error)
 {
     struct server *server = &p->server;
-    pthread_t keeper;
-    server->limits = (struct task_limits){.memory = (size_t)p->config.memory,
-                                          .scratch = p->config.scratch_directory,
-                                          .scratch_max = p->config.scratch};
-    server->name = p->config.name[0] ? p->config.name : NULL;
-    list_init(&server->tasks);
-    slots_init(server);
-    (void)pthread_mutex_init(&server->lock, NULL);
-    (void)pthread_cond_init(&server->wake, NULL);
-    enum status status = open_all(p, error);
+    pthread_t keeper, definitions, streams;
+    enum status status = init_server(server, &p->config)
+                             ? open_all(p, error)
+                             : error_set(error, STATUS_IO, "cannot get random numbers");
     if (status != STATUS_OK) {
         return status;
     }
-    if (pthread_create(&keeper, NULL, keep, server) != 0 || !renewal_start(&p->renewal, server) ||
-        !requests_start(&p->requests, server->client)) {
+    server->log.client = server->client;
+    if (pthread_create(&keeper, NULL, keeper_run, server) != 0 ||
+        pthread_create(&definitions, NULL, definitions_run, server) != 0 ||
+        pthread_create(&streams, NULL, streams_run, server) != 0 ||
+        !renewal_start(&p->renewal, server) || !requests_start(&p->requests, server->client)) {
         return error_set(error, STATUS_NO_MEMORY, "cannot start a thread");
     }
     trace(TRACE_INFO, "server", "ready for SQL applications");
     daemon_wait(&p->daemon);
-    (void)pthread_mutex_lock(&server->lock);
-    server->quit = true;
-    (void)pthread_cond_signal(&server->wake);
-    (void)pthread_mutex_unlock(&server->lock);
+    atomic_store(&server->quit, true);
+    server_wake(server);
     (void)pthread_join(keeper, NULL);
+    (void)pthread_join(definitions, NULL);
+    slots_close(server);
+    (void)pthread_join(streams, NULL);
     requests_stop(&p->requests);
     renewal_stop(&p->renewal);
     weir_client_close(server->client);

@@ -46,9 +46,7 @@ static bool renew_all(struct renewal *renewal)
     }
     bool is_good = true;
     for (size_t i = 0; i < list->count && !is_stopped(renewal); i++) {
-        if (slot_of(renewal->server, list->definitions[i].id)) {
-            is_good &= renew_application(renewal, list->definitions[i].name);
-        }
+        is_good &= renew_application(renewal, list->definitions[i].name);
     }
     weir_definitions_free(list);
     return is_good;
@@ -56,9 +54,10 @@ static bool renew_all(struct renewal *renewal)
 
 static void *run(void *context)
 {
+    struct renewal *renewal = context;
     uint64_t next_ms = clock_steady_ms() + FIRST_MS;
     while (!is_stopped(context)) {
-        if (clock_steady_ms() >= next_ms) {
+        if (clock_steady_ms() >= next_ms && server_is_coordinator(renewal->server)) {
             next_ms = clock_steady_ms() + (renew_all(context) ? EVERY_MS : AFTER_FAILURE_MS);
         }
         clock_sleep_ms(PAUSE_MS);

@@ -1,5 +1,5 @@
-/* Keeps the reference tables that lie in streams from passing their retention: a thread that looks
- * at those of this worker's slots once a day, also of applications that are stopped. */
+/* Keeps the reference tables that lie in streams from passing their retention: a thread of the
+ * coordinator looks at them once a day, also at those of applications that are stopped. */
 #pragma once
 
 #include "apps/analytics/server/server.h"

@@ -1,95 +1,112 @@
-/* The inside of weir-analyst:
+/* The inside of weir-analyst (docs/internals/sql-tasks.md):
  *
- *     slots.c   the leases of slots, and how far their applications are    callbacks on libweir's threads
- *     tasks.c   one application at work                                    a thread each
- *     keeper.c  looks at the definitions, begins and ends tasks, reports   one thread
+ *     keeper.c       follows the schedule: starts and stops tasks, reports, coordinates   one thread
+ *     definitions.c  fetches the definitions, and sends the coordinator's reports         one thread
+ *     slots.c        shares positions with workers of 557dabd                             the same
+ *     streams.c      the coordinator creates and deletes internal streams                 one thread
+ *     tasks.c        one task at work (run.h)                                             a thread each
  *
- * Locks: a slot's is taken before a task's, never the other way. */
+ * The keeper does not wait for controllers, so leases outlast an election.
+ * Locks are taken in this order: a slot's, the server's, a task's. */
 #pragma once
 
-#include <pthread.h>
 #include <stdatomic.h>
 
-#include <weir/weir.h>
-
-#include "apps/analytics/definition/definition.h"
 #include "apps/analytics/live/live.h"
-#include "base/list.h"
+#include "apps/analytics/schedule/coordinator.h"
+#include "apps/analytics/server/log.h"
+#include "base/metrics.h"
+
+#define EXCHANGE_STREAM_PREFIX "_weir_sql_rows_" /* and the number of the layout */
 
 struct server;
 
 struct slot {
-    struct server *server;
     pthread_mutex_t lock;
-    pthread_cond_t idle;      /* the last task has ended */
     struct weir_lease *lease; /* NULL: it is somebody else's */
-    bool is_ready;            /* its first record was seen: positions can be stored */
-    struct position positions[POSITIONS_MAX];
-    size_t count, tasks;
+    bool is_ready;            /* its first record was seen: a note can be stored */
+    uint8_t note[POSITIONS_MAX * POSITION_BYTES];
+    size_t note_size;
+};
+
+/* What a task sees of the schedule. */
+struct task_view {
+    struct scheduled_app app; /* without its tasks */
+    struct checkpoint stored; /* its own */
+    int64_t peers_ms;         /* as in struct course */
+    int64_t now_ms;
+    size_t neighbours; /* tasks of this worker */
+    bool has_lease;
+};
+
+/* What it tells the keeper. */
+struct task_news {
+    struct task_status status;
+    struct profile profile; /* DIVISION_UNKNOWN: it has none */
+    struct output_end ends[SCHEDULE_STREAMS_MAX];
 };
 
 struct task_thread {
-    struct list node; /* server.tasks; the keeper's */
     struct server *server;
-    struct slot *slot;
-    uint64_t id;
-    uint32_t version;
-    char name[132];
+    uint64_t app, lease;
+    uint32_t index;
+    char name[132]; /* of the application */
     pthread_t thread;
     atomic_bool stop, has_ended;
-    struct live_counts counts; /* looked at without a lock: numbers for people */
-    pthread_mutex_t lock;
-    char trouble[DEFINITION_TROUBLE_BYTES];
-};
-
-/* What metrics say of an application that runs here. */
-enum { TASKS_MAX = 1000 };
-struct task_figures {
-    char name[132];
-    struct live_counts counts;
+    atomic_bool is_urgent; /* its news cannot wait for the next heartbeat */
+    pthread_mutex_t lock;  /* of the rest */
+    struct task_view view;
+    struct task_news news;
 };
 
 struct server {
+    /* Fixed at the start: */
+    struct weir_options client_options;
     struct weir_client *client;
+    struct scheduled_worker self;
+    struct task_limits limits; /* of each task */
+    struct scaling scaling;
+    int64_t snapshot_ms;
+    uint64_t log_bytes_max;
+
+    atomic_ullong records, put, errors; /* of all tasks so far */
+    atomic_bool quit;
+
+    /* Of slots.c: */
     struct weir_consumer *consumer;
-    const char *name;
-    struct task_limits limits; /* of each application */
     struct slot slots[DEFINITION_SLOTS];
-    struct list tasks;
-    atomic_uint running;
-    atomic_ullong records, put, errors;             /* of tasks that have ended */
-    atomic_ullong all_records, all_put, all_errors; /* with those at work */
-    pthread_mutex_t lock;
+    uint64_t slots_checked_ms, notes_stored_ms;
+
+    pthread_mutex_t lock; /* of the rest */
     pthread_cond_t wake;
-    /* Under the lock. */
-    bool quit, has_news;
-    size_t figure_count;
-    struct task_figures figures[TASKS_MAX];
+    uint64_t wakes;
+    struct schedule_log log;
+    struct entries outbox; /* for the keeper's next record; it may get lost */
+    struct wanted_apps wanted;
+    uint64_t term;        /* differs each time that this worker is the coordinator; 0: it is not */
+    uint64_t wanted_term; /* in which `wanted` was fetched */
 };
+
+/* keeper.c */
+void *keeper_run(void *server); /* until server.quit, and all tasks are handed over */
+/* These take the server's lock. */
+void server_post(struct server *server, const struct entry *entry);
+bool server_is_coordinator(struct server *server);
+void server_wake(struct server *server);
+/* Sleeps, unless there was a wake since the last call with this `seen`. False: it is to quit. */
+bool server_sleep(struct server *server, uint32_t ms, uint64_t *seen);
+
+/* definitions.c, streams.c: until server.quit */
+void *definitions_run(void *server);
+void *streams_run(void *server);
 
 /* slots.c */
 void slots_init(struct server *server);
-/* Waits for the leases. False: `error`; to be tried again. */
-bool slots_open(struct server *server, struct weir_error *error);
+void slots_tend(struct server *server); /* blocks; twice a second, once the schedule was read */
 void slots_close(struct server *server);
-/* Puts a record into each slot of ours that has none: it is new, or retention has taken it. False:
- * `error`; to be tried again. */
-bool slots_fill(struct server *server, struct weir_error *error);
-/* Makes room for the positions of newer applications. */
-void slots_forget_deleted(struct server *server, const struct weir_definitions *list);
-/* NULL: this worker does not have the slot, or not yet. */
-struct slot *slot_of(struct server *server, uint64_t definition);
-/* Its time is 0 when the application begins. */
-struct position slot_load(struct slot *slot, uint64_t definition, uint32_t begin);
-/* Stores it. False: the slot is somebody else's now, or nobody could store it. */
-bool slot_store(struct slot *slot, const struct position *position);
 
 /* tasks.c */
-/* NULL: out of memory. */
-struct task_thread *task_thread_new(struct server *server, struct slot *slot,
-                                    const struct weir_definition *definition);
-void task_thread_free(struct task_thread *task); /* waits for its end */
+void *task_run(void *task); /* until task.stop; sets has_ended */
 
-/* keeper.c */
-void keeper_run(struct server *server);  /* until server.quit */
-void keeper_wake(struct server *server); /* it looks at once; any thread */
+/* metrics.c */
+void server_metrics(void *server, struct metrics *out);

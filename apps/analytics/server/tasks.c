@@ -1,50 +1,165 @@
-/* One application: it runs until it is stopped, and again after each failure. */
+/* One task: it runs until it is stopped, and again after each failure. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-#include "apps/analytics/server/server.h"
-#include "apps/analytics/tables/tables.h"
+#include "apps/analytics/server/run.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 
-enum { CALL_MS = 10000, PAUSE_MS = 100, PAUSES_AFTER_FAILURE = 20, IDENTITY_BYTES = 64 };
-
-struct attempt {
-    struct task_thread *task;
-    struct arena arena;
-    struct definition_body body;
-    struct plan *plan;
-    struct buf files[DEFINITION_TABLES_MAX]; /* of the tables that lie in streams */
+enum {
+    PAUSE_MS = 20,
+    AGAIN_MS = 100,
+    AFTER_FAILURE_MS = 2000,
+    STUCK_REJECTIONS = 5,
+    SAMPLE_MS = 1000,
+    PROFILE_MS = 3000,
+    IDLE_MAX_MS = 900,
+    IDENTITY_BYTES = 64,
+    /* The limit is asked for so far ahead that a task does not meet it between two heartbeats, and
+     * no further where keys may have to move. */
+    LEAD_MS = 3 * SCHEDULE_HEARTBEAT_MS,
+    LEAD_PACES = 2,
 };
 
-static void release_files(struct attempt *attempt)
+static bool is_stopped(void *context)
 {
-    for (size_t i = 0; i < attempt->body.table_count; i++) {
-        buf_release(&attempt->files[i]);
-    }
+    const struct runner *runner = context;
+    return atomic_load(&runner->task->stop);
 }
 
-static bool is_stopped(const struct task_thread *task)
+static enum task_stage stage_of(const struct runner *runner)
 {
-    (void)pthread_mutex_lock(&task->slot->lock);
-    bool is_ours = task->slot->lease != NULL;
-    (void)pthread_mutex_unlock(&task->slot->lock);
-    return !is_ours || atomic_load(&task->stop);
+    return layout_stage(&runner->view.app.layout, runner->task->index);
 }
 
-static void say(struct task_thread *task, const char *text)
+static void sync_with_keeper(struct runner *runner, bool is_urgent)
 {
+    struct task_thread *task = runner->task;
     (void)pthread_mutex_lock(&task->lock);
-    if (text[0] != '\0' && strcmp(text, task->trouble) != 0) {
-        trace(TRACE_WARNING, "sql", "%s: %s", task->name, text);
-    }
-    (void)snprintf(task->trouble, sizeof(task->trouble), "%s", text);
+    task->news = runner->news;
+    runner->view = task->view;
     (void)pthread_mutex_unlock(&task->lock);
+    if (is_urgent) {
+        atomic_store(&task->is_urgent, true);
+    }
+}
+
+static void set_trouble(struct runner *runner, const char *text)
+{
+    struct task_status *status = &runner->news.status;
+    if (text[0] != '\0' && strncmp(text, status->trouble, sizeof(status->trouble) - 1) != 0) {
+        trace(TRACE_WARNING, "sql", "%s: %s", runner->label, text);
+    }
+    (void)snprintf(status->trouble, sizeof(status->trouble), "%.255s", text);
+    status->is_stuck = runner->rejections >= STUCK_REJECTIONS;
+}
+
+/* ---- between rounds ---- */
+
+static void publish_counts(struct run *run)
+{
+    struct server *server = run->runner->task->server;
+    struct task_status *status = &run->runner->news.status;
+    if (stage_of(run->runner) != STAGE_COMPUTE) {
+        atomic_fetch_add(&server->records, run->counts.records - run->counted.records);
+    }
+    atomic_fetch_add(&server->errors, run->counts.errors - run->counted.errors);
+    atomic_fetch_add(&server->put, run->counts.put - run->counted.put);
+    run->counted = run->counts;
+    status->records = run->counts.records;
+    status->errors = run->counts.errors;
+    status->put = run->counts.put;
+    status->spilled_bytes = run->counts.spilled_bytes;
+    status->time_ms = run->counts.time_ms > 1 ? run->counts.time_ms : status->time_ms;
+}
+
+/* The number of shards matters to an application that is divided, or may soon be. */
+static void refresh_profile(struct run *run, uint64_t now_ms)
+{
+    struct runner *runner = run->runner;
+    bool matters =
+        layout_tasks(&runner->view.app.layout) > 1 || run->text.body.parallelism.tasks > 1 ||
+        runner->news.status.millicores * 4 >= runner->task->server->scaling.split_millicores;
+    if (runner->task->index == 0 && matters && now_ms - run->profiled_ms >= PROFILE_MS) {
+        profile_refresh(&run->text, runner->client, &runner->news.profile);
+        run->profiled_ms = clock_steady_ms();
+    }
+}
+
+static void sample_load(struct run *run)
+{
+    struct task_status *status = &run->runner->news.status;
+    uint64_t now_ms = clock_steady_ms();
+    if (run->sampled_times[0] == 0 && run->course->newest != INT64_MIN) {
+        run->sampled_times[0] = run->sampled_times[1] = run->course->last;
+    }
+    if (now_ms - run->sampled_ms < SAMPLE_MS) {
+        return;
+    }
+    uint64_t cpu_us = clock_read_us(CLOCK_THREAD_CPUTIME_ID);
+    status->millicores = (uint32_t)(status->millicores +
+                                    (cpu_us - run->sampled_cpu_us) / (now_ms - run->sampled_ms)) /
+                         2;
+    run->sampled_ms = now_ms;
+    run->sampled_cpu_us = cpu_us;
+    if (run->sampled_times[0] != 0) {
+        run->sampled_times[0] = run->sampled_times[1];
+        run->sampled_times[1] = run->course->last;
+    }
+    refresh_profile(run, now_ms);
+}
+
+static int64_t wanted_limit(const struct run *run)
+{
+    const struct task_view *view = &run->runner->view;
+    int64_t next_ms = course_available(run->course), resume_ms = run->course->options.resume_ms;
+    next_ms = next_ms > resume_ms ? next_ms : resume_ms;
+    int64_t behind_ms = view->now_ms > next_ms ? view->now_ms - next_ms : 0;
+    if (view->app.profile.division != DIVISION_BY_KEY) {
+        return next_ms + behind_ms + SCHEDULE_LEASE_MS;
+    }
+    if (next_ms <= 1) { /* it does not know yet where its input begins */
+        return 0;
+    }
+    int64_t pace_ms = run->sampled_times[0] != 0 ? run->course->last - run->sampled_times[0] : 0;
+    return next_ms + LEAD_MS +
+           (LEAD_PACES * pace_ms < behind_ms ? LEAD_PACES * pace_ms : behind_ms);
+}
+
+/* Asks for a later limit, and tells the course what the schedule allows. */
+static void follow_schedule(struct run *run, bool is_urgent)
+{
+    struct runner *runner = run->runner;
+    bool has_limit = !run->text.is_by_shard && stage_of(runner) != STAGE_READ;
+    if (has_limit) {
+        runner->news.status.wanted_ms = wanted_limit(run);
+        is_urgent |= course_is_at_limit(run->course) && run->asked_ms <= run->course->limit_ms &&
+                     runner->news.status.wanted_ms > run->course->limit_ms;
+        run->asked_ms = is_urgent ? runner->news.status.wanted_ms : run->asked_ms;
+    }
+    sync_with_keeper(runner, is_urgent);
+    run->course->limit_ms = has_limit ? runner->view.app.limit_ms : INT64_MAX;
+    run->course->peers_ms = runner->view.peers_ms;
 }
 
 /* ---- callbacks of the run ---- */
+
+static bool on_start(void *context, struct course *course)
+{
+    struct run *run = context;
+    run->course = course;
+    text_release_tables(&run->text); /* their rows were copied */
+    if (stage_of(run->runner) != STAGE_READ && !run_restore(run)) {
+        return false;
+    }
+    run->runner->news.status.start_ms =
+        stage_of(run->runner) == STAGE_COMPUTE ? course_start(course) : 0;
+    run->sampled_ms = run->profiled_ms = clock_steady_ms();
+    run->sampled_cpu_us = clock_read_us(CLOCK_THREAD_CPUTIME_ID);
+    follow_schedule(run, true);
+    return true;
+}
 
 static void on_rows(void *context, size_t stream, const struct batch *rows)
 {
@@ -53,191 +168,201 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
     (void)rows;
 }
 
-static bool is_cancelled(void *context)
+static bool on_round(void *context)
 {
-    return is_stopped(context);
+    struct run *run = context;
+    publish_counts(run);
+    sample_load(run);
+    follow_schedule(run, false);
+    return is_stopped(run->runner);
 }
 
-static bool is_over(void *context)
+static void note_ends(struct run *run)
 {
-    struct attempt *attempt = context;
-    release_files(attempt); /* a run has copied their rows before its first round */
-    return is_stopped(attempt->task);
+    const struct plan *plan = run->text.plan;
+    for (size_t i = 0; i < plan->output_count && i < SCHEDULE_STREAMS_MAX; i++) {
+        run->runner->news.ends[i] =
+            (struct output_end){live_output_sum(plan, run->text.body.handover.generations, i),
+                                mark_rank(run->course->last_marks[plan->outputs[i].stream])};
+    }
 }
 
 static bool on_position(void *context, int64_t time_ms)
 {
-    const struct attempt *attempt = context;
-    const struct position position = {attempt->task->id, attempt->body.begin, time_ms,
-                                      attempt->task->counts.from_ms};
-    say(attempt->task, "");
-    return slot_store(attempt->task->slot, &position);
+    struct run *run = context;
+    struct runner *runner = run->runner;
+    struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    if (time_ms <= 0) { /* it has had no limit yet */
+        return true;
+    }
+    runner->rejections = time_ms > checkpoint->time_ms ? 0 : runner->rejections;
+    checkpoint->snapshot_ms = checkpoint->text_sum == run->text.sum ? checkpoint->snapshot_ms : 0;
+    checkpoint->text_sum = run->text.sum;
+    checkpoint->time_ms = time_ms;
+    checkpoint->from_ms = run->counts.from_ms;
+    checkpoint->attempts = 0;
+    if (stage_of(runner) == STAGE_COMPUTE && layout_is_by_key(&runner->view.app.layout)) {
+        note_ends(run);
+    }
+    run_snapshot(run);
+    set_trouble(runner, "");
+    sync_with_keeper(runner, runner->view.app.next.number != 0);
+    return true;
 }
 
 /* ---- a run ---- */
 
-/* False: `text` says why. */
-static bool fetch(struct attempt *attempt, char text[DEFINITION_TROUBLE_BYTES])
+/* The first task of a new version waits until the schedule has its profile, which may reset the
+ * epoch and the limit. */
+static enum weir_status announce(struct run *run)
 {
-    const struct weir_define_options options = {
-        .what = WEIR_DEFINE_GET,
-        .definition = {.kind = DEFINITION_KIND, .name = attempt->task->name}};
-    struct weir_definitions *list = NULL;
+    struct runner *runner = run->runner;
+    const struct profile *known = &runner->view.app.profile;
+    struct profile profile;
+    if (profile_find(&run->text, runner->client, &profile, &run->error) != WEIR_OK) {
+        return run->error.status;
+    }
+    runner->news.profile = profile;
+    if (profile.begin != known->begin) {
+        runner->news.status = (struct task_status){0};
+    }
+    for (bool is_first = true; known->division == DIVISION_UNKNOWN || known->begin != profile.begin;
+         is_first = false) {
+        if (is_stopped(runner)) {
+            return run->error.status = WEIR_CANCELLED;
+        }
+        clock_sleep_ms(is_first ? 0 : PAUSE_MS);
+        sync_with_keeper(runner, is_first);
+    }
+    return WEIR_OK;
+}
+
+static void set_position(const struct run *run, struct live_options *options)
+{
+    const struct runner *runner = run->runner;
+    const struct scheduled_app *app = &runner->view.app;
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    struct position position = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
+    if (checkpoint->text_sum != run->text.sum && stage_of(runner) != STAGE_READ) {
+        position = handover_position(&run->text.body.handover, position);
+    }
+    options->resume_ms = position.time_ms;
+    options->from_ms = position.from_ms;
+    options->attempts = checkpoint->attempts;
+    if (position.time_ms < app->epoch_ms) {
+        memcpy(options->part.ends, app->ends, sizeof(app->ends));
+    }
+}
+
+/* A single writer has the identity that applications had before there were tasks. */
+static void write_identity(const struct run *run, char out[IDENTITY_BYTES])
+{
+    const struct scheduled_app *app = &run->runner->view.app;
+    int size =
+        snprintf(out, IDENTITY_BYTES, "sql-%" PRIu64 "-%" PRIu32, app->id, run->text.body.begin);
+    if (layout_is_by_key(&app->layout)) {
+        (void)snprintf(out + size, IDENTITY_BYTES - (size_t)size, ".%u.%u", app->epoch,
+                       run->runner->task->index);
+    }
+}
+
+static void process(struct run *run)
+{
+    struct runner *runner = run->runner;
+    const struct definition_body *body = &run->text.body;
+    char identity[IDENTITY_BYTES];
     struct weir_error error = {0};
-    struct sql_errors wrong = {0};
-    if (weir_define(attempt->task->server->client, &options, CALL_MS, &list, &error) != WEIR_OK) {
-        (void)snprintf(text, DEFINITION_TROUBLE_BYTES, "%s", error.text);
-        return false;
+    struct live_options options = {
+        .client = runner->client,
+        .plan = run->text.plan,
+        .limits = runner->task->server->limits,
+        .by_shard = run->text.is_by_shard,
+        .from.from = body->from == DEFINITION_FROM_NOW ? WEIR_LATEST : WEIR_TRIM_HORIZON,
+        .has_from = body->from != DEFINITION_FROM_TEXT,
+        .timeout_ms = RUN_CALL_MS,
+        .tables = body->tables,
+        .rows = on_rows,
+        .is_over = on_round,
+        .position = on_position,
+        .on_start = on_start,
+        .context = run,
+        .identity = identity,
+        .generations = body->handover.generations,
+        .since_ms = body->since_ms,
+        .counts = &run->counts,
+        .part = {.layout = runner->view.app.layout, .task = runner->task->index},
+        /* So all tasks of a worker together ask an idle shard about 500 times a second. */
+        .idle_ms = (uint32_t)min_u64(2 * runner->view.neighbours, IDLE_MAX_MS)};
+    (void)snprintf(options.part.exchange, sizeof(options.part.exchange),
+                   EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);
+    write_identity(run, identity);
+    set_position(run, &options);
+    trace(TRACE_INFO, "sql", "%s: %s", runner->label, options.resume_ms ? "resuming" : "starting");
+    if (live_run(&options, &run->counts, &error) != WEIR_OK) {
+        run->error = error;
     }
-    struct bytes body = list->count == 1
-                            ? bytes_of(list->definitions[0].body, list->definitions[0].body_size)
-                            : bytes_of("", 0);
-    bool is_read = definition_read(arena_copy(&attempt->arena, body), &attempt->arena,
-                                   &attempt->body) == STATUS_OK;
-    weir_definitions_free(list);
-    const struct plan_given given = {.is_lenient = attempt->body.revision == 0};
-    attempt->plan = is_read ? plan_new(attempt->body.sql, &given, &wrong) : NULL;
-    if (!attempt->plan) {
-        (void)snprintf(text, DEFINITION_TROUBLE_BYTES, "line %u: %.200s",
-                       wrong.count ? wrong.list[0].place.line : 0,
-                       wrong.count ? wrong.list[0].text : "the definition cannot be read");
-    }
-    return attempt->plan != NULL;
+    publish_counts(run);
 }
 
-/* False: `text` says why, unless the task was stopped. */
-static bool fetch_tables(struct attempt *attempt, char text[DEFINITION_TROUBLE_BYTES])
+/* Returns how long to wait before the next one. */
+static uint32_t run_once(struct runner *runner)
 {
-    struct definition_body *body = &attempt->body;
-    for (size_t i = 0; i < body->table_count && i < attempt->plan->table_count; i++) {
-        struct weir_error error = {0};
-        if (body->stored[i].stream[0] == '\0') {
-            continue;
-        }
-        enum weir_status status = table_stream_get(
-            attempt->task->server->client, &body->stored[i], CALL_MS,
-            (struct table_cancel){is_cancelled, attempt->task}, &attempt->files[i], &error);
-        bool is_lost = status == WEIR_CORRUPT || status == WEIR_NOT_FOUND;
-        if (status != WEIR_OK && status != WEIR_CANCELLED) {
-            struct bytes name = attempt->plan->tables[i].name;
-            (void)snprintf(text, DEFINITION_TROUBLE_BYTES, "reference table \"%.*s\" %s: %.120s",
-                           (int)(name.size < 48 ? name.size : 48), (const char *)name.data,
-                           is_lost ? "is lost (weirctl sql update stores it again)"
-                                   : "cannot be read",
-                           error.text);
-        }
-        if (status != WEIR_OK) {
-            return false;
-        }
-        body->tables[i] = buf_bytes(&attempt->files[i]);
+    const struct task_thread *task = runner->task;
+    struct task_status *status = &runner->news.status;
+    struct run run = {.runner = runner};
+    if (text_fetch(&run.text, runner->client, task->name, task->app,
+                   runner->view.app.layout.version, &run.error) == WEIR_OK &&
+        (task->index > 0 || announce(&run) == WEIR_OK) &&
+        (stage_of(runner) == STAGE_READ ||
+         text_fetch_tables(&run.text, runner->client, (struct table_cancel){is_stopped, runner},
+                           &run.error) == WEIR_OK)) {
+        process(&run);
     }
-    return true;
+    text_release(&run.text);
+    enum weir_status why = run.error.status;
+    /* FENCED: another worker had its rows in hand, or an output was split or merged. */
+    bool is_trouble =
+        why != WEIR_OK && why != WEIR_PRODUCER_FENCED && !run.counts.has_gap && !is_stopped(runner);
+    if (why != WEIR_OK && why != WEIR_CANCELLED && !is_trouble) {
+        trace(TRACE_INFO, "sql", "%s: %s", runner->label, run.error.text);
+    }
+    runner->rejections +=
+        why == WEIR_INVALID || why == WEIR_NOT_FOUND || why == WEIR_DENIED || why == WEIR_TOO_LARGE;
+    set_trouble(runner, is_trouble ? run.error.text : "");
+    status->millicores = is_trouble ? 0 : status->millicores;
+    status->has_gap |= run.counts.has_gap;
+    status->checkpoint.attempts += run.counts.is_short;
+    sync_with_keeper(runner, true);
+    return is_trouble || run.counts.has_gap ? AFTER_FAILURE_MS : AGAIN_MS;
 }
 
-/* False: at once again. Another worker had the application's rows in hand, or a stream that it writes
- * was split or merged, or its windows need older records: `attempts` counts how often. */
-static bool run_once(struct task_thread *task, unsigned *attempts)
+void *task_run(void *task)
 {
-    struct attempt attempt = {.task = task};
-    char text[DEFINITION_TROUBLE_BYTES] = "";
-    struct weir_error error = {0};
-    struct live_counts counts = {0};
-    if (fetch(&attempt, text) && fetch_tables(&attempt, text)) {
-        const struct definition_body *body = &attempt.body;
-        const struct position position =
-            handover_position(&body->handover, slot_load(task->slot, task->id, body->begin));
-        struct live_options options = {.client = task->server->client,
-                                       .plan = attempt.plan,
-                                       .limits = task->server->limits,
-                                       .by_shard =
-                                           body->by_shard || attempt.plan->order == ORDER_BY_SHARD,
-                                       .has_from = body->from != DEFINITION_FROM_TEXT,
-                                       .timeout_ms = CALL_MS,
-                                       .tables = body->tables,
-                                       .rows = on_rows,
-                                       .is_over = is_over,
-                                       .context = &attempt,
-                                       .resume_ms = position.time_ms,
-                                       .from_ms = position.from_ms,
-                                       .attempts = *attempts,
-                                       .position = on_position,
-                                       .counts = &task->counts};
-        options.from.from = body->from == DEFINITION_FROM_NOW ? WEIR_LATEST : WEIR_TRIM_HORIZON;
-        char identity[IDENTITY_BYTES];
-        (void)snprintf(identity, sizeof(identity), "sql-%" PRIu64 "-%" PRIu32, task->id,
-                       body->begin);
-        options.identity = identity;
-        options.generations = body->handover.generations;
-        options.since_ms = body->since_ms;
-        trace(TRACE_INFO, "sql", "%s: %s", task->name, options.resume_ms ? "resuming" : "starting");
-        if (live_run(&options, &counts, &error) == WEIR_PRODUCER_FENCED) {
-            trace(TRACE_INFO, "sql", "%s: %s", task->name, error.text);
-        } else if (error.status != WEIR_OK) {
-            (void)snprintf(text, sizeof(text), "%.250s", error.text);
-        }
-        atomic_fetch_add(&task->server->records, counts.records);
-        atomic_fetch_add(&task->server->errors, counts.errors);
-        atomic_fetch_add(&task->server->put, counts.put);
-        task->counts = (struct live_counts){.time_ms = counts.time_ms};
+    struct runner runner = {.task = task};
+    struct server *server = runner.task->server;
+    struct weir_client *own = NULL;
+    struct weir_error error;
+    runner.news = runner.task->news;
+    sync_with_keeper(&runner, false);
+    const struct layout *layout = &runner.view.app.layout;
+    uint32_t count = layout_tasks(layout);
+    int size = snprintf(runner.label, sizeof(runner.label), "%s", runner.task->name);
+    if (count > 1) {
+        (void)snprintf(runner.label + size, sizeof(runner.label) - (size_t)size, ", task %u of %u",
+                       (runner.task->index + layout->readers) % count + 1, count);
     }
-    say(task, text);
-    plan_free(attempt.plan);
-    release_files(&attempt);
-    arena_release(&attempt.arena);
-    *attempts = counts.is_short ? *attempts + 1 : 0;
-    return error.status != WEIR_PRODUCER_FENCED && !counts.is_short;
-}
-
-static void *run(void *context)
-{
-    struct task_thread *task = context;
-    unsigned attempts = 0;
-    while (!is_stopped(task)) {
-        int pauses = run_once(task, &attempts) ? PAUSES_AFTER_FAILURE : 1;
-        for (int i = 0; i < pauses && !is_stopped(task); i++) {
-            clock_sleep_ms(PAUSE_MS);
+    /* A client has one thread, which several busy tasks would saturate. */
+    bool has_own = count > 1 && weir_client_open(&server->client_options, &own, &error) == WEIR_OK;
+    runner.client = has_own ? own : server->client;
+    while (!is_stopped(&runner)) {
+        for (uint32_t ms = run_once(&runner); ms >= AGAIN_MS && !is_stopped(&runner);
+             ms -= AGAIN_MS) {
+            clock_sleep_ms(AGAIN_MS);
         }
     }
-    (void)pthread_mutex_lock(&task->slot->lock);
-    task->slot->tasks--;
-    (void)pthread_cond_broadcast(&task->slot->idle);
-    (void)pthread_mutex_unlock(&task->slot->lock);
-    atomic_store(&task->has_ended, true);
+    if (has_own) {
+        weir_client_close(own);
+    }
+    atomic_store(&runner.task->has_ended, true);
     return NULL;
-}
-
-struct task_thread *task_thread_new(struct server *server, struct slot *slot,
-                                    const struct weir_definition *definition)
-{
-    struct task_thread *task = calloc(1, sizeof(*task));
-    if (!task) {
-        return NULL;
-    }
-    task->server = server;
-    task->slot = slot;
-    task->id = definition->id;
-    task->version = definition->version;
-    (void)snprintf(task->name, sizeof(task->name), "%s", definition->name);
-    (void)pthread_mutex_init(&task->lock, NULL);
-    (void)pthread_mutex_lock(&slot->lock);
-    slot->tasks++;
-    (void)pthread_mutex_unlock(&slot->lock);
-    if (pthread_create(&task->thread, NULL, run, task) != 0) {
-        (void)pthread_mutex_lock(&slot->lock);
-        slot->tasks--;
-        (void)pthread_mutex_unlock(&slot->lock);
-        free(task);
-        return NULL;
-    }
-    atomic_fetch_add(&server->running, 1);
-    return task;
-}
-
-void task_thread_free(struct task_thread *task)
-{
-    atomic_store(&task->stop, true);
-    (void)pthread_join(task->thread, NULL);
-    atomic_fetch_sub(&task->server->running, 1);
-    (void)pthread_mutex_destroy(&task->lock);
-    free(task);
 }

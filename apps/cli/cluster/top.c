@@ -360,7 +360,7 @@ static void print_applications(struct screen *screen, const struct view *view)
                    "RECORDS", "ROWS", "ERRORS", "BEHIND");
     line(screen, faint, text);
     for (size_t i = 0; i < view->applications.count; i++) {
-        const struct application *a = &view->applications.rows[i];
+        const struct application_status *a = &view->applications.rows[i];
         (void)snprintf(text, sizeof(text),
                        "%-32.32s %-8s %10" PRIu64 " %10" PRIu64 " %10" PRIu64 " %6" PRIu64 " s",
                        a->name, a->state, a->report.records, a->report.put, a->report.errors,

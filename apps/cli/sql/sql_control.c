@@ -254,7 +254,7 @@ static int change(struct program *program, const char *name, const struct json *
 /* So that records which are put from now on are read by the new text. */
 static void wait_for_worker(struct program *program, const char *name)
 {
-    enum { POLL_MS = 100, WAIT_MS = 10000 };
+    enum { POLL_MS = 100, WAIT_MS = 20000 };
     for (uint32_t past = 0; past < WAIT_MS; past += POLL_MS) {
         struct applications list;
         struct weir_error error;
@@ -301,6 +301,45 @@ int run_sql_update(struct program *program, const char *const *words)
         wait_for_worker(program, words[0]);
         delete_tables(program, &body);
         tables_delete_abandoned(program->client, clock_unix_ms(), program->timeout_ms);
+    }
+    weir_definitions_free(old);
+    return exit_code;
+}
+
+/* "auto", "8" or "6+2" */
+static bool read_parallelism(const char *text, struct parallelism *out)
+{
+    char first[8];
+    const char *plus = strchr(text, '+');
+    uint64_t tasks = 0, compute = 0;
+    struct error ignored;
+    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(text, "+"), text);
+    bool is_valid = strcmp(text, "auto") == 0 ||
+                    (args_number(first, "TASKS", 1, plus ? READ_TASKS_MAX : APPLICATION_TASKS_MAX,
+                                 &tasks, &ignored) == STATUS_OK &&
+                     (!plus || args_number(plus + 1, "TASKS", 1, COMPUTE_TASKS_MAX, &compute,
+                                           &ignored) == STATUS_OK));
+    *out = (struct parallelism){(uint32_t)(tasks + compute), (uint32_t)compute};
+    return is_valid;
+}
+
+int run_sql_scale(struct program *program, const char *const *words)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    AUTO(json_release) struct json text = {.compact = true};
+    struct weir_definitions *old = NULL;
+    struct definition_body body = {0};
+    struct parallelism wanted;
+    if (!read_parallelism(words[1], &wanted)) {
+        return program_fail(program, WEIR_INVALID,
+                            "TASKS must be auto, 1 to %d, or READ+COMPUTE up to %d+%d, not '%.40s'",
+                            APPLICATION_TASKS_MAX, READ_TASKS_MAX, COMPUTE_TASKS_MAX, words[1]);
+    }
+    int exit_code = sql_get_body(program, words[0], &old, &arena, &body);
+    if (exit_code == EXIT_CODE_OK && memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0) {
+        body.parallelism = wanted;
+        definition_write(&body, &text);
+        exit_code = change(program, words[0], &text, old->definitions[0].version);
     }
     weir_definitions_free(old);
     return exit_code;
@@ -379,7 +418,7 @@ int run_sql_list(struct program *program, const char *const *words)
     }
     table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
     for (size_t i = 0; i < list.count; i++) {
-        const struct application *row = &list.rows[i];
+        const struct application_status *row = &list.rows[i];
         table_add(&table, TABLE_PLAIN, "%s", row->name);
         table_add(&table, strcmp(row->state, "BLOCKED") == 0 ? TABLE_BAD : TABLE_GOOD, "%s",
                   row->state);
@@ -394,6 +433,29 @@ int run_sql_list(struct program *program, const char *const *words)
     return program_print_table(program, &table);
 }
 
+/* As comments, so that the whole output is SQL. */
+static void print_tasks(const struct application_status *status, struct parallelism wanted)
+{
+    const struct definition_report *report = &status->report;
+    if (wanted.tasks == 0) {
+        (void)printf("-- tasks: %zu (automatic)", report->task_count);
+    } else {
+        (void)printf("-- tasks: %zu (%u requested)", report->task_count, wanted.tasks);
+    }
+    (void)printf(", cores wanted: %.1f\n", report->millicores_wanted / 1000.0);
+    for (size_t i = 0; i < report->task_count; i++) {
+        const struct task_report *task = &report->tasks[i];
+        (void)printf("-- %3zu %-7s on %s: %u%% CPU, %" PRIu64 " records, %" PRIu64 " s behind",
+                     i + 1, task_stage_name(task->stage),
+                     task->worker[0] ? task->worker : "no worker yet", task->millicores / 10,
+                     task->records, status->task_behind_s[i]);
+        if (task->spilled_bytes > 0) {
+            (void)printf(", %.1f MiB of state on disk", (double)task->spilled_bytes / (1 << 20));
+        }
+        (void)putchar('\n');
+    }
+}
+
 int run_sql_describe(struct program *program, const char *const *words)
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -402,17 +464,19 @@ int run_sql_describe(struct program *program, const char *const *words)
     struct json json = {0};
     int exit_code = sql_get_body(program, words[0], &list, &arena, &body);
     if (exit_code == EXIT_CODE_OK) {
-        const struct application view = application_of(list, &list->definitions[0]);
+        struct application_status view;
+        application_status(list, &list->definitions[0], clock_unix_ms(), &view);
         if (program->json) {
-            application_write(&view, &json);
+            application_status_write(&view, &json);
             exit_code = program_print_json(program, &json);
         } else {
             (void)printf("-- %s, version %u: %s%s%s\n-- %" PRIu64 " records read, %" PRIu64
-                         " rows put, %" PRIu64 " errors, %" PRIu64 " s behind\n%.*s",
+                         " rows put, %" PRIu64 " errors, %" PRIu64 " s behind\n",
                          words[0], list->definitions[0].version, view.state,
                          view.report.trouble[0] ? ", " : "", view.report.trouble,
-                         view.report.records, view.report.put, view.report.errors, view.behind_s,
-                         (int)body.sql.size, (const char *)body.sql.data);
+                         view.report.records, view.report.put, view.report.errors, view.behind_s);
+            print_tasks(&view, body.parallelism);
+            (void)printf("%.*s", (int)body.sql.size, (const char *)body.sql.data);
         }
     }
     weir_definitions_free(list);

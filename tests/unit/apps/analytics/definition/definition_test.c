@@ -1,30 +1,55 @@
 #include "apps/analytics/definition/definition.h"
 
+#include "apps/analytics/definition/status.h"
+#include "apps/analytics/definition/streams.h"
 #include "tests/support/test.h"
 
-TEST(only_positions_of_applications_that_are_surely_deleted_are_forgotten)
+TEST(the_status_has_the_tasks_of_the_newest_report)
 {
-    const struct weir_definition rows[] = {{.id = 24}, {.id = 8, .paused = true}};
-    const struct weir_definitions all = {.definitions = rows, .count = 2};
-    struct position positions[] = {{.id = 8}, {.id = 16}, {.id = 24}, {.id = 32}};
-    assert_int_equal(positions_forget_deleted(positions, 4, &all), 3);
-    assert_int_equal(positions[0].id, 8);
-    assert_int_equal(positions[1].id, 24);
-    assert_int_equal(positions[2].id, 32); /* newer than the list */
+    const struct definition_report report = {
+        .records = 5,
+        .version = 2,
+        .task_count = 2,
+        .tasks = {{STAGE_READ, "a", 700, 5, 4000, 0}, {.stage = STAGE_COMPUTE}}};
+    struct json text = {.compact = true};
+    struct application_status status;
+    definition_report_write(&report, &text);
+    const struct weir_report reports[] = {{7, "new", text.out.data, text.out.size, 100},
+                                          {7, "old", "{\"records\":1}", 13, 9000}};
+    const struct weir_definitions list = {.reports = reports, .report_count = 2};
+    struct weir_definition row = {.name = "app", .id = 7, .version = 2};
+    application_status(&list, &row, 10000, &status);
+    assert_string_equal(status.state, "RUNNING");
+    assert_int_equal(status.report.task_count, 2);
+    assert_string_equal(status.report.tasks[0].worker, "a");
+    assert_int_equal(status.task_behind_s[0], 6);
+    row.version++;
+    application_status(&list, &row, 10000, &status);
+    assert_string_equal(status.state, "STARTING");
+    json_release(&text);
 }
 
-TEST(the_oldest_applications_of_a_slot_have_its_room)
+TEST(a_body_that_declares_streams_must_declare_all_of_them)
 {
-    struct weir_definition rows[POSITIONS_MAX + 1];
-    for (size_t i = 0; i <= POSITIONS_MAX; i++) {
-        rows[i] = (struct weir_definition){.id = 3 + (POSITIONS_MAX - i) * DEFINITION_SLOTS};
+    const char *code =
+        "CREATE INPUT s (n INTEGER) FROM STREAM 'in' FORMAT JSON; CREATE OUTPUT FROM s TO STREAM 'out' FORMAT JSON;";
+    const char *wrong[][3] = {
+        {"inn,i,t", "out", "in"}, {"in,out,t", "in", "out"}, {"in", "out,t", "t"}};
+    struct sql_errors errors = {0};
+    struct plan *plan = plan_new(bytes_of_string(code), &(struct plan_given){0}, &errors);
+    struct definition_body body = {.stored = {[1] = {.stream = "t"}}, .table_count = 2};
+    struct bytes stream;
+    assert_true(definition_check_streams(&body, plan, &stream));
+    assert_true(definition_declare_streams(&body, plan));
+    assert_true(bytes_equal(body.reads, bytes_of_string("in,t")));
+    assert_true(definition_check_streams(&body, plan, &stream));
+    for (size_t i = 0; i < 3; i++) {
+        body.reads = bytes_of_string(wrong[i][0]);
+        body.writes = bytes_of_string(wrong[i][1]);
+        assert_false(definition_check_streams(&body, plan, &stream));
+        assert_true(bytes_equal(stream, bytes_of_string(wrong[i][2])));
     }
-    struct weir_definitions all = {.definitions = rows, .count = POSITIONS_MAX + 1};
-    assert_false(position_has_room(&all, rows[0].id));
-    assert_true(position_has_room(&all, rows[1].id));
-    assert_true(position_has_room(&all, rows[0].id + 1));
-    all.count--; /* the oldest is deleted */
-    assert_true(position_has_room(&all, rows[0].id));
+    plan_free(plan);
 }
 
 TEST(a_body_names_the_streams_of_its_large_tables)

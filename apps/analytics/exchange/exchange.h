@@ -1,0 +1,77 @@
+/* The exchange carries rows from the tasks that read and parse records to those that run the plan.
+ * Pure: pieces are handed in and out as bytes. One thread for each sender or lane.
+ *
+ * Each pair of a reader and a writer has a lane, which is one shard of an internal stream. A lane
+ * carries blocks. A block has everything that arrived in a span of time, so an empty one tells how
+ * far time has come. A reader that restarts repeats spans, and the writer skips what it has had.
+ * A span that is missing is a gap: the exchange is then replaced, since the inputs still have it.
+ *
+ *     piece   format, from, until, size of the block, offset in it, bytes
+ *     block   items in the order of time, input and shard
+ *     item    SOURCE time, input, shard, shard ID       of the items that follow
+ *             ROWS   key, sequence number, typed rows   of one record
+ *             RECORD key, sequence number, data         one with errors, which the writer reports
+ *
+ * Values are encoded as in operator/codec.h. */
+#pragma once
+
+#include "apps/analytics/task/task.h"
+
+enum { EXCHANGE_PIECE_BYTES = 512 * 1024 };
+enum exchange_item { ITEM_SOURCE, ITEM_ROWS, ITEM_RECORD };
+
+/* ---- a reader's side ---- */
+
+/* All is borrowed until sender_free(). */
+struct sender_options {
+    struct plan *plan;
+    uint32_t writers;
+    const uint64_t *keys; /* plan/partition.h; unused with one writer */
+    int64_t from_ms;      /* no record is older */
+    size_t piece_bytes;
+    void (*on_piece)(void *context, uint32_t writer, struct bytes piece); /* borrowed */
+    void *context;
+};
+
+struct sender;
+struct sender *sender_new(const struct sender_options *options); /* NULL: out of memory */
+void sender_free(struct sender *sender);                         /* NULL is fine */
+
+/* Records come in the order of time, input and shard. */
+void sender_put(struct sender *sender, size_t input, uint32_t shard,
+                const struct task_record *record);
+/* All records before `until_ms` were put, and none after it: gives each lane a block. False: memory
+ * has run out, now or before. */
+bool sender_flush(struct sender *sender, int64_t until_ms);
+
+size_t sender_buffered(const struct sender *sender); /* bytes */
+/* Errors count here only if no writer sees them. */
+struct task_counts sender_counts(const struct sender *sender);
+
+/* ---- a writer's side ---- */
+
+/* Zeroed but for `plan` and `time_ms`, from which rows are wanted, it is ready. */
+struct lane {
+    const struct plan *plan;
+    int64_t time_ms; /* of `record`; else one before which nothing more comes */
+    bool has_record;
+    struct task_record record; /* valid until lane_settle() after the next lane_advance() */
+    size_t input;
+    uint32_t shard;
+    /* Private: */
+    struct buf block;
+    int64_t from_ms, until_ms;
+    struct reader items;
+    struct buf *used; /* blocks from which rows may still borrow */
+    size_t used_count, used_capacity;
+};
+void lane_release(struct lane *lane);
+
+/* The next piece, which is copied. Only while the lane has no record.
+ *   OUT_OF_ORDER  there is a gap
+ *   CORRUPT, UNSUPPORTED (of a newer release), NO_MEMORY */
+NODISCARD enum status lane_add(struct lane *lane, struct bytes piece);
+/* Moves on from `record`. CORRUPT, NO_MEMORY. */
+NODISCARD enum status lane_advance(struct lane *lane);
+/* The task was settled: frees the blocks of earlier records. */
+void lane_settle(struct lane *lane);

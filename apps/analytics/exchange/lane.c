@@ -1,0 +1,117 @@
+#include "apps/analytics/exchange/exchange.h"
+#include "apps/analytics/operator/codec.h"
+#include "base/array.h"
+#include "base/check.h"
+#include "base/formats.h"
+
+void lane_settle(struct lane *lane)
+{
+    while (lane->used_count > 0) {
+        buf_release(&lane->used[--lane->used_count]);
+    }
+}
+
+void lane_release(struct lane *lane)
+{
+    lane_settle(lane);
+    buf_release(&lane->block);
+    free(lane->used);
+}
+
+/* For task_record.read. */
+static void read_rows(const void *context, struct bytes data, const struct record_sink *sink)
+{
+    static const struct record_error damaged = {
+        .name = "MALFORMED_RECORD", .text = "a row in the exchange between tasks is damaged"};
+    const struct plan_stream *stream = context;
+    for (struct reader in = reader_of(data); in.rest.size > 0;) {
+        bool fits = integer_decode(&in) == (int64_t)stream->count;
+        row_decode(&in, stream->types + COLUMN_FIRST, stream->count,
+                   sink->batch->columns + sink->first, sink->batch->count);
+        if (!fits || in.failed) {
+            sink->error(sink->context, &damaged);
+            return;
+        }
+        sink->row(sink->context);
+    }
+}
+
+static struct bytes take_text(struct reader *in)
+{
+    union cell cell;
+    return cell_decode(in, type_of(TYPE_VARCHAR), &cell) ? bytes_of(NULL, 0) : cell.text;
+}
+
+static void take_item(struct lane *lane)
+{
+    struct reader *in = &lane->items;
+    struct task_record *record = &lane->record;
+    int64_t item = integer_decode(in);
+    if (item == ITEM_SOURCE) {
+        record->time_ms = integer_decode(in);
+        lane->input = (size_t)integer_decode(in);
+        lane->shard = (uint32_t)integer_decode(in);
+        record->shard = take_text(in);
+        in->failed |= lane->input >= lane->plan->input_count || record->time_ms >= lane->until_ms;
+        return;
+    }
+    record->key = take_text(in);
+    record->sequence_number = take_text(in);
+    record->data = bytes_decode(in);
+    record->read = item == ITEM_ROWS ? read_rows : NULL;
+    record->read_context = &lane->plan->streams[lane->plan->inputs[lane->input].stream];
+    in->failed |= item != ITEM_ROWS && item != ITEM_RECORD;
+    lane->has_record = !in->failed && record->time_ms >= lane->time_ms;
+}
+
+enum status lane_advance(struct lane *lane)
+{
+    lane->has_record = false;
+    while (!lane->has_record && lane->items.rest.size > 0) {
+        take_item(lane);
+        if (lane->items.failed) {
+            return STATUS_CORRUPT;
+        }
+    }
+    lane->time_ms = lane->has_record ? lane->record.time_ms : lane->until_ms;
+    if (!lane->has_record && lane->block.size > 0) {
+        if (!ARRAY_ROOM(lane->used, lane->used_count, lane->used_capacity)) {
+            return STATUS_NO_MEMORY;
+        }
+        lane->used[lane->used_count++] = lane->block;
+        lane->block = (struct buf){0};
+    }
+    return STATUS_OK;
+}
+
+enum status lane_add(struct lane *lane, struct bytes piece)
+{
+    struct reader in = reader_of(piece);
+    CHECK(!lane->has_record);
+    if (integer_decode(&in) > FORMAT_SQL_TASKS) {
+        return STATUS_UNSUPPORTED;
+    }
+    int64_t from_ms = integer_decode(&in), until_ms = integer_decode(&in);
+    size_t size = (size_t)integer_decode(&in), offset = (size_t)integer_decode(&in);
+    if (in.failed || offset > size || in.rest.size > size - offset) {
+        return STATUS_CORRUPT;
+    }
+    if (from_ms > lane->time_ms) {
+        return STATUS_OUT_OF_ORDER;
+    }
+    /* Pieces of two readers may mix. Blocks of the same span have the same bytes. */
+    bool continues =
+        from_ms == lane->from_ms && until_ms == lane->until_ms && offset == lane->block.size;
+    if (until_ms <= lane->time_ms || (offset > 0 && !continues)) {
+        return STATUS_OK;
+    }
+    lane->from_ms = from_ms;
+    lane->until_ms = until_ms;
+    lane->block.size = offset;
+    enum status status = buf_append(&lane->block, in.rest.data, in.rest.size);
+    if (status != STATUS_OK || lane->block.size < size) {
+        return status;
+    }
+    lane->items = reader_of(buf_bytes(&lane->block));
+    return lane_advance(lane);
+}

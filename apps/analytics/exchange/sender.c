@@ -1,0 +1,199 @@
+#include <stdlib.h>
+
+#include "apps/analytics/exchange/exchange.h"
+#include "apps/analytics/operator/codec.h"
+#include "base/check.h"
+#include "base/formats.h"
+#include "base/minmax.h"
+
+struct outgoing {
+    struct encoder block;
+    struct encoder rows; /* of the present record */
+    int64_t time_ms;     /* of the last ITEM_SOURCE */
+    size_t input;
+    uint32_t shard;
+    size_t earlier; /* bytes of the block before that millisecond */
+};
+
+struct sender {
+    struct sender_options options;
+    struct arena arena, texts;
+    struct batch *row;
+    struct encoder piece;
+    struct task_counts counts;
+    size_t input; /* of the present record */
+    bool has_errors, failed;
+    struct outgoing lanes[];
+};
+
+struct sender *sender_new(const struct sender_options *options)
+{
+    const struct plan *plan = options->plan;
+    struct sender *sender = calloc(1, sizeof(*sender) + options->writers * sizeof(struct outgoing));
+    size_t width = 0;
+    if (!sender) {
+        return NULL;
+    }
+    for (size_t i = 0; i < plan->input_count; i++) {
+        width = max_u64(width, plan->streams[plan->inputs[i].stream].width);
+    }
+    sender->options = *options;
+    sender->row = batch_new(&sender->arena, width);
+    if (sender->arena.failed) {
+        sender_free(sender);
+        return NULL;
+    }
+    return sender;
+}
+
+void sender_free(struct sender *sender)
+{
+    if (!sender) {
+        return;
+    }
+    for (uint32_t i = 0; i < sender->options.writers; i++) {
+        buf_release(&sender->lanes[i].block.buf);
+        buf_release(&sender->lanes[i].rows.buf);
+    }
+    buf_release(&sender->piece.buf);
+    arena_release(&sender->arena);
+    free(sender);
+}
+
+/* Part of the format: a key must stay with its writer through upgrades. */
+static uint32_t writer_of(const struct sender *sender, const struct plan_stream *stream)
+{
+    uint64_t hash = 0, keys = sender->options.writers > 1 ? sender->options.keys[sender->input] : 0;
+    for (size_t i = 0; keys != 0 && i < stream->count; i++, keys >>= 1) {
+        const struct column *column = &sender->row->columns[COLUMN_FIRST + i];
+        if ((keys & 1) && !column->nulls[0]) {
+            hash = cell_hash(stream->columns[i].type, column->cells[0], hash);
+        }
+    }
+    return (uint32_t)((hash >> 32) * sender->options.writers >> 32);
+}
+
+static void on_row(void *context)
+{
+    struct sender *sender = context;
+    const struct plan *plan = sender->options.plan;
+    const struct plan_stream *stream = &plan->streams[plan->inputs[sender->input].stream];
+    struct encoder *out = &sender->lanes[writer_of(sender, stream)].rows;
+    integer_encode(out, (int64_t)stream->count);
+    for (size_t i = 0; i < stream->count; i++) {
+        const struct column *column = &sender->row->columns[COLUMN_FIRST + i];
+        cell_encode(out, stream->columns[i].type, column->cells[0], column->nulls[0]);
+    }
+}
+
+/* A plan that is divided by key has no use for its error stream. */
+static void on_error(void *context, const struct record_error *error)
+{
+    struct sender *sender = context;
+    (void)error;
+    sender->has_errors = sender->options.writers == 1;
+    sender->counts.errors += !sender->has_errors;
+}
+
+static void add_text(struct encoder *out, struct bytes text)
+{
+    cell_encode(out, type_of(TYPE_VARCHAR), (union cell){.text = text}, text.data == NULL);
+}
+
+static void add_item(struct sender *sender, struct outgoing *lane, uint32_t shard,
+                     const struct task_record *record)
+{
+    struct encoder *out = &lane->block;
+    bool is_later = out->buf.size == 0 || record->time_ms != lane->time_ms;
+    if (is_later || sender->input != lane->input || shard != lane->shard) {
+        lane->earlier = is_later ? out->buf.size : lane->earlier;
+        lane->time_ms = record->time_ms;
+        lane->input = sender->input;
+        lane->shard = shard;
+        integer_encode(out, ITEM_SOURCE);
+        integer_encode(out, lane->time_ms);
+        integer_encode(out, (int64_t)lane->input);
+        integer_encode(out, shard);
+        add_text(out, record->shard);
+    }
+    integer_encode(out, sender->has_errors ? ITEM_RECORD : ITEM_ROWS);
+    add_text(out, record->key);
+    add_text(out, record->sequence_number);
+    bytes_encode(out, sender->has_errors ? record->data : encoded(&lane->rows));
+    (void)encoder_reset(&lane->rows);
+}
+
+void sender_put(struct sender *sender, size_t input, uint32_t shard,
+                const struct task_record *record)
+{
+    const struct record_sink sink = {.batch = sender->row,
+                                     .first = COLUMN_FIRST,
+                                     .arena = &sender->texts,
+                                     .row = on_row,
+                                     .error = on_error,
+                                     .context = sender};
+    CHECK(record->time_ms >= sender->options.from_ms);
+    sender->input = input;
+    sender->has_errors = false;
+    sender->counts.records++;
+    record_read(sender->options.plan->inputs[input].reader, record->data, &sink);
+    for (uint32_t i = 0; i < sender->options.writers; i++) {
+        /* The marks of a single writer count records without rows too. */
+        if (sender->lanes[i].rows.buf.size > 0 || sender->options.writers == 1) {
+            add_item(sender, &sender->lanes[i], shard, record);
+        }
+    }
+    sender->failed |= sender->texts.failed;
+    if (sender->texts.chunks) {
+        arena_release(&sender->texts);
+    }
+}
+
+static void send_block(struct sender *sender, uint32_t writer, int64_t until_ms)
+{
+    struct outgoing *lane = &sender->lanes[writer];
+    size_t size = lane->time_ms < until_ms ? lane->block.buf.size : lane->earlier;
+    struct reader block =
+        reader_of(bytes_of(size > 0 ? lane->block.buf.data : (const void *)"", size));
+    do {
+        struct encoder *piece = encoder_reset(&sender->piece);
+        integer_encode(piece, FORMAT_SQL_TASKS);
+        integer_encode(piece, sender->options.from_ms);
+        integer_encode(piece, until_ms);
+        integer_encode(piece, (int64_t)size);
+        integer_encode(piece, (int64_t)(size - block.rest.size));
+        raw_encode(piece,
+                   reader_take(&block, min_u64(block.rest.size, sender->options.piece_bytes)));
+        sender->failed |= piece->failed || lane->block.failed || lane->rows.failed;
+        if (!sender->failed) {
+            sender->options.on_piece(sender->options.context, writer, encoded(piece));
+        }
+    } while (block.rest.size > 0);
+    buf_consume(&lane->block.buf, size);
+    lane->earlier = 0;
+}
+
+bool sender_flush(struct sender *sender, int64_t until_ms)
+{
+    if (until_ms > sender->options.from_ms) {
+        for (uint32_t i = 0; i < sender->options.writers; i++) {
+            send_block(sender, i, until_ms);
+        }
+        sender->options.from_ms = until_ms;
+    }
+    return !sender->failed;
+}
+
+size_t sender_buffered(const struct sender *sender)
+{
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < sender->options.writers; i++) {
+        bytes += sender->lanes[i].block.buf.size;
+    }
+    return bytes;
+}
+
+struct task_counts sender_counts(const struct sender *sender)
+{
+    return sender->counts;
+}

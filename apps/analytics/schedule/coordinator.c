@@ -1,0 +1,223 @@
+#include "apps/analytics/schedule/internal.h"
+#include "base/array.h"
+
+enum {
+    TASK_MILLICORES = 10, /* added for each task, so that idle ones spread too */
+    MOVES_MAX = 16,       /* under way at a time */
+};
+
+struct round {
+    struct schedule *schedule;
+    const struct wanted_apps *wanted;
+    const struct scaling *scaling;
+    struct entries *out;
+    uint64_t *loads; /* millicores of each worker */
+    bool is_settled; /* no task is on its way to another worker */
+};
+
+const struct wanted_app *wanted_app(const struct wanted_apps *wanted, uint64_t id)
+{
+    ARRAY_SEARCH(size_t, at, wanted->count, wanted->list[at].id < id);
+    return at < wanted->count && wanted->list[at].id == id ? &wanted->list[at] : NULL;
+}
+
+static void decide(struct round *r, enum entry_type type, const struct scheduled_app *app,
+                   uint32_t task, uint64_t number)
+{
+    entries_add(r->out,
+                &(struct entry){.type = type, .app = app->id, .task = task, .number = number});
+}
+
+static bool is_to_run(const struct round *r, const struct scheduled_app *app)
+{
+    const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
+    return wanted && !wanted->is_paused && (r->schedule->slots >> app->id % DEFINITION_SLOTS & 1);
+}
+
+/* ---- layouts ---- */
+
+static bool is_same(const struct layout *a, const struct layout *b)
+{
+    return a->version == b->version && a->writers == b->writers && a->readers == b->readers &&
+           (layout_tasks(a) == 1 || memcmp(a->shards, b->shards, sizeof(a->shards)) == 0);
+}
+
+static void resize(struct round *r, const struct scheduled_app *app, const struct layout *layout)
+{
+    if (app->next.number == 0 || !is_same(&app->next, layout)) {
+        entries_add(r->out, &(struct entry){.type = ENTRY_RESIZE,
+                                            .app = app->id,
+                                            .number = app->layout.number,
+                                            .layout = *layout});
+    }
+}
+
+/* A new version starts as one task, which finds out how it can be divided. */
+static void update(struct round *r, struct scheduled_app *app, uint32_t version, bool is_stuck)
+{
+    resize(r, app, &(struct layout){.version = version, .writers = 1});
+    if (layout_tasks(&app->layout) > 1) {
+        app->trend.writers = app->layout.writers;
+        app->trend.readers = app->layout.readers;
+    }
+    if (is_stuck && app->next.version == version && !app->is_forced) {
+        decide(r, ENTRY_FORCE, app, 0, app->next.number);
+    }
+}
+
+static void choose_layout(struct round *r, struct scheduled_app *app, uint32_t version)
+{
+    bool has_gap = false, is_stuck = false;
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        has_gap |= app->tasks[i].status.has_gap;
+        is_stuck |= app->tasks[i].status.is_stuck;
+    }
+    if (version != app->layout.version && (!has_gap || is_stuck || app->layout.writers == 1)) {
+        update(r, app, version, is_stuck);
+    } else if (has_gap) {
+        resize(r, app, &app->layout); /* with a new exchange */
+    } else if (is_to_run(r, app) && app->profile.division != DIVISION_UNKNOWN &&
+               (app->next.number == 0 || !app->is_prepared)) {
+        const struct layout layout = sizing_layout(r->schedule, app, r->scaling);
+        if (!is_same(&layout, &app->layout)) {
+            resize(r, app, &layout);
+        } else if (app->next.number != 0) {
+            decide(r, ENTRY_CANCEL, app, 0, app->next.number);
+        }
+    }
+}
+
+static void follow_definitions(struct round *r)
+{
+    for (size_t i = 0; i < r->schedule->app_count; i++) {
+        struct scheduled_app *app = &r->schedule->apps[i];
+        const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
+        if (wanted) {
+            choose_layout(r, app, wanted->version);
+        } else {
+            decide(r, ENTRY_DELETE, app, 0, 0);
+        }
+    }
+    for (size_t i = 0; i < r->wanted->count; i++) {
+        const struct wanted_app *wanted = &r->wanted->list[i];
+        if (!schedule_app(r->schedule, wanted->id)) {
+            resize(r, &(struct scheduled_app){.id = wanted->id},
+                   &(struct layout){.version = wanted->version, .writers = 1});
+        }
+    }
+}
+
+/* ---- placement ---- */
+
+/* An application that is divided is expected to be busy, also before its tasks have reported. */
+static uint64_t weight_of(const struct round *r, const struct scheduled_app *app, uint32_t task)
+{
+    uint32_t least = layout_tasks(&app->layout) > 1 ? r->scaling->split_millicores / 2 : 0;
+    uint32_t used = app->tasks[task].status.millicores;
+    return TASK_MILLICORES + (uint64_t)(used > least ? used : least);
+}
+
+/* SIZE_MAX: it has none. */
+static size_t worker_of(const struct round *r, const struct scheduled_task *task)
+{
+    const struct scheduled_worker *worker = schedule_worker(r->schedule, task->worker);
+    return worker ? (size_t)(worker - r->schedule->workers) : SIZE_MAX;
+}
+
+/* The load of each core of a worker, with `added` millicores more. */
+static double core_load(const struct round *r, size_t worker, uint64_t added)
+{
+    return (double)(r->loads[worker] + added) / r->schedule->workers[worker].cores;
+}
+
+/* SIZE_MAX: all are leaving. */
+static size_t best_worker(const struct round *r, uint64_t weight)
+{
+    size_t best = SIZE_MAX;
+    for (size_t i = 0; i < r->schedule->worker_count; i++) {
+        if (!r->schedule->workers[i].is_leaving &&
+            (best == SIZE_MAX || core_load(r, i, weight) < core_load(r, best, weight))) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+static void count_loads(struct round *r, const struct scheduled_app *app)
+{
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        const struct scheduled_task *task = &app->tasks[i];
+        size_t worker = worker_of(r, task);
+        if (worker == SIZE_MAX) {
+            continue;
+        }
+        r->loads[worker] += weight_of(r, app, i);
+        r->is_settled &= !task->is_revoked;
+        if (!task->is_revoked && !is_to_run(r, app)) {
+            decide(r, ENTRY_REVOKE, app, i, task->lease);
+        }
+    }
+}
+
+static void grant_leases(struct round *r, const struct scheduled_app *app)
+{
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        if (app->tasks[i].worker != 0 || !is_to_run(r, app) || !app_task_can_run(app, i)) {
+            continue;
+        }
+        uint64_t weight = weight_of(r, app, i);
+        size_t worker = best_worker(r, weight);
+        if (worker != SIZE_MAX) {
+            r->loads[worker] += weight;
+            r->is_settled = false;
+            decide(r, ENTRY_LEASE, app, i, r->schedule->workers[worker].id);
+        }
+    }
+}
+
+/* A move costs a restart, so the new worker must remain a fifth less loaded than the old one is.
+ * Returns how many tasks it moves. */
+static unsigned rebalance(struct round *r, const struct scheduled_app *app)
+{
+    unsigned moves = 0;
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        const struct scheduled_task *task = &app->tasks[i];
+        if (r->schedule->clock_ms - task->leased_ms < r->scaling->after_ms ||
+            task->status.time_ms < task->status.checkpoint.time_ms) {
+            continue;
+        }
+        uint64_t weight = weight_of(r, app, i);
+        size_t from = worker_of(r, task), to = best_worker(r, weight);
+        if (from != SIZE_MAX && to != SIZE_MAX &&
+            core_load(r, to, weight) <= 0.8 * core_load(r, from, 0)) {
+            r->loads[from] -= weight;
+            r->loads[to] += weight;
+            decide(r, ENTRY_REVOKE, app, i, task->lease);
+            moves++;
+        }
+    }
+    return moves;
+}
+
+void coordinate(struct schedule *schedule, const struct wanted_apps *wanted,
+                const struct scaling *scaling, struct entries *out)
+{
+    uint64_t *loads = calloc(schedule->worker_count + 1, sizeof(*loads));
+    struct round r = {schedule, wanted, scaling, out, loads, true};
+    if (!loads) {
+        out->record.failed = true;
+        return;
+    }
+    follow_definitions(&r);
+    for (size_t i = 0; i < schedule->app_count; i++) {
+        count_loads(&r, &schedule->apps[i]);
+    }
+    for (size_t i = 0; i < schedule->app_count; i++) {
+        grant_leases(&r, &schedule->apps[i]);
+    }
+    for (size_t i = 0, moves = 0; r.is_settled && i < schedule->app_count && moves < MOVES_MAX;
+         i++) {
+        moves += rebalance(&r, &schedule->apps[i]);
+    }
+    free(loads);
+}

@@ -1,0 +1,291 @@
+/* The records of the schedule's log.
+ *
+ *     record   4 bytes "WSQE" (entries) or "WSQS" (a whole schedule), the format, the rest
+ *     entries  the author, then entries up to the end
+ *
+ * Numbers and byte arrays are encoded as in operator/codec.h, the arrays without trailing zeros. One
+ * function for each struct both writes and reads it, so the two cannot differ. */
+#include <stdlib.h>
+
+#include "apps/analytics/schedule/internal.h"
+#include "base/formats.h"
+
+enum { MAGIC_BYTES = 4 };
+static const char entries_magic[] = "WSQE", schedule_magic[] = "WSQS";
+
+struct codec {
+    struct encoder *out; /* NULL: it reads */
+    struct reader in;
+    bool lacks_memory;
+};
+
+/* Returns `value` after writing it, or what it has read. */
+static uint64_t code_number(struct codec *c, uint64_t value)
+{
+    if (!c->out) {
+        return (uint64_t)integer_decode(&c->in);
+    }
+    integer_encode(c->out, (int64_t)value);
+    return value;
+}
+#define CODE(c, field) ((field) = (__typeof__(field))code_number(c, (uint64_t)(field)))
+
+/* When it reads, `data` is zeroed already. */
+static void code_bytes(struct codec *c, void *data, size_t capacity)
+{
+    size_t size = capacity;
+    while (c->out && size > 0 && ((const uint8_t *)data)[size - 1] == 0) {
+        size--;
+    }
+    if (c->out) {
+        bytes_encode(c->out, bytes_of(data, size));
+        return;
+    }
+    struct bytes bytes = bytes_decode(&c->in);
+    c->in.failed |= bytes.size > capacity;
+    if (!c->in.failed && bytes.size > 0) {
+        memcpy(data, bytes.data, bytes.size);
+    }
+}
+
+static void code_text(struct codec *c, char *text, size_t capacity)
+{
+    code_bytes(c, text, c->out ? strlen(text) : capacity - 1);
+}
+
+static enum status code_head(struct codec *c, const char *magic)
+{
+    if (c->out) {
+        raw_encode(c->out, bytes_of(magic, MAGIC_BYTES));
+    } else if (!bytes_equal(reader_take(&c->in, MAGIC_BYTES), bytes_of(magic, MAGIC_BYTES))) {
+        return STATUS_CORRUPT;
+    }
+    return code_number(c, FORMAT_SQL_TASKS) > FORMAT_SQL_TASKS ? STATUS_UNSUPPORTED : STATUS_OK;
+}
+
+/* ---- structs ---- */
+
+static void code_inputs(struct codec *c, uint32_t *shards, uint64_t *keys)
+{
+    for (size_t i = 0; i < SCHEDULE_STREAMS_MAX; i++) {
+        CODE(c, shards[i]);
+        CODE(c, keys[i]);
+    }
+}
+
+static void code_profile(struct codec *c, struct profile *profile)
+{
+    CODE(c, profile->division);
+    CODE(c, profile->begin);
+    CODE(c, profile->text_sum);
+    CODE(c, profile->parallelism.tasks);
+    CODE(c, profile->parallelism.compute);
+    CODE(c, profile->open_shards);
+    CODE(c, profile->reach_ms);
+    code_inputs(c, profile->shards, profile->keys);
+}
+
+static void code_layout(struct codec *c, struct layout *layout)
+{
+    CODE(c, layout->number);
+    CODE(c, layout->version);
+    CODE(c, layout->writers);
+    CODE(c, layout->readers);
+    code_inputs(c, layout->shards, layout->keys);
+}
+
+static void code_checkpoint(struct codec *c, struct checkpoint *checkpoint)
+{
+    CODE(c, checkpoint->time_ms);
+    CODE(c, checkpoint->from_ms);
+    CODE(c, checkpoint->text_sum);
+    CODE(c, checkpoint->attempts);
+    CODE(c, checkpoint->snapshot_ms);
+    code_bytes(c, checkpoint->snapshot, sizeof(checkpoint->snapshot));
+}
+
+static void code_status(struct codec *c, struct task_status *status)
+{
+    code_checkpoint(c, &status->checkpoint);
+    CODE(c, status->time_ms);
+    CODE(c, status->wanted_ms);
+    CODE(c, status->start_ms);
+    CODE(c, status->records);
+    CODE(c, status->errors);
+    CODE(c, status->put);
+    CODE(c, status->spilled_bytes);
+    CODE(c, status->millicores);
+    CODE(c, status->has_gap);
+    CODE(c, status->is_stuck);
+    code_text(c, status->trouble, sizeof(status->trouble));
+}
+
+static void code_worker(struct codec *c, struct scheduled_worker *worker)
+{
+    code_text(c, worker->name, sizeof(worker->name));
+    CODE(c, worker->cores);
+    CODE(c, worker->is_leaving);
+    c->in.failed |= worker->cores == 0;
+}
+
+static void code_end(struct codec *c, struct output_end *end)
+{
+    CODE(c, end->output);
+    CODE(c, end->end);
+}
+
+/* ---- entries ---- */
+
+static void code_entry(struct codec *c, struct entry *entry)
+{
+    CODE(c, entry->type);
+    CODE(c, entry->app);
+    CODE(c, entry->task);
+    CODE(c, entry->number);
+    switch (entry->type) {
+    case ENTRY_JOIN:
+    case ENTRY_HEARTBEAT:
+        code_worker(c, &entry->worker);
+        break;
+    case ENTRY_IMPORT:
+        CODE(c, entry->position.id);
+        CODE(c, entry->position.begin);
+        CODE(c, entry->position.time_ms);
+        CODE(c, entry->position.from_ms);
+        break;
+    case ENTRY_STATUS:
+        code_status(c, &entry->status);
+        break;
+    case ENTRY_PROFILE:
+        code_profile(c, &entry->profile);
+        break;
+    case ENTRY_OUTPUT_END:
+        code_end(c, &entry->end);
+        break;
+    case ENTRY_RESIZE:
+        code_layout(c, &entry->layout);
+        break;
+    default:
+        c->in.failed |= entry->type < ENTRY_JOIN || entry->type > ENTRY_YIELD;
+    }
+}
+
+void entries_add(struct entries *entries, const struct entry *entry)
+{
+    struct codec c = {.out = &entries->record};
+    struct entry copy = *entry;
+    if (entries->record.buf.size == 0) {
+        (void)code_head(&c, entries_magic);
+        CODE(&c, entries->author);
+    }
+    code_entry(&c, &copy);
+}
+
+enum status schedule_apply(struct schedule *schedule, struct bytes record, int64_t time_ms)
+{
+    struct codec c = {.in = reader_of(record)};
+    enum status status = schedule->has_ended ? STATUS_CORRUPT : code_head(&c, entries_magic);
+    uint64_t author = code_number(&c, 0);
+    if (status != STATUS_OK || author == 0) {
+        return status == STATUS_UNSUPPORTED ? status : STATUS_OK;
+    }
+    schedule_advance_clock(schedule, time_ms);
+    while (c.in.rest.size > 0 && !c.in.failed) {
+        struct entry entry;
+        memset(&entry, 0, sizeof(entry));
+        code_entry(&c, &entry);
+        if (!c.in.failed && !schedule_apply_entry(schedule, author, &entry)) {
+            return STATUS_NO_MEMORY;
+        }
+    }
+    return STATUS_OK;
+}
+
+/* ---- a whole schedule ---- */
+
+/* Codes *count. Returns `items` when it writes, and else a new zeroed array. */
+static void *code_array(struct codec *c, void *items, size_t *count, size_t item_bytes)
+{
+    CODE(c, *count);
+    if (c->out) {
+        return items;
+    }
+    c->in.failed |= *count > c->in.rest.size;
+    items = c->in.failed ? NULL : calloc(*count + 1, item_bytes);
+    c->lacks_memory |= !items && !c->in.failed;
+    *count = items ? *count : 0;
+    return items;
+}
+
+static void code_app(struct codec *c, struct scheduled_app *app)
+{
+    CODE(c, app->id);
+    code_profile(c, &app->profile);
+    code_layout(c, &app->layout);
+    code_layout(c, &app->next);
+    CODE(c, app->is_prepared);
+    CODE(c, app->is_forced);
+    CODE(c, app->limit_ms);
+    CODE(c, app->epoch);
+    CODE(c, app->epoch_ms);
+    for (size_t i = 0; i < SCHEDULE_STREAMS_MAX; i++) {
+        code_end(c, &app->ends[i]);
+    }
+    size_t count = layout_tasks(&app->layout);
+    app->tasks = code_array(c, app->tasks, &count, sizeof(*app->tasks));
+    c->in.failed |= count != layout_tasks(&app->layout) || !layout_is_valid(&app->layout) ||
+                    (app->next.number != 0 && !layout_is_valid(&app->next));
+    for (size_t i = 0; i < count; i++) {
+        struct scheduled_task *task = &app->tasks[i];
+        CODE(c, task->worker);
+        CODE(c, task->lease);
+        CODE(c, task->is_revoked);
+        CODE(c, task->leased_ms);
+        code_status(c, &task->status);
+    }
+}
+
+static void code_schedule(struct codec *c, struct schedule *s)
+{
+    CODE(c, s->time_ms);
+    CODE(c, s->clock_ms);
+    CODE(c, s->last_number);
+    CODE(c, s->last_lease);
+    CODE(c, s->slots);
+    CODE(c, s->yielded);
+    s->workers = code_array(c, s->workers, &s->worker_count, sizeof(*s->workers));
+    for (size_t i = 0; i < s->worker_count; i++) {
+        CODE(c, s->workers[i].id);
+        CODE(c, s->workers[i].seen_ms);
+        code_worker(c, &s->workers[i]);
+    }
+    s->apps = code_array(c, s->apps, &s->app_count, sizeof(*s->apps));
+    for (size_t i = 0; i < s->app_count; i++) {
+        code_app(c, &s->apps[i]);
+    }
+}
+
+void schedule_save(const struct schedule *schedule, struct encoder *out)
+{
+    struct codec c = {.out = out};
+    struct schedule copy = *schedule;
+    (void)code_head(&c, schedule_magic);
+    code_schedule(&c, &copy);
+}
+
+enum status schedule_load(struct schedule *schedule, struct bytes record)
+{
+    struct codec c = {.in = reader_of(record)};
+    enum status status = code_head(&c, schedule_magic);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    code_schedule(&c, schedule);
+    schedule->worker_capacity = schedule->worker_count;
+    schedule->app_capacity = schedule->app_count;
+    if (c.lacks_memory || c.in.failed) {
+        schedule_release(schedule);
+        return c.lacks_memory ? STATUS_NO_MEMORY : STATUS_CORRUPT;
+    }
+    return STATUS_OK;
+}

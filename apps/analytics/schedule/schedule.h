@@ -1,0 +1,220 @@
+/* The schedule: the workers of a cluster, the tasks of its SQL applications, who has the lease of
+ * each, and how far it is (docs/internals/sql-tasks.md). Pure; one thread at a time.
+ *
+ * It is a replicated state machine. Workers append entries to one log, and each applies all of
+ * them, so all have the same schedule. An entry that is no longer valid where it lands is ignored.
+ * The rules that keep rows exact are here; policy is in coordinator.h. Both the encoding and the
+ * effect of entries are a stored format.
+ *
+ * Times are Unix milliseconds of arrival, unless they are said to be on the schedule's clock. */
+#pragma once
+
+#include "apps/analytics/definition/definition.h"
+#include "apps/analytics/operator/codec.h"
+
+enum {
+    SCHEDULE_LEASE_MS = 10000, /* a worker that is silent for longer loses its tasks */
+    SCHEDULE_HEARTBEAT_MS = 1000,
+    SCHEDULE_STREAMS_MAX = 16, /* inputs of an application, and outputs */
+    SCHEDULE_ALL_SLOTS = (1 << DEFINITION_SLOTS) - 1,
+    CHECKPOINT_SNAPSHOT_BYTES = 32,
+};
+
+/* How an application can be divided. */
+enum division {
+    DIVISION_UNKNOWN, /* no task has planned this version yet */
+    DIVISION_NONE,
+    DIVISION_BY_SHARD, /* no state: each task does everything for some shards */
+    DIVISION_READING,  /* several tasks read, and one computes */
+    DIVISION_BY_KEY,   /* several read, and several compute, each for some keys */
+};
+
+/* What the first task finds out from the definition and the input streams. */
+struct profile {
+    uint32_t division; /* enum division */
+    uint32_t begin;    /* of the definition's body */
+    uint32_t text_sum; /* checksum of its SQL and tables; never 0 */
+    struct parallelism parallelism;
+    uint32_t open_shards;
+    int64_t reach_ms;                      /* input that is read again when keys move */
+    uint32_t shards[SCHEDULE_STREAMS_MAX]; /* of each input, closed ones included */
+    uint64_t keys[SCHEDULE_STREAMS_MAX];   /* of each input, as in plan/partition.h */
+};
+
+/* The tasks of an application. The first `writers` put rows into the outputs. They read the inputs
+ * themselves, or else `readers` further tasks do it for them. */
+struct layout {
+    uint32_t number;  /* unique in the schedule; names the exchange */
+    uint32_t version; /* of the definition */
+    uint32_t writers, readers;
+    uint32_t shards[SCHEDULE_STREAMS_MAX]; /* of the profile, when the layout was made */
+    uint64_t keys[SCHEDULE_STREAMS_MAX];
+};
+
+static inline uint32_t layout_tasks(const struct layout *layout)
+{
+    return layout->writers + layout->readers;
+}
+
+static inline bool layout_is_by_key(const struct layout *layout)
+{
+    return layout->readers > 0 && layout->writers > 1;
+}
+
+static inline enum task_stage layout_stage(const struct layout *layout, uint32_t task)
+{
+    return layout->readers == 0 ? STAGE_WHOLE : task < layout->writers ? STAGE_COMPUTE : STAGE_READ;
+}
+
+/* Where a task continues. Zeroed: at the application's start. */
+struct checkpoint {
+    int64_t time_ms, from_ms; /* as in struct position */
+    uint32_t text_sum;        /* of the text that stored it; 0: unknown */
+    uint32_t attempts;        /* as in course_options */
+    int64_t snapshot_ms;      /* 0: `snapshot` cannot be restored */
+    uint8_t snapshot[CHECKPOINT_SNAPSHOT_BYTES];
+};
+
+/* What the holder of a lease reports. */
+struct task_status {
+    struct checkpoint checkpoint;
+    int64_t time_ms;   /* up to which it has read; 0: unknown */
+    int64_t wanted_ms; /* a writer asks for this `limit_ms` */
+    int64_t start_ms;  /* a writer needs the exchange from this time on; 0: unknown */
+    uint64_t records, errors, put, spilled_bytes;
+    uint32_t millicores;
+    bool has_gap;  /* the exchange lacks rows that it needs */
+    bool is_stuck; /* its trouble will not pass by itself */
+    char trouble[DEFINITION_TROUBLE_BYTES];
+};
+
+struct scheduled_task {
+    uint64_t worker;   /* 0: nobody has its lease */
+    uint64_t lease;    /* unique for each tenure */
+    bool is_revoked;   /* the worker is to stop it and release it */
+    int64_t leased_ms; /* on the schedule's clock */
+    struct task_status status;
+};
+
+/* The latest row that tasks divided by key have put into an output (live/live.h). */
+struct output_end {
+    uint32_t output; /* checksum of its name; 0: unused */
+    int64_t end;
+};
+
+/* What the coordinator has observed. It is not replicated. */
+struct load_trend {
+    uint32_t layout;           /* number of the one that was observed */
+    int direction;             /* 1: overloaded, -1: idle, 0: neither */
+    int64_t since_ms, lag_ms;  /* on the schedule's clock; the lag then */
+    uint32_t writers, readers; /* before an update, to return to; 0: none */
+};
+
+struct scheduled_app {
+    uint64_t id; /* of the definition */
+    struct profile profile;
+    struct layout layout;
+    struct layout next; /* to change to; number 0: none */
+    bool is_prepared;   /* the exchange of `next` exists, or it needs none */
+    bool is_forced;     /* the change does not wait for writers to reach the limit */
+    /* No writer that reads in one order, former ones included, has handled a record of this time
+     * or later. So keys can move to other producer identities once all writers are here. */
+    int64_t limit_ms;
+    uint32_t epoch;   /* changes when keys move; names identities and snapshots */
+    int64_t epoch_ms; /* where they last moved */
+    struct output_end ends[SCHEDULE_STREAMS_MAX];
+    struct scheduled_task *tasks; /* layout_tasks() of them */
+    struct load_trend trend;
+};
+
+struct scheduled_worker {
+    uint64_t id; /* random for each process; never 0 */
+    char name[ANALYST_NAME_BYTES];
+    uint32_t cores;
+    bool is_leaving;
+    int64_t seen_ms; /* on the schedule's clock */
+};
+
+/* A zeroed struct is empty. */
+struct schedule {
+    int64_t time_ms;  /* of the latest record */
+    int64_t clock_ms; /* stands still while nobody can write, so that no lease ends then */
+    uint32_t last_number;
+    uint64_t last_lease;
+    uint32_t slots;   /* bits of those that are adopted: their applications may run */
+    uint32_t yielded; /* bits of those that workers of 557dabd were seen to hold */
+    bool has_ended;   /* the log continues in the next stream */
+    struct scheduled_worker *workers; /* by seniority: the first is the coordinator */
+    size_t worker_count, worker_capacity;
+    struct scheduled_app *apps; /* by id */
+    size_t app_count, app_capacity;
+};
+void schedule_release(struct schedule *schedule);
+
+/* NULL: there is none. Valid until the next record is applied. */
+struct scheduled_app *schedule_app(const struct schedule *schedule, uint64_t id);
+struct scheduled_worker *schedule_worker(const struct schedule *schedule, uint64_t id);
+uint64_t schedule_coordinator(const struct schedule *schedule); /* 0: there is no worker */
+
+/* The checkpoint of the writer that is furthest behind, without its snapshot. */
+struct checkpoint app_checkpoint(const struct scheduled_app *app);
+/* False while the layout is about to change, and for readers that do not know where to start. */
+bool app_task_can_run(const struct scheduled_app *app, uint32_t task);
+
+/* ---- the log ---- */
+
+enum entry_type {
+    /* From any worker: */
+    ENTRY_JOIN = 1,  /* `worker`; replaces a process of the same name */
+    ENTRY_HEARTBEAT, /* `worker` */
+    ENTRY_LEAVE,
+    ENTRY_IMPORT, /* `position`, from the lease of a slot that is not adopted */
+    ENTRY_ADOPT,  /* `number`: bits of slots whose positions were imported */
+    ENTRY_END,
+    /* From the holder of the lease `number` of `app` and `task`: */
+    ENTRY_STATUS,
+    ENTRY_RELEASE,
+    ENTRY_PROFILE,
+    ENTRY_OUTPUT_END,
+    /* From the coordinator: */
+    ENTRY_RESIZE,   /* `app` gets `layout`, if its present one has `number`; 0 adds it */
+    ENTRY_PREPARED, /* the next layout of `app`, which has `number` */
+    ENTRY_FORCE,    /* the same */
+    ENTRY_CANCEL,   /* the same */
+    ENTRY_LEASE,    /* `task` of `app` goes to the worker `number` */
+    ENTRY_REVOKE,   /* the lease `number` of `app` and `task` */
+    ENTRY_DELETE,   /* `app` */
+    ENTRY_YIELD,    /* `number`: bits of slots that workers of 557dabd hold */
+};
+
+struct entry {
+    uint32_t type; /* enum entry_type */
+    uint32_t task;
+    uint64_t app, number;
+    union {
+        struct task_status status;
+        struct scheduled_worker worker;
+        struct position position;
+        struct profile profile;
+        struct output_end end;
+        struct layout layout;
+    };
+};
+
+/* A record that is being written. Zeroed but for the author, it is empty. */
+struct entries {
+    uint64_t author;
+    struct encoder record;
+};
+void entries_add(struct entries *entries, const struct entry *entry);
+
+/* Applies a record that arrived at `time_ms`. Anything but entries is skipped.
+ *   UNSUPPORTED  it is of a newer release
+ *   NO_MEMORY    the schedule is no longer that of the others, and must be read again */
+NODISCARD enum status schedule_apply(struct schedule *schedule, struct bytes record,
+                                     int64_t time_ms);
+
+/* The whole schedule as a record, with which a stream of the log begins. */
+void schedule_save(const struct schedule *schedule, struct encoder *out);
+/* Into an empty schedule. Errors as above, and CORRUPT: it is no such record. */
+NODISCARD enum status schedule_load(struct schedule *schedule, struct bytes record);

@@ -1,0 +1,217 @@
+/* How many tasks an application needs, from the load that they report. */
+#include "apps/analytics/schedule/internal.h"
+#include "base/minmax.h"
+
+enum {
+    LAG_MS = 10000, /* a task that is further behind lags */
+    IDLE_PERIODS = 10,
+    CATCH_UP_PERIODS = 10, /* tasks that will catch up within so many are not split */
+    IDLE_REACHES = 4,
+};
+
+struct size {
+    uint32_t writers, readers;
+};
+
+/* Of the writers, or of the readers. */
+struct stage_load {
+    uint64_t millicores, millicores_wanted;
+    int64_t time_ms; /* of the task that is furthest behind */
+    bool is_overloaded;
+    bool is_unknown; /* a task does not run, or still rebuilds its state */
+};
+
+/* `available_ms`: up to which the stage has input. A task that lags although it is nearly idle
+ * waits for something else, and would gain nothing from being split. */
+static struct stage_load stage_load(const struct scheduled_task *tasks, uint32_t count,
+                                    int64_t available_ms, const struct scaling *scaling)
+{
+    struct stage_load load = {.time_ms = available_ms};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct task_status *status = &tasks[i].status;
+        uint64_t used = status->millicores;
+        int64_t time_ms = status->time_ms > 0 ? status->time_ms : available_ms;
+        bool lags = available_ms - time_ms > LAG_MS && used * 3 >= scaling->split_millicores;
+        uint64_t wanted = used * 1000 / scaling->split_millicores;
+        load.millicores += used;
+        load.millicores_wanted += lags ? 2 * max_u64(wanted, 1000) : wanted;
+        load.time_ms = time_ms < load.time_ms ? time_ms : load.time_ms;
+        load.is_overloaded |= lags || used >= scaling->split_millicores;
+        load.is_unknown |= tasks[i].worker == 0 || status->time_ms <= 0 ||
+                           status->time_ms < status->checkpoint.time_ms ||
+                           status->trouble[0] != '\0';
+    }
+    return load;
+}
+
+struct app_load {
+    struct stage_load writers, readers;
+    int64_t lag_ms;
+};
+
+static struct app_load app_load(const struct schedule *schedule, const struct scheduled_app *app,
+                                const struct scaling *scaling)
+{
+    const struct layout *layout = &app->layout;
+    struct app_load load;
+    load.readers =
+        stage_load(app->tasks + layout->writers, layout->readers, schedule->time_ms, scaling);
+    load.writers = stage_load(app->tasks, layout->writers, load.readers.time_ms, scaling);
+    load.lag_ms = schedule->time_ms - load.writers.time_ms;
+    return load;
+}
+
+/* ---- sizes ---- */
+
+static uint32_t clamp(uint32_t count, uint64_t most)
+{
+    return (uint32_t)max_u64(1, min_u64(count, most));
+}
+
+/* The nearest size that the application can have. Workers of 557dabd know only the producer
+ * identity of a single writer. */
+static struct size possible_size(const struct schedule *schedule, const struct profile *profile,
+                                 struct size size)
+{
+    if (profile->division == DIVISION_NONE || size.writers + size.readers <= 1) {
+        return (struct size){1, 0};
+    }
+    if (profile->division == DIVISION_BY_SHARD) {
+        uint64_t most = min_u64(profile->open_shards, APPLICATION_TASKS_MAX);
+        return (struct size){clamp(size.writers + size.readers, most), 0};
+    }
+    bool is_by_key = profile->division == DIVISION_BY_KEY && schedule->yielded == 0;
+    return (struct size){clamp(size.writers, is_by_key ? COMPUTE_TASKS_MAX : 1),
+                         clamp(size.readers, min_u64(profile->open_shards, READ_TASKS_MAX))};
+}
+
+static struct size fixed_size(const struct profile *profile)
+{
+    uint32_t tasks = profile->parallelism.tasks, writers = profile->parallelism.compute;
+    if (writers == 0) {
+        writers = tasks - clamp(tasks - tasks / 4, min_u64(profile->open_shards, READ_TASKS_MAX));
+    }
+    writers = clamp(writers, profile->division == DIVISION_BY_KEY ? tasks - 1 : 1);
+    return (struct size){writers, tasks - writers};
+}
+
+static struct size larger_size(const struct schedule *schedule, const struct scheduled_app *app,
+                               const struct app_load *load)
+{
+    struct size size = {app->layout.writers, app->layout.readers};
+    uint64_t cores = 0;
+    for (size_t i = 0; i < schedule->worker_count; i++) {
+        cores += schedule->workers[i].cores;
+    }
+    if (size.readers == 0 && app->profile.division != DIVISION_BY_SHARD) {
+        return cores > 1 ? (struct size){1, 2} : size;
+    }
+    if (load->writers.is_overloaded && size.writers < cores) {
+        size.writers = clamp(2 * size.writers, cores);
+    }
+    if (load->readers.is_overloaded && size.readers < cores) {
+        size.readers = clamp(2 * size.readers, cores);
+    }
+    return size;
+}
+
+/* Joined tasks must be half as busy as those that are split. */
+static struct size smaller_size(struct size size, const struct app_load *load,
+                                const struct scaling *scaling)
+{
+    uint64_t room = scaling->split_millicores / 2;
+    const struct size half = {(size.writers + 1) / 2, (size.readers + 1) / 2};
+    if (load->writers.millicores + load->readers.millicores < room) {
+        return (struct size){1, 0};
+    }
+    return (struct size){
+        load->writers.millicores < half.writers * room ? half.writers : size.writers,
+        load->readers.millicores < half.readers * room ? half.readers : size.readers};
+}
+
+static struct size automatic_size(const struct schedule *schedule, struct scheduled_app *app,
+                                  const struct scaling *scaling)
+{
+    struct load_trend *trend = &app->trend;
+    const struct size size = {app->layout.writers, app->layout.readers};
+    const struct app_load load = app_load(schedule, app, scaling);
+    const struct size smaller = smaller_size(size, &load, scaling);
+    bool is_idle =
+        load.lag_ms <= LAG_MS && smaller.writers + smaller.readers < layout_tasks(&app->layout);
+    int direction = load.writers.is_unknown || load.readers.is_unknown         ? 0
+                    : load.writers.is_overloaded || load.readers.is_overloaded ? 1
+                                                                               : -(int)is_idle;
+    int64_t lasted_ms = schedule->clock_ms - trend->since_ms;
+    bool catches_up = direction > 0 && lasted_ms >= scaling->after_ms && trend->lag_ms > LAG_MS &&
+                      (trend->lag_ms - load.lag_ms) * CATCH_UP_PERIODS > load.lag_ms;
+    if (trend->layout != app->layout.number || trend->direction != direction ||
+        (catches_up && app->next.number == 0)) {
+        *trend = (struct load_trend){.layout = app->layout.number,
+                                     .direction = direction,
+                                     .since_ms = schedule->clock_ms,
+                                     .lag_ms = load.lag_ms};
+        return size;
+    }
+    if (direction > 0 && lasted_ms >= scaling->after_ms) {
+        return larger_size(schedule, app, &load);
+    }
+    bool joins = direction < 0 && lasted_ms >= IDLE_PERIODS * scaling->after_ms &&
+                 lasted_ms / IDLE_REACHES >= app->profile.reach_ms;
+    return joins ? smaller : size;
+}
+
+struct layout sizing_layout(const struct schedule *schedule, struct scheduled_app *app,
+                            const struct scaling *scaling)
+{
+    const struct profile *profile = &app->profile;
+    struct size size =
+        possible_size(schedule, profile, (struct size){app->trend.writers, app->trend.readers});
+    if (profile->parallelism.tasks > 0) {
+        app->trend = (struct load_trend){0};
+        size = possible_size(schedule, profile, fixed_size(profile));
+    } else if (layout_tasks(&app->layout) > 1 || size.writers + size.readers == 1) {
+        size = possible_size(schedule, profile, automatic_size(schedule, app, scaling));
+    }
+    struct layout layout = {
+        .version = app->layout.version, .writers = size.writers, .readers = size.readers};
+    memcpy(layout.shards, profile->shards, sizeof(layout.shards));
+    memcpy(layout.keys, profile->keys, sizeof(layout.keys));
+    return layout;
+}
+
+/* ---- reports ---- */
+
+bool app_report(const struct schedule *schedule, const struct scheduled_app *app,
+                const struct scaling *scaling, struct definition_report *out)
+{
+    const struct app_load load = app_load(schedule, app, scaling);
+    bool has_worker = false;
+    *out =
+        (struct definition_report){.version = app->layout.version,
+                                   .millicores_wanted = (uint32_t)(load.writers.millicores_wanted +
+                                                                   load.readers.millicores_wanted),
+                                   .task_count = layout_tasks(&app->layout)};
+    for (uint32_t i = 0; i < out->task_count; i++) {
+        const struct task_status *status = &app->tasks[i].status;
+        const struct scheduled_worker *worker = schedule_worker(schedule, app->tasks[i].worker);
+        struct task_report *task =
+            &out->tasks[(i + app->layout.readers) % out->task_count]; /* readers first */
+        *task = (struct task_report){.stage = layout_stage(&app->layout, i),
+                                     .millicores = status->millicores,
+                                     .records = status->records,
+                                     .spilled_bytes = status->spilled_bytes,
+                                     .time_ms = status->time_ms};
+        if (worker) {
+            memcpy(task->worker, worker->name, sizeof(task->worker));
+            has_worker = true;
+        }
+        out->records += task->stage == STAGE_COMPUTE ? 0 : status->records;
+        out->errors += status->errors;
+        out->put += status->put;
+        out->time_ms = status->time_ms > 0 ? load.writers.time_ms : out->time_ms;
+        if (out->trouble[0] == '\0') {
+            memcpy(out->trouble, status->trouble, sizeof(out->trouble));
+        }
+    }
+    return has_worker;
+}

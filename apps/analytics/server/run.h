@@ -1,0 +1,72 @@
+/* One run of a task, from its checkpoint until it is stopped or fails. All on the task's thread.
+ *
+ *     text.c       the application's definition, plan and tables
+ *     profile.c    how the application can be divided
+ *     tasks.c      the run itself
+ *     snapshots.c  saving and restoring its state */
+#pragma once
+
+#include "apps/analytics/server/server.h"
+#include "apps/analytics/snapshots/snapshots.h"
+#include "apps/analytics/tables/tables.h"
+
+enum { RUN_CALL_MS = 10000 };
+
+/* Zeroed, it is empty. */
+struct app_text {
+    struct arena arena;
+    struct definition_body body;
+    struct plan *plan;
+    uint32_t sum;                            /* as profile.text_sum */
+    const char *inputs[PLAN_INPUTS_MAX];     /* names of their streams */
+    bool is_by_shard;                        /* as course_options.by_shard */
+    struct buf files[DEFINITION_TABLES_MAX]; /* of the tables that lie in streams */
+};
+
+/* INVALID: it cannot be planned. DENIED: it uses a stream that it does not declare. */
+enum weir_status text_fetch(struct app_text *text, struct weir_client *client, const char *name,
+                            uint64_t id, uint32_t version, struct weir_error *error);
+enum weir_status text_fetch_tables(struct app_text *text, struct weir_client *client,
+                                   struct table_cancel cancel, struct weir_error *error);
+void text_release_tables(struct app_text *text);
+void text_release(struct app_text *text);
+
+/* Before the plan runs. */
+enum weir_status profile_find(const struct app_text *text, struct weir_client *client,
+                              struct profile *out, struct weir_error *error);
+/* Counts the shards again, if the controllers answer soon. */
+void profile_refresh(const struct app_text *text, struct weir_client *client,
+                     struct profile *profile);
+
+/* What lasts from one run to the next. */
+struct runner {
+    struct task_thread *task;
+    struct weir_client *client;
+    char label[160];       /* for log lines */
+    struct task_view view; /* copies of the task's, without a lock */
+    struct task_news news;
+    unsigned rejections; /* runs since its last progress that ended with a permanent error */
+    uint32_t pruned;     /* snapshots before this generation were deleted */
+};
+
+struct run {
+    struct runner *runner;
+    struct app_text text;
+    struct course *course;
+    struct live_counts counts, counted;
+    struct weir_error error; /* of a callback */
+    /* Measured once a second: */
+    uint64_t sampled_ms, sampled_cpu_us, profiled_ms;
+    int64_t sampled_times[2]; /* how far the course was, the older first; 0: it had no record */
+    int64_t asked_ms;         /* the limit for which the keeper was last woken */
+    /* Since the last snapshot: */
+    bool needs_snapshots;
+    int64_t backlog_ms;
+    uint64_t backlog_bytes, snapshot_due_ms;
+};
+
+/* Restores the checkpoint's snapshot, if it has one. False: run.error; a snapshot that is lost has
+ * been dropped from the checkpoint. */
+bool run_restore(struct run *run);
+/* At the position of the checkpoint: adds a snapshot to it, if one is due. */
+void run_snapshot(struct run *run);

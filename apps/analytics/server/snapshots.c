@@ -1,0 +1,121 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "apps/analytics/server/run.h"
+#include "base/clock.h"
+#include "base/trace.h"
+
+/* While a task catches up, intervals of arrival time pass quickly: at most so many snapshots are
+ * taken in one interval of real time. */
+enum { PER_INTERVAL_MAX = 4 };
+_Static_assert((int)SNAPSHOT_REF_BYTES == (int)CHECKPOINT_SNAPSHOT_BYTES, "a checkpoint holds one");
+
+static struct snapshot_owner owner_of(const struct run *run)
+{
+    const struct runner *runner = run->runner;
+    return (struct snapshot_owner){.client = runner->client,
+                                   .application = runner->task->app,
+                                   .task = runner->view.app.epoch * COMPUTE_TASKS_MAX +
+                                           runner->task->index,
+                                   .inputs = run->text.inputs,
+                                   .input_count = run->text.plan->input_count,
+                                   .timeout_ms = RUN_CALL_MS};
+}
+
+static enum weir_status restore(struct run *run, const struct checkpoint *checkpoint,
+                                struct weir_error *error)
+{
+    const struct snapshot_owner owner = owner_of(run);
+    const struct snapshot_ref ref = snapshot_ref_decode(checkpoint->snapshot);
+    struct snapshot_reader *reader = NULL;
+    trace(TRACE_INFO, "sql",
+          "%s: restoring a snapshot of %" PRIu64 " bytes, %" PRId64 " ms before the position",
+          run->runner->label, ref.size, checkpoint->time_ms - checkpoint->snapshot_ms);
+    enum weir_status status = snapshot_reader_open(&owner, &ref, &reader, error);
+    if (status != WEIR_OK) {
+        return status;
+    }
+    enum status restored =
+        course_restore(run->course, checkpoint->snapshot_ms, snapshot_read, reader);
+    status = snapshot_reader_close(reader, error);
+    if (status == WEIR_OK && restored != STATUS_OK) {
+        const char *failure = task_failure(run->course->task);
+        (void)snprintf(error->text, sizeof(error->text), "%s",
+                       failure ? failure : status_text(restored));
+        return (enum weir_status)restored;
+    }
+    return status;
+}
+
+bool run_restore(struct run *run)
+{
+    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    struct weir_error why = {0};
+    bool has_snapshot = checkpoint->snapshot_ms != 0 && checkpoint->text_sum == run->text.sum;
+    enum weir_status status = has_snapshot ? restore(run, checkpoint, &why) : WEIR_OK;
+    if (status != WEIR_OK) {
+        bool is_lost = status == WEIR_NOT_FOUND || status == WEIR_CORRUPT || status == WEIR_INVALID;
+        checkpoint->snapshot_ms = is_lost ? 0 : checkpoint->snapshot_ms;
+        run->error.status = WEIR_UNAVAILABLE;
+        (void)snprintf(run->error.text, sizeof(run->error.text), "its snapshot %s: %.160s",
+                       is_lost ? "is lost, so the state is rebuilt from the records that are kept"
+                               : "cannot be restored",
+                       why.text);
+        return false;
+    }
+    /* A snapshot that is not renewed would fall ever further behind. */
+    run->needs_snapshots =
+        has_snapshot ||
+        task_needs_snapshots(run->course->task, run->runner->task->server->snapshot_ms);
+    run->backlog_ms = course_start(run->course);
+    return true;
+}
+
+/* A task that stops may not run again before its input expires. */
+static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
+                   const struct snapshot_ref *last)
+{
+    const struct runner *runner = run->runner;
+    const struct snapshot_backlog backlog = {checkpoint->time_ms - run->backlog_ms,
+                                             run->course->bytes - run->backlog_bytes};
+    if (!runner->view.has_lease || (backlog.bytes == 0 && checkpoint->snapshot_ms == 0)) {
+        return false;
+    }
+    if (run->course->is_halting) {
+        return backlog.bytes > 0 && runner->view.app.next.number == 0;
+    }
+    return clock_steady_ms() >= run->snapshot_due_ms &&
+           snapshot_is_due(last, backlog, runner->task->server->snapshot_ms);
+}
+
+void run_snapshot(struct run *run)
+{
+    struct runner *runner = run->runner;
+    struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    const struct snapshot_owner owner = owner_of(run);
+    const struct snapshot_ref stored = snapshot_ref_decode(runner->view.stored.snapshot);
+    struct snapshot_ref last = snapshot_ref_decode(checkpoint->snapshot), ref = {0};
+    struct snapshot_writer *writer = NULL;
+    struct weir_error error = {.text = "the state cannot be saved"};
+    if (stored.generation > 1 && stored.generation > runner->pruned) {
+        runner->pruned = stored.generation;
+        snapshots_prune(&owner, &stored);
+    }
+    if (!run->needs_snapshots || !is_due(run, checkpoint, &last)) {
+        return;
+    }
+    bool is_saved = snapshot_writer_open(&owner, &last, &writer, &error) == WEIR_OK;
+    if (is_saved) {
+        is_saved = course_save(run->course, snapshot_write, writer);
+        is_saved &= snapshot_writer_close(writer, &ref, &error) == WEIR_OK;
+    }
+    run->snapshot_due_ms =
+        clock_steady_ms() + (uint64_t)runner->task->server->snapshot_ms / PER_INTERVAL_MAX;
+    if (!is_saved) {
+        trace(TRACE_WARNING, "sql", "%s: a snapshot has failed: %s", runner->label, error.text);
+        return;
+    }
+    snapshot_ref_encode(&ref, checkpoint->snapshot);
+    checkpoint->snapshot_ms = run->backlog_ms = checkpoint->time_ms;
+    run->backlog_bytes = run->course->bytes;
+}

@@ -1,0 +1,150 @@
+/* The coordinator's internal streams: it creates exchanges and the log's next generation, and deletes
+ * what the schedule no longer names. Numbers only rise, so a deposed one deletes nothing in use. */
+#include <stdio.h>
+
+#include "apps/analytics/server/run.h"
+#include "base/clock.h"
+#include "base/trace.h"
+
+enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };
+
+/* ---- creating ---- */
+
+struct request {
+    struct wanted_app app;
+    struct layout layout;
+};
+
+/* The first application after that of *request whose next layout lacks its exchange. */
+static bool next_request(struct server *server, struct request *request)
+{
+    const struct schedule *schedule = &server->log.schedule;
+    bool is_found = false;
+    (void)pthread_mutex_lock(&server->lock);
+    for (size_t i = 0; !is_found && i < schedule->app_count; i++) {
+        const struct scheduled_app *app = &schedule->apps[i];
+        const struct wanted_app *wanted = wanted_app(&server->wanted, app->id);
+        is_found =
+            wanted && app->id > request->app.id && app->next.number != 0 && !app->is_prepared;
+        if (is_found) {
+            *request = (struct request){*wanted, app->next};
+        }
+    }
+    (void)pthread_mutex_unlock(&server->lock);
+    return is_found;
+}
+
+static void create_exchange(struct server *server, const struct request *request)
+{
+    const struct layout *layout = &request->layout;
+    struct app_text text = {0};
+    struct weir_error error = {0};
+    char name[WEIR_STREAM_NAME_BYTES];
+    (void)snprintf(name, sizeof(name), EXCHANGE_STREAM_PREFIX "%u", layout->number);
+    enum weir_status status = text_fetch(&text, server->client, request->app.name, request->app.id,
+                                         layout->version, &error);
+    if (status == WEIR_OK) {
+        const struct snapshot_owner owner = {.client = server->client,
+                                             .inputs = text.inputs,
+                                             .input_count = text.plan->input_count,
+                                             .timeout_ms = RUN_CALL_MS};
+        const struct weir_create_options options = {.shards = layout->readers * layout->writers,
+                                                    .retention_hours = EXCHANGE_HOURS,
+                                                    .allow_fewer_zones = true,
+                                                    .timeout_ms = RUN_CALL_MS};
+        status = snapshots_create_stream(&owner, name, &options, &error);
+    }
+    if (status == WEIR_OK) {
+        server_post(server, &(struct entry){.type = ENTRY_PREPARED,
+                                            .app = request->app.id,
+                                            .number = layout->number});
+    } else {
+        trace(TRACE_WARNING, "sql", "%s: cannot change to %u tasks yet: %s", request->app.name,
+              layout_tasks(layout), error.text);
+    }
+    text_release(&text);
+}
+
+static void rotate_log(struct server *server)
+{
+    struct weir_error error = {0};
+    (void)pthread_mutex_lock(&server->lock);
+    uint32_t generation = server->log.generation;
+    bool is_due = server->log.bytes > server->log_bytes_max;
+    (void)pthread_mutex_unlock(&server->lock);
+    if (!is_due || log_create(server->client, generation + 1, &error) != WEIR_OK) {
+        return; /* the present generation serves until a stream can be created */
+    }
+    (void)pthread_mutex_lock(&server->lock);
+    if (generation == server->log.generation) {
+        entries_add(&server->outbox, &(struct entry){.type = ENTRY_END});
+    }
+    (void)pthread_mutex_unlock(&server->lock);
+}
+
+/* ---- deleting ---- */
+
+static bool is_unused(struct server *server, const char *name)
+{
+    const struct schedule *schedule = &server->log.schedule;
+    uint32_t generation = stream_number(name, LOG_STREAM_PREFIX);
+    uint32_t layout = stream_number(name, EXCHANGE_STREAM_PREFIX);
+    (void)pthread_mutex_lock(&server->lock);
+    bool is_old = layout != 0 && layout <= schedule->last_number;
+    for (size_t i = 0; is_old && i < schedule->app_count; i++) {
+        is_old =
+            schedule->apps[i].layout.number != layout && schedule->apps[i].next.number != layout;
+    }
+    is_old |= generation != 0 && generation < server->log.generation;
+    (void)pthread_mutex_unlock(&server->lock);
+    return is_old;
+}
+
+static bool is_task_gone(void *context, uint64_t application, uint32_t task)
+{
+    struct server *server = context;
+    uint32_t epoch = task / COMPUTE_TASKS_MAX;
+    (void)pthread_mutex_lock(&server->lock);
+    const struct scheduled_app *app = schedule_app(&server->log.schedule, application);
+    bool is_gone = epoch <= server->log.schedule.last_number && (!app || app->epoch != epoch);
+    (void)pthread_mutex_unlock(&server->lock);
+    return is_gone;
+}
+
+static void delete_unused(struct server *server)
+{
+    struct weir_stream_list *list = NULL;
+    struct weir_error error = {0};
+    enum weir_status status = weir_stream_list(server->client, RUN_CALL_MS, &list, &error);
+    for (size_t i = 0; list && status != WEIR_UNAVAILABLE && i < list->count; i++) {
+        const struct weir_stream *stream = &list->streams[i];
+        if (stream->state == WEIR_STREAM_ACTIVE && is_unused(server, stream->name)) {
+            status = weir_stream_delete(server->client, stream->name, false, RUN_CALL_MS, &error);
+        }
+    }
+    weir_stream_list_free(list);
+    if (status == WEIR_UNAVAILABLE ||
+        snapshots_delete(server->client, is_task_gone, server, RUN_CALL_MS, &error) != WEIR_OK) {
+        trace(TRACE_INFO, "sql", "unused internal streams stay for now: %s", error.text);
+    }
+}
+
+void *streams_run(void *server)
+{
+    const atomic_bool *quit = &((struct server *)server)->quit;
+    uint64_t seen = 0, cleaned_ms = 0;
+    while (server_sleep(server, POLL_MS, &seen)) {
+        if (!server_is_coordinator(server)) {
+            continue;
+        }
+        for (struct request request = {0}; !atomic_load(quit) && next_request(server, &request);) {
+            create_exchange(server, &request);
+        }
+        rotate_log(server);
+        if (clock_steady_ms() - cleaned_ms >= CLEAN_MS) {
+            delete_unused(server);
+            cleaned_ms = clock_steady_ms();
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+"""The tasks of SQL applications: they spread over any number of workers, are split and joined, and give the rows of one task.
+
+usage: sql_tasks.py --bin DIR [--only NAME] [--main]"""
+import collections
+import json
+import os
+import re
+import socket
+import sys
+import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import Cluster, arguments_of, expect, patient, run_all, wait_until
+from feeder import Feeder
+
+WORKERS, APPLICATIONS_MAX = 10, 1000
+INPUT = """CREATE INPUT s ("k" VARCHAR(8), "n" BIGINT) FROM STREAM '{name}' FORMAT JSON START AT TRIM_HORIZON;\n"""
+COPY = """CREATE STREAM c (k VARCHAR(8), n BIGINT); CREATE PUMP p AS INSERT INTO c SELECT STREAM "k", "n" FROM s;
+    CREATE OUTPUT FROM c TO STREAM '{name}-copy' FORMAT JSON KEY (k);\n"""
+COUNT = """CREATE STREAM w (k VARCHAR(8), n BIGINT, ended TIMESTAMP); CREATE PUMP q AS INSERT INTO w SELECT STREAM "k", COUNT(*), ROWTIME
+    FROM s GROUP BY "k", STEP(s.ROWTIME BY INTERVAL '{seconds}' SECOND);
+    CREATE OUTPUT FROM w TO STREAM '{name}-count' FORMAT JSON;\n"""
+
+
+class Application:
+    """Reads the stream of its name, and writes NAME-copy, NAME-count or both."""
+
+    def __init__(self, cluster, name, pumps, shards=4, seconds=1):
+        self.c, self.name, self.pumps = cluster, name, pumps
+        self.path = os.path.join(cluster.dir, f"{name}.sql")
+        cluster.create(name, shards)
+        for output in re.findall(r"\{name\}(-\w+)", pumps):
+            cluster.create(name + output, 1)
+        self.store("create", seconds)
+
+    def control(self, command, *more, **how):
+        return self.c.run("weirctl", "sql", command, self.name, *more, **how)
+
+    def store(self, command, seconds):
+        with open(self.path, "w", encoding="utf-8") as file:
+            file.write((INPUT + self.pumps).format(name=self.name, seconds=seconds))
+        self.control(command, self.path)
+
+    def feed(self, rate=300):
+        return Feeder(self.c, self.name, rate, lambda n: f'{{"k": "k{n % 50}", "n": {n} }}', "--key-field", "2", pause=0.05)
+
+    def tasks(self):
+        status = self.c.json("weirctl", "sql", "describe", self.name)
+        return status["tasks"] if status["state"] == "RUNNING" else []
+
+    def wait_for(self, **stages):
+        """Until it has so many tasks of each stage, and all have had records."""
+        wait_until(lambda: collections.Counter(t["stage"] if t["worker"] and t["records"] else "" for t in self.tasks()) == stages, 60,
+                   lambda: f"not {stages}: {self.control('describe').stdout}", every=0.5)
+
+    def rows(self, output):
+        return [json.loads(line) for line in self.c.run("weir", "get", f"{self.name}-{output}").stdout.splitlines()]
+
+    def check(self, count):
+        """Each record is copied once, in the order of its key, and counted in one row of its key and window."""
+        if COPY in self.pumps:
+            wait_until(lambda: len(self.rows("copy")) >= count, 60, lambda: self.control("describe").stdout, every=0.5)
+            found = sorted((row["N"] for row in self.rows("copy")), key=lambda n: n % 50)
+            expect(found == sorted(range(count), key=lambda n: n % 50), f"{len(found)} copies of {count} records, or out of order")
+        if COUNT in self.pumps:
+            wait_until(lambda: sum(row["N"] for row in self.rows("count")) >= count, 60, lambda: self.control("describe").stdout, every=0.5)
+            rows = self.rows("count")
+            expect(sum(row["N"] for row in rows) == count, f"{sum(row['N'] for row in rows)} of {count} records were counted")
+            expect(len({(row["K"], row["ENDED"]) for row in rows}) == len(rows), "a window has a key twice")
+
+
+def internal_streams(c, kind):
+    return [s["name"] for s in c.json("weirctl", "stream", "list", "--all")["streams"] if s["name"].startswith(f"_weir_sql_{kind}_")]
+
+
+def groups_of_shards(c):
+    app = Application(c, "shards", COPY)
+    for wrong in ("0", "33", "4+9", "4+", "many"):
+        refused = app.control("scale", wrong, check=False)
+        expect(refused.returncode != 0 and "TASKS must be auto" in refused.stderr, f"{refused}")
+    with app.feed() as feeder:
+        app.control("scale", "8")
+        app.wait_for(whole=4)
+        expect(len({task["worker"] for task in app.tasks()}) == 4, f"tasks share a worker: {app.tasks()}")
+        expect("-- tasks: 4 (8 requested)" in app.control("describe").stdout, app.control("describe").stdout)
+        for change, tasks in (("merge shards 1 2", 3), ("split shards 0", 4)):
+            c.run("weirctl", "shard", *change.split())
+            app.wait_for(whole=tasks)
+    app.check(feeder.count)
+    app.control("delete")
+
+
+def two_stages(c):
+    app = Application(c, "stages", COPY + COUNT)
+    with app.feed() as feeder:
+        app.control("scale", "3+2")
+        app.wait_for(read=3, compute=2)
+        worker = app.tasks()[-1]["worker"]
+        c.local("kill", worker)
+        c.local("start", worker)
+    app.check(feeder.count)
+    app.control("delete")
+
+
+def failures_and_updates_in_two_stages(c):
+    """A frozen worker wakes after its keys have moved. The update goes back behind that move, for the open window."""
+    app = Application(c, "keys", COPY + COUNT, seconds=4)
+    with app.feed() as feeder:
+        app.control("scale", "2+3")
+        app.wait_for(read=2, compute=3)
+        worker = app.tasks()[-1]["worker"]
+        c.local("stop", worker)
+        app.control("scale", "2+2")
+        app.wait_for(read=2, compute=2)
+        c.local("cont", worker)
+        for exchange in internal_streams(c, "rows"):
+            c.run("weirctl", "stream", "delete", exchange, check=False)
+        c.run("weir", "get", "keys-copy", "--follow", "--count", str(feeder.count + 300))
+        app.store("update", 1)
+        app.wait_for(read=2, compute=2)
+        app.control("stop")
+        time.sleep(2)
+        app.control("start")
+    app.check(feeder.count)
+    app.control("start", "--from", "trim-horizon")
+    wait_until(lambda: len(app.rows("copy")) == 2 * feeder.count, 60, "it did not start over", every=1)
+    app.control("delete")
+    wait_until(lambda: not internal_streams(c, "rows"), 60, "an exchange stays", every=1)
+
+
+def a_thousand_applications(c):
+    app = Application(c, "many", COPY, shards=1)
+    names = [f"copy-{i}" for i in range(1, APPLICATIONS_MAX)]
+    workers = [f"analyst-{i + 1}" for i in range(WORKERS)]
+    c.run("weir", "put", "many", stdin='{"k": "a", "n": 1}\n')
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda name: c.run("weirctl", "sql", "create", name, app.path), names))
+    refused = c.run("weirctl", "sql", "create", "more", app.path, check=False)
+    expect(refused.returncode != 0 and "there are 1000" in refused.stderr, f"one more: {refused}")
+    c.run("weir", "get", "many-copy", "--follow", "--count", str(APPLICATIONS_MAX))
+    listed = c.json("weirctl", "sql", "list")["applications"]
+    shares = collections.Counter(task["worker"] for a in listed for task in a["tasks"])
+    expect(all(shares[name] >= APPLICATIONS_MAX / WORKERS / 2 for name in workers), f"tasks of each worker: {shares}")
+    before = {name: len(c.log(name)) for name in workers}
+    for name in workers[1:]:
+        c.local("term", name)
+    c.run("weir", "put", "many", stdin='{"k": "a", "n": 2}\n')
+    c.run("weir", "get", "many-copy", "--follow", "--count", str(2 * APPLICATIONS_MAX))
+    anew = [line for name in workers for line in re.findall(r"\S+: starting", c.log(name)[before[name]:])]
+    expect(not anew, f"positions were lost: {anew}")
+    counts = collections.Counter(row["N"] for row in app.rows("copy"))
+    expect(counts == {1: APPLICATIONS_MAX, 2: APPLICATIONS_MAX}, f"copies: {counts}")
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda name: c.run("weirctl", "sql", "delete", name), [*names, "many"]))
+
+
+def split_and_joined_by_load(c):
+    """With a threshold that a feeder reaches on any machine. The log of tasks moves on meanwhile."""
+    for i in range(1, WORKERS):
+        c.local("term", f"analyst-{i + 1}")
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+    c.configure("analyst-1", f"cores = 2\nsplit-cpu = 2\nsplit-after = 1s\ntask-log-size = 16KiB\nmetrics-listen = 127.0.0.1:{port}")
+    app = Application(c, "busy", COUNT)
+    padding = ",".join(["[1]"] * 4000)  # costs time to parse
+    with Feeder(c, "busy", 1000, lambda n: f'{{"x": [{padding}], "k": "k{n % 50}", "n": {n}}}', pause=0.05) as feeder:
+        wait_until(lambda: len(app.tasks()) > 1, 60, lambda: app.control("describe").stdout, every=0.5)
+
+        def wants_cores():
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=patient(10)) as page:
+                return float(re.search(r"^weir_sql_cores_wanted (\S+)", page.read().decode(), re.MULTILINE)[1]) > 1
+        wait_until(wants_cores, 30, "no cores are wanted", every=0.5)
+    wait_until(lambda: len(app.tasks()) == 1, 120, lambda: app.control("describe").stdout, every=1)
+    app.check(feeder.count)
+    wait_until(lambda: "_weir_sql_tasks_1" not in internal_streams(c, "tasks"), 60, "the log's first stream stays", every=1)
+
+
+def main():
+    options = arguments_of(__doc__, "--only", main=["two stages"])
+    tests = (two_stages, groups_of_shards, failures_and_updates_in_two_stages, a_thousand_applications, split_and_joined_by_load)
+    with Cluster(options.bin, controllers=1, deliveries=0, analysts=WORKERS) as cluster:
+        return run_all([(test.__name__.replace("_", " "), lambda test=test: test(cluster)) for test in (*tests, Cluster.no_reports)], options.only)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,288 @@
+/* The coordinator and the schedule, with workers that only report what a test tells them to. */
+#include "apps/analytics/schedule/coordinator.h"
+
+#include <stdlib.h>
+
+#include "base/crc32c.h"
+#include "tests/support/test.h"
+
+enum { APPS_MAX = 1000, AFTER_S = 30 };
+static const struct scaling scaling = {700, (int64_t)AFTER_S * 1000};
+
+static struct scene {
+    struct schedule schedule;
+    struct wanted_app apps[APPS_MAX];
+    struct wanted_apps wanted;
+    struct profile profile;
+    uint64_t first_worker, last_worker; /* those that are alive */
+    int64_t now_ms, lag_ms;
+    uint32_t reading, computing; /* millicores that each application needs */
+    bool has_no_exchange, is_stuck;
+} s;
+
+static void apply(struct entries *entries)
+{
+    assert_int_equal(schedule_apply(&s.schedule, encoded(&entries->record), s.now_ms), STATUS_OK);
+    buf_release(&entries->record.buf);
+}
+
+static void post(uint64_t author, struct entry entry)
+{
+    struct entries entries = {.author = author};
+    entries_add(&entries, &entry);
+    apply(&entries);
+}
+
+static void begin(size_t apps, uint64_t workers, enum division division)
+{
+    schedule_release(&s.schedule);
+    s = (struct scene){
+        .wanted = {s.apps, apps},
+        .first_worker = 1,
+        .last_worker = workers,
+        .now_ms = 100000000,
+        .profile = {.division = division, .begin = 1, .text_sum = 1, .open_shards = 12}};
+    for (size_t i = 0; i < apps; i++) {
+        s.apps[i] = (struct wanted_app){.id = 8 * (i + 1), .version = 1};
+    }
+    post(1, (struct entry){.type = ENTRY_ADOPT, .number = SCHEDULE_ALL_SLOTS});
+}
+
+static void report(const struct scheduled_app *app, uint32_t i)
+{
+    const struct scheduled_task task = app->tasks[i];
+    const struct layout *layout = &app->layout;
+    int64_t time_ms = s.now_ms - s.lag_ms;
+    uint32_t used = i >= layout->writers
+                        ? s.reading / layout->readers
+                        : (s.computing + (layout->readers > 0 ? 0 : s.reading)) / layout->writers;
+    struct task_status status = {.checkpoint = {.time_ms = time_ms, .text_sum = 1},
+                                 .time_ms = time_ms,
+                                 .wanted_ms = time_ms + 3000,
+                                 .start_ms = 1,
+                                 .millicores = used < 1000 ? used : 1000,
+                                 .is_stuck = s.is_stuck};
+    status.checkpoint = s.is_stuck ? task.status.checkpoint : status.checkpoint;
+    if (task.worker >= s.first_worker) {
+        post(task.worker,
+             (struct entry){ENTRY_PROFILE, i, app->id, task.lease, .profile = s.profile});
+        post(task.worker, (struct entry){task.is_revoked ? ENTRY_RELEASE : ENTRY_STATUS, i, app->id,
+                                         task.lease, .status = status});
+    }
+}
+
+static void pass(unsigned seconds)
+{
+    for (; seconds > 0; seconds--, s.now_ms += 1000) {
+        for (uint64_t id = s.first_worker; id <= s.last_worker; id++) {
+            post(id, (struct entry){.type = ENTRY_HEARTBEAT, .worker.cores = 4});
+        }
+        for (size_t a = 0; a < s.schedule.app_count; a++) {
+            const struct scheduled_app *app = &s.schedule.apps[a];
+            for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+                report(app, i);
+            }
+            if (!s.has_no_exchange && app->next.number != 0) {
+                post(s.first_worker, (struct entry){.type = ENTRY_PREPARED,
+                                                    .app = app->id,
+                                                    .number = app->next.number});
+            }
+        }
+        struct entries entries = {.author = s.first_worker};
+        coordinate(&s.schedule, &s.wanted, &scaling, &entries);
+        apply(&entries);
+    }
+}
+
+static size_t tasks_of(uint64_t worker)
+{
+    size_t count = 0;
+    for (size_t a = 0; a < s.schedule.app_count; a++) {
+        for (uint32_t i = 0; i < layout_tasks(&s.schedule.apps[a].layout); i++) {
+            count += s.schedule.apps[a].tasks[i].worker == worker;
+        }
+    }
+    return count;
+}
+
+#define ASSERT_TASKS(read, write)                                                             \
+    assert_int_equal(s.schedule.apps->layout.readers * 100 + s.schedule.apps->layout.writers, \
+                     (read)*100 + (write))
+
+TEST(a_thousand_applications_spread_over_all_workers_and_come_to_rest)
+{
+    begin(APPS_MAX, 40, DIVISION_NONE);
+    pass(2);
+    assert_int_equal(tasks_of(40), 25);
+    s.last_worker = 50;
+    pass(2 * AFTER_S);
+    for (uint64_t id = 1; id <= 50; id++) {
+        assert_in_range(tasks_of(id), 16, 24);
+    }
+    uint64_t leases = s.schedule.last_lease;
+    pass(AFTER_S + 2);
+    assert_int_equal(s.schedule.last_lease, leases);
+}
+
+TEST(a_silent_worker_loses_its_tasks_but_not_while_nobody_can_write)
+{
+    begin(4, 2, DIVISION_NONE);
+    pass(3);
+    s.now_ms += 50000;
+    pass(1);
+    assert_int_equal(s.schedule.last_lease, 4);
+    s.first_worker = 2;
+    pass(9);
+    assert_int_equal(tasks_of(2), 2);
+    pass(3);
+    assert_int_equal(tasks_of(2), 4);
+    post(1, (struct entry){.type = ENTRY_DELETE, .app = 8});
+    post(1, (struct entry){ENTRY_STATUS, 0, 8, 1, .status.errors = 1});
+    assert_int_equal(schedule_app(&s.schedule, 8)->tasks->status.errors, 0);
+}
+
+TEST(each_stage_is_split_for_its_own_load_and_joined_when_idle)
+{
+    struct definition_report report;
+    begin(1, 4, DIVISION_BY_KEY);
+    s.reading = 4000;
+    s.computing = 900;
+    pass(AFTER_S);
+    ASSERT_TASKS(0, 1);
+    pass(20 * AFTER_S);
+    ASSERT_TASKS(8, 2);
+    assert_true(app_report(&s.schedule, s.schedule.apps, &scaling, &report));
+    assert_in_range(report.millicores_wanted, 6990, 7000);
+    s.apps[0].version++;
+    pass(20);
+    assert_int_equal(s.schedule.apps->layout.version, 2);
+    ASSERT_TASKS(8, 2);
+    s.reading = s.computing = 100;
+    pass(9 * AFTER_S);
+    ASSERT_TASKS(8, 2);
+    pass(2 * AFTER_S);
+    ASSERT_TASKS(0, 1);
+}
+
+TEST(a_lagging_task_is_split_unless_it_only_waits_or_soon_catches_up)
+{
+    begin(1, 4, DIVISION_BY_SHARD);
+    s.lag_ms = 600000;
+    s.reading = 20;
+    pass(3 * AFTER_S);
+    for (s.reading = 1000; s.lag_ms > 60000; s.lag_ms -= 5000) {
+        pass(1);
+    }
+    ASSERT_TASKS(0, 1);
+    s.reading = 400;
+    pass(3 * AFTER_S);
+    ASSERT_TASKS(0, 2);
+}
+
+TEST(a_fixed_number_is_kept_as_far_as_shards_and_plan_allow)
+{
+    const struct {
+        enum division division;
+        struct parallelism asked;
+        uint32_t shards, readers, writers;
+    } cases[] = {{DIVISION_BY_KEY, {8, 0}, 12, 6, 2},  {DIVISION_BY_KEY, {8, 0}, 3, 3, 5},
+                 {DIVISION_BY_KEY, {8, 4}, 12, 4, 4},  {DIVISION_BY_KEY, {2, 0}, 12, 1, 1},
+                 {DIVISION_BY_KEY, {1, 0}, 12, 0, 1},  {DIVISION_BY_KEY, {32, 0}, 99, 16, 8},
+                 {DIVISION_READING, {8, 0}, 12, 7, 1}, {DIVISION_BY_SHARD, {8, 0}, 5, 0, 5},
+                 {DIVISION_NONE, {8, 0}, 12, 0, 1}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        begin(1, 1, cases[i].division);
+        s.profile.parallelism = cases[i].asked;
+        s.profile.open_shards = cases[i].shards;
+        pass(12 * AFTER_S);
+        ASSERT_TASKS(cases[i].readers, cases[i].writers);
+    }
+}
+
+TEST(an_application_runs_on_while_no_exchange_can_be_created)
+{
+    begin(1, 2, DIVISION_BY_KEY);
+    s.profile.parallelism.tasks = 8;
+    s.has_no_exchange = true;
+    pass(60);
+    assert_int_equal(s.schedule.last_lease, 1);
+    assert_true(s.schedule.apps->limit_ms > s.now_ms);
+}
+
+TEST(only_an_update_replaces_writers_that_cannot_reach_the_limit)
+{
+    begin(1, 2, DIVISION_BY_KEY);
+    s.profile.parallelism.tasks = 8;
+    pass(20);
+    s.is_stuck = true;
+    s.profile.parallelism.tasks = 1;
+    pass(60);
+    ASSERT_TASKS(6, 2);
+    s.apps[0].version++;
+    pass(5);
+    ASSERT_TASKS(0, 1);
+}
+
+TEST(the_applications_of_an_old_workers_slot_wait_for_its_positions)
+{
+    begin(1, 1, DIVISION_NONE);
+    pass(3);
+    post(1, (struct entry){.type = ENTRY_YIELD, .number = 1});
+    pass(9);
+    assert_int_equal(tasks_of(1), 0);
+    const struct position position = {.id = 8, .begin = 1, .time_ms = s.now_ms};
+    post(1, (struct entry){.type = ENTRY_IMPORT, .position = position});
+    post(1, (struct entry){.type = ENTRY_ADOPT, .number = 1});
+    pass(1);
+    assert_int_equal(tasks_of(1), 1);
+    assert_int_equal(app_checkpoint(s.schedule.apps).time_ms, position.time_ms);
+    assert_true(s.schedule.apps->limit_ms > s.now_ms);
+}
+
+TEST(positions_are_imported_again_after_all_new_workers_were_away)
+{
+    begin(1, 1, DIVISION_NONE);
+    pass(3);
+    s.now_ms += 3600000;
+    post(1, (struct entry){.type = ENTRY_IMPORT, .position = {8, 1, s.now_ms, 0}});
+    assert_int_equal(app_checkpoint(s.schedule.apps).time_ms, s.now_ms);
+}
+
+TEST(a_saved_schedule_loads_whole_or_not_at_all)
+{
+    struct encoder saved = {0}, again = {0};
+    struct schedule loaded = {0};
+    begin(2, 2, DIVISION_BY_KEY);
+    s.profile.parallelism.tasks = 8;
+    pass(20);
+    schedule_save(&s.schedule, &saved);
+    for (size_t size = 0; size < saved.buf.size; size++) {
+        assert_int_equal(schedule_load(&loaded, bytes_of(saved.buf.data, size)), STATUS_CORRUPT);
+    }
+    assert_int_equal(schedule_load(&loaded, encoded(&saved)), STATUS_OK);
+    assert_int_equal(schedule_apply(&loaded, bytes_of_string("{\"n\": 1}"), 1), STATUS_OK);
+    assert_int_equal(schedule_apply(&loaded, bytes_of_string("WSQE\x7e\x02"), 1),
+                     STATUS_UNSUPPORTED);
+    schedule_save(&loaded, &again);
+    assert_true(bytes_equal(encoded(&saved), encoded(&again)));
+    schedule_release(&loaded);
+    buf_release(&saved.buf);
+    buf_release(&again.buf);
+}
+
+TEST(format_1_keeps_its_bytes)
+{
+    struct encoder saved = {0};
+    begin(0, 0, DIVISION_BY_KEY);
+    post(1, (struct entry){.type = ENTRY_JOIN, .worker = {.name = "w", .cores = 3}});
+    post(1, (struct entry){.type = ENTRY_RESIZE, .app = 9, .layout = {.version = 4, .writers = 1}});
+    post(1, (struct entry){.type = ENTRY_LEASE, .app = 9, .number = 1});
+    post(1, (struct entry){ENTRY_PROFILE, 0, 9, 1, .profile = {4, 5, 6, {7, 2}, 8, 9, {10}, {11}}});
+    post(1, (struct entry){ENTRY_OUTPUT_END, 0, 9, 1, .end = {12, 13}});
+    post(1, (struct entry){
+                ENTRY_STATUS, 0, 9, 1,
+                .status = {{1, 2, 3, 4, 5, {6}}, 7, 8, 9, 10, 11, 12, 13, 14, true, false, "x"}});
+    schedule_save(&s.schedule, &saved);
+    assert_int_equal(crc32c(0, saved.buf.data, saved.buf.size), 0x1d2e9204);
+    buf_release(&saved.buf);
+}
