@@ -130,10 +130,10 @@ PARTS = {
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
-        "apps/analytics/definition", "apps/analytics/operator", "broker/gateway", "client/cluster", "client/handle", "client/reader",
+        "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
-PUBLIC = ("apps/analytics/live/owners.h", "apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")
+PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
