@@ -209,6 +209,7 @@ struct value *configuration_load(struct arena *arena, struct bytes api, struct b
     value_add_bytes(arena, loaded, "ApplicationCode", sql);
     value_add_int(arena, loaded, "ApplicationVersionId",
                   (uint32_t)value_int(loaded, "ApplicationVersionId", 0) + 1);
+    value_remove(loaded, "code_offset");
     value_remove(loaded, "Inputs");
     value_remove(loaded, "Outputs");
     value_remove(loaded, "ReferenceDataSources");
