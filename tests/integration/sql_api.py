@@ -195,6 +195,9 @@ def test_an_application_gives_no_permissions(cluster):
     expect_rejection(lambda: api.create_application(**app.definition), "AccessDeniedException", "kinesis:PutRecords")
     allow("write", "kinesis:PutRecords", "arn:aws:kinesis:*:*:stream/secret-out")
     api.create_application(**app.definition)
+    allow("read", "kinesis:Get*", "arn:aws:kinesis:*:*:stream/secret-out")
+    other_input = {"InputUpdates": [{"InputId": "1.1", "KinesisStreamsInputUpdate": {"ResourceARNUpdate": arn("secret-out")}}]}
+    expect_rejection(lambda: api.update_application(**app.current(), ApplicationUpdate=other_input), "AccessDeniedException", "stream/secret ")
 
 
 def test_import_errors_and_tail(cluster):

@@ -51,11 +51,12 @@ static void store(struct analytics_call *call, const struct value *base)
     analytics_send(call, on_store_reply);
 }
 
-/* `member` of the compiled body lists streams, separated by commas. */
-static bool allows_streams(struct analytics_call *call, const char *member,
+/* `member` of the body lists streams, separated by commas. */
+static bool allows_streams(struct analytics_call *call, const struct value *body,
+                           const char *member,
                            bool (*allows)(struct gateway_request *r, const char *stream))
 {
-    char *names = (char *)(uintptr_t)value_text(call->arena, call->response, member), *rest = NULL;
+    char *names = (char *)(uintptr_t)value_text(call->arena, body, member), *rest = NULL;
     for (char *name = names != NULL ? strtok_r(names, ",", &rest) : NULL; name != NULL;
          name = strtok_r(NULL, ",", &rest)) {
         if (!allows(call->r, name)) {
@@ -65,11 +66,20 @@ static bool allows_streams(struct analytics_call *call, const char *member,
     return true;
 }
 
-/* Workers may use any stream, so the caller needs the permissions that the application uses. */
+static bool allows_body(struct analytics_call *call, const struct value *body)
+{
+    return allows_streams(call, body, "reads", gateway_allows_reading) &&
+           allows_streams(call, body, "writes", gateway_allows_writing);
+}
+
+/* Workers may use any stream, so the caller needs the permissions that the application uses. Those of
+ * the stored version count too, since the new one may take over its state. */
 static void on_compiled(struct analytics_call *call)
 {
-    if (allows_streams(call, "reads", gateway_allows_reading) &&
-        allows_streams(call, "writes", gateway_allows_writing)) {
+    if (value_bytes(call->body, "sql").size > 0 && value_bytes(call->body, "reads").size == 0) {
+        analytics_reject_argument(
+            call, "The application was stored by an earlier release. Run weirctl sql update once.");
+    } else if (allows_body(call, call->body) && allows_body(call, call->response)) {
         store(call, call->response);
     }
 }
