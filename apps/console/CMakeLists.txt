@@ -15,8 +15,9 @@ weir_library(console_api
             api/lists.c api/live.c api/queues.c api/records.c api/shards.c api/sign_in.c api/sns.c api/sql.c
             api/streams.c api/tail.c api/topics.c
     LINK console_request analytics_definition client_program status topics weir_client PkgConfig::CURL)
-target_compile_definitions(console_api
-    PUBLIC WEIR_VERSION="${PROJECT_VERSION}"
-    PRIVATE WEIR_SANITIZED=$<BOOL:${SANITIZE}>)
+target_compile_definitions(console_api PUBLIC WEIR_VERSION="${PROJECT_VERSION}")
+if(SANITIZE)
+    target_compile_definitions(console_api PRIVATE WEIR_SANITIZED)
+endif()
 
 weir_program(weir-console SOURCES server/front.c server/main.c LINK console_api console_web process PkgConfig::UV)

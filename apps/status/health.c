@@ -244,8 +244,10 @@ enum weir_status health_check(const struct health_options *options, struct healt
     return WEIR_OK;
 }
 
-void health_all_clear(const struct weir_cluster *cluster, char out[JUDGE_TEXT_BYTES])
+void health_all_clear(uint32_t streams, char out[JUDGE_TEXT_BYTES])
 {
-    (void)snprintf(out, JUDGE_TEXT_BYTES, "all open shards of %u stream%s take records",
-                   cluster->streams, cluster->streams == 1 ? "" : "s");
+    (void)snprintf(out, JUDGE_TEXT_BYTES,
+                   streams == 0 ? "the cluster is ready; it has no streams yet"
+                                : "all open shards of %u stream%s take records",
+                   streams, streams == 1 ? "" : "s");
 }

@@ -26,4 +26,4 @@ NODISCARD enum weir_status health_check(const struct health_options *options, st
                                         struct weir_error *error);
 
 /* The sentence for a cluster without findings. */
-void health_all_clear(const struct weir_cluster *cluster, char out[JUDGE_TEXT_BYTES]);
+void health_all_clear(uint32_t streams, char out[JUDGE_TEXT_BYTES]);

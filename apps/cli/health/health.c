@@ -52,7 +52,7 @@ static int print(const struct program *program, const struct health *health)
     }
     if (judge->count == 0 && cluster != NULL) {
         char text[JUDGE_TEXT_BYTES];
-        health_all_clear(cluster, text);
+        health_all_clear(cluster->streams, text);
         (void)printf("healthy: %s\n", text);
     }
     print_findings(judge, true, "problem");

@@ -86,7 +86,8 @@ static int read_events(struct program *program, const char *about, bool refusals
 {
     struct weir_error error;
     if (processes_ask(program, refusals ? WEIR_PROCESS_REFUSALS : WEIR_PROCESS_AUDIT, NULL, about,
-                      ANSWER_MS, processes, &error) != WEIR_OK) {
+                      program->timeout != NULL ? program->timeout_ms : ANSWER_MS, processes,
+                      &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     for (size_t i = 0; i < processes->count; i++) {

@@ -9,7 +9,7 @@ enum { PLACED_SHARDS_MAX = 1000, MOVES_SHOWN = 50, RECENT_STEPS = 5, EVENTS_MAX 
 /* A finding about an application can name any of its streams. */
 static bool is_visible(const struct view *view, const struct judge_finding *finding)
 {
-    bool is_seen = false;
+    bool is_seen = view->sees_all_apps && app_is_delivery(finding->name);
     if (strcmp(finding->kind, "app") != 0) {
         return true;
     }
@@ -54,7 +54,7 @@ void health_write(struct call *call, const struct view *view, struct json *json)
     const struct judge_finding *first = is_allowed ? write_findings(view, json) : NULL;
     json_array_end(json);
     if (is_known) {
-        health_all_clear(c->processes.cluster, summary);
+        health_all_clear(c->streams.count, summary);
     }
     json_string(json, "verdict",
                 first != NULL ? (first->is_problem ? "problem" : "warning")
@@ -122,12 +122,6 @@ static void write_controller(const struct collector *c,
     json_object_end(json);
 }
 
-static bool is_away(const struct collector *c, const struct weir_broker_status *broker)
-{
-    return c->has_controller ? judge_is_away(c->processes.cluster, broker)
-                             : processes_answer(&c->processes, broker->name) == NULL;
-}
-
 static uint64_t away_since_ms(const struct collector *c, const struct tracked_broker *broker)
 {
     for (size_t i = 0; c->moves != NULL && i < c->moves->broker_count; i++) {
@@ -147,13 +141,16 @@ static void write_broker(const struct collector *c, size_t at, struct json *json
     const struct weir_process_answer *answer = processes_answer(&c->processes, broker->name);
     const struct tracked_broker *tracked = tracked_find(&c->brokers, broker->id);
     bool has_details = cluster->broker_details != NULL,
-         has_disk = broker->session && !is_away(c, broker) && broker->disk_bytes > 0;
+         has_disk = broker->session && !collector_is_away(c, broker) && broker->disk_bytes > 0;
     const struct weir_broker_details details =
         has_details ? cluster->broker_details[at] : (struct weir_broker_details){0};
     json_object_begin(json, NULL);
     write_process(broker->name, broker->host, broker->port, answer, json);
     json_string(json, "zone", broker->zone);
-    json_string(json, "state", is_away(c, broker) ? "away" : answer == NULL ? "unreachable" : "up");
+    json_string(json, "state",
+                collector_is_away(c, broker) ? "away"
+                : answer == NULL             ? "unreachable"
+                                             : "up");
     json_string(json, "mode", weir_broker_mode_name((enum weir_broker_mode)details.mode));
     json_nonzero(json, "away_since_ms", tracked == NULL ? 0 : away_since_ms(c, tracked));
     json_figure(json, "replicas", figure_if(has_details, details.assigned_replicas));
@@ -215,7 +212,7 @@ void handle_cluster(struct call *call)
         json, "active_controller",
         node_name(call, "controller", c->has_controller ? cluster->active_controller : 0));
     json_number(json, "status_ms", c->status_ms);
-    json_number(json, "streams", cluster->streams);
+    json_number(json, "streams", c->streams.count);
     json_number(json, "shards", cluster->shards);
     json_figure(json, "shards_without_leader",
                 figure_if(c->has_controller, cluster->shards_without_leader));
@@ -239,9 +236,7 @@ void handle_cluster(struct call *call)
 static void write_placed(struct call *call, const char *stream, const struct weir_shard *shard)
 {
     LOCKED(&call->collector->lock);
-    const struct weir_cluster *cluster = call->collector->processes.cluster;
     struct json *json = &call->json;
-    uint32_t present = 0;
     json_object_begin(json, NULL);
     json_string(json, "stream", stream);
     json_number(json, "shard", shard->number);
@@ -249,13 +244,9 @@ static void write_placed(struct call *call, const char *stream, const struct wei
     json_array_begin(json, "replicas");
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         json_string(json, NULL, shard->replicas[i].broker);
-        for (size_t b = 0; b < cluster->broker_count; b++) {
-            present += cluster->brokers[b].id == shard->replicas[i].broker_id &&
-                       !is_away(call->collector, &cluster->brokers[b]);
-        }
     }
     json_array_end(json);
-    json_bool(json, "has_majority", 2 * present > shard->replica_count);
+    json_bool(json, "has_majority", collector_has_majority(call->collector, shard));
     json_object_end(json);
 }
 
@@ -271,7 +262,8 @@ void handle_placement(struct call *call)
     json_array_begin(&call->json, "shards");
     for (size_t i = 0; i < list->count && count <= PLACED_SHARDS_MAX; i++) {
         AUTO(stream_release) struct weir_stream *stream = NULL;
-        if (weir_stream_describe_cached(call->client, list->streams[i].name, false,
+        if (stream_is_internal(list->streams[i].name) ||
+            weir_stream_describe_cached(call->client, list->streams[i].name, false,
                                         call_left_ms(call), &stream, NULL) != WEIR_OK) {
             continue;
         }

@@ -6,7 +6,7 @@
 enum {
     COMMANDS_MAX = 16,
     TURN_POLL_MS = 20,
-    GRACE_MS = 400, /* after its own timeout */
+    GRACE_MS = 5000, /* beyond its own timeout, which may apply to each of several requests */
     OUTPUT_BYTES_MAX = 16 << 20,
     ITEM_BYTES_MAX = 4 << 20,
 };
@@ -123,7 +123,7 @@ void command_run(struct call *call, const char *command)
         return;
     }
     while (!quota_take(&call->console->commands, COMMANDS_MAX)) {
-        if (clock_steady_ms() + GRACE_MS > call->deadline_ms) {
+        if (clock_steady_ms() > call->deadline_ms) {
             call_fail(call, FAULT_TOO_MANY,
                       "the console is running %d commands: try again in a moment", COMMANDS_MAX);
             return;

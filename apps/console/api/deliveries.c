@@ -26,6 +26,9 @@ static enum status read_settings(const struct params *params, struct spec *spec,
 {
     struct bytes compression = params_bytes(params, "compression");
     const char *zone_name = params_text(params, "time_zone");
+    if (zone_name != NULL && !zone_name_is_good(zone_name)) {
+        return error_set(error, STATUS_INVALID, "time_zone must be a name such as Europe/Berlin");
+    }
     if (compression.size > 0 && format_parse(compression, &spec->format) != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "there is no such compression");
     }

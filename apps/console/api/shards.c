@@ -148,8 +148,9 @@ static void write_members(struct call *call, const struct weir_stream *stream,
     json_string(json, "hash_last", shard->hash_last);
     json_number(json, "created_ms", max_u64(created_ms, stream->created_ms));
     json_nonzero(json, "closed_ms", shard->closed_ms);
-    json_nonempty(json, "leader", shard->leader);
     write_load(&call->session->shards, shard, json);
+    LOCKED(&call->collector->lock);
+    json_nonempty(json, "leader", collector_is_led(call->collector, shard) ? shard->leader : NULL);
 }
 
 void handle_shards(struct call *call)

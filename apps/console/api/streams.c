@@ -5,7 +5,7 @@
 enum { BUSIEST = 5, BUSY_STEPS = 30, RECENT_STEPS = 5 };
 
 /* The figures of a row; the rates come first. */
-enum { SHARDS = RATES, BYTES, RECORDS, LAST_WRITE, CONSUMERS, LAG };
+enum { SHARDS = RATES, UNAVAILABLE, BYTES, RECORDS, LAST_WRITE, CONSUMERS, LAG };
 static const char *const columns[] = {"name",
                                       "in_bytes_per_s",
                                       "in_records_per_s",
@@ -13,6 +13,7 @@ static const char *const columns[] = {"name",
                                       "out_records_per_s",
                                       "throttles_per_s",
                                       "shard_count",
+                                      "unavailable_shards",
                                       "bytes",
                                       "records",
                                       "last_write_ms",
@@ -29,6 +30,7 @@ static struct list_row row_of(const struct collector *c, const struct seen_strea
         .name = seen->stream->name,
         .item = seen,
         .figures = {[SHARDS] = figure_if(tracked->open_shards > 0, tracked->open_shards),
+                    [UNAVAILABLE] = figure_if(seen->tracked != NULL, tracked->unavailable_shards),
                     [BYTES] = figure_if(size->known, size->bytes),
                     [RECORDS] = figure_if(size->known, size->records),
                     [LAST_WRITE] = figure_if(size->known && size->written_ms > 0, size->written_ms),

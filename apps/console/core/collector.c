@@ -92,6 +92,29 @@ static void collect_health(struct collector *c, uint64_t since)
     take_health(c, health, since);
 }
 
+/* From the handle's cache, and only while something is wrong. */
+static void count_unavailable_shards(struct collector *c)
+{
+    bool has_trouble =
+        c->processes.cluster != NULL && (c->is_degraded || judge_stops(&c->findings));
+    IDMAP_FOR_EACH (node, &c->streams) {
+        struct tracked_stream *tracked = (struct tracked_stream *)node;
+        struct weir_stream *stream = NULL;
+        uint32_t count = 0;
+        if (has_trouble &&
+            weir_stream_describe_cached(c->options.client, tracked->stream.name, false, COLLECT_MS,
+                                        &stream, NULL) == WEIR_OK) {
+            for (uint32_t i = 0; i < stream->shard_count; i++) {
+                count +=
+                    stream->shards[i].takes_records && !collector_is_led(c, &stream->shards[i]);
+            }
+            weir_stream_free(stream);
+        }
+        LOCKED(&c->lock);
+        tracked->unavailable_shards = count;
+    }
+}
+
 static void collect_moves(struct collector *c)
 {
     struct weir_moves *moves = NULL;
@@ -124,6 +147,7 @@ static void *collect(void *context)
         figures_collect_traffic(c, first + elapsed);
         collect_health(c, since);
         figures_collect_lags(c);
+        count_unavailable_shards(c);
         collect_moves(c);
         collect_region(c);
         c->rounds++;
@@ -231,4 +255,34 @@ const char *collector_brokers(struct collector *collector, struct arena *arena)
         }
     }
     return list == NULL ? "" : list;
+}
+
+bool collector_is_away(const struct collector *c, const struct weir_broker_status *broker)
+{
+    return c->has_controller ? judge_is_away(c->processes.cluster, broker)
+                             : processes_answer(&c->processes, broker->name) == NULL;
+}
+
+bool collector_has_majority(const struct collector *c, const struct weir_shard *shard)
+{
+    const struct weir_cluster *cluster = c->processes.cluster;
+    uint32_t present = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        for (size_t b = 0; b < cluster->broker_count; b++) {
+            present += cluster->brokers[b].id == shard->replicas[i].broker_id &&
+                       !collector_is_away(c, &cluster->brokers[b]);
+        }
+    }
+    return 2 * present > shard->replica_count;
+}
+
+bool collector_is_led(const struct collector *c, const struct weir_shard *shard)
+{
+    const struct weir_cluster *cluster = c->processes.cluster;
+    for (size_t b = 0; b < cluster->broker_count; b++) {
+        if (strcmp(cluster->brokers[b].name, shard->leader) == 0) {
+            return !collector_is_away(c, &cluster->brokers[b]) && collector_has_majority(c, shard);
+        }
+    }
+    return false;
 }

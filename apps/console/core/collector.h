@@ -37,7 +37,7 @@ struct tracked {
 struct tracked_stream {
     struct tracked entry; /* by id */
     struct weir_stream stream;
-    uint32_t open_shards;
+    uint32_t open_shards, unavailable_shards;
     struct weir_stream_settings *settings; /* or NULL */
     struct weir_stream_size size;
     struct series rates[RATES], iterator_age_ms;
@@ -96,6 +96,18 @@ void collector_stop(struct collector *collector);
 
 /* "host:port,host:port" of the brokers, those that respond first. Takes the lock. */
 const char *collector_brokers(struct collector *collector, struct arena *arena);
+
+/* Under the lock. Without a controller, a broker is away if it does not respond to the console. */
+bool collector_is_away(const struct collector *c, const struct weir_broker_status *broker);
+bool collector_has_majority(const struct collector *c, const struct weir_shard *shard);
+/* The shard has a majority and a leader that is not away. */
+bool collector_is_led(const struct collector *c, const struct weir_shard *shard);
+
+/* A delivery keeps its checkpoints as an application, but is not shown as a consumer. */
+static inline bool app_is_delivery(const char *name)
+{
+    return strncmp(name, "delivery.", strlen("delivery.")) == 0;
+}
 
 uint64_t app_key(const char *name, bool is_kcl);
 uint32_t stream_open_shards(const struct weir_stream *stream);

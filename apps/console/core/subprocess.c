@@ -44,7 +44,11 @@ static void add_environment(struct call *call, struct words *out)
 /* A regular expression or a query can ask for any amount. Sanitizers map terabytes at their start. */
 static void limit_memory(pid_t pid)
 {
-    const rlim_t most = WEIR_SANITIZED ? RLIM_INFINITY : DATA_BYTES_MAX;
+#ifdef WEIR_SANITIZED
+    const rlim_t most = RLIM_INFINITY;
+#else
+    const rlim_t most = DATA_BYTES_MAX;
+#endif
     (void)prlimit(pid, RLIMIT_DATA, &(const struct rlimit){most, most}, NULL);
 }
 

@@ -57,7 +57,10 @@ static void add_streams(struct view *view)
 /* An application is left out if the user sees none of its streams. */
 static void add_app(struct view *view, const struct tracked_app *app)
 {
-    bool is_current = app->entry.seen == view->collector->lag_step, is_seen = false;
+    if (app_is_delivery(app->app.name) || stream_is_internal(app->app.name)) {
+        return;
+    }
+    bool is_current = app->entry.seen == view->collector->lag_step, is_seen = app->lag_count == 0;
     for (size_t i = 0; i < app->lag_count; i++) {
         const struct weir_lag *lag = &app->lags[i];
         struct seen_stream *stream = view_stream(view, lag->stream);
@@ -95,16 +98,19 @@ bool view_open(struct view *view, struct call *call)
         return false;
     }
     call->as_of_ms = c->as_of_ms;
+    view->sees_all_apps = call->session->sees_all_apps;
     add_streams(view);
     IDMAP_FOR_EACH (node, &c->apps) {
         const struct tracked_app *app = (const struct tracked_app *)node;
-        if (app->lag_count == 0 && call->session->sees_all_apps) {
-            view->apps[view->app_count++] = app;
+        /* The cluster lists none without leases, and none at all without a controller. */
+        if (view->sees_all_apps &&
+            (app->lag_count == 0 || (key_count == 0 && !c->has_controller))) {
+            add_app(view, app);
         }
     }
     for (size_t i = 0; i < key_count; i++) {
         const struct tracked_app *app = tracked_find(&c->apps, keys[i]);
-        if (app != NULL && (i == 0 || keys[i] != keys[i - 1])) {
+        if (app != NULL && app->lag_count > 0 && (i == 0 || keys[i] != keys[i - 1])) {
             add_app(view, app);
         }
     }

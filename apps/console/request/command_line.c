@@ -131,6 +131,10 @@ enum status command_line_build(const char *command, const struct params *params,
             return error_set(error, STATUS_INVALID, "%s must be text of at most 32 KiB",
                              param->name);
         }
+        if (strstr(command, text_of(arena_format(arena, "{%s}=", param->name))) != NULL &&
+            strchr(text_of(param->text), '=') != NULL) {
+            return error_set(error, STATUS_INVALID, "%s cannot contain '=' here", param->name);
+        }
         if (strstr(command, "{password}") != NULL && has_password(text_of(param->text))) {
             return error_set(error, STATUS_INVALID,
                              "give the password in its own field, not in the URL");

@@ -9,8 +9,8 @@
 enum {
     PATTERN_BYTES_MAX = 1024,
     HEAP_KIB = 16 * 1024,
-    STEPS_MAX = 1000000,
-    STEPS_PER_BYTE = 16,
+    STEPS_MAX = 4000000,
+    STEPS_PER_BYTE = 2,
     BYTES_PER_STEP = 16
 };
 
