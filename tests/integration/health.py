@@ -2,6 +2,7 @@
 """What weirctl tells an operator is true: health, status, top, events and lag, on a cluster with one fault after another.
 
 usage: health.py --bin DIR [--only NAME]"""
+import contextlib
 import functools
 import json
 import os
@@ -160,11 +161,9 @@ def frozen_controller(cluster):
     wait_healthy(cluster)
 
 
-def expired_certificate(cluster):
-    def leaders():
-        return {shard["leader"] for shard in cluster.shards("wide")}
-    cluster.create("wide", 8)
-    broker = min(leaders())
+@contextlib.contextmanager
+def expiring_certificate(cluster, broker):
+    """Gives the broker a certificate that ends in 8 s, and afterwards its own again."""
     certs = os.path.join(cluster.dir, "certs")
     path = f"{certs}/{broker}.crt"
     with tempfile.TemporaryDirectory() as folder:
@@ -179,17 +178,26 @@ def expired_certificate(cluster):
                     "-enddate", time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 8)))
         try:
             os.kill(cluster.pid(broker), signal.SIGHUP)
-            _, finding = wait_finding(cluster, f"the certificate of {broker} has expired")
-            expect("renew it" in finding["what_to_do"], f"health: {finding}")
-            wait_event(cluster, f"{broker} takes no new connections: its certificate has expired")
-            status = cluster.run("weirctl", "cluster", "status").stdout
-            expect("healthy" not in status and "has expired" in status, f"cluster status: {status}")
-            wait_until(lambda: broker not in leaders(), 30, f"{broker} keeps its leaderships")
-            cluster.run("weir", "put", "wide", stdin="x\n" * 100)
+            yield
         finally:
             shutil.copy(f"{folder}/valid", path)
             os.kill(cluster.pid(broker), signal.SIGHUP)
     wait_healthy(cluster)
+
+
+def expired_certificate(cluster):
+    def leaders():
+        return {shard["leader"] for shard in cluster.shards("wide")}
+    cluster.create("wide", 8)
+    broker = min(leaders())
+    with expiring_certificate(cluster, broker):
+        _, finding = wait_finding(cluster, f"the certificate of {broker} has expired")
+        expect("renew it" in finding["what_to_do"], f"health: {finding}")
+        wait_event(cluster, f"{broker} takes no new connections: its certificate has expired")
+        status = cluster.run("weirctl", "cluster", "status").stdout
+        expect("healthy" not in status and "has expired" in status, f"cluster status: {status}")
+        wait_until(lambda: broker not in leaders(), 30, f"{broker} keeps its leaderships")
+        cluster.run("weir", "put", "wide", stdin="x\n" * 100)
 
 
 def two_brokers_down(cluster):
