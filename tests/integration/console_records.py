@@ -13,6 +13,7 @@ import time
 
 from cluster import expect, wait_for, wait_until
 from console_client import Live, run_cases, same
+from health import make_kcl_application
 
 MIB = 1 << 20
 TEXTS = ["<script>alert(1)</script>", "<img src=x onerror=alert(1)>", "javascript:alert(1)", "</textarea>", "__proto__", "\u202eabc",
@@ -190,6 +191,18 @@ def figures_agree_through_changes_of_leaders(world):
         same((preview["repeated"], preview["skipped"]), wanted, f"a reset to {position}")
 
 
+def a_kcl_application_beside_a_native_one_of_its_name(world):
+    time.sleep(1)  # a checkpoint names its stream by the second in which that was created
+    world.cluster.create("jobs", 1)
+    first = put(world, "jobs", "k", b"first")
+    fill(world, "jobs", range(4))
+    world.cluster.run("weir", "consume", "nightly", "jobs", "--count", "5")
+    make_kcl_application(world.cluster, "nightly", first["sequence"])
+    lags = {"weir": 0, "kcl": 4}
+    world.admin.until(lambda r: {a["kind"]: a["lag_records"] for a in r["applications"]} == lags, "GET /apps", q="nightly")
+    same({kind: world.admin("GET /apps/:app", app="nightly", kind=kind)["lag_records"] for kind in lags}, lags, "their leases")
+
+
 def the_hot_key_is_named_first(world):
     admin = world.admin
     world.cluster.create("skewed", 1)
@@ -219,4 +232,5 @@ def lists_are_sorted_and_paged(world):
 if __name__ == "__main__":
     sys.exit(run_cases(__doc__, (hostile_records, large_records, hostile_names_and_sql, queries_report_progress_and_skip_floods,
                                  a_repeated_put_is_stored_once, searches_find_each_record_once, figures_agree_through_changes_of_leaders,
-                                 the_hot_key_is_named_first, lists_are_sorted_and_paged), controllers=1, deliveries=0, analysts=0))
+                                 a_kcl_application_beside_a_native_one_of_its_name, the_hot_key_is_named_first, lists_are_sorted_and_paged),
+                       controllers=1, deliveries=0, analysts=0))

@@ -172,14 +172,14 @@ static enum weir_status find_worker(struct program *program, const char *name,
 
 /* Of a worker that delivers it: it can reach the errors, and has the credentials. One that has only
  * started is waited for. False: told. */
-static bool choose_worker(struct program *program, const char *name, struct redrive_order *out)
+static int choose_worker(struct program *program, const char *name, struct redrive_order *out)
 {
     struct weir_error error;
     for (uint32_t past = 0; past < WORKER_WAIT_MS && out->worker[0] == '\0'; past += POLL_MS) {
         clock_sleep_ms(past == 0 ? 0 : POLL_MS);
         if (find_worker(program, name, out, &error) != WEIR_OK) {
             (void)program_error(program, &error);
-            return false;
+            return error.status == WEIR_DENIED ? EXIT_CODE_DENIED : EXIT_CODE_FAILED;
         }
     }
     if (out->worker[0] == '\0') {
@@ -187,7 +187,7 @@ static bool choose_worker(struct program *program, const char *name, struct redr
                            "no worker delivers %s: is it paused, or is no weir-delivery running?",
                            name);
     }
-    return out->worker[0] != '\0';
+    return out->worker[0] != '\0' ? EXIT_CODE_OK : EXIT_CODE_FAILED;
 }
 
 static int print_redriven(const struct program *program, const struct redrive_report *report)
@@ -250,8 +250,9 @@ static int redrive_once(struct program *program, const char *name, struct redriv
     struct json body = {.compact = true};
     struct weir_error error;
     order->worker[0] = '\0';
-    if (!choose_worker(program, name, order)) {
-        return EXIT_CODE_FAILED;
+    int code = choose_worker(program, name, order);
+    if (code != EXIT_CODE_OK) {
+        return code;
     }
     redrive_order_write(order, &body);
     const struct weir_define_options make = {.what = WEIR_DEFINE_CREATE,
@@ -269,7 +270,7 @@ static int redrive_once(struct program *program, const char *name, struct redriv
     if (made != WEIR_OK) {
         return program_error(program, &error);
     }
-    int code = wait_until_redriven(program, name);
+    code = wait_until_redriven(program, name);
     status_ignore(
         (enum status)weir_define(program->client, &end, program->timeout_ms, NULL, &error),
         "the next redrive removes it");

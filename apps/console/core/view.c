@@ -2,7 +2,7 @@
 
 #include "base/array.h"
 
-enum { APPS_EVERY_MS = 10000, APPS_MS = 600 };
+enum { APPS_EVERY_MS = 10000 };
 
 /* The keys of the applications that the cluster shows to the user. Free them. NULL: out of memory. */
 static uint64_t *list_apps(struct call *call, size_t *out_count)
@@ -14,7 +14,7 @@ static uint64_t *list_apps(struct call *call, size_t *out_count)
     bool is_stale = generation != session->rights.apps_generation ||
                     (generation != 0 && now_ms >= session->rights.apps_ms + APPS_EVERY_MS);
     if (is_stale && call->collector->has_controller) {
-        enum weir_status status = weir_sizes_get(call->client, APPS_MS, &sizes, NULL);
+        enum weir_status status = weir_sizes_get(call->client, call_left_ms(call), &sizes, NULL);
         if (status == WEIR_OK || status == WEIR_DENIED) {
             weir_sizes_free(session->rights.apps);
             session->rights.apps = sizes;
