@@ -130,7 +130,7 @@ PARTS = {
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
-        "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "broker/gateway", "client/cluster", "client/handle", "client/reader",
+        "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "apps/analytics/store", "broker/gateway", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
 PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")

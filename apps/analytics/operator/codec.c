@@ -1,6 +1,9 @@
 #include "apps/analytics/operator/codec.h"
 
-enum { VARINT_BYTES_MAX = 10, KEY_PRESENT = 1, KEY_ZERO = 0x80, KEY_NULL = 0xFF };
+#define ALWAYS_INLINE static inline __attribute__((always_inline))
+
+enum { VARINT_BYTES_MAX = 10, CELL_HEAD_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX };
+enum { KEY_PRESENT = 1, KEY_ZERO = 0x80, KEY_NULL = 0xFF };
 
 /* Room for `size` bytes, which is not 0; commit() takes those that were written. NULL: no memory. */
 static inline uint8_t *reserve(struct encoder *out, size_t size)
@@ -28,24 +31,29 @@ void raw_encode(struct encoder *out, struct bytes bytes)
 
 /* ---- values ---- */
 
-/* Seven bits in each byte, the lowest first. */
+/* Seven bits in each byte, the lowest first. Returns its end. */
+static inline uint8_t *put_varint(uint8_t *at, uint64_t number)
+{
+    for (; number >= 0x80; number >>= 7) {
+        *at++ = (uint8_t)(number | 0x80);
+    }
+    *at = (uint8_t)number;
+    return at + 1;
+}
+
 static inline void varint_encode(struct encoder *out, uint64_t number)
 {
     uint8_t *at = reserve(out, VARINT_BYTES_MAX);
     if (at) {
-        for (; number >= 0x80; number >>= 7) {
-            *at++ = (uint8_t)(number | 0x80);
-        }
-        *at++ = (uint8_t)number;
-        commit(out, at);
+        commit(out, put_varint(at, number));
     }
 }
 
 static inline uint64_t varint_decode(struct reader *in)
 {
     uint64_t number = 0;
-    for (size_t i = 0; i < in->rest.size && i < VARINT_BYTES_MAX; i++) {
-        number |= (uint64_t)(in->rest.data[i] & 0x7F) << (7 * i);
+    for (size_t i = 0; i < in->rest.size; i++) {
+        number |= (uint64_t)(in->rest.data[i] & 0x7F) << (7 * i % 64);
         if (in->rest.data[i] < 0x80) {
             in->rest = bytes_of(in->rest.data + i + 1, in->rest.size - i - 1);
             return number;
@@ -55,15 +63,25 @@ static inline uint64_t varint_decode(struct reader *in)
     return 0;
 }
 
+/* The sign becomes the lowest bit. */
+static inline uint64_t zigzag(int64_t number)
+{
+    return (uint64_t)number << 1 ^ (number < 0 ? UINT64_MAX : 0);
+}
+
+static inline int64_t unzigzag(uint64_t number)
+{
+    return (int64_t)(number >> 1 ^ (number & 1 ? UINT64_MAX : 0));
+}
+
 void integer_encode(struct encoder *out, int64_t number)
 {
-    varint_encode(out, (uint64_t)number << 1 ^ (number < 0 ? UINT64_MAX : 0));
+    varint_encode(out, zigzag(number));
 }
 
 int64_t integer_decode(struct reader *in)
 {
-    uint64_t number = varint_decode(in);
-    return (int64_t)(number >> 1 ^ (number & 1 ? UINT64_MAX : 0));
+    return unzigzag(varint_decode(in));
 }
 
 /* With its bytes swapped, a round number is small. */
@@ -89,31 +107,28 @@ struct bytes bytes_decode(struct reader *in)
 }
 
 /* It starts with 0 for NULL; else with 1, plus the size of text. */
-void cell_encode(struct encoder *out, struct type type, union cell cell, bool is_null)
+ALWAYS_INLINE void write_cell(struct encoder *out, struct type type, const union cell *cell,
+                              bool is_null)
 {
-    if (type.kind == TYPE_NULL) {
+    size_t size = !is_null && type_has_bytes(type) ? cell->text.size : 0;
+    uint8_t *at = type.kind != TYPE_NULL ? reserve(out, size + CELL_HEAD_BYTES_MAX) : NULL;
+    if (!at) {
         return;
     }
-    varint_encode(out, is_null ? 0 : 1 + (type_has_bytes(type) ? cell.text.size : 0));
-    if (is_null) {
-        return;
+    at = put_varint(at, size + !is_null);
+    if (size > 0) {
+        memcpy(at, cell->text.data, size);
+    } else if (!is_null && !type_has_bytes(type)) {
+        at = put_varint(at, type_is_double(type) ? __builtin_bswap64((uint64_t)cell->integer)
+                                                 : zigzag(cell->integer));
+        at = type.kind == TYPE_NUMBER ? put_varint(at, zigzag(cell->exact.rest)) : at;
     }
-    if (type_has_bytes(type)) {
-        raw_encode(out, cell.text);
-    } else if (type_is_double(type)) {
-        double_encode(out, cell.number);
-    } else {
-        integer_encode(out, cell.integer);
-    }
-    if (type.kind == TYPE_NUMBER) {
-        integer_encode(out, cell.exact.rest);
-    }
+    commit(out, at + size);
 }
 
-bool cell_decode(struct reader *in, struct type type, union cell *out)
+ALWAYS_INLINE bool read_cell(struct reader *in, struct type type, union cell *out)
 {
     uint64_t head = type.kind == TYPE_NULL ? 0 : varint_decode(in);
-    *out = (union cell){.exact = {0, 0}};
     if (head == 0) {
         return true;
     }
@@ -123,9 +138,20 @@ bool cell_decode(struct reader *in, struct type type, union cell *out)
         out->exact.nearest = double_decode(in);
         out->exact.rest = type.kind == TYPE_NUMBER ? integer_decode(in) : 0;
     } else {
-        out->integer = integer_decode(in);
+        out->integer = unzigzag(varint_decode(in));
     }
     return false;
+}
+
+void cell_encode(struct encoder *out, struct type type, union cell cell, bool is_null)
+{
+    write_cell(out, type, &cell, is_null);
+}
+
+bool cell_decode(struct reader *in, struct type type, union cell *out)
+{
+    *out = (union cell){.exact = {0, 0}};
+    return read_cell(in, type, out);
 }
 
 void row_encode(struct encoder *out, const struct type *types, const struct batch *batch,
@@ -133,7 +159,7 @@ void row_encode(struct encoder *out, const struct type *types, const struct batc
 {
     for (size_t i = 0; i < batch->width; i++) {
         if (types[i].kind != TYPE_NULL) {
-            cell_encode(out, types[i], batch->columns[i].cells[row], batch->columns[i].nulls[row]);
+            write_cell(out, types[i], &batch->columns[i].cells[row], batch->columns[i].nulls[row]);
         }
     }
 }
@@ -142,8 +168,7 @@ void row_decode(struct reader *in, const struct type *types, size_t width, struc
                 size_t row)
 {
     for (size_t i = 0; i < width; i++) {
-        columns[i].nulls[row] =
-            types[i].kind == TYPE_NULL || cell_decode(in, types[i], &columns[i].cells[row]);
+        columns[i].nulls[row] = read_cell(in, types[i], &columns[i].cells[row]);
     }
 }
 

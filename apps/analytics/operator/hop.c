@@ -66,8 +66,7 @@ static void hop_time(struct op *op, int64_t now)
     aggregation_flush(g);
 }
 
-/* False: that time lies between two windows. */
-static bool enter_pane(struct hop *hop, int64_t time)
+static void enter_pane(struct hop *hop, int64_t time)
 {
     const struct hop_window *w = &hop->window;
     int64_t base = w->offset_ms + w->size_ms;
@@ -78,10 +77,7 @@ static bool enter_pane(struct hop *hop, int64_t time)
         hop->first_end = first;
         hop->last_end = last;
     }
-    if (first <= last && first < hop->next_end) {
-        hop->next_end = first;
-    }
-    return first <= last;
+    hop->next_end = first < hop->next_end ? first : hop->next_end;
 }
 
 /* The map's key is completed with the row's. */
@@ -104,7 +100,8 @@ static void hop_rows(struct op *op, unsigned side, const struct rows *given)
     EACH_ROW(&rows, r)
     {
         hop_time(op, batch_time(rows.batch, r));
-        if (enter_pane(hop, batch_time(rows.batch, r)) && !g->has_members) {
+        enter_pane(hop, batch_time(rows.batch, r));
+        if (!g->has_members) {
             (void)map_key(&hop->pane);
             add_row(g, &hop->pane, r);
             continue;
@@ -159,6 +156,7 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
                                               .persist = hop_persist,
                                               .release = hop_release};
     CHECK(window->slide_ms > 0);
+    CHECK(window->slide_ms <= window->size_ms);
     struct hop *hop = arena_take(arena, sizeof(*hop));
     if (!hop || !aggregation_init(&hop->aggregation, &hop->op, arena, keys, aggregates, count)) {
         return NULL;

@@ -232,6 +232,7 @@ static void join_rows(struct op *op, unsigned side, const struct rows *given)
     struct join *join = CONTAINER_OF(op, struct join, op);
     const struct column *keys[GROUP_TERMS_MAX];
     uint16_t selection[BATCH_ROWS];
+    CHECK(given->batch->width == join->sides[side].width);
     expressions_run(join->sides[side].keys, join->key_count, given, keys);
     const struct rows rows = operator_good_rows(op, given, selection);
     EACH_ROW(&rows, r)

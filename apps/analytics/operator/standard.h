@@ -40,7 +40,7 @@ struct op *watermark_connect(struct arena *arena, struct op *const *operators, s
 
 enum { HOP_OVERLAP_MAX = 10000 }; /* size_ms / slide_ms */
 struct hop_window {
-    /* Windows of `size_ms` start at offset_ms + n * slide_ms. */
+    /* Windows of `size_ms` start at offset_ms + n * slide_ms; the slide is at most the size. */
     int64_t size_ms, slide_ms, offset_ms;
     /* Instead they start at offset_ms + n * size_ms, and one ends after each `slide_ms`, which
      * divides `size_ms`. */

@@ -48,7 +48,8 @@ void btree_clear(struct btree *tree)
 static struct node *locate_nearby(struct btree *tree, struct bytes key, bool *out_is_equal)
 {
     struct node *leaf = tree->has_path ? pager_get(tree->pager, tree->path[0].page) : NULL;
-    *out_is_equal = tree->is_at_found && bytes_equal(key, tree->key);
+    *out_is_equal = tree->is_at_found && key.size == tree->key.size &&
+                    (key.data == tree->key.data || bytes_equal(key, tree->key));
     if (!leaf || *out_is_equal) {
         return leaf;
     }

@@ -162,14 +162,20 @@ static uint32_t head_of(struct bytes key, size_t from)
     return head;
 }
 
-/* The first slot whose head is not less; without branches, which would be mispredicted. */
+/* The first slot whose head is not less. By quarters and without branches, so that the cache misses
+ * of a step overlap. */
 static size_t search_heads(const struct node *node, uint64_t head)
 {
-    size_t low = 0;
-    for (size_t count = node->count; count > 1; count -= count / 2) {
-        low += node->slots[low + count / 2 - 1].head < head ? count / 2 : 0;
+    const struct slot *low = node->slots;
+    size_t count = node->count, less = 0;
+    for (size_t step; (step = count / 4) > 0; count -= 3 * step) {
+        low += step * (size_t)((low[step - 1].head < head) + (low[2 * step - 1].head < head) +
+                               (low[3 * step - 1].head < head));
     }
-    return low + (node->slots[low].head < head);
+    for (size_t i = 0; i < count; i++) {
+        less += low[i].head < head;
+    }
+    return (size_t)(low - node->slots) + less;
 }
 
 size_t node_search(struct pager *pager, const struct node *node, struct bytes key,

@@ -86,7 +86,6 @@ void pager_evict(struct pager *pager)
             frame->is_recent = false;
         } else if (!frame->is_dirty ||
                    scratch_write(pager->scratch, frame->page - 1, frame->data)) {
-            pager->writes += frame->is_dirty;
             drop_frame(pager, frame);
         } else {
             pager->error = scratch_error(pager->scratch);

@@ -21,7 +21,6 @@ struct pager {
     struct scratch *scratch;    /* borrowed; NULL: all pages stay in memory */
     size_t budget;              /* bytes; a few pages stay in any case */
     const char *error;          /* NULL: none */
-    uint64_t writes;            /* of pages to the file */
     struct page_frame **frames; /* by page - 1; NULL: in the file, or free */
     struct page_frame **resident;
     uint32_t *free;
@@ -63,6 +62,12 @@ static inline void *pager_edit(struct pager *pager, uint32_t page)
 static inline size_t pager_bytes(const struct pager *pager)
 {
     return pager->resident_count * sizeof(struct page_frame) + pager->count * sizeof(void *);
+}
+
+/* Of the pages that are only in the file. */
+static inline uint64_t pager_spilled_bytes(const struct pager *pager)
+{
+    return (uint64_t)(pager->count - pager->free_count - pager->resident_count) * PAGE_BYTES;
 }
 
 /* Returns to the budget. */

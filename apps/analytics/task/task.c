@@ -379,7 +379,7 @@ const char *task_failure(const struct task *task)
 struct task_counts task_counts(const struct task *task)
 {
     struct task_counts counts = task->counts;
-    counts.spilled_bytes = task->pager.writes * PAGE_BYTES;
+    counts.spilled_bytes = pager_spilled_bytes(&task->pager);
     return counts;
 }
 

@@ -22,7 +22,7 @@ struct task_record {
 
 struct task_counts {
     uint64_t records, errors;
-    uint64_t spilled_bytes; /* written to the scratch file */
+    uint64_t spilled_bytes; /* of state in the scratch file, now */
 };
 
 /* What an application's windows may take. */

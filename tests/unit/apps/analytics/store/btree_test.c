@@ -88,13 +88,13 @@ TEST(random_changes_of_keys_and_values_of_any_size)
                 btree_delete(&world.tree, key_of(number));
                 world.sizes[number] = 0;
             }
+            assert_true(step != 4999 || pager_spilled_bytes(&world.pager) > 0);
             check_seek((enum seek)rng_below(&rng, 4), (number + (int)rng_below(&rng, 3)) % KEYS);
         }
         for (int number = 0; number < KEYS && i % 2 == 1; number++) {
             check_seek(SEEK_EQUAL, number);
             btree_delete(&world.tree, key_of(number));
         }
-        assert_true(world.pager.writes > 0);
         end();
     }
 }

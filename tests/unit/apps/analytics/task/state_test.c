@@ -1,0 +1,330 @@
+/* The rows of every stateful operator depend on the records alone: not on where batches end, on the
+ * memory limit, or on snapshots. STATE_TEST_ROUNDS=N runs further seeds. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "apps/analytics/store/pager.h"
+#include "apps/analytics/task/task.h"
+#include "base/crc32c.h"
+#include "base/rng.h"
+#include "tests/support/test.h"
+
+#define COLUMNS "k VARCHAR(4000), g INTEGER, v INTEGER, d DOUBLE, w VARCHAR(4000), t TIMESTAMP"
+#define BY_ARRIVAL                                                \
+    "CREATE INPUT a (" COLUMNS ") FROM STREAM 'a' FORMAT JSON;\n" \
+    "CREATE INPUT b (" COLUMNS ") FROM STREAM 'b' FORMAT JSON;\n"
+#define WATERMARK ", WATERMARK FOR t AS t - INTERVAL '3' SECOND IDLE INTERVAL '2' SECOND"
+#define BY_EVENT \
+    "CREATE TABLE a (" COLUMNS WATERMARK ");\nCREATE TABLE b (" COLUMNS WATERMARK ");\n"
+#define SIMPLE \
+    "COUNT(*), SUM(v), AVG(d), STDDEV_POP(d), MIN(w), MAX(d), FIRST_VALUE(w), LAST_VALUE(w)"
+#define MEMBERS "COUNT(DISTINCT w), SUM(DISTINCT d), MEDIAN(d), LISTAGG(w, ',')"
+#define SLIDING                                                                                       \
+    "SELECT STREAM COUNT(*) OVER x, SUM(v) OVER x, AVG(d) OVER x, VAR_POP(d) OVER x, MIN(w) OVER x, " \
+    "MAX(d) OVER x, FIRST_VALUE(w) OVER x FROM a WINDOW x AS "
+#define WINDOW "STEP(a.ROWTIME BY INTERVAL '20' SECOND)"
+#define RANGE  "RANGE INTERVAL '20' SECOND"
+#define HOP \
+    " FROM TABLE(HOP(TABLE a, DESCRIPTOR(t), INTERVAL '5' SECOND, INTERVAL '15' SECOND)) GROUP BY k, window_start, window_end"
+#define TOP(columns, order, from, n)                                                   \
+    "SELECT " columns " FROM (SELECT *, ROW_NUMBER() OVER (" order ") AS n FROM " from \
+    ") WHERE n <= " #n
+#define TOTALS "(SELECT k, g, SUM(v) AS v, MAX(w) AS w FROM a GROUP BY k, g)"
+
+static const struct query {
+    const char *sql;
+    bool spills;
+} queries[] = {
+    {BY_ARRIVAL "SELECT STREAM k, " SIMPLE " FROM a GROUP BY k, " WINDOW, true},
+    {BY_ARRIVAL "SELECT STREAM k, " SIMPLE
+                ", COUNT(DISTINCT w) FROM a WINDOWED BY STAGGER (PARTITION BY k " RANGE ")",
+     true},
+    {BY_ARRIVAL "SELECT STREAM COUNT(*) FROM a GROUP BY MONOTONIC(CAST(g / 6 AS VARCHAR(4)))",
+     false},
+    {BY_ARRIVAL SLIDING "(PARTITION BY k " RANGE " PRECEDING)", true},
+    {BY_ARRIVAL SLIDING "(" RANGE " PRECEDING)", true},
+    {BY_ARRIVAL SLIDING "(PARTITION BY k ROWS 2 PRECEDING)", true},
+    {BY_ARRIVAL SLIDING "(PARTITION BY g ROWS 150 PRECEDING)", true},
+    {BY_ARRIVAL "SELECT STREAM a.w, b.w FROM a OVER (" RANGE " PRECEDING) FULL JOIN b OVER (" RANGE
+                " PRECEDING) ON a.k = b.k AND a.v < b.v",
+     true},
+    {BY_ARRIVAL "SELECT STREAM k, w FROM a ORDER BY " WINDOW ", w DESC, d", true},
+    {BY_ARRIVAL "SELECT STREAM k, w FROM a ORDER BY t WITHIN INTERVAL '20' SECOND", true},
+    {BY_ARRIVAL "SELECT STREAM DISTINCT " WINDOW ", k, w FROM a", true},
+    {BY_ARRIVAL
+     "SELECT STREAM x.w, y.w FROM (SELECT STREAM t AS ROWTIME, g, w FROM a) AS x JOIN (SELECT STREAM t AS ROWTIME, g, w FROM b) AS y ON x.g = y.g AND y.ROWTIME BETWEEN x.ROWTIME AND x.ROWTIME + INTERVAL '9' SECOND",
+     false},
+    {BY_ARRIVAL
+     "SELECT STREAM * FROM TABLE(TOP_K_ITEMS_TUMBLING(CURSOR(SELECT STREAM * FROM a), 'K', 30, 20))",
+     false},
+    {BY_ARRIVAL
+     "SELECT STREAM * FROM TABLE(RANDOM_CUT_FOREST(CURSOR(SELECT STREAM v, g FROM a), 2, 16, 100, 2))",
+     false},
+    {BY_ARRIVAL
+     "SELECT STREAM * FROM TABLE(HOTSPOTS(CURSOR(SELECT STREAM v, g FROM a WHERE g = 1), 100, 3, 2))",
+     false},
+    {BY_ARRIVAL "SELECT STREAM k, " MEMBERS " FROM a GROUP BY k, " WINDOW, true},
+    {BY_EVENT "SELECT k, window_start, " SIMPLE HOP, true},
+    {BY_EVENT "SELECT k, window_start, " MEMBERS HOP, true},
+    {BY_EVENT "SELECT k, " SIMPLE ", " MEMBERS
+              " FROM a GROUP BY k, SESSION(t, INTERVAL '9' SECOND)",
+     true},
+    {BY_EVENT
+     "SELECT a.w, b.w FROM a LEFT JOIN b ON a.k = b.k AND b.t BETWEEN a.t AND a.t + INTERVAL '9' SECOND",
+     true},
+    {BY_EVENT "SELECT a.w, b.w FROM a JOIN b ON a.k = b.k", true},
+    {BY_EVENT "SELECT k, " SIMPLE ", " MEMBERS " FROM a GROUP BY k", true},
+    {BY_EVENT "SELECT g, COUNT(DISTINCT v), AVG(v), MIN(w), MEDIAN(v) FROM " TOTALS " GROUP BY g",
+     true},
+    {BY_EVENT "SELECT SUM(d) OVER x, MAX(w) OVER x FROM a WINDOW x AS (PARTITION BY k ORDER BY t)",
+     true},
+    {BY_EVENT TOP("k, w", "PARTITION BY k ORDER BY t DESC", "a", 1), true},
+    {BY_EVENT TOP("k, w, n", "PARTITION BY k ORDER BY w DESC", "a", 3), true},
+    {BY_EVENT TOP("k, v, n", "PARTITION BY g ORDER BY v DESC", TOTALS, 3), true},
+    {BY_EVENT TOP("k, w, n", "PARTITION BY window_start, window_end, k ORDER BY v",
+                  "TABLE(TUMBLE(TABLE a, DESCRIPTOR(t), INTERVAL '20' SECOND))", 2),
+     true},
+    {BY_EVENT "SELECT k FROM a LIMIT 1500", false},
+};
+
+enum { QUERIES = sizeof(queries) / sizeof(queries[0]), RECORDS = 3000, SMALL_MEMORY = 160 * 1024 };
+
+struct run {
+    const char *sql;
+    struct plan *plan;
+    struct task *task;
+    struct arena records;
+    struct rng input;
+    int64_t now;
+    uint64_t rows, errors;
+    bool has_spilled;
+    uint32_t checksum; /* of all rows in their order */
+};
+
+static void on_rows(void *context, size_t stream, const struct batch *rows)
+{
+    struct run *run = context;
+    const struct plan_stream *about = &run->plan->streams[stream];
+    for (size_t r = 0; r < rows->count; r++, run->rows++) {
+        for (size_t i = 0; i < COLUMN_FIRST + about->count; i++) {
+            const struct column *column = &rows->columns[i];
+            uint64_t hash = column->nulls[r]
+                                ? 1
+                                : cell_hash(about->types[i], column->cells[r], rows->origins[r]);
+            run->checksum = crc32c(run->checksum, &hash, sizeof(hash));
+        }
+    }
+}
+
+static void start(struct run *run, size_t memory)
+{
+    struct sql_errors errors = {0};
+    run->plan = plan_new(bytes_of_string(run->sql), NULL, &errors);
+    if (!run->plan) {
+        fail_msg("%s\n%s", run->sql, errors.list[0].text);
+    }
+    run->task = task_new(run->plan, &(struct task_limits){memory, "/tmp", 1 << 30}, on_rows, run);
+    assert_non_null(run->task);
+}
+
+static void stop(struct run *run)
+{
+    run->errors += task_counts(run->task).errors;
+    task_free(run->task);
+    plan_free(run->plan);
+    arena_release(&run->records);
+}
+
+/* With NULLs, outliers, long texts and late rows. */
+static void put_record(struct run *run)
+{
+    struct rng *rng = &run->input;
+    int key = (int)rng_below(rng, rng_once_in(rng, 4) ? 100 : 4000),
+        value = (int)rng_below(rng, 200);
+    int width = rng_once_in(rng, 40) ? 2500 : 150;
+    int64_t delay = (int64_t)rng_below(rng, rng_once_in(rng, 50) ? 9000 : 2000);
+    char time[TIME_TEXT_BYTES];
+    (void)time_print(TYPE_TIMESTAMP, run->now - delay, time);
+    struct bytes data = arena_format(
+        &run->records,
+        "{\"%s\":\"%0*d\",\"g\":%d,\"v\":%d,\"%s\":%d.1e%d,\"%s\":\"%0*d\",\"t\":\"%s\"}",
+        key == 7 ? "x" : "k", key % 97 ? 1 : 2100, key, key % 7, value - 50, value % 9 ? "d" : "y",
+        value, value % 31 ? 0 : 15, value % 11 ? "w" : "z", width, value, time);
+    task_put(run->task, (size_t)rng_once_in(rng, 4) % run->plan->input_count,
+             &(struct task_record){
+                 .time_ms = run->now, .origin = 1, .key = bytes_of("k", 1), .data = data});
+    run->now += (int64_t)rng_below(rng, rng_once_in(rng, 700) ? 9000 : 20);
+}
+
+static struct run run_of(const char *sql, uint64_t seed)
+{
+    struct run run = {.sql = sql, .now = 1772359200000};
+    rng_init(&run.input, seed);
+    return run;
+}
+
+static bool write_bytes(void *context, struct bytes bytes)
+{
+    return buf_append(context, bytes.data, bytes.size) == STATUS_OK;
+}
+
+static bool read_bytes(void *context, void *out, size_t size)
+{
+    struct bytes bytes = reader_take(context, size);
+    return bytes.data && memcpy(out, bytes.data, size);
+}
+
+static struct buf save(struct run *run)
+{
+    struct buf snapshot = {0};
+    assert_true(task_save(run->task, bytes_of_string("extra"), write_bytes, &snapshot));
+    return snapshot;
+}
+
+static enum status restore(struct run *run, struct bytes snapshot, size_t memory)
+{
+    struct reader in = reader_of(snapshot);
+    struct buf extra = {0};
+    stop(run);
+    start(run, memory);
+    enum status status = task_restore(run->task, &extra, read_bytes, &in);
+    assert_int_equal(status == STATUS_OK, task_failure(run->task) == NULL);
+    assert_true(status != STATUS_OK ||
+                (in.rest.size == 0 && bytes_equal(buf_bytes(&extra), bytes_of_string("extra"))));
+    buf_release(&extra);
+    return status;
+}
+
+/* Nothing but the seed decides the records. */
+static struct run run_query(const char *sql, uint64_t seed, size_t memory, uint64_t settle_once_in,
+                            uint64_t save_once_in)
+{
+    struct run run = run_of(sql, seed);
+    struct rng rng;
+    rng_init(&rng, seed + settle_once_in);
+    start(&run, memory);
+    for (int i = 0; i < RECORDS; i++) {
+        int64_t before = run.now;
+        put_record(&run);
+        run.has_spilled |= task_counts(run.task).spilled_bytes > 0;
+        if (i + 1 < RECORDS && rng_once_in(&rng, settle_once_in)) {
+            const struct flow *flow = &run.plan->flow;
+            task_settle(run.task,
+                        before + (int64_t)rng_between(&rng, 0, (uint64_t)(run.now - before)));
+            arena_release(&run.records);
+            assert_true(flow->limit == 0 ||
+                        flow->used + pager_bytes(flow->pager) <= flow->limit + SMALL_MEMORY);
+        }
+        if (rng_once_in(&rng, save_once_in)) {
+            struct buf snapshot = save(&run);
+            if (!rng_once_in(&rng, 4)) {
+                assert_int_equal(
+                    restore(&run, buf_bytes(&snapshot), rng_below(&rng, 5) * SMALL_MEMORY),
+                    STATUS_OK);
+            }
+            buf_release(&snapshot);
+        }
+    }
+    task_finish(run.task);
+    assert_string_equal(task_failure(run.task) ? task_failure(run.task) : "", "");
+    stop(&run);
+    return run;
+}
+
+TEST(batches_memory_and_snapshots_do_not_change_the_rows)
+{
+    const char *rounds = getenv("STATE_TEST_ROUNDS");
+    for (uint64_t seed = 0; seed < (rounds ? strtoull(rounds, NULL, 10) : 1) * QUERIES; seed++) {
+        const struct query *query = &queries[seed % QUERIES];
+        const struct run plain = run_query(query->sql, seed, 0, 0, 0);
+        const struct run others[] = {
+            run_query(query->sql, seed, SMALL_MEMORY, 1 + seed * 37 % 300, 0),
+            run_query(query->sql, seed, 0, 1 + seed % 4, 400)};
+        for (size_t i = 0; i < 2; i++) {
+            if (others[i].checksum != plain.checksum || others[i].errors != plain.errors) {
+                fail_msg("seed %d, run %zu: %d rows for %d\n%s", (int)seed, i, (int)others[i].rows,
+                         (int)plain.rows, query->sql);
+            }
+        }
+        if (seed < QUERIES && (plain.rows < 30 || (query->spills && !others[0].has_spilled))) {
+            fail_msg("too few rows, or too little state: %s", query->sql);
+        }
+    }
+}
+
+TEST(a_snapshot_that_is_damaged_or_of_another_query_is_rejected)
+{
+    struct run run = run_of(queries[1].sql, 1);
+    start(&run, 0);
+    for (int i = 0; i < 300; i++) {
+        put_record(&run);
+    }
+    struct buf snapshot = save(&run);
+    for (size_t at = 0; at < snapshot.size; at += 1 + at / 8) {
+        snapshot.data[at] ^= 0x10;
+        assert_int_equal(restore(&run, buf_bytes(&snapshot), 0), STATUS_CORRUPT);
+        snapshot.data[at] ^= 0x10;
+        assert_int_equal(restore(&run, bytes_of(snapshot.data, at), 0), STATUS_IO);
+    }
+    run.sql = queries[0].sql;
+    assert_int_equal(restore(&run, buf_bytes(&snapshot), 0), STATUS_INVALID);
+    put_u32(snapshot.data + 4, 99);
+    put_u32(snapshot.data + 8, crc32c(0, snapshot.data, 8));
+    assert_int_equal(restore(&run, buf_bytes(&snapshot), 0), STATUS_UNSUPPORTED);
+    assert_non_null(strstr(task_failure(run.task), "the snapshot has format 99"));
+    buf_release(&snapshot);
+    stop(&run);
+}
+
+/* Snapshots of a release must stay readable. If these bytes change after one, by an operator or by the
+ * planner, raise FORMAT_SQL_STATE and go on reading the old version. Digits of DOUBLE may differ
+ * between machines, so none is computed here. */
+TEST(the_format_is_as_released)
+{
+    static const char *const pinned[] = {
+        BY_ARRIVAL "SELECT STREAM SUM(v), MIN(w), COUNT(DISTINCT v) FROM a GROUP BY k, " WINDOW,
+        BY_ARRIVAL
+        "SELECT STREAM SUM(v) OVER x, MIN(w) OVER x FROM a WINDOW x AS (PARTITION BY g ROWS 9 PRECEDING)",
+        BY_EVENT "SELECT k, SUM(v)" HOP,
+        BY_EVENT "SELECT LISTAGG(w, ',') FROM a GROUP BY k, SESSION(t, INTERVAL '9' SECOND)",
+        BY_EVENT "SELECT a.w, b.w FROM a JOIN b ON a.k = b.k",
+        BY_EVENT TOP("k, v, n", "PARTITION BY g ORDER BY v DESC", TOTALS, 3),
+    };
+    uint32_t checksum = 0;
+    for (size_t i = 0; i < sizeof(pinned) / sizeof(pinned[0]); i++) {
+        struct run run = run_of(pinned[i], 1);
+        start(&run, 0);
+        for (int k = 0; k < 1000; k++) {
+            put_record(&run);
+        }
+        struct buf snapshot = save(&run);
+        checksum = crc32c(checksum, snapshot.data, snapshot.size);
+        buf_release(&snapshot);
+        stop(&run);
+    }
+    assert_int_equal(checksum, 0xaf0d79d4);
+}
+
+TEST(the_limit_of_errors_in_a_second_holds_across_a_snapshot)
+{
+    struct run run = run_of(BY_ARRIVAL "SELECT STREAM message FROM error_stream", 1);
+    uint64_t rows[2];
+    for (int restores = 0; restores < 2; restores++) {
+        run.rows = 0;
+        start(&run, 0);
+        for (int i = 0; i < 2 * ERRORS_A_SECOND; i++) {
+            task_put(run.task, 0,
+                     &(struct task_record){.time_ms = run.now, .data = bytes_of("{", 1)});
+            if (restores && i == ERRORS_A_SECOND / 2) {
+                struct buf snapshot = save(&run);
+                assert_int_equal(restore(&run, buf_bytes(&snapshot), 0), STATUS_OK);
+                buf_release(&snapshot);
+            }
+        }
+        task_finish(run.task);
+        stop(&run);
+        rows[restores] = run.rows;
+    }
+    assert_true(rows[0] > ERRORS_A_SECOND);
+    assert_int_equal(rows[1], rows[0]);
+}
