@@ -1,5 +1,5 @@
 /** What would grant a permission that somebody lacks. */
-import { shell } from "@/lib/text";
+import { capitalize, shell } from "@/lib/text";
 import type { Permission } from "./types";
 
 /** The verbs of `weirctl iam allow`; the first match counts. */
@@ -19,6 +19,12 @@ const VERBS = Object.entries({
 export function whoOf(arn: string): string {
   const role = /:assumed-role\/([^/]+)/.exec(arn)?.[1];
   return role ? `role/${role}` : arn.replace(/.*[/:]/, "");
+}
+
+/** `kind` is "User", "Group" or "Role", as in the names of IAM's operations. */
+export function identityOf(who: string) {
+  const [name = "", kind = "user"] = who.split("/").reverse();
+  return { name, kind: capitalize(kind) };
 }
 
 export const statementFor = ({ action, resource }: Permission) => ({

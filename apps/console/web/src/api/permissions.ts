@@ -2,6 +2,7 @@
 import { useEffect, useState } from "react";
 import { useStore } from "@/lib/store";
 import { call, type Route, session } from "./client";
+import { identityOf } from "./grants";
 import type { Permission } from "./types";
 
 const OPERATE = "weir:OperateCluster *";
@@ -38,6 +39,16 @@ const NEEDS: Partial<Record<Route, string>> = {
   "POST /deliveries/:name/resume": "firehose:UpdateDestination delivery/:name",
   "POST /deliveries/:name/rewind": "firehose:UpdateDestination delivery/:name",
   "DELETE /deliveries/:name": "firehose:DeleteDeliveryStream delivery/:name",
+  "POST /deliveries/:name/test": "firehose:UpdateDestination delivery/:name",
+  "POST /deliveries/:name/redrive": "firehose:UpdateDestination delivery/:name",
+  "POST /targets": "weir:CreateTarget target/:name",
+  "PUT /targets/:name": "weir:UpdateTarget target/:name",
+  "DELETE /targets/:name": "weir:DeleteTarget target/:name",
+  "POST /sql/apps": "kinesisanalytics:CreateApplication sql/:name",
+  "PUT /sql/apps/:name": "kinesisanalytics:UpdateApplication sql/:name",
+  "POST /sql/apps/:name/stop": "kinesisanalytics:StopApplication sql/:name",
+  "POST /sql/apps/:name/start": "kinesisanalytics:StartApplication sql/:name",
+  "DELETE /sql/apps/:name": "kinesisanalytics:DeleteApplication sql/:name",
   "POST /queues": "sqs:CreateQueue queue/:name",
   "PUT /queues/:queue": "sqs:SetQueueAttributes queue/:queue",
   "POST /queues/:queue/messages": "sqs:SendMessage queue/:queue",
@@ -48,6 +59,23 @@ const NEEDS: Partial<Record<Route, string>> = {
   "DELETE /queues/:queue": "sqs:DeleteQueue queue/:queue",
   "POST /topics/:topic/publish": "sns:Publish topic/:topic",
 };
+
+/** Actions on the identity that the arguments name; "*" stands for its kind. */
+const IAM_NEEDS: Partial<Record<Route, string>> = {
+  "POST /keys": "CreateAccessKey",
+  "POST /identities/:who/allow": "Put*Policy",
+  "POST /identities/:who/revoke": "Delete*Policy",
+  "POST /identities/:who/attach": "Attach*Policy",
+  "POST /identities/:who/detach": "Detach*Policy",
+  "DELETE /identities/:who": "Delete*",
+};
+
+export function iamPermission(action: string, who: string): string {
+  const { name, kind } = identityOf(who);
+  return (
+    name && `iam:${action.replace("*", kind)} arn:aws:iam::${session.get()?.account}:${kind.toLowerCase()}/${name}`
+  );
+}
 
 const CHECKS_MAX = 64;
 const waiting: { check: Permission; onReply(denied: boolean): void }[] = [];
@@ -65,6 +93,8 @@ function flush() {
 /** "ACTION RESOURCE", or "" while the resource has no name. */
 export function permissionFor(route: Route, args: object): string {
   const values = new Map(Object.entries(args));
+  const iamAction = IAM_NEEDS[route];
+  if (iamAction) return iamPermission(iamAction, values.get("who") ?? values.get("name"));
   const needs = NEEDS[route]?.replace(/\/:(\w+)$/, (_, name) => `/${values.get(name) ?? ""}`) ?? "";
   return needs.endsWith("/") ? "" : needs;
 }

@@ -20,7 +20,9 @@ export const decimal = known((value) => (Math.abs(value) >= 100 ? whole : signif
 export const bytes = known((value) => {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   const power = Math.min(Math.floor(Math.log2(Math.max(value, 1)) / 10), units.length - 1);
-  return `${decimal(value / 1024 ** power)} ${units[power]}`;
+  const scaled = value / 1024 ** power;
+  const round = scaled >= 100 || Number.isInteger(scaled * 2);
+  return `${round ? decimal(scaled) : scaled.toPrecision(3)} ${units[power]}`;
 });
 
 export const byteRate = known((value) => `${bytes(value)}/s`);

@@ -12,7 +12,7 @@ import { useStore } from "@/lib/store";
 import { visible } from "@/lib/text";
 import { useNow } from "@/lib/time";
 import { VERDICT_TONES } from "@/pages/overview/Verdict";
-import { accepted } from "@/ui/Action";
+import { lastReceipt } from "@/ui/Action";
 import { Button } from "@/ui/Button";
 import { Link } from "@/ui/Link";
 import { Dialog } from "@/ui/Overlay";
@@ -84,6 +84,7 @@ export function Bands() {
   const report = useStore(health);
   const ended = useStore(sessionEnded);
   const gone = useStore(offline);
+  const inHeadline = useAddress().pathname === "/" && report?.verdict === "problem";
   if (ended) return <SessionEnded asOf={report?.as_of_ms} />;
   if (gone) {
     return (
@@ -94,7 +95,7 @@ export function Bands() {
       </Notice>
     );
   }
-  if (!report?.no_controller_since_ms) return null;
+  if (!report?.no_controller_since_ms || inHeadline) return null;
   return (
     <Notice tone="problem" role="alert">
       <p>
@@ -108,16 +109,16 @@ export function Bands() {
 }
 
 export function Toast() {
-  const change = useStore(accepted);
+  const change = useStore(lastReceipt);
   useEffect(() => {
     if (!change) return;
-    const timer = setTimeout(() => accepted.set(null), change.to ? 10_000 : 4000);
+    const timer = setTimeout(() => lastReceipt.set(null), change.to || change.failed ? 10_000 : 4000);
     return () => clearTimeout(timer);
   }, [change]);
   return (
     <output className="toast">
       {change && (
-        <Status tone="good">
+        <Status tone={change.failed ? "problem" : "good"}>
           {visible(change.text)} {change.to && <Link to={change.to}>Show it</Link>}
         </Status>
       )}

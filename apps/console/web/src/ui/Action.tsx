@@ -22,6 +22,8 @@ interface Props<R extends Route, Name extends string> extends Pick<ButtonProps, 
   /** The label of the dialog's button; by default the first word of the title. */
   verb?: string;
   route: R;
+  /** The permission, where route and arguments do not tell it. */
+  needs?: string;
   initial?: Record<Name, string>;
   /** Fetches values that replace the initial ones when the dialog opens. */
   load?(): Promise<Record<Name, string>>;
@@ -44,16 +46,17 @@ interface Receipt {
   text: string;
   /** The address of what was created. */
   to?: string;
+  failed?: boolean;
 }
 
-/** The last change that the cluster accepted. */
-export const accepted = createStore<Receipt | null>(null);
+/** The outcome of the last change whose dialog is gone. */
+export const lastReceipt = createStore<Receipt | null>(null);
 
 /** A change: a button, and a dialog with its form and the same change as a command. */
 export function Action<R extends Route, Name extends string = never>(props: Props<R, Name>) {
   const { label, title = label, kind, icon, route, args, initial = {} as Record<Name, string> } = props;
   const [opened, setOpened] = useState<Record<Name, string> | Error>();
-  const obstacle = useObstacle(permissionFor(route, args(initial, "")));
+  const obstacle = useObstacle(props.needs ?? permissionFor(route, args(initial, "")));
   const open = async () => setOpened(props.load ? await props.load().catch((error: Error) => error) : initial);
   const close = () => setOpened(undefined);
   return (
@@ -94,13 +97,16 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
   const onSubmit = async (event: FormEvent) => {
     event.preventDefault();
     event.stopPropagation();
+    const element = event.currentTarget;
     setBusy(true);
     const reply = await call(route, args);
     setBusy(false);
     setOutcome(reply);
+    if (reply.error && !element.isConnected)
+      lastReceipt.set({ text: `${title}: ${reply.error.message}`, failed: true });
     if (reply.error) return;
     if (!result) {
-      accepted.set(props.receipt?.(reply.data) ?? { text: `${title}: accepted.` });
+      lastReceipt.set(props.receipt?.(reply.data) ?? { text: `${title}: accepted.` });
       onClose();
     }
     // Leave the page of a deleted resource before it is refreshed.

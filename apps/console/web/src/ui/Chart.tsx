@@ -2,6 +2,7 @@ import { lazy, Suspense } from "react";
 import { byteRate, bytes, duration, type Format, isKnown, type Maybe } from "@/lib/format";
 import { createStore, useStore } from "@/lib/store";
 import { visible } from "@/lib/text";
+import { DAY, HOUR, MINUTE } from "@/lib/time";
 import type { SeriesColor } from "./Figure";
 import { Card } from "./Layout";
 import { Time } from "./Time";
@@ -35,7 +36,8 @@ export const cursor = createStore<number | null>(null);
 export function gridStep(least: number, format: Format): number {
   let unit = 1;
   if (format === bytes || format === byteRate) unit = 1024 ** Math.floor(Math.log2(Math.max(least * 2, 1)) / 10);
-  if (format === duration) unit = [86_400_000, 3_600_000, 60_000].find((length) => least * 2 >= length) ?? 1;
+  if (format === duration) unit = [DAY, HOUR, MINUTE].find((length) => least * 2 > length) ?? 1;
+  if (format === duration && least < unit && unit > 1) return unit;
   const power = unit * 10 ** Math.floor(Math.log10(least / unit));
   return power * ([1, 1.5, 2, 3, 4, 5, 6, 8].find((factor) => factor * power >= least) ?? 10);
 }
@@ -56,7 +58,7 @@ function Legend({ times, series, format, limit }: ChartProps) {
       {isKnown(limit) && (
         <li>
           <i className="line dashed" />
-          Write limit {format(limit)}
+          Limit {format(limit)}
         </li>
       )}
     </ul>

@@ -1,4 +1,4 @@
-import { useState } from "react";
+import { createElement, useState } from "react";
 import { type Maybe, UNKNOWN } from "@/lib/format";
 import { visibleLines } from "@/lib/text";
 import { IconButton } from "./Button";
@@ -18,10 +18,16 @@ export function Copy({ text, what }: { text: string; what: string }) {
   return <IconButton icon={outcome} label={labels[outcome]} onClick={copy} />;
 }
 
+/** A browser would break a line within "--stream-name". */
+function withWholeOptions(command: string) {
+  const keepWhole = (part: string, i: number) => (i % 2 ? <span>{part}</span> : part);
+  return command.split(/(--[a-z-]{1,24})/).map(keepWhole);
+}
+
 export function Command({ text, what = "command" }: { text: string; what?: string }) {
   return (
     <div className="command">
-      <code>{visibleLines(text)}</code>
+      {createElement("code", null, ...withWholeOptions(visibleLines(text)))}
       <Copy text={text} what={what} />
     </div>
   );

@@ -1,4 +1,4 @@
-import type { ReactNode } from "react";
+import type { HTMLAttributes, ReactNode } from "react";
 import { isKnown, type Maybe, percent } from "@/lib/format";
 import { classes } from "@/lib/text";
 
@@ -74,5 +74,26 @@ export function Meter({ label, share, mark, tone }: MeterProps) {
       {isKnown(share) && <span style={{ width: `${Math.min(share, 1) * 100}%` }} />}
       {isKnown(mark) && <i style={{ left: `${mark * 100}%` }} />}
     </span>
+  );
+}
+
+interface BarsProps extends HTMLAttributes<HTMLDivElement> {
+  label: string;
+  values: number[];
+  /** The index of a bar to emphasize. */
+  pointed?: number;
+}
+
+/** A histogram. A value above zero is always visible. */
+export function Bars({ label, values, pointed, children, ...rest }: BarsProps) {
+  const top = Math.max(...values);
+  const bars = values.map((value, bar) => ({ bar, height: value ? `max(${(100 * value) / top}%, 2px)` : 0 }));
+  return (
+    <div className="bars" role="img" aria-label={label} {...rest}>
+      {bars.map(({ bar, height }) => (
+        <i key={bar} className={classes(bar === pointed && "pointed")} style={{ height }} />
+      ))}
+      {children}
+    </div>
   );
 }

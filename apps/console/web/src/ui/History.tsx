@@ -1,8 +1,8 @@
-import type { History, Series as Metrics } from "@/api/types";
+import type { History, Series } from "@/api/types";
 import { useApi } from "@/api/useApi";
+import { isKnown } from "@/lib/format";
 import { useParam } from "@/lib/router";
 import { Segmented } from "./Button";
-import type { Series } from "./Chart";
 import type { SeriesColor } from "./Figure";
 
 const RANGES = { "15m": "15 minutes", "3h": "3 hours", "24h": "24 hours" };
@@ -19,14 +19,24 @@ export function useHistory(of: string) {
   return useApi("GET /history", { of, range }, { keep: true, every: range === "15m" ? undefined : 20_000 });
 }
 
-/** The props of a Chart for some metrics. A value that lacks a broker's share would look like a drop, so it is marked. */
-export function chartOf(history: History, ...lines: [metric: keyof Metrics, label: string, color: SeriesColor][]) {
-  const series: Series[] = lines.map(([metric, label, color]) => ({
-    label,
-    color,
-    values: history.series[metric] ?? [],
-  }));
-  const times = series[0]?.values.map((_, i) => history.from_ms + i * history.step_ms) ?? [];
-  const note = history.incomplete.length ? "Shaded: a broker's share is missing." : undefined;
-  return { series, times, shaded: history.incomplete, note };
+const STEPS_MIN = 30;
+
+/** Where a young history begins. The time before it would only be blank. */
+export function firstStep({ series }: History): number {
+  const starts = Object.values(series).map((values) => Math.min(values.findIndex(isKnown), values.length - STEPS_MIN));
+  const known = starts.filter((start) => start >= 0);
+  return known.length ? Math.min(...known) : 0;
+}
+
+/** The props of a Chart for a metric. A value that lacks a broker's share would look like a drop, so it is shaded. */
+export function chartOf(history: History, metric: keyof Series, color: SeriesColor) {
+  const first = firstStep(history);
+  const values = history.series[metric]?.slice(first) ?? [];
+  const shaded = history.incomplete.map((step) => step - first).filter((step) => step >= 0);
+  return {
+    series: [{ label: "", color, values }],
+    times: values.map((_, i) => history.from_ms + (first + i) * history.step_ms),
+    shaded,
+    note: shaded.length ? "Shaded: a broker's share is missing." : undefined,
+  };
 }

@@ -54,11 +54,14 @@ function options({ times, series, format, limit }: ChartProps, color: Palette, c
         ticks: {
           color: color("muted"),
           maxRotation: 0,
-          align: "inner",
+
           callback: (ms, _, ticks) => timeLabel(Number(ms), ticks, clock),
         },
         afterBuildTicks(axis) {
           axis.ticks = times.length ? timeTicks(axis.min, axis.max, axis.chart.width, clock) : [];
+        },
+        afterFit(axis) {
+          axis.paddingRight = 24;
         },
       },
       y: {
@@ -86,7 +89,8 @@ function datasets({ times, series }: ChartProps, color: Palette): ChartDataset<"
     backgroundColor: `${color(token)}14`,
     borderWidth: 1.5,
     borderJoinStyle: "round",
-    fill: "origin",
+    fill: series.length === 1 && "origin",
+    clip: 4,
     pointRadius: values.map((_, i) => (isKnown(values[i - 1]) || isKnown(values[i + 1]) ? 0 : 1.5)),
   }));
 }

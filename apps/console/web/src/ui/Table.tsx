@@ -20,7 +20,7 @@ export interface Column<Row> {
   cell(row: Row): ReactNode;
   /** In pixels, so that live values move nothing. Columns without one share the rest. */
   width?: number;
-  kind?: "number" | "data" | "prose" | "actions";
+  kind?: "number" | "data" | "actions";
   /** Left out on a phone. */
   minor?: boolean;
   /** The server's name for this order. */
@@ -42,13 +42,15 @@ interface Props<Row> {
 }
 
 const ROW_HEIGHT = 36;
-const WINDOW_ROWS = 100;
-const WINDOW_STEP = 10;
+const WINDOW_STEP = 5;
 const FLEXIBLE_WIDTH_MIN = 130;
 
 const phone = matchMedia("(max-width: 600px)");
 const isPhone = createStore(phone.matches);
 phone.addEventListener("change", () => isPhone.set(phone.matches));
+
+/** Enough for the viewport and for a few steps above and below it. */
+const windowRows = () => Math.ceil(Math.max(innerHeight, screen.height) / ROW_HEIGHT) + 5 * WINDOW_STEP;
 
 /** The first of the rows that a long table renders: those around the viewport. */
 function useFirstRow(body: RefObject<HTMLElement>, length: number): number {
@@ -61,7 +63,7 @@ function useFirstRow(body: RefObject<HTMLElement>, length: number): number {
     addEventListener("scroll", onScroll, { passive: true, capture: true });
     return () => removeEventListener("scroll", onScroll, { capture: true });
   }, [body]);
-  return Math.max(Math.min(first, length - WINDOW_ROWS), 0);
+  return Math.max(Math.min(first, length - windowRows()), 0);
 }
 
 /** Keeps rows in their places while the pointer is over them. */
@@ -115,9 +117,9 @@ export function Table<Row>({ label, columns: all, rows, id, to, selected, order,
   const columns = all.filter((column) => !(narrow && column.minor));
   const body = useRef<HTMLTableSectionElement>(null);
   const [ordered, pointerHandlers] = useSteadyOrder(rows, id);
-  const evenRows = columns.every((column) => column.kind !== "prose");
-  const first = useFirstRow(body, evenRows ? rows.length : 0);
-  const shown = evenRows ? ordered.slice(first, first + WINDOW_ROWS) : ordered;
+
+  const first = useFirstRow(body, rows.length);
+  const shown = ordered.slice(first, first + windowRows());
   const minWidth = columns.reduce((total, column) => total + (column.width ?? FLEXIBLE_WIDTH_MIN), 0);
   if (!rows.length && empty) return <>{empty}</>;
 

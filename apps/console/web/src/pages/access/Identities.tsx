@@ -1,3 +1,4 @@
+import { identityOf } from "@/api/grants";
 import type { Identity, PolicyFinding } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
 import { here, useParam } from "@/lib/router";
@@ -8,7 +9,7 @@ import { Loaded } from "@/ui/Loaded";
 import { Panel } from "@/ui/Overlay";
 import { type Column, Table } from "@/ui/Table";
 import { Allow } from "./Allow";
-import { EditPolicy, Findings, identityOf, PolicyList } from "./Policies";
+import { EditPolicy, Findings, PolicyList } from "./Policies";
 
 const BUILT_IN = ["WeirViewer", "WeirOperator", "WeirFullAccess", "AdministratorAccess"];
 

@@ -1,3 +1,4 @@
+import { iamPermission } from "@/api/permissions";
 import type { Key, NewKey } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
 import { Action } from "@/ui/Action";
@@ -54,7 +55,13 @@ export function CreateKey() {
 
 function KeyActions({ of: { access_key_id: key, name, enabled } }: { of: Key }) {
   const action = (label: string) =>
-    ({ label, kind: "quiet", title: `${label} a key of ${name}`, args: () => ({ key }) }) as const;
+    ({
+      label,
+      kind: "quiet",
+      needs: iamPermission(label === "Delete" ? "DeleteAccessKey" : "UpdateAccessKey", name),
+      title: `${label} a key of ${name}`,
+      args: () => ({ key }),
+    }) as const;
   const effect = <p>Within two seconds, programs and console sessions that use it are rejected.</p>;
   return (
     <>

@@ -1,7 +1,9 @@
+import { identityOf } from "@/api/grants";
+import { iamPermission } from "@/api/permissions";
 import type { Policy, PolicyFinding } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
 import { pretty } from "@/lib/json";
-import { capitalize, sentence, shell, visible } from "@/lib/text";
+import { sentence, shell, visible } from "@/lib/text";
 import { Action } from "@/ui/Action";
 import { Field } from "@/ui/Field";
 import { Loaded } from "@/ui/Loaded";
@@ -12,12 +14,6 @@ const EXAMPLE = JSON.stringify({
   Version: "2012-10-17",
   Statement: [{ Effect: "Allow", Action: "kinesis:PutRecords", Resource: "arn:aws:kinesis:*:*:stream/NAME" }],
 });
-
-/** `kind` is "User", "Group" or "Role", as in the names of IAM's operations. */
-export function identityOf(who: string) {
-  const [name = "", kind = "user"] = who.split("/").reverse();
-  return { name, kind: capitalize(kind) };
-}
 
 /** An IAM request about an identity. "*" in the operation stands for its kind. */
 function request(who: string, operation: string, parameters: Record<string, string> = {}) {
@@ -50,6 +46,7 @@ export function EditPolicy({ who, policy }: { who: string; policy?: Policy }) {
       verb="Save"
       route="POST /iam/:operation"
       initial={{ PolicyName: policy?.PolicyName ?? "", PolicyDocument: pretty(policy?.PolicyDocument ?? EXAMPLE) }}
+      needs={iamPermission("Put*Policy", who)}
       args={put}
       command={(values) => awsCommand(put(values))}
       check={({ PolicyDocument }) => syntaxError(PolicyDocument)}
@@ -75,6 +72,7 @@ function InlineActions({ who, policy }: { who: string; policy: Policy }) {
         kind="quiet"
         title={`Remove ${PolicyName}`}
         route="POST /iam/:operation"
+        needs={iamPermission("Delete*Policy", who)}
         args={() => removal}
         command={() => awsCommand(removal)}
         confirm={PolicyName}

@@ -36,10 +36,25 @@ function Details({ cluster }: { cluster: Cluster }) {
   return (
     <>
       <div className="figures">
-        <Figure label="Shards" value={count(cluster.shards)} />
-        <Figure label="Under-replicated" value={count(cluster.shards_under_replicated)} alarm="warning" />
-        <Figure label="Without a leader" value={count(cluster.shards_without_leader)} alarm="problem" />
-        <Figure label="Without a majority" value={count(cluster.shards_without_majority)} alarm="problem" />
+        <Figure label="Shards" note="with closed and internal ones" value={count(cluster.shards)} />
+        <Figure
+          label="Under-replicated"
+          note="a replica is down"
+          value={count(cluster.shards_under_replicated)}
+          alarm="warning"
+        />
+        <Figure
+          label="Without a leader"
+          note="await an election"
+          value={count(cluster.shards_without_leader)}
+          alarm="problem"
+        />
+        <Figure
+          label="Without a majority"
+          note="take no records"
+          value={count(cluster.shards_without_majority)}
+          alarm="problem"
+        />
       </div>
       <Zones cluster={cluster} legend={<ReplicaLegend />}>
         {(broker) => (

@@ -66,7 +66,9 @@ export function ReplicaLegend() {
           No majority
         </li>
       </ul>
-      <small className="end">{useStore(pointed) || "Point at a replica to find the others"}</small>
+      <small className="end">
+        {useStore(pointed) || "Open shards of streams. Point at one to find its other replicas."}
+      </small>
     </div>
   );
 }

@@ -9,9 +9,8 @@ import { Status } from "@/ui/Status";
 import { Ago, Time } from "@/ui/Time";
 import "./cluster.css";
 
-export const isDraining = ({ mode }: Broker) => /drain/i.test(mode);
-const diskTrouble = ({ disk_state }: Broker) =>
-  disk_state && !/^(ok|good|healthy)$/i.test(disk_state) ? disk_state : null;
+export const isDraining = ({ mode }: Broker) => mode === "draining";
+const diskTrouble = ({ disk_state }: Broker) => isKnown(disk_state) && disk_state !== "ok";
 
 export function BrokerState({ broker }: { broker: Broker }) {
   const since = broker.away_since_ms;
@@ -30,7 +29,7 @@ export function BrokerState({ broker }: { broker: Broker }) {
   if (broker.state === "unreachable") return <Status tone="warning">No response</Status>;
   if (diskTrouble(broker)) return <Status tone="problem">{humanize(`disk ${broker.disk_state}`)}</Status>;
   if (broker.unfit_to_lead) return <Status tone="warning">Unfit to lead</Status>;
-  return isDraining(broker) ? <Status tone="busy">{humanize(broker.mode)}</Status> : <Status tone="good">Up</Status>;
+  return broker.mode ? <Status tone="busy">{humanize(broker.mode)}</Status> : <Status tone="good">Up</Status>;
 }
 
 export function ControllerState({ controller: { state } }: { controller: Controller }) {

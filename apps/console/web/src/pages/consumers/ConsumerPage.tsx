@@ -52,9 +52,12 @@ const WORKER_COLUMNS: Column<AppWorker>[] = [
   { title: "Reads", width: 128, kind: "number", cell: (worker) => byteRate(worker.bytes_per_s) },
 ];
 
+const isFinished = ({ checkpoint }: Lease) => /end$/i.test(checkpoint);
+
 function Details({ app }: { app: App }) {
   const history = useHistory(`${app.kind === "kcl" ? "kcl" : "app"}/${app.application}`);
-  const trend = app.trend_records_per_s;
+  const trend = Math.round(app.trend_records_per_s ?? 0);
+  const leases = [...app.leases].sort((a, b) => Number(isFinished(a)) - Number(isFinished(b)));
   return (
     <>
       <div className="figures">
@@ -66,7 +69,7 @@ function Details({ app }: { app: App }) {
         />
         <Figure label="Workers" value={count(app.workers)} />
         <Figure
-          label="Shards without a worker"
+          label="Without a worker"
           value={count(app.unowned)}
           alarm="warning"
           note={`of ${plural(app.leases.length, "shard")}`}
@@ -75,18 +78,13 @@ function Details({ app }: { app: App }) {
       <Loaded of={history}>
         {(data) => (
           <div className="columns">
-            <Chart title="Lag in time" format={duration} {...chartOf(data, ["lag_ms", "Lag", "blue"])} />
-            <Chart title="Lag in records" format={decimal} {...chartOf(data, ["lag_records", "Behind", "blue"])} />
+            <Chart title="Lag in time" format={duration} {...chartOf(data, "lag_ms", "blue")} />
+            <Chart title="Lag in records" format={decimal} {...chartOf(data, "lag_records", "blue")} />
           </div>
         )}
       </Loaded>
       <Card title="Shards" flush>
-        <Table
-          label="Shards"
-          columns={LEASE_COLUMNS}
-          rows={app.leases}
-          id={({ stream, shard }) => `${stream}/${shard}`}
-        />
+        <Table label="Shards" columns={LEASE_COLUMNS} rows={leases} id={({ stream, shard }) => `${stream}/${shard}`} />
       </Card>
       <Card title="Workers" flush>
         <Table

@@ -55,11 +55,12 @@ function processing({ columns, columns_as, compression, interval_ms }: DeliveryS
 /** Source, function and target, with the target's last error in its own words. */
 export function Flow({ delivery: { definition, report }, targets }: { delivery: Delivery; targets?: Target[] }) {
   const { source, target, from_queue } = definition;
+  const atSource = /of its (stream|queue)/.test(report.trouble ?? "");
   const settings = targets?.find(({ name }) => name === target)?.target;
   return (
     <>
       <div className="flow">
-        <Stage icon={from_queue ? "queues" : "streams"} label={from_queue ? "Queue" : "Stream"}>
+        <Stage icon={from_queue ? "queues" : "streams"} label={from_queue ? "Queue" : "Stream"} troubled={atSource}>
           <Link to={pageOf(from_queue ? "queue" : "stream", source)}>{source}</Link>
         </Stage>
         <Icon name="arrow" />
@@ -67,7 +68,7 @@ export function Flow({ delivery: { definition, report }, targets }: { delivery: 
           {definition.function ?? "No function"} <span>{processing(definition)}</span>
         </Stage>
         <Icon name="arrow" />
-        <Stage icon="deliveries" label="Target" troubled={Boolean(report.trouble)}>
+        <Stage icon="deliveries" label="Target" troubled={Boolean(report.trouble) && !atSource}>
           {target} <span>{visible(settings?.url ?? settings?.path ?? "")}</span>
         </Stage>
       </div>

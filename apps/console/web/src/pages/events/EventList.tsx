@@ -31,7 +31,7 @@ function Description({ event: { stream, shards, what, without_leader_ms } }: { e
     shards.length > 3 ? plural(shards.length, "shard") : `shard${shards.length > 1 ? "s" : ""} ${shards.join(", ")}`;
   return (
     <span>
-      {stream && (stream.includes("@") ? stream : <Link to={pageOf("stream", stream)}>{stream}</Link>)}
+      {stream && (stream.startsWith("_weir") ? stream : <Link to={pageOf("stream", stream)}>{stream}</Link>)}
       {shards.length > 0 && `, ${which}`}
       {stream && (/^(was|is|has) /.test(what) ? " " : ": ")}
       {visible(what)}

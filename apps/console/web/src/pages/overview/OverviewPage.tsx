@@ -8,6 +8,7 @@ import { EventList } from "@/pages/events/EventList";
 import { FirstStream } from "@/pages/streams/CreateStream";
 import { STREAM_COLUMNS, StreamTable } from "@/pages/streams/StreamTable";
 import { Figure, Sparkline } from "@/ui/Figure";
+import { firstStep } from "@/ui/History";
 import { Card } from "@/ui/Layout";
 import { Link } from "@/ui/Link";
 import { Loaded, without } from "@/ui/Loaded";
@@ -21,7 +22,8 @@ const SPARK_MS = 5 * 60_000;
 
 function Figures({ totals }: { totals?: Envelope & Overview }) {
   const history = useApi("GET /history", { of: "cluster" }).data;
-  const recent = (metric: keyof Series) => history?.series[metric]?.slice(-SPARK_MS / history.step_ms);
+  const recent = (metric: keyof Series) =>
+    history?.series[metric]?.slice(firstStep(history)).slice(-SPARK_MS / history.step_ms);
   const records = (perSecond: Maybe<number>) =>
     without(totals) || (isKnown(perSecond) && `${decimal(perSecond)} records/s`);
   const app = totals?.lag_app;

@@ -40,9 +40,46 @@ function Remedy({ finding: { what_to_do, command, subject, since_ms } }: { findi
   );
 }
 
-function extent({ brokers, controllers, shards }: Cluster): string {
+const ALIKE_SHOWN = 5;
+
+function byRemedy(findings: Finding[]): Map<string, Finding[]> {
+  const groups = new Map<string, Finding[]>();
+  for (const finding of findings) {
+    const key = `${finding.severity} ${finding.code} ${finding.what_to_do} ${finding.command}`;
+    groups.set(key, [...(groups.get(key) ?? []), finding]);
+  }
+  return groups;
+}
+
+/** Findings with one remedy. The command of the headline is not repeated. */
+function Alike({ findings, shownCommand }: { findings: Finding[]; shownCommand?: string | null }) {
+  const [first] = findings;
+  if (!first) return null;
+  const lines = findings.map(({ what }) => (
+    <p key={what}>
+      <b>{sentence(what)}</b>
+    </p>
+  ));
+  return (
+    <section className={`finding ${first.severity}`} aria-label={first.severity}>
+      <Icon name={first.severity} />
+      <div>
+        {lines.slice(0, ALIKE_SHOWN)}
+        {lines.length > ALIKE_SHOWN && (
+          <details className="more">
+            <summary>{lines.length - ALIKE_SHOWN} more</summary>
+            {lines.slice(ALIKE_SHOWN)}
+          </details>
+        )}
+      </div>
+      <Remedy finding={first.command === shownCommand ? { ...first, command: null } : first} />
+    </section>
+  );
+}
+
+function extent({ brokers, controllers }: Cluster): string {
   const zones = new Set(brokers.map(({ zone }) => zone)).size;
-  return `${plural(brokers.length, "broker")} in ${plural(zones, "zone")} · ${plural(controllers.length, "controller")} · ${plural(shards, "shard")}`;
+  return `${plural(brokers.length, "broker")} in ${plural(zones, "zone")} · ${plural(controllers.length, "controller")}`;
 }
 
 /** The first sentence of `weirctl health`, then each further finding, all with their remedies. */
@@ -58,18 +95,8 @@ export function Verdict({ cluster }: { cluster?: Cluster }) {
         <h1>{sentence(report.summary.replace(/^(healthy|warning|problem): /, ""))}</h1>
         {first ? <Remedy finding={first} /> : <p className="muted">{cluster && extent(cluster)}</p>}
       </div>
-      {others.map((finding) => (
-        <div
-          key={`${finding.code} ${finding.subject.name} ${finding.what_to_do}`}
-          className={`finding ${finding.severity}`}
-        >
-          <Icon name={finding.severity} />
-          <h3>
-            <span className="offscreen">{finding.severity}: </span>
-            {sentence(finding.what)}
-          </h3>
-          <Remedy finding={finding} />
-        </div>
+      {[...byRemedy(others)].map(([key, alike]) => (
+        <Alike key={key} findings={alike} shownCommand={first?.command} />
       ))}
     </section>
   );

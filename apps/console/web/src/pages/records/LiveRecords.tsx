@@ -85,7 +85,7 @@ export function LiveRecords({ selection }: { selection: Selection }) {
           <RecordTable records={shown.current} />
         </div>
       ) : (
-        !unreadShards && <Waiting selection={selection} />
+        <Waiting selection={selection} />
       )}
     </>
   );

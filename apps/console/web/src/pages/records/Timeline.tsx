@@ -2,7 +2,8 @@ import { SLOW, useApi } from "@/api/useApi";
 import { plural, sum } from "@/lib/format";
 import { useBrush } from "@/lib/hooks";
 import { here, navigate } from "@/lib/router";
-import { classes, sentence } from "@/lib/text";
+import { sentence } from "@/lib/text";
+import { Bars } from "@/ui/Figure";
 import { Time } from "@/ui/Time";
 import type { Selection } from "./useRecords";
 
@@ -17,20 +18,17 @@ export function Timeline({ selection: { stream, shard, from_ms, to_ms } }: { sel
     if (counts.length) navigate(here({ from, to, follow: null }));
   };
   const { handlers, pointer, brush } = useBrush(choose, ({ x }) => choose(x, x));
-  if (error?.code === "denied") return null;
+  const nothingCounted = data && !data.complete && !sum(counts);
+  if (error?.code === "denied" || nothingCounted) return null;
 
-  const top = Math.max(1, ...counts);
   const pointed = pointer ? barAt(pointer.x) : -1;
   const records = `${data?.complete ? "" : "About "}${plural(counts[pointed] ?? sum(counts), "record")}`;
-  const bars = counts.map((value, bar) => ({ bar, height: value ? `max(${(100 * value) / top}%, 3px)` : 0 }));
+
   return (
     <div className="timeline">
-      <div className="timeline-bars" role="img" aria-label="Records over time" {...handlers}>
-        {bars.map(({ bar, height }) => (
-          <i key={bar} className={classes(bar === pointed && "pointed")} style={{ height }} />
-        ))}
+      <Bars label="Records over time" values={counts} pointed={pointed} {...handlers}>
         {brush && <div className="brush" style={brush} />}
-      </div>
+      </Bars>
       <small className="axis">
         {data ? (
           <>

@@ -1,6 +1,6 @@
 /** The two sources of records: a tail, which is newest first, and a search, which is oldest first. */
 import { startTransition, useCallback, useEffect, useRef, useState } from "react";
-import { type Args, call } from "@/api/client";
+import { type Args, call, localError } from "@/api/client";
 import { connection, INTERRUPTED, watch } from "@/api/live";
 import type { ApiError, End, RecordHead, RecordRow } from "@/api/types";
 import { isKnown } from "@/lib/format";
@@ -8,6 +8,7 @@ import { useStore } from "@/lib/store";
 
 export const ROWS_MAX = 1000;
 const RETRY_MS = 3000;
+const NO_RESPONSE = localError("unavailable", "Shards of this stream do not respond. The overview says why.");
 
 /** Must keep its identity between renders. A component that gets another one needs another key. */
 export type Selection = Omit<Args<"POST /live/:live/searches">, "live" | "watch" | "limit" | "cursor">;
@@ -49,6 +50,7 @@ function follow(selection: Selection, update: (change: (tail: Tail) => Tail) => 
       : await call("GET /streams/:stream/records", { stream: filter.stream, shard: filter.shard });
     if (!stop) return;
     if (newest?.error) return onError(newest.error);
+    if (newest?.data.unread_shards && !newest.data.records.length) return onError(NO_RESPONSE);
     // Earlier rows go: the records between them and these would be missing without being counted.
     update(() => ({ rows: newest?.data.records ?? [], skipped: 0, unreadShards: newest?.data.unread_shards ?? 0 }));
     stop = watch(

@@ -1,7 +1,7 @@
 import type { HotKeys as Sample } from "@/api/types";
 import { duration, percent, plural } from "@/lib/format";
 import { visible } from "@/lib/text";
-import { Meter } from "@/ui/Figure";
+import { Bars, Meter } from "@/ui/Figure";
 import { Notice } from "@/ui/Status";
 import type { Pin } from "./ShardPicture";
 
@@ -32,6 +32,10 @@ export function HotKeys({ shard, sample }: { shard: number; sample: Sample }) {
           <p>{visible(diagnosis.text)}</p>
         </Notice>
       )}
+      <div className="field">
+        <Bars label="Load across the hash range" values={sample.buckets} />
+        <small>Load across the shard's hash range</small>
+      </div>
       <ol className="hot-keys" aria-label="Hottest keys">
         {sample.keys.slice(0, KEYS_SHOWN).map(({ key, share, hash_key }) => (
           <li key={hash_key + key} className="metered">

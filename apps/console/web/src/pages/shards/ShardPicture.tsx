@@ -6,7 +6,7 @@ import { here, navigate, useParam } from "@/lib/router";
 import { useStore } from "@/lib/store";
 import { classes, visible } from "@/lib/text";
 import { palette } from "@/lib/theme";
-import { useClock } from "@/lib/time";
+import { MINUTE, useClock } from "@/lib/time";
 import { Time } from "@/ui/Time";
 import { heightOf, type Lineage, layOut, rowTop, shardAt, shareOf, type View } from "./lineage";
 import type { Measure } from "./measures";
@@ -40,11 +40,12 @@ function useView(): View {
 function TimeAxis({ lineage, full }: { lineage: Lineage; full: string }) {
   const every = Math.ceil(lineage.rows.length / 12);
   const labels = lineage.rows.map((ms, row) => ({ ms, row })).filter(({ row }) => row % every === 0);
+  const minutes = new Set(labels.map(({ ms }) => Math.floor(ms / MINUTE)));
   return (
     <div className="picture-times">
       {labels.map(({ ms, row }) => (
         <small key={row} style={{ top: rowTop(lineage, row) + 7 }}>
-          <Time ms={ms} to="minute" />
+          <Time ms={ms} to={minutes.size < labels.length ? "second" : "minute"} />
         </small>
       ))}
       <small style={{ top: rowTop(lineage, Infinity) - 8 }}>{full}</small>

@@ -10,7 +10,7 @@ import { Loaded } from "@/ui/Loaded";
 import { Reshard } from "./actions";
 import { diagnose } from "./HotKeys";
 import { busiest } from "./lineage";
-import { heat, MEASURES, measureOf } from "./measures";
+import { fillOf, heat, MEASURES, measureOf } from "./measures";
 import { ShardPanel } from "./ShardPanel";
 import { type Pin, ShardPicture } from "./ShardPicture";
 import { ShardTable } from "./ShardTable";
@@ -46,7 +46,7 @@ function Shards({ stream, shards }: { stream: string; shards: ShardRow[] }) {
           <ul className="legend">
             {measure.legend.map(([label, color]) => (
               <li key={label}>
-                <i className="swatch" style={{ background: `var(--${color})` }} />
+                <i className="swatch" style={{ background: `var(--${fillOf(color)})` }} />
                 {label}
               </li>
             ))}

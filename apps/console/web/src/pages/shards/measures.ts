@@ -17,6 +17,9 @@ export interface Measure {
   legend: [label: string, color: string][];
 }
 
+/** The amber of text is too dark for an area. */
+export const fillOf = (color: string) => (color === "warning" ? "warning-fill" : color);
+
 export const MEASURES = { load: "Load", lag: "Lag", leader: "Leader" };
 
 export function heat(load: Maybe<number>): "warning" | "problem" | undefined {
@@ -26,7 +29,7 @@ export function heat(load: Maybe<number>): "warning" | "problem" | undefined {
 
 const LOAD: Measure = {
   read: ({ load }) => ({ level: Math.min(load ?? 0, 1), color: heat(load) ?? "accent", label: percent(load) }),
-  full: "100%",
+  full: "Limit",
   legend: [
     ["Up to 70% of the write limit", "accent"],
     ["To 95%", "warning"],

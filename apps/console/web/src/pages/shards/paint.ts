@@ -3,7 +3,7 @@ import type { ShardRow } from "@/api/types";
 import type { Palette } from "@/lib/theme";
 import type { Clock } from "@/lib/time";
 import { bottomOf, GAUGE_HEIGHT, heightOf, type Lineage, rowTop, type View } from "./lineage";
-import type { Measure, Reading } from "./measures";
+import { fillOf, type Measure, type Reading } from "./measures";
 
 export interface Scene {
   lineage: Lineage;
@@ -68,10 +68,11 @@ function outline(ctx: Context, { x, y, width, height }: Cell, inset = 0) {
 function paintGauge(ctx: Context, { x, y, width, height }: Cell, reading: Reading, color: Palette) {
   const filled = reading.level && Math.max(Math.round(reading.level * GAUGE_HEIGHT), 2);
   const top = y + height - filled;
-  ctx.fillStyle = color(reading.color);
+  ctx.fillStyle = color(fillOf(reading.color));
   ctx.globalAlpha = width > 24 ? 0.25 + 0.3 * reading.level : 0.4 + 0.6 * reading.level;
   ctx.fillRect(x, top, width, filled);
   ctx.globalAlpha = 1;
+  ctx.fillStyle = color(reading.color);
   ctx.fillRect(x, top, width, Math.min(filled, 2));
   if (reading.color !== "problem" || width <= 24) return;
   ctx.beginPath();
@@ -94,7 +95,12 @@ function paintLabels(ctx: Context, { shard, x, y, width, height, reading }: Cell
   if (reading) {
     const gaugeTop = y + height - GAUGE_HEIGHT;
     firstThatFits(names, "12px", "muted", gaugeTop - 32);
-    firstThatFits([reading.label], width > 80 ? "600 16px" : "600 12px", troubleOf(reading) ?? "text", gaugeTop - 12);
+    firstThatFits(
+      [reading.label],
+      width > 60 && reading.label.length * 10 < width - margin ? "600 16px" : "600 12px",
+      troubleOf(reading) ?? "text",
+      gaugeTop - 12,
+    );
   } else if (height >= 14) {
     const closed = shard.closed_ms ? [`${names[0]} · closed ${clock.minute(shard.closed_ms)}`] : [];
     firstThatFits([...closed, ...names], "12px", "muted", y + Math.min(height, 30) / 2 + 4);

@@ -9,8 +9,13 @@ import { Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
 
-export function StreamState({ stream: { state, throttles_per_s } }: { stream: StreamRow }) {
+export function StreamState({
+  stream: { state, throttles_per_s, unavailable_shards: down, shard_count },
+}: {
+  stream: StreamRow;
+}) {
   if (state.toUpperCase() !== "ACTIVE") return <Status tone="busy">{humanize(state)}</Status>;
+  if (down) return <Status tone="problem">{down === shard_count ? "Unavailable" : "Partly down"}</Status>;
   return throttles_per_s ? <Status tone="warning">Throttled</Status> : <Status tone="good">Active</Status>;
 }
 
@@ -20,7 +25,7 @@ const number = (title: string, sort: keyof StreamRow, width: number, cell: Colum
 
 export const STREAM_COLUMNS = {
   name: column({ title: "Name", sort: "name", cell: (row) => row.name }),
-  state: column({ title: "State", width: 112, cell: (row) => <StreamState stream={row} /> }),
+  state: column({ title: "State", width: 116, cell: (row) => <StreamState stream={row} /> }),
   shards: number("Shards", "shard_count", 72, (row) => count(row.shard_count)),
   trend: column({ title: "Last 5 min", width: 116, minor: true, cell: (row) => <Sparkline values={row.spark} /> }),
   bytesIn: number("In", "in_bytes_per_s", 96, (row) => byteRate(row.in_bytes_per_s)),

@@ -5,6 +5,15 @@ import { Chart } from "@/ui/Chart";
 import { chartOf, RangeChoice, useHistory } from "@/ui/History";
 import { Loaded } from "@/ui/Loaded";
 
+const CHARTS = [
+  { title: "Bytes in", metric: "in_bytes_per_s", format: byteRate, color: "accent", limit: "write_bytes" },
+  { title: "Bytes out", metric: "out_bytes_per_s", format: byteRate, color: "violet", limit: "read_bytes" },
+  { title: "Records in", metric: "in_records_per_s", format: rate, color: "accent", limit: "write_records" },
+  { title: "Records out", metric: "out_records_per_s", format: rate, color: "violet", limit: null },
+  { title: "Throttles", metric: "throttles_per_s", format: rate, color: "blue", limit: null },
+  { title: "Iterator age", metric: "iterator_age_ms", format: duration, color: "blue", limit: null },
+] as const;
+
 /** The area under a series, or null if none of it is known. */
 function total(history: History, metric: "in_records_per_s" | "in_bytes_per_s"): number | null {
   const rates = history.series[metric]?.filter(isKnown);
@@ -30,32 +39,15 @@ export function TrafficTab({ stream }: { stream: Stream }) {
       <Loaded of={history}>
         {(data) => (
           <div className="columns">
-            <Chart
-              title="Bytes"
-              format={byteRate}
-              events={events}
-              limit={ofAllShards(stream.limits.write_bytes)}
-              {...chartOf(data, ["in_bytes_per_s", "In", "accent"], ["out_bytes_per_s", "Out", "violet"])}
-            />
-            <Chart
-              title="Records"
-              format={rate}
-              events={events}
-              limit={ofAllShards(stream.limits.write_records)}
-              {...chartOf(data, ["in_records_per_s", "In", "accent"], ["out_records_per_s", "Out", "violet"])}
-            />
-            <Chart
-              title="Iterator age"
-              format={duration}
-              events={events}
-              {...chartOf(data, ["iterator_age_ms", "Greatest", "blue"])}
-            />
-            <Chart
-              title="Throttles"
-              format={rate}
-              events={events}
-              {...chartOf(data, ["throttles_per_s", "Rejected", "blue"])}
-            />
+            {CHARTS.map(({ metric, color, limit, ...chart }) => (
+              <Chart
+                key={metric}
+                {...chart}
+                {...chartOf(data, metric, color)}
+                events={events}
+                limit={limit && ofAllShards(stream.limits[limit])}
+              />
+            ))}
           </div>
         )}
       </Loaded>
