@@ -189,7 +189,7 @@ enum weir_status admin_ask(struct weir_client *client, const struct admin_questi
     enum weir_status status = waiter_wait_begun(&waiter, begun, &why, &result, way->error);
     if (status == WEIR_OK && way->out != NULL) {
         memcpy(way->out, &result, sizeof(result));
-    } else if (result != NULL) {
+    } else if (result != NULL && question->drop != NULL) {
         question->drop(result);
     }
     return status;

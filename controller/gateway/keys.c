@@ -174,7 +174,9 @@ static void list(struct controller *c, struct session_call *call)
             }
         }
         reply.keys = keys;
-        reply_message(call, &reply.base);
+        if (reply.n_keys > 0 || allows(c, call, "iam:ListAccessKeys", "*", false)) {
+            reply_message(call, &reply.base);
+        }
     }
     free(listing.row);
 }

@@ -301,6 +301,10 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
     if (control != NULL && control->kind_case == WEIR__STREAM_CONTROL__KIND_DEREGISTER_CONSUMER) {
         return allows_deregistering(&a, request, control, arn);
     }
+    if (control != NULL && control->kind_case == WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS &&
+        rights_probe(c, call, "weir:OperateCluster", NULL)) {
+        return allows(&a, a.by, "weir:OperateCluster", "*"); /* else as any change of the stream */
+    }
     return allows(&a, request, judged.action, arn) &&
            (call->method != RPC_LEASE_SYNC || allows_streams_of(&a, body)) &&
            (call->method != RPC_APP_CONTROL || allows_adopting(&a, body));

@@ -146,12 +146,16 @@ def viewers_and_operators_get_no_records(world):
         for line in ("weir get secret", "weir queue peek jobs", "weir-probe hot-keys secret", "weirctl key create --name admin",
                      "weirctl stream delete secret", f"weirctl key disable {world.root[0]}", "weirctl controller remove controller-1"):
             client.fails(line)
-        expect(world.root[0] not in client.run("weirctl key list"), "it sees the keys of others")
+        client.fails("weirctl key list", says="iam:ListAccessKeys")
+    viewer.fails("weirctl stream limits secret --write-bytes 4MiB")
+    operator.run("weirctl stream limits secret --write-bytes 4MiB")
     for line, action in (("leader balance", "OperateCluster"), ("balance off leaders", "OperateCluster"), ("moves stop", "OperateCluster"),
                          ("log-level broker-1 info", "OperateCluster"), ("log-level controller-1 info", "OperateCluster"), ("audit", "ReadAudit")):
         viewer.fails(f"weirctl {line}", says=f"weir:{action}")
         operator.run(f"weirctl {line}")
-    keeper = user(world, "keeper", allow("iam:CreateAccessKey"))
+    keeper = user(world, "keeper", allow("iam:CreateAccessKey"), allow("iam:ListAccessKeys", "arn:aws:iam::*:user/keeper"))
+    listed = keeper.run("weirctl key list")
+    expect(keeper.key[0] in listed and world.root[0] not in listed, listed)
     keeper.run("weirctl key create --name keeper")
     keeper.fails("weirctl key create --name nobody", says="no user", code=3)  # it would get WeirFullAccess
     keeper.fails("weirctl topic describe news", says="sns:GetTopicAttributes")
@@ -252,6 +256,15 @@ def figures_agree_and_show_only_ones_own(world):
     expect("counted" in events and "secret" not in events and "joe" not in events, events)
 
 
+def a_link_needs_a_trusted_certificate(world):
+    path, url = os.path.join(world.cluster.dir, "certs", "console-1"), world.cluster.env["WEIR_CONSOLE_URL"].replace("http", "https")
+    world.cluster.configure("console-1", f"console-cert-file = {path}.crt\nconsole-key-file = {path}.key")
+    expect(Client(world).run("weirctl console link --url", url).startswith(f"{url}/#login="), "there is no link")
+    Client(world, WEIR_CA="").fails("weirctl console link --url", url, says="not accepted")
+    Client(world).fails("weirctl console link --url", url.replace("127.0.0.1", "localhost"), says="public-url", code=2)
+    Client(world).fails("weirctl console link --url", url.replace("https://127.0.0.1", "http://0.0.0.0"), says="only over https", code=2)
+
+
 def a_user_signs_in_without_controllers(world):
     key = user(world, "kim", allow(READ, stream("orders"))).key
     brokers = ",".join(f"{broker['host']}:{broker['port']}" for broker in world.cluster.json("weirctl", "broker", "list")["brokers"])
@@ -269,13 +282,13 @@ def a_user_signs_in_without_controllers(world):
 MAIN = [an_access_key_is_enough_and_replaces_a_certificate, the_certificate_of_the_console_reads_only_status, a_disabled_key_ends_its_reader,
         a_delivery_gives_no_permission, an_sql_application_gives_no_permission]
 CASES = [*MAIN, only_a_console_names_the_source_address, a_role_is_assumed_without_sts, viewers_and_operators_get_no_records,
-         figures_agree_and_show_only_ones_own, a_user_signs_in_without_controllers]
+         figures_agree_and_show_only_ones_own, a_link_needs_a_trusted_certificate, a_user_signs_in_without_controllers]
 
 
 def main():
     options = arguments_of(__doc__, "--only", main=map(name_of, MAIN))
     with_boto3()
-    with Cluster(options.bin, controllers=1, console=True) as cluster:
+    with Cluster(options.bin, controllers=1, console=True, settings=["loops=2"]) as cluster:
         world = World(cluster)
         for name, word in (("orders", "public"), ("secret", "classified")):
             cluster.create(name, 1)

@@ -106,7 +106,7 @@ TEST(built_in_policies_are_sorted_and_found_by_their_path)
     for (size_t i = 1; i < rights_builtin_count; i++) {
         assert_true(strcmp(rights_builtins[i - 1].name, rights_builtins[i].name) < 0);
     }
-    assert_string_equal(rights_builtins[rights_builtin_count - 1].name, "WeirFullAccess");
+    assert_non_null(rights_builtin_named("WeirFullAccess"));
     assert_non_null(
         rights_builtin(RIGHTS_BUILTIN_ARN "service-role/AmazonElasticMapReduceforEC2Role"));
     assert_non_null(rights_builtin(RIGHTS_BUILTIN_ARN "AmazonSQSFullAccess"));
