@@ -6,7 +6,7 @@
 
 static void skip_blanks(struct json_reader *json)
 {
-    while (json->at < json->end &&
+    while (json->at < json->end && *json->at <= ' ' &&
            (*json->at == ' ' || *json->at == '\n' || *json->at == '\r' || *json->at == '\t')) {
         json->at++;
     }
@@ -195,14 +195,31 @@ enum status json_unescape(struct json_reader *json, struct bytes raw, struct byt
     return STATUS_OK;
 }
 
+/* The high bit of its first byte that is a quote, a backslash, a control character or no ASCII, and
+ * perhaps those of later bytes. 0: it has none. */
+static uint64_t special_bytes(uint64_t word)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    return (((word ^ '"' * ones) - ones) | ((word ^ '\\' * ones) - ones) | (word - 0x20 * ones) |
+            word) &
+           0x80 * ones;
+}
+
 /* Names, keys and numbers in quotes: short, plain, and by far the most strings. False: look again.
  */
 static bool short_string(struct json_reader *json, struct bytes *out)
 {
-    enum { SHORT_BYTES = 48 };
+    enum { SHORT_BYTES = 128 };
     const uint8_t *start = json->at + 1;
     size_t left = (size_t)(json->end - start), size = 0;
     size_t most = left < SHORT_BYTES ? left : SHORT_BYTES;
+    for (; size + 8 <= most; size += 8) {
+        uint64_t special = special_bytes(get_u64(start + size));
+        if (special != 0) {
+            size += (size_t)__builtin_ctzll(special) / 8;
+            break;
+        }
+    }
     while (size < most && start[size] != '"' && start[size] != '\\' && start[size] >= 0x20 &&
            start[size] < 0x80) {
         size++;

@@ -27,7 +27,7 @@ struct record_reader {
     size_t *twins;    /* of each column the one before that is mapped to the same; else SIZE_MAX */
     size_t *unfolded; /* columns within the list: NULL when it is empty */
     size_t unfolded_count;
-    bool has_list, is_lenient, is_table;
+    bool has_list, has_not_null, is_lenient, is_table;
     /* Of CSV with a header: */
     bool has_read_header;
     size_t *places;     /* the field of each column */

@@ -148,10 +148,10 @@ static bool take_value(struct scan *scan, size_t i)
 /* For all columns that are mapped to it. */
 static bool take_values(struct scan *scan, size_t column)
 {
-    struct json_reader before = scan->json;
+    const uint8_t *before = scan->json.at;
     bool is_good = take_value(scan, column);
     while ((column = scan->reader->twins[column]) != SIZE_MAX) {
-        scan->json = before;
+        scan->json.at = before;
         is_good &= take_value(scan, column);
     }
     return is_good;
@@ -191,13 +191,13 @@ static bool has_only_fields_read(const struct record_reader *reader, const struc
 /* A value that fails its column does not end the record: what is behind it must be read. */
 static bool take_member(struct scan *scan, const struct member *member)
 {
-    struct json_reader before = scan->json;
+    const uint8_t *before = scan->json.at;
     bool is_value = member->column != SIZE_MAX && !has_only_fields_read(scan->reader, member);
     if (is_value && !take_values(scan, member->column) && scan->error.name[0] == 'M') {
         return false;
     }
     if (member->elements) {
-        scan->json = before;
+        scan->json.at = before;
         if (!take_indexed(scan, member->elements)) {
             malformed(scan);
             return false;
@@ -206,14 +206,14 @@ static bool take_member(struct scan *scan, const struct member *member)
     if (!member->members && !member->is_list) {
         return true;
     }
-    scan->json = before;
+    scan->json.at = before;
     uint8_t first = json_peek(&scan->json);
     if (member->is_list ||
         (member->is_row && first == '[' && !scan->reader->has_list && member->column == SIZE_MAX)) {
         const uint8_t *from = scan->json.at;
         if (member->whole != SIZE_MAX) {
             (void)take_values(scan, member->whole);
-            scan->json = before;
+            scan->json.at = before;
         }
         if (json_skip(&scan->json) != STATUS_OK) {
             malformed(scan);
@@ -381,8 +381,9 @@ static bool take_rows(struct scan *scan)
 {
     const struct member *root = &scan->reader->root;
     const struct record_sink *sink = scan->sink;
-    for (size_t i = 0; i < scan->reader->count; i++) {
-        sink->batch->columns[sink->first + i].nulls[sink->batch->count] = 1;
+    const struct column *columns = sink->batch->columns + sink->first;
+    for (size_t i = 0, count = scan->reader->count, row = sink->batch->count; i < count; i++) {
+        columns[i].nulls[row] = 1;
     }
     scan->list = NULL;
     bool is_whole, is_object = json_peek(&scan->json) == '{';
@@ -390,10 +391,10 @@ static bool take_rows(struct scan *scan)
     if (root->is_list || !is_object) { /* "$" itself is the value, or a list */
         is_whole = take_member(scan, root);
     } else {
-        struct json_reader before = scan->json;
+        const uint8_t *before = scan->json.at;
         is_whole = take_object(scan, root->members);
         if (is_whole && root->column != SIZE_MAX) {
-            scan->json = before;
+            scan->json.at = before;
             is_whole = take_values(scan, root->column) || scan->error.name[0] != 'M';
         }
     }

@@ -109,7 +109,7 @@ bool cell_from_text(const struct record_column *column, struct bytes text, struc
 bool nulls_are_allowed(const struct record_reader *reader, const struct record_sink *sink,
                        struct record_error *error)
 {
-    for (size_t i = 0; i < reader->count; i++) {
+    for (size_t i = 0; reader->has_not_null && i < reader->count; i++) {
         const struct column *column = &sink->batch->columns[sink->first + i];
         if (reader->columns[i].not_null && column->nulls[sink->batch->count]) {
             error->name = "COERCION";
@@ -328,6 +328,9 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
     }
     *reader = (struct record_reader){.format = *format, .columns = columns, .count = count};
     reader->field_count = count;
+    for (size_t i = 0; i < count; i++) {
+        reader->has_not_null |= columns[i].not_null;
+    }
     reader->places = arena_take(arena, (count + 1) * sizeof(size_t));
     reader->root.column = reader->root.whole = SIZE_MAX;
     reader->unfolded = arena_take(arena, (count + 1) * sizeof(size_t));
