@@ -63,49 +63,20 @@ void input_declare(struct planner *planner, const struct statement *input)
     }
 }
 
-static bool connect_watermark(struct planner *planner, struct input_rows *input)
+/* Behind the watermark, arrival time neither rises nor is it ROWTIME. */
+static bool read_sorted(struct planner *planner, struct input_rows *input, struct relation *out)
 {
     struct plan *plan = planner->plan;
-    const struct event_time *clause = &input->event_time;
-    unsigned number = 0;
-    for (size_t i = 0; i < plan->input_count; i++) {
-        number += planner->inputs[i].sorted != NULL;
-    }
     if (!planner->watermark &&
         !plan_add(planner, planner->watermark = watermark_new(&plan->arena), false)) {
         return false;
     }
-    struct op *op = planner->watermark;
-    struct watermark_side side = {
-        .width = input->rows.width,
-        .types = input->rows.types,
-        .time = expression_column(&plan->arena, type_of(TYPE_TIMESTAMP),
-                                  input->rows.columns[input->time_column].index),
-        .lateness_ms = clause->lateness_ms,
-        .idle_ms = clause->idle_ms,
-        .future_ms = clause->future_ms,
-        .next = stream_op_new(&plan->arena, SIZE_MAX)};
-    if (!side.time || !plan_add(planner, side.next, true)) {
+    if (!input->sorted &&
+        !plan_add(planner, input->sorted = stream_op_new(&plan->arena, SIZE_MAX), true)) {
         return false;
     }
-    side.time->line = clause->time->place.line;
-    side.time->column = clause->time->place.column;
-    const int64_t lengths[] = {clause->lateness_ms, clause->idle_ms, clause->future_ms};
-    op->time_sum =
-        node_checksum(planner, crc32c(op->time_sum, lengths, sizeof(lengths)), clause->time);
-    input->sorted = side.next;
     column_note_read(planner, &input->rows.columns[input->time_column]);
     plan->needs_order = true;
-    return watermark_add_side(&plan->arena, op, &side) &&
-           relation_connect(planner, &input->rows, op, number);
-}
-
-/* Behind the watermark, arrival time neither rises nor is it ROWTIME. */
-static bool read_sorted(struct planner *planner, struct input_rows *input, struct relation *out)
-{
-    if (!input->sorted && !connect_watermark(planner, input)) {
-        return false;
-    }
     out->feed = input->sorted;
     out->own_time = true;
     out->clock = planner->watermark;
@@ -157,10 +128,52 @@ static void follow(struct op *op, void *watermark)
     }
 }
 
-void mark_watermark_followers(struct planner *planner)
+/* Columns that no query reads are NULL, and take no room while rows wait. */
+static struct type *stored_types(struct planner *planner, const struct relation *rows,
+                                 const struct plan_stream *stream)
 {
+    struct type *types = plan_take(planner, rows->width * sizeof(*types));
+    for (size_t i = 0; types && i < rows->width; i++) {
+        bool is_unused = i >= COLUMN_FIRST && i < COLUMN_FIRST + stream->count &&
+                         stream->columns[i - COLUMN_FIRST].is_unused;
+        types[i] = is_unused ? type_of(TYPE_NULL) : rows->types[i];
+    }
+    return types;
+}
+
+static bool add_side(struct planner *planner, size_t index, unsigned number)
+{
+    struct plan *plan = planner->plan;
+    const struct input_rows *input = &planner->inputs[index];
+    const struct event_time *clause = &input->event_time;
+    struct op *op = planner->watermark;
+    const struct watermark_side side = {
+        .width = input->rows.width,
+        .types = stored_types(planner, &input->rows, &plan->streams[plan->inputs[index].stream]),
+        .time = expression_column(&plan->arena, type_of(TYPE_TIMESTAMP),
+                                  input->rows.columns[input->time_column].index),
+        .lateness_ms = clause->lateness_ms,
+        .idle_ms = clause->idle_ms,
+        .future_ms = clause->future_ms,
+        .next = input->sorted};
+    if (!side.types || !side.time) {
+        return false;
+    }
+    side.time->line = clause->time->place.line;
+    side.time->column = clause->time->place.column;
+    const int64_t lengths[] = {clause->lateness_ms, clause->idle_ms, clause->future_ms};
+    op->time_sum =
+        node_checksum(planner, crc32c(op->time_sum, lengths, sizeof(lengths)), clause->time);
+    return watermark_add_side(&plan->arena, op, &side) &&
+           relation_connect(planner, &input->rows, op, number);
+}
+
+void connect_watermark(struct planner *planner)
+{
+    unsigned count = 0;
     for (size_t i = 0; i < planner->plan->input_count; i++) {
         if (planner->inputs[i].sorted) {
+            planner->failed |= !add_side(planner, i, count++);
             follow(planner->inputs[i].sorted, planner->watermark);
         }
     }

@@ -292,8 +292,8 @@ size_t *places_of(struct planner *planner, const struct plan_stream *stream,
 void input_declare(struct planner *planner, const struct statement *input);
 bool relation_of_input(struct planner *planner, const struct plan_stream *stream,
                        struct relation *out);
-/* Sets follows_watermark, once all operators exist. */
-void mark_watermark_followers(struct planner *planner);
+/* Gives the watermark its inputs and sets follows_watermark, once all operators exist. */
+void connect_watermark(struct planner *planner);
 
 /* ---- relations ---- */
 

@@ -169,6 +169,36 @@ static void find_windows(struct joining *join)
             : "this join has no window: only rows of the same millisecond match");
 }
 
+/* Whether it only compares the side's columns and literals, so that it cannot fail, nor hold for the
+ * NULLs of an outer join further out. */
+static bool is_plain_filter(const struct binder *side, const struct node *node)
+{
+    if (node->kind == NODE_NAME) {
+        const struct visible *column = name_resolve(side, node, true);
+        return column && !column->is_hidden;
+    }
+    return node->kind == NODE_LITERAL ||
+           (node->arguments.count == 2 && is_among(node->name, " AND OR = <> < <= > >= ") &&
+            is_plain_filter(side, node->arguments.list[0]) &&
+            is_plain_filter(side, node->arguments.list[1]));
+}
+
+/* The join need not keep rows that WHERE will drop. */
+static void filter_early(struct planner *planner, struct relation *side, const struct node *where)
+{
+    struct binder binder = {.planner = planner, .relation = side};
+    if (is_plain_filter(&binder, where)) {
+        struct expression *condition = bind_boolean(&binder, where, "WHERE");
+        if (condition && relation_extend(planner, side, NULL)) {
+            side->feed->where = condition;
+            side->feed->filter.text = node_checksum(planner, 0, where);
+        }
+    } else if (is_call(where, "AND") && where->arguments.count == 2) {
+        filter_early(planner, side, where->arguments.list[0]);
+        filter_early(planner, side, where->arguments.list[1]);
+    }
+}
+
 static struct op *join_streams(struct joining *join, struct expression *on)
 {
     struct join_side *sides = join->sides = plan_take(join->planner, 2 * sizeof(*sides));
@@ -180,6 +210,10 @@ static struct op *join_streams(struct joining *join, struct expression *on)
     find_windows(join);
     if (join->where && join->source->join == JOIN_INNER) { /* FROM a, b WHERE a.id = b.id */
         take_key(join, join->where, true);
+        if (join->planner->is_standard && join->left.clock == join->right.clock) {
+            filter_early(join->planner, &join->left, join->where);
+            filter_early(join->planner, &join->right, join->where);
+        }
     }
     enum join kind = join->source->join;
     const struct relation *relations[] = {&join->left, &join->right};

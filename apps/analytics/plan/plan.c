@@ -458,7 +458,7 @@ static void build(struct planner *planner)
     }
     export_streams(plan);
     if (!planner->failed && planner->errors->count == 0) {
-        mark_watermark_followers(planner);
+        connect_watermark(planner);
         find_state(planner);
     }
 }
