@@ -56,6 +56,7 @@ CREATE PUMP p AS INSERT INTO named SELECT STREAM t."ticker", t."price", c."name"
 CREATE OUTPUT FROM named TO STREAM 'minutes' FORMAT JSON;
 END
 echo 'ACME,Acme Incorporated' >companies.csv"""
+ON_SALES = "cat sales.sql typed >query.sql; weir sql query.sql --until-now"
 
 TYPED = [
     Typed("README.md", "export PATH=", r"(?m)^hello", run=ON_A_FREE_PORT),
@@ -71,6 +72,17 @@ TYPED = [
     Typed("docs/start.md", "mkdir -p build/archive"),
     Typed("docs/start.md", "sort ", ready="grep /pay build/archive/*/*/*/*/visits-raw-*"),
     Typed("docs/start.md", "weir sql"),
+    Typed("docs/using/sql.md", "weirctl stream create sales", '"userId":"bob"'),
+    Typed("docs/using/sql.md", "CREATE TABLE", run="cp typed sales.sql; weir sql check sales.sql"),
+    Typed("docs/using/sql.md", "SELECT window_start", '10:01:00.000","userId":"ann","total":30.00,"large":1', run=ON_SALES),
+    Typed("docs/using/sql.md", "SELECT DATE_TRUNC", '"median":30', run=ON_SALES),
+    Typed("docs/using/sql.md", "SELECT userId", '"ann","total":40', run=ON_SALES),
+    Typed("docs/using/sql.md", "SELECT id, SUM", '"so_far":40.00,"recent":2,"previous":10', run=ON_SALES),
+    Typed("docs/using/sql.md", "SELECT id, amount", '"amount":30.00,"place":2', run=ON_SALES),
+    Typed("docs/using/sql.md", "SELECT a.id", '"id":1,"next_id":3', run=ON_SALES),
+    Typed("docs/using/sql.md", "SELECT id, ship", '(?s)"tag":"gift".*Bonn', run=ON_SALES),
+    Typed("docs/using/sql.md", "CREATE STREAM", '"id":3', "weirctl stream create large-sales",
+          run="cat typed >>sales.sql; weirctl sql create large sales.sql --from trim-horizon; weir get large-sales --follow --count 2"),
     Typed("docs/using/analytics.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/using/analytics.md", "weir sql -c", "ACME", TRADES, ends=False),
     Typed("docs/using/analytics.md", "weirctl sql create", "minutes", QUERY),
