@@ -131,8 +131,10 @@ static int make_body(struct program *program, const struct sql_source *source,
     struct weir_error error = {0};
     int exit_code =
         plan->output_count == 0 && plan->select == SIZE_MAX && source->api.size == 0
-            ? program_fail(program, WEIR_INVALID,
-                           "%s: there is no CREATE OUTPUT: its rows would go nowhere", source->path)
+            ? program_fail(
+                  program, WEIR_INVALID,
+                  "%s: there is no CREATE OUTPUT: its rows would go nowhere; or write CREATE STREAM s WITH ('stream' = 'name') AS SELECT …",
+                  source->path)
             : sql_read_tables(source->path, source->code, plan, false, &tables);
     struct definition_body body = *old;
     body.sql = source->code;
