@@ -257,8 +257,9 @@ static bool allows_undeclared(const struct asking *a)
     bool is_allowed = true;
     for (size_t i = 0; is_allowed && i <= count; i++) {
         const char *name = i == 0 ? "*" : streams[i - 1].name;
-        is_allowed = stream_is_hidden(name) || (rights_require_reading(a->c, a->call, name) &&
-                                                rights_require_putting(a->c, a->call, name));
+        is_allowed = stream_is_hidden(name) || rights_stream_is_reserved(name) ||
+                     (rights_require_reading(a->c, a->call, name) &&
+                      rights_require_putting(a->c, a->call, name));
     }
     return is_allowed;
 }

@@ -10,7 +10,7 @@ import sys
 import time
 
 from cluster import Cluster, arguments_of, expect, patient, run_all, wait_for, wait_until
-from iam import World, name_of, told
+from iam import World, name_of, put, refused, told
 from kinesis_api import with_boto3
 
 DENIED = 6
@@ -193,6 +193,23 @@ def a_delivery_gives_no_permission(world):
     dan.run("weirctl delivery delete mine")
 
 
+def the_streams_of_workers_are_closed(world, body):
+    """Even to AdministratorAccess. `body` is that of an SQL application."""
+    root, kinesis, tasks = Client(world, world.root), world.client("kinesis"), "_weir_sql_tasks_1"
+    world.cluster.run("weir", "get", tasks, "--json")
+    expect(tasks not in root.run("weirctl stream list --all"), "it is listed")
+    for name in (tasks, "_weir_sql_rows_99", "_weir_sql_state_99"):
+        root.fails(f"weirctl stream create {name}", says="reserved")
+        for member in ("reads", "writes"):
+            root.fails("weir-probe define", CREATE, "sql", "more", json.dumps(body | {member: name}), says="reserved")
+    root.fails("weir-probe define", CREATE, "delivery", "more", json.dumps({"source": tasks, "target": "lake"}), says="reserved")
+    root.fails(f"weir queue create {tasks}/more", says="reserved")
+    for error in (refused(put, client=kinesis, stream=tasks), refused(kinesis.delete_stream, StreamName=tasks),
+                  refused(kinesis.create_stream, StreamName="_weir_sql_rows_99", ShardCount=1),
+                  refused(kinesis.get_shard_iterator, StreamName=tasks, ShardId="shardId-000000000000", ShardIteratorType="LATEST")):
+        expect("reserved" in error["Message"], str(error))
+
+
 def an_sql_application_gives_no_permission(world):
     world.cluster.create("copies", 1)
     sue = user(world, "sue", allow(READ, [stream("orders"), stream("copies")]), allow("kinesis:PutRecords", stream("copies")),
@@ -221,6 +238,7 @@ def an_sql_application_gives_no_permission(world):
     Client(world, world.root).run("weirctl sql start earlier")
     locked = allow("*", Effect="Deny", Condition={"StringEquals": {"aws:ResourceTag/locked": "yes"}})
     user(world, "tom", allow("*"), locked).fails("weirctl sql stop earlier", says="explicit deny")
+    the_streams_of_workers_are_closed(world, body)
     for name in ("mine", "input", "output", "earlier"):
         sue.run(f"weirctl sql delete {name}")
 
@@ -242,7 +260,9 @@ def figures_agree_and_show_only_ones_own(world):
     world.weirctl("leader", "move", "counted", "0", "broker-2" if world.cluster.shards("counted")[0]["leader"] == "broker-1" else "broker-1")
     joe.run("weir put counted --key-field 1", stdin=lines)
     [[_, number, *_]] = joe.rows("streams")
-    read = total(joe.rows("traffic"), 3) + len(joe.run("weir get counted").splitlines())
+    kinesis = world.client("kinesis", joe.key)  # a new native reader may get its first records from two replicas
+    start = kinesis.get_shard_iterator(StreamName="counted", ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON")
+    read = total(joe.rows("traffic"), 3) + len(kinesis.get_records(ShardIterator=start["ShardIterator"])["Records"])
     for line in ("traffic", "traffic counted", "history counted"):
         rows = joe.rows(line)
         expect([total(rows, column) for column in (1, 2, 3)] == [6001, 6000 * 15 + 2, read], f"{line}: {rows}")
@@ -290,6 +310,7 @@ def main():
     with_boto3()
     with Cluster(options.bin, controllers=1, console=True, settings=["loops=2"]) as cluster:
         world = World(cluster)
+        world.weirctl("iam", "detach", "certificates", "WeirFullAccess")  # workers need no policy
         for name, word in (("orders", "public"), ("secret", "classified")):
             cluster.create(name, 1)
             cluster.run("weir", "put", name, stdin=json.dumps({"word": word}) + "\n")

@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "lib/iam/rights/journal.h"
 #include "lib/iam/rights/private.h"
+#include "lib/iam/rights/resource.h"
 
 /* ---- documents of resources and sessions ---- */
 
@@ -292,6 +293,9 @@ static struct iam_decision denied(enum iam_why why)
 
 static struct iam_decision judge(struct asking *a)
 {
+    if (rights_request_is_reserved(a->request)) {
+        return denied(IAM_EXPLICIT);
+    }
     const struct rights_request *request = a->request;
     struct facts facts;
     if (!gather(a)) {

@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "lib/iam/rights/private.h"
+#include "lib/iam/rights/resource.h"
 
 /* "because no identity-based policy allows the kinesis:PutRecord action" */
 static void say_why(const struct rights_request *request, const struct iam_decision *decision,
@@ -12,7 +13,9 @@ static void say_why(const struct rights_request *request, const struct iam_decis
     static const char *const missing[IAM_SOURCES] = {"VPC endpoint policy", "resource-based policy",
                                                      "identity-based policy",
                                                      "permissions boundary", "session policy"};
-    if (decision->why == IAM_EXPLICIT) {
+    if (rights_request_is_reserved(request)) {
+        (void)snprintf(out, size, "because the stream is reserved for SQL workers");
+    } else if (decision->why == IAM_EXPLICIT) {
         (void)snprintf(out, size, "with an explicit deny in %s", sources[decision->source]);
     } else if (decision->why == IAM_UNJUDGED || decision->why == IAM_INCOMPLETE) {
         (void)snprintf(out, size, "because one of the policies cannot be judged");

@@ -41,6 +41,25 @@ bool rights_aim(struct rights_request *request, struct bytes kind, const char *n
     return true;
 }
 
+bool rights_stream_is_reserved(const char *name)
+{
+    static const char *const prefixes[] = {"_weir_sql_rows_", "_weir_sql_state_",
+                                           "_weir_sql_tasks_"};
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rights_request_is_reserved(const struct rights_request *request)
+{
+    const char *at = strstr(request->resource, ":stream/_weir_sql_");
+    return at != NULL && request->caller.kind != RIGHTS_ROOT &&
+           rights_stream_is_reserved(at + strlen(":stream/"));
+}
+
 static bool aim_at(struct rights_request *request, const char *resource,
                    struct rights_lookup lookup, struct arena *arena, char arn[RESOURCE_ARN_BYTES])
 {

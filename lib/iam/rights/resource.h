@@ -18,6 +18,12 @@ struct rights_named {
 bool rights_aim(struct rights_request *request, struct bytes kind, const char *name,
                 const struct rights_named *named, char arn[RESOURCE_ARN_BYTES]);
 
+/* Whether a stream holds rows, state or positions of SQL applications. No policy allows anything on
+ * it, because they come from other streams. Workers and the account's root can use it. */
+bool rights_stream_is_reserved(const char *name);
+/* The same for the resource of a request by anybody but the root. */
+bool rights_request_is_reserved(const struct rights_request *request);
+
 struct rights_lookup {
     struct rights_named (*find)(const void *context, const char *name, struct arena *arena);
     const void *context;
