@@ -98,7 +98,7 @@ def two_brokers(world):
         said = check_pages(world, "shards_without_majority")
         check_unknown(world, "broker-1", "broker-2")
         expect(not any(shard["has_majority"] for shard in world.admin("GET /cluster/shards")["shards"]), "a shard has a majority")
-        world.admin.until(lambda reply: reply["unavailable_shards"] == 6, "GET /streams/:stream", **S)
+        world.admin.until(lambda reply: (reply["unavailable_shards"], reply["lag_ms"]) == (6, None), "GET /streams/:stream", **S)
         expect(world.admin("GET /streams/:stream/records", **S)["unread_shards"], "the newest records claim to be complete")
     return said
 

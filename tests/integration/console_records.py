@@ -171,6 +171,8 @@ def figures_agree_through_changes_of_leaders(world):
             return {tail: sum(len(event["records"]) + event["skipped"] for event in live.events("records", tail)) for tail in tails}
         wait_until(lambda: counted() == tails, 30, lambda: f"shown and skipped: {counted()}")
         expect(len(live.items("records", "1")) <= 50 * (time.monotonic() - began + 1), "more than 50 records a second")
+    admin("GET /streams/:stream/records", **stream)
+    admin("GET /streams/:stream/columns", **stream)
 
     def area(reply, name):
         ends = [min(reply["from_ms"] + i * reply["step_ms"], reply["as_of_ms"]) for i in range(len(reply["series"][name]) + 1)]
@@ -192,7 +194,6 @@ def figures_agree_through_changes_of_leaders(world):
 
 
 def a_kcl_application_beside_a_native_one_of_its_name(world):
-    time.sleep(1)  # a checkpoint names its stream by the second in which that was created
     world.cluster.create("jobs", 1)
     first = put(world, "jobs", "k", b"first")
     fill(world, "jobs", range(4))

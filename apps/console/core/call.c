@@ -6,6 +6,7 @@
 enum {
     READ_MS = 8000,
     DEGRADED_READ_MS = 1300,
+    ROUND_TRIPS = 16, /* added to that: a process may be missing because everything is slow */
     CHANGE_MS = 20000,
     LEAST_MS = 200,
     DEGRADED_LEADERS_MS = 500,
@@ -14,7 +15,8 @@ enum {
 
 void call_renew(struct call *call)
 {
-    uint64_t read_ms = call->collector->is_degraded ? DEGRADED_READ_MS : READ_MS;
+    uint64_t short_ms = DEGRADED_READ_MS + ROUND_TRIPS * call->collector->round_trip_ms;
+    uint64_t read_ms = call->collector->is_degraded ? min_u64(short_ms, READ_MS) : READ_MS;
     call->deadline_ms = clock_steady_ms() + (call->route->access == API_READ ? read_ms : CHANGE_MS);
 }
 

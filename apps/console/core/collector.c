@@ -118,9 +118,11 @@ static void count_unavailable_shards(struct collector *c)
 static void collect_moves(struct collector *c)
 {
     struct weir_moves *moves = NULL;
+    uint64_t start_ms = clock_steady_ms();
     bool is_known = c->has_controller &&
                     weir_moves_status(c->options.client, COLLECT_MS, &moves, NULL) == WEIR_OK;
     LOCKED(&c->lock);
+    c->round_trip_ms = is_known ? clock_steady_ms() - start_ms : 0;
     weir_moves_free(c->moves);
     c->moves = is_known ? moves : NULL;
 }
@@ -146,8 +148,8 @@ static void *collect(void *context)
         elapsed = (clock_steady_ms() - start_ms) / SERIES_STEP_MS;
         figures_collect_traffic(c, first + elapsed);
         collect_health(c, since);
-        figures_collect_lags(c);
         count_unavailable_shards(c);
+        figures_collect_lags(c);
         collect_moves(c);
         collect_region(c);
         c->rounds++;

@@ -68,6 +68,7 @@ struct collector {
     pthread_cond_t wake;
     bool is_stopping;
     _Atomic uint64_t rounds, apps_generation;
+    _Atomic uint64_t round_trip_ms; /* of a recent request to the active controller, or 0 */
     atomic_bool has_controller, is_degraded; /* degraded: a process does not respond */
 
     char region[64]; /* "": no status yet, and nobody can sign in */
@@ -102,6 +103,8 @@ bool collector_is_away(const struct collector *c, const struct weir_broker_statu
 bool collector_has_majority(const struct collector *c, const struct weir_shard *shard);
 /* The shard has a majority and a leader that is not away. */
 bool collector_is_led(const struct collector *c, const struct weir_shard *shard);
+/* The controller goes on giving the last report of a leader that is gone. */
+bool collector_knows_lag(const struct collector *c, const struct weir_lag *lag);
 
 /* A delivery keeps its checkpoints as an application, but is not shown as a consumer. */
 static inline bool app_is_delivery(const char *name)

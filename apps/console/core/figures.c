@@ -291,17 +291,23 @@ static void take_apps(struct collector *c, const struct weir_apps *apps)
     c->apps_generation = generation;
 }
 
-static void note_lag(struct tracked_app *app, uint64_t since, uint64_t step)
+bool collector_knows_lag(const struct collector *c, const struct weir_lag *lag)
+{
+    const struct tracked_stream *stream = tracked_find(&c->streams, lag->stream);
+    return lag->known && (stream == NULL || stream->unavailable_shards == 0);
+}
+
+static void note_lag(const struct collector *c, struct tracked_app *app)
 {
     double records = 0, ms = 0;
     for (size_t i = 0; i < app->lag_count; i++) {
-        records += figure_if(app->lags[i].known, app->lags[i].records);
+        records += figure_if(collector_knows_lag(c, &app->lags[i]), app->lags[i].records);
         ms = fmax(ms, (double)app->lags[i].ms);
     }
     app->records = app->lag_count > 0 ? records : UNKNOWN;
     if (!isnan(app->records)) {
-        series_fill(&app->lag_records, since, step, records);
-        series_fill(&app->lag_ms, since, step, ms);
+        series_fill(&app->lag_records, c->lag_step, c->step, records);
+        series_fill(&app->lag_ms, c->lag_step, c->step, ms);
     }
 }
 
@@ -322,7 +328,7 @@ void figures_collect_lags(struct collector *c)
         c->sizes = sizes;
         take_apps(c, apps);
         IDMAP_FOR_EACH (node, &c->apps) {
-            note_lag((struct tracked_app *)node, c->lag_step, c->step);
+            note_lag(c, (struct tracked_app *)node);
         }
         for (size_t i = 0; i < sizes->stream_count; i++) {
             struct tracked_stream *stream = tracked_find(&c->streams, sizes->streams[i].stream);

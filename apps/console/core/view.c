@@ -69,7 +69,7 @@ static void add_app(struct view *view, const struct tracked_app *app)
         }
         is_seen = true;
         stream->consumers++;
-        if (is_current && lag->known &&
+        if (is_current && collector_knows_lag(view->collector, lag) &&
             (stream->lag_app == NULL || (double)lag->ms > stream->lag_ms)) {
             stream->lag_ms = (double)lag->ms;
             stream->lag_app = app->app.name;

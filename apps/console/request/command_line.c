@@ -77,7 +77,8 @@ static void add_word(struct builder *b, struct bytes word)
         return;
     }
     if (word.data[0] == '<') {
-        b->line->input = bytes_of_string(text + 1);
+        b->line->input = bytes_of_string(text);
+        (void)bytes_split(&b->line->input, '<');
         show(b, "< app.sql");
     } else if (isupper(word.data[0]) != 0) {
         words_add(&b->line->environment, text);
