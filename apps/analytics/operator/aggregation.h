@@ -30,59 +30,56 @@ struct aggregation {
 };
 
 /* `out` has room for one more column. False: the arena has failed. */
-bool aggregation_init(struct aggregation *aggregation, struct op *op, struct arena *arena,
+bool aggregation_init(struct aggregation *g, struct op *op, struct arena *arena,
                       const struct terms *terms, const struct aggregate *aggregates, size_t count);
-void aggregation_release(struct aggregation *aggregation);
+void aggregation_release(struct aggregation *g);
 
 /* Computes the terms and arguments. The caller settles the faults. */
-void aggregation_run(struct aggregation *aggregation, const struct rows *rows);
+void aggregation_run(struct aggregation *g, const struct rows *rows);
 /* The terms of one of those rows, as a key. */
-void aggregation_key(const struct aggregation *aggregation, struct encoder *out, size_t row);
+void aggregation_key(const struct aggregation *g, struct encoder *out, size_t row);
 /* For operator_kind.partition. */
-bool aggregation_partition(const struct aggregation *aggregation, const bool *in, bool *out);
+bool aggregation_partition(const struct aggregation *g, const bool *in, bool *out);
 
 /* ---- the present group ---- */
 
 /* A new, empty group with the terms of that row. */
-void group_begin(struct aggregation *aggregation, size_t row);
-void group_decode(struct aggregation *aggregation, struct reader *in);
+void group_begin(struct aggregation *g, size_t row);
+void group_decode(struct aggregation *g, struct reader *in);
 /* The group with the map's key; false: there is none, and it has begun. */
-bool group_load(struct aggregation *aggregation, struct map *map, size_t row);
-void group_store(struct aggregation *aggregation, struct map *map);
+bool group_load(struct aggregation *g, struct map *map, size_t row);
+void group_store(struct aggregation *g, struct map *map);
 
 /* ---- any group ---- */
 
-void group_encode(const struct aggregation *aggregation, const struct group *group,
-                  struct encoder *out);
+void group_encode(const struct aggregation *g, const struct group *group, struct encoder *out);
 /* Text that a state keeps is copied to `texts`; NULL: it stays borrowed. */
-void group_add(struct aggregation *aggregation, const struct group *group, size_t row,
-               struct arena *texts);
-void group_retract(struct aggregation *aggregation, const struct group *group, size_t row);
+void group_add(struct aggregation *g, const struct group *group, size_t row, struct arena *texts);
+void group_retract(struct aggregation *g, const struct group *group, size_t row);
 /* Of the i-th aggregate; false: NULL. Its text lies in aggregation.texts. */
-bool group_result(struct aggregation *aggregation, const struct group *group, size_t i,
-                  union cell *out, enum fault *fault);
+bool group_result(struct aggregation *g, const struct group *group, size_t i, union cell *out,
+                  enum fault *fault);
 /* Fills a row of `out`, and returns what failed, if anything. */
-struct flow_fault group_write(struct aggregation *aggregation, const struct group *group,
-                              int64_t time, size_t row);
+struct flow_fault group_write(struct aggregation *g, const struct group *group, int64_t time,
+                              size_t row);
 /* Emits its row, or reports its fault. aggregation_flush() follows the last one. */
-void group_emit(struct aggregation *aggregation, const struct group *group, int64_t time);
-void aggregation_flush(struct aggregation *aggregation);
+void group_emit(struct aggregation *g, const struct group *group, int64_t time);
+void aggregation_flush(struct aggregation *g);
 /* Deletes its members. */
-void group_forget(struct aggregation *aggregation, const struct group *group);
+void group_forget(struct aggregation *g, const struct group *group);
 
 /* ---- members ---- */
 
 /* Adds a value that is not NULL to the i-th aggregate, or with a `weight` of -1 retracts it. True:
  * the caller must do the same to its state. */
-bool members_update(struct aggregation *aggregation, const struct group *group, size_t i,
-                    union cell value, int weight);
+bool members_update(struct aggregation *g, const struct group *group, size_t i, union cell value,
+                    int weight);
 /* Whether the result comes from members_result(), and not from the state alone. */
-static inline bool members_decide(const struct aggregation *aggregation, const struct aggregate *a)
+static inline bool members_decide(const struct aggregation *g, const struct aggregate *a)
 {
     return (a->kind >= AGGREGATE_PERCENTILE_CONT && a->kind <= AGGREGATE_LISTAGG) ||
-           (aggregation->takes_retractions &&
-            (a->kind == AGGREGATE_MIN || a->kind == AGGREGATE_MAX));
+           (g->takes_retractions && (a->kind == AGGREGATE_MIN || a->kind == AGGREGATE_MAX));
 }
 /* As aggregate_result(). Text is borrowed until the next use of the members. */
-bool members_result(struct aggregation *aggregation, const struct group *group, size_t i,
-                    union cell *out, enum fault *fault);
+bool members_result(struct aggregation *g, const struct group *group, size_t i, union cell *out,
+                    enum fault *fault);

@@ -58,6 +58,8 @@ struct keyed {
     uint8_t *entries;
     uint64_t *index; /* of a slot 0: free */
     size_t index_size;
+    struct column *row; /* for keyed_add_cells() */
+    const struct column **row_columns;
     struct arena texts; /* of keys */
     bool failed;        /* out of memory */
 };

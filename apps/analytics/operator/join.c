@@ -254,6 +254,13 @@ static int64_t join_next(struct op *op)
     return next;
 }
 
+static void join_finish(struct op *op)
+{
+    if (join_next(op) != TIME_NEVER) {
+        join_time(op, TIME_NEVER);
+    }
+}
+
 static int64_t join_reach(struct op *op, int64_t time)
 {
     (void)time;
@@ -322,7 +329,7 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
                                               .rows = join_rows,
                                               .time = join_time,
                                               .next_time = join_next,
-                                              .finish = finish_by_time,
+                                              .finish = join_finish,
                                               .reach = join_reach,
                                               .since = join_since,
                                               .partition = join_partition,
@@ -340,6 +347,7 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
         join->histories[side].end = TIME_NEVER;
         join->op.is_open_ended |= sides[side].extent_ms == TIME_NEVER;
     }
+    join->op.keeps_history = join->op.is_open_ended;
     join->op.kind = &kind;
     join->sides = sides;
     join->key_count = key_count;

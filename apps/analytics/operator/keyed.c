@@ -15,7 +15,9 @@ bool keyed_init(struct keyed *keyed, struct arena *arena, struct expression *con
 {
     *keyed = (struct keyed){.key_count = key_count, .payload = payload};
     keyed->types = arena_take(arena, (key_count + 1) * sizeof(struct type));
-    if (!keyed->types) {
+    keyed->row = arena_take(arena, (key_count + 1) * sizeof(struct column));
+    keyed->row_columns = arena_take(arena, (key_count + 1) * sizeof(struct column *));
+    if (arena->failed) {
         return false;
     }
     for (size_t i = 0; i < key_count; i++) {
@@ -249,13 +251,12 @@ size_t keyed_add(struct keyed *keyed, const struct column *const *columns, size_
 
 void *keyed_add_cells(struct keyed *keyed, union cell *cells, uint8_t *nulls)
 {
-    struct column row[GROUP_TERMS_MAX];
-    const struct column *columns[GROUP_TERMS_MAX];
+    const struct column **columns = keyed->row_columns;
     bool is_new;
     for (size_t i = 0; i < keyed->key_count; i++) {
-        row[i].cells = &cells[i];
-        row[i].nulls = &nulls[i];
-        columns[i] = &row[i];
+        keyed->row[i].cells = &cells[i];
+        keyed->row[i].nulls = &nulls[i];
+        columns[i] = &keyed->row[i];
     }
     size_t entry = keyed_add(keyed, columns, 0, keyed_hash(keyed, columns, 0), &is_new);
     return is_new ? keyed_payload(keyed, entry) : NULL;

@@ -33,7 +33,9 @@ struct op *limit_new(struct arena *arena, size_t width, int64_t count, bool ends
     if (!limit) {
         return NULL;
     }
-    *limit = (struct limit){
-        {.kind = &kind, .is_open_ended = true}, count, ends_flow, batch_new(arena, width)};
+    *limit = (struct limit){{.kind = &kind, .is_open_ended = true, .keeps_history = true},
+                            count,
+                            ends_flow,
+                            batch_new(arena, width)};
     return limit->out ? &limit->op : NULL;
 }

@@ -108,6 +108,7 @@ struct op {
     bool has_state;           /* it, or one that gives it rows, does not take any order */
     bool sets_time;           /* the rows that it gives have times of their own */
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
+    bool keeps_history;       /* and no window ever ends it: input that has expired still counts */
     /* The planner's, of a stream: */
     bool has_row_times;     /* not all of its rows have the end of a window as their time */
     const struct op *clock; /* who set the times of its rows; NULL: they are times of arrival */

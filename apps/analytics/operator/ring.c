@@ -79,13 +79,13 @@ static struct bytes decode_head(struct span *span)
 }
 
 /* The same for a head that a scan has found; its key is selected. */
-static void open_found(struct span *span, union cell *cells, uint8_t *nulls)
+static void open_found(struct span *span)
 {
     struct reader name = reader_of(decode_head(span));
     for (size_t i = 0; i < span->keyed.key_count; i++) {
-        nulls[i] = cell_decode(&name, span->keyed.types[i], &cells[i]);
+        span->key_nulls[i] = cell_decode(&name, span->keyed.types[i], &span->key_cells[i]);
     }
-    select_key(span, cells, nulls);
+    select_key(span, span->key_cells, span->key_nulls);
 }
 
 /* A folded sum fills its cell as a NUMBER does, also where the argument was NULL. */
@@ -395,12 +395,10 @@ static void free_rings(struct span *span)
 /* If they do not fit, they stay in the map. */
 static void move_to_memory(struct span *span)
 {
-    union cell cells[GROUP_TERMS_MAX];
-    uint8_t nulls[GROUP_TERMS_MAX];
     span->is_stored = false;
     for (bool has_more = map_first(&span->map); has_more; has_more = find_next_head(span)) {
-        open_found(span, cells, nulls);
-        struct ring *ring = keyed_add_cells(&span->keyed, cells, nulls);
+        open_found(span);
+        struct ring *ring = keyed_add_cells(&span->keyed, span->key_cells, span->key_nulls);
         if (!ring || !load_ring(span, ring)) {
             free_rings(span);
             span->is_stored = true;
@@ -451,13 +449,11 @@ void span_persist(struct span *span, struct archive *archive)
 
 static struct ring *open_stored(struct span *span, const struct column *const *keys, size_t row)
 {
-    union cell cells[GROUP_TERMS_MAX];
-    uint8_t nulls[GROUP_TERMS_MAX];
     for (size_t i = 0; i < span->keyed.key_count; i++) {
-        cells[i] = keys[i]->cells[row];
-        nulls[i] = keys[i]->nulls[row];
+        span->key_cells[i] = keys[i]->cells[row];
+        span->key_nulls[i] = keys[i]->nulls[row];
     }
-    select_key(span, cells, nulls);
+    select_key(span, span->key_cells, span->key_nulls);
     select_entry(span, PART_HEAD, 0);
     if (map_get(&span->map)) {
         (void)decode_head(span);
@@ -505,11 +501,9 @@ static bool is_kept(void *payload, void *context)
 
 static void sweep_keys(struct span *span, int64_t oldest)
 {
-    union cell cells[GROUP_TERMS_MAX];
-    uint8_t nulls[GROUP_TERMS_MAX];
     keyed_sweep(&span->keyed, is_kept, &(struct sweep){span, oldest});
     for (bool has_more = map_first(&span->map); has_more; has_more = find_next_head(span)) {
-        open_found(span, cells, nulls);
+        open_found(span);
         if (span->open->last_time < oldest) {
             delete_selected(span);
             span->keys--;

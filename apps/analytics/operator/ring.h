@@ -50,8 +50,10 @@ struct span {
     /* In the map: */
     bool is_stored;
     struct map map;
-    size_t key_size;     /* of the open ring's key, with which the map's starts */
-    struct encoder name; /* the values of that key */
+    size_t key_size;                       /* of the open ring's key, with which the map's starts */
+    union cell key_cells[GROUP_TERMS_MAX]; /* the values of that key */
+    uint8_t key_nulls[GROUP_TERMS_MAX];
+    struct encoder name; /* the same, encoded */
     struct ring *open;
     struct past *loaded;
     uint64_t loaded_row; /* UINT64_MAX: none */

@@ -469,5 +469,6 @@ struct op *slide_new(struct arena *arena, size_t width, const struct slide_windo
             return NULL;
         }
     }
+    slide->op.keeps_history = slide->op.is_open_ended;
     return &slide->op;
 }

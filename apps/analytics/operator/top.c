@@ -382,6 +382,7 @@ struct op *top_new(struct arena *arena, const struct top_options *options)
     layout_add_expressions(&top->op, options->keys, options->key_count);
     top->op.kind = options->window ? &windowed : &running;
     top->op.is_open_ended = !top->edge.is_timed;
+    top->op.keeps_history = !options->window;
     top->options = *options;
     top->keys = arena_take(arena, (options->key_count + 1) * sizeof(struct column *));
     return top->keys ? &top->op : NULL;

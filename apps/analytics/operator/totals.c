@@ -153,7 +153,7 @@ struct op *totals_new(struct arena *arena, const struct terms *keys,
     t->aggregation.out->width++;
     map_init(&t->groups, &t->op);
     t->op.kind = &kind;
-    t->op.is_open_ended = true;
+    t->op.is_open_ended = t->op.keeps_history = true;
     t->changes = changes;
     t->needs_old = !counts_rows || changes.retracted || changes.retracts;
     return &t->op;

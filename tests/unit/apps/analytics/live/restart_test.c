@@ -285,6 +285,37 @@ TEST(any_rounds_and_any_restarts_give_the_same_rows)
     assert_true(attempts < runs / 10);
 }
 
+/* Without a snapshot, as in an application's first minute. */
+TEST(standard_sql_gives_the_same_rows_after_restarts)
+{
+    static const char *const selects[] = {
+        "k, SUM(v) AS x FROM a GROUP BY k, TUMBLE(t, INTERVAL '5' SECOND)",
+        "k, SUM(v) AS x FROM a GROUP BY k, HOP(t, INTERVAL '2' SECOND, INTERVAL '6' SECOND)",
+        "k, MEDIAN(v) AS x FROM a GROUP BY k, SESSION(t, INTERVAL '1' SECOND)",
+        "k, SUM(v) AS x FROM a GROUP BY k",
+        "a.k, b.v FROM a FULL JOIN b ON a.k = b.k AND b.t BETWEEN a.t AND a.t + INTERVAL '2' SECOND",
+    };
+    static struct world alone, disturbed;
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        const char *idle = seed % 2 ? "IDLE INTERVAL '3' SECOND" : "";
+        world_init(&alone, seed);
+        (void)snprintf(
+            alone.code, sizeof(alone.code),
+            "CREATE TABLE a (k INT, v DOUBLE, t TIMESTAMP, WATERMARK FOR t AS t - INTERVAL '1' SECOND %s);"
+            "CREATE TABLE b (k INT, v DOUBLE, t TIMESTAMP, WATERMARK FOR t AS t %s);"
+            "CREATE STREAM o (k INT, x DOUBLE); CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;"
+            "INSERT INTO o SELECT %s;",
+            idle, idle, selects[seed % 5]);
+        disturbed = alone;
+        disturbed.is_tight = seed % 3 != 0;
+        run_alone(&alone);
+        run_disturbed(&disturbed, 16);
+        assert_true(expect_same(&alone, &disturbed, seed) > 0);
+        world_release(&alone);
+        world_release(&disturbed);
+    }
+}
+
 /* ---- positions that do not say enough ---- */
 
 #define BY_EVENT_TIME(seconds)                                     \
