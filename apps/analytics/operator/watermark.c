@@ -219,6 +219,11 @@ static int64_t watermark_since(struct op *op, struct progress *progress)
 {
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
     *progress = (struct progress){w->reorder.watermark, w->reorder.watermark};
+    for (size_t i = 0; i < w->count; i++) {
+        if (w->sources[i].side.idle_ms > 0) {
+            return INT64_MIN; /* a row that was late might not be again, and time would run on from it */
+        }
+    }
     return earlier(w->raised_since, reorder_oldest(&w->reorder));
 }
 

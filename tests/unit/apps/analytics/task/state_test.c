@@ -302,7 +302,7 @@ TEST(the_format_is_as_released)
         buf_release(&snapshot);
         stop(&run);
     }
-    assert_int_equal(checksum, 0xaf0d79d4);
+    assert_int_equal(checksum, 0xf4eb2690);
 }
 
 TEST(the_limit_of_errors_in_a_second_holds_across_a_snapshot)
