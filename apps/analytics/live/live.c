@@ -287,8 +287,11 @@ enum weir_status live_run(const struct live_options *options, struct live_counts
 enum weir_status live_sample(struct weir_client *client, const char *name, size_t most,
                              uint32_t timeout_ms, struct sample *sample, struct weir_error *error)
 {
-    const struct weir_reader_options from = {
-        .from = WEIR_TRIM_HORIZON, .confirm_tip = true, .deaggregate = true, .read_bytes = 65536};
+    const struct weir_reader_options from = {.from = WEIR_TRIM_HORIZON,
+                                             .confirm_tip = true,
+                                             .deaggregate = true,
+                                             .read_bytes = 65536,
+                                             .uncounted = true};
     struct weir_stream *stream = NULL;
     enum weir_status status = weir_stream_describe(client, name, false, timeout_ms, &stream, error);
     for (uint32_t i = 0; status == WEIR_OK && most > 0 && i < stream->shard_count; i++) {
