@@ -2,6 +2,7 @@
 
 #include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -261,7 +262,12 @@ NODISCARD static enum weir_status start(struct weir_client *client,
         return handle_error(error, status, "%s",
                             why.text[0] != '\0' ? why.text : status_text(status));
     }
-    trace_set_level(TRACE_ERROR); /* a library says what happened by its statuses */
+    /* A library says what happened by its statuses. A server sets its own level after it has opened
+     * its first client, and further ones must leave that. */
+    static atomic_flag is_quiet = ATOMIC_FLAG_INIT;
+    if (!atomic_flag_test_and_set(&is_quiet)) {
+        trace_set_level(TRACE_ERROR);
+    }
     uint64_t seed;
     handle_random(&seed, sizeof(seed));
     client->loop = net_loop_new(options->loop);

@@ -98,6 +98,7 @@ def two_stages(c):
         app.control("scale", "3+2")
         app.wait_for(read=3, compute=2)
         worker = app.tasks()[-1]["worker"]
+        expect("stages, task 5 of 5: " in c.log(worker), f"{worker} does not log its task: {c.log(worker)}")
         c.local("kill", worker)
         c.local("start", worker)
     app.check(feeder.count)
