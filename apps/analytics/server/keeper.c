@@ -74,6 +74,7 @@ static struct task_view view_of(const struct keeper *k, const struct scheduled_a
                              .peers_ms = app_checkpoint(app).time_ms,
                              .now_ms = k->server->log.schedule.time_ms,
                              .neighbours = k->leases,
+                             .applications = k->server->log.schedule.app_count,
                              .has_lease = true};
     view.app.tasks = NULL;
     return view;

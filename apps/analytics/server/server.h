@@ -35,7 +35,8 @@ struct task_view {
     struct checkpoint stored; /* its own */
     int64_t peers_ms;         /* as in struct course */
     int64_t now_ms;
-    size_t neighbours; /* tasks of this worker */
+    size_t neighbours;   /* tasks of this worker */
+    size_t applications; /* of the cluster */
     bool has_lease;
 };
 

@@ -266,6 +266,15 @@ static void write_identity(const struct run *run, char out[IDENTITY_BYTES])
     }
 }
 
+/* The more tasks there are, the less often each asks an idle shard for its time. By shard, that
+ * delays no row but a shard's first, so the whole cluster counts. */
+static uint32_t idle_pause_ms(const struct run *run)
+{
+    const struct task_view *view = &run->runner->view;
+    bool is_free = run->text.is_by_shard && !run->text.plan->has_state;
+    return (uint32_t)min_u64(is_free ? 8 * view->applications : 2 * view->neighbours, IDLE_MAX_MS);
+}
+
 static void process(struct run *run)
 {
     struct runner *runner = run->runner;
@@ -291,8 +300,7 @@ static void process(struct run *run)
         .since_ms = body->since_ms,
         .counts = &run->counts,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},
-        /* So all tasks of a worker together ask an idle shard about 500 times a second. */
-        .idle_ms = (uint32_t)min_u64(2 * runner->view.neighbours, IDLE_MAX_MS)};
+        .idle_ms = idle_pause_ms(run)};
     (void)snprintf(options.part.exchange, sizeof(options.part.exchange),
                    EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);
     write_identity(run, identity);
