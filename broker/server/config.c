@@ -25,7 +25,7 @@ static const struct config_key keys[] = {
     KEY("groups-per-dir", CONFIG_U32, groups_per_dir, "1",
         "groups of replicas in each data directory, each with its own journal and on one event loop"),
     KEY("loops", CONFIG_STRING, loops, "1",
-        "event loops, 1 to 64; auto: one per core that the process may use"),
+        "event loops, 1 to 64; auto: one per core that the process may use, and at most one per 256MiB of memory"),
     KEY("zone", CONFIG_STRING, zone, NULL,
         "failure domain; a shard's replicas are placed in different zones"),
     KEY("controllers", CONFIG_STRING, controllers, NULL,
@@ -181,10 +181,13 @@ NODISCARD static enum status check_addresses(const struct server_config *c, stru
 
 uint32_t server_config_loops(const struct server_config *config)
 {
+    enum { MEMORY_PER_LOOP = 256 << 20 };
     uint32_t count = 0;
     struct error why;
     if (strcmp(config->loops, "auto") == 0) {
-        return (uint32_t)min_u64(process_cores(""), SERVER_LOOPS_MAX);
+        /* Small containers on large machines often have no CPU limit. */
+        uint64_t affordable = max_u64(process_memory_bytes("") / MEMORY_PER_LOOP, 1);
+        return (uint32_t)min_u64(min_u64(process_cores(""), affordable), SERVER_LOOPS_MAX);
     }
     bool is_number = config_value_parse(CONFIG_U32, config->loops, &count, &why) == STATUS_OK;
     return is_number && count <= SERVER_LOOPS_MAX ? count : 0;

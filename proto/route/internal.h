@@ -1,6 +1,7 @@
 /* What the files of this folder share. */
 #pragma once
 
+#include "base/home.h"
 #include "proto/route/route.h"
 
 /* Of an update that was too long for one message. */
@@ -10,6 +11,7 @@ struct part {
 };
 
 struct route {
+    struct home home; /* of a broker's; libweir creates its own on another thread */
     bool any_cluster; /* `cluster` is that of the last image */
     uint8_t cluster[CLUSTER_ID_BYTES];
     uint64_t version;

@@ -11,6 +11,7 @@ struct route *route_new(const uint8_t cluster[CLUSTER_ID_BYTES])
 {
     struct route *route = calloc(1, sizeof(*route));
     if (route != NULL) {
+        route->home = cluster == NULL ? (struct home){0} : home_here();
         route->any_cluster = cluster == NULL;
         if (cluster != NULL) {
             memcpy(route->cluster, cluster, CLUSTER_ID_BYTES);
@@ -37,6 +38,7 @@ uint32_t route_images(const struct route *route)
 
 uint64_t route_version(const struct route *route)
 {
+    CHECK_HOME(route->home);
     return route->version;
 }
 
@@ -44,11 +46,13 @@ uint64_t route_version(const struct route *route)
 
 const struct route_broker *route_broker(const struct route *route, uint32_t id)
 {
+    CHECK_HOME(route->home);
     return route_row(route->brokers, route->broker_count, sizeof(*route->brokers), id);
 }
 
 const struct route_stream *route_stream(const struct route *route, uint32_t id)
 {
+    CHECK_HOME(route->home);
     return route_row(route->streams, route->stream_count, sizeof(*route->streams), id);
 }
 
@@ -60,6 +64,7 @@ const struct route_stream *route_stream_alive(const struct route *route, uint32_
 
 const struct route_stream *route_stream_by_name(const struct route *route, const char *name)
 {
+    CHECK_HOME(route->home);
     for (uint32_t i = route->stream_count; i-- > 0;) { /* the newest of a name that is reused */
         if (strcmp(route->streams[i].name, name) == 0) {
             return &route->streams[i];
@@ -215,11 +220,13 @@ const char *route_leader_name(const struct route *route, uint64_t shard)
 
 const Weir__ClusterSettings *route_settings(const struct route *route)
 {
+    CHECK_HOME(route->home);
     return route->settings == NULL ? &no_settings : route->settings;
 }
 
 uint32_t route_stream_count(const struct route *route)
 {
+    CHECK_HOME(route->home);
     return route->stream_count;
 }
 
@@ -231,6 +238,7 @@ const struct route_stream *route_stream_at(const struct route *route, uint32_t i
 
 uint32_t route_broker_count(const struct route *route)
 {
+    CHECK_HOME(route->home);
     return route->broker_count;
 }
 

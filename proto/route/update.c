@@ -139,6 +139,7 @@ void route_recalled_forget(struct route *route)
 enum status route_apply(struct route *route, const Weir__MetadataUpdate *update,
                         struct error *error)
 {
+    CHECK_HOME(route->home);
     bool names_one = update->cluster.len == CLUSTER_ID_BYTES;
     if (names_one && route->any_cluster && update->full) {
         memcpy(route->cluster, update->cluster.data, CLUSTER_ID_BYTES);

@@ -36,3 +36,7 @@ target_link_libraries(weir_bench_ledger PRIVATE broker_queue warnings)
 add_executable(weir_bench_subscribe EXCLUDE_FROM_ALL subscribe.c)
 target_include_directories(weir_bench_subscribe PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_subscribe PRIVATE client_cluster warnings)
+
+add_executable(weir_bench_sleeping_broker EXCLUDE_FROM_ALL sleep_for_work.c ${CMAKE_SOURCE_DIR}/broker/server/main.c)
+target_link_libraries(weir_bench_sleeping_broker PRIVATE broker_server warnings)
+target_link_options(weir_bench_sleeping_broker PRIVATE LINKER:--wrap=SSL_read_ex,--wrap=batch_decode,--wrap=shard_log_append)

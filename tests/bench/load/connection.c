@@ -11,7 +11,7 @@
 
 enum { RECONNECT_US = 5000, READ_BYTES = 256 * 1024, READS_PER_EVENT = 16, EVENTS_MAX = 256 };
 
-uint32_t node_count;
+uint32_t node_count, disk_gens[NODES_MAX];
 static uint16_t ports[NODES_MAX];
 static struct connection **connections;
 static size_t connection_count, connection_capacity;
@@ -22,7 +22,8 @@ void connections_init(void)
 {
     for (char *at = options.ports; *at != '\0'; at += *at == ',' ? 1 : 0) {
         CHECK(node_count < NODES_MAX);
-        ports[node_count++] = (uint16_t)strtoul(at, &at, 10);
+        ports[node_count] = (uint16_t)strtoul(at, &at, 10);
+        disk_gens[node_count++] = *at == '/' ? (uint32_t)strtoul(at + 1, &at, 10) : 0;
     }
     epoll_fd = epoll_create1(0);
     if (options.tls) {

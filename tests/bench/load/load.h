@@ -10,7 +10,7 @@
 #include "tests/bench/load/encode.h"
 #include "tests/bench/load/latency.h"
 
-enum { RECORD_BYTES = 1024, NODES_MAX = 10, SHARDS_MAX = 16384, WINDOW_MAX = 65536 };
+enum { RECORD_BYTES = 1024, NODES_MAX = 64, SHARDS_MAX = 16384, WINDOW_MAX = 65536 };
 
 /* main.c explains each. */
 struct options {
@@ -86,7 +86,7 @@ void progress_add(struct progress *progress, uint32_t shard, uint64_t created_us
 uint32_t initial_leader(uint32_t shard);
 
 /* connection.c */
-extern uint32_t node_count;
+extern uint32_t node_count, disk_gens[NODES_MAX];
 void connections_init(void);
 /* Lives until the program ends, and reconnects by itself: a consumer to the next node. */
 struct connection *connection_new(uint32_t node);

@@ -15,10 +15,12 @@ enum { CONNECT_MS = 30000, SUBSCRIBE_MS = 500, DRAIN_MS = 30000 };
 
 static const struct config_key keys[] = {
     KEY("protocol", STRING, protocol, NULL, "kafka, kinesis, nats, rabbitmq, reference or weir"),
-    KEY("ports", STRING, ports, NULL, "port of each node on 127.0.0.1, separated by commas"),
+    KEY("ports", STRING, ports, NULL,
+        "port of each node on 127.0.0.1, separated by commas; weir: or PORT/DISK of a group"),
     KEY("stream", STRING, stream, NULL, "name of the stream"),
     KEY("shards", U32, shards, "1", "number of its shards"),
-    KEY("leaders", STRING, leaders, "012", "a digit for each shard: its node; repeats if shorter"),
+    KEY("leaders", STRING, leaders, "012",
+        "a character for each shard: '0' plus its node; repeats if shorter"),
     KEY("produce", BOOL, produce, "true", "write records"),
     KEY("consume", BOOL, consume, "false", "read every shard from its start"),
     KEY("batch", U32, batch, "1", "maximum number of records in a request"),

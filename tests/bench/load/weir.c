@@ -44,6 +44,7 @@ static void on_connected(struct connection *c)
     Weir__Hello hello = WEIR__HELLO__INIT;
     hello.cluster = (ProtobufCBinaryData){sizeof(cluster), cluster};
     hello.name = name;
+    hello.disk_gen = disk_gens[c->node];
     hello.software = software;
     hello.protocol_min = hello.protocol_max = 1;
     (void)add_call(c, RPC_HELLO, 0, &hello.base, 0);

@@ -73,3 +73,19 @@ TEST_IN(make_root, remove_root, a_container_sees_its_own_group_at_the_top)
     write_file("sys/fs/cgroup/memory/memory.limit_in_bytes", "4000000\n");
     assert_int_equal(process_memory_bytes(root), 4000000);
 }
+
+TEST_IN(make_root, remove_root, a_cpu_quota_limits_the_cores_and_is_rounded_up)
+{
+    uint32_t machine = process_cores(root);
+    write_file("proc/self/cgroup", "5:cpuset:/\n4:cpu,cpuacct:/pod\n0::/pod\n");
+    write_file("sys/fs/cgroup/pod/cpu.max", "max 100000\n");
+    write_file("sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000\n");
+    write_file("sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+    assert_int_equal(process_cores(root), machine);
+    write_file("sys/fs/cgroup/pod/cpu.max", "10000 100000\n");
+    assert_int_equal(process_cores(root), 1);
+    write_file("sys/fs/cgroup/pod/cpu.max", "150000 100000\n");
+    assert_int_equal(process_cores(root), machine < 2 ? 1 : 2);
+    write_file("sys/fs/cgroup/cpu/cpu.cfs_quota_us", "100000\n");
+    assert_int_equal(process_cores(root), 1);
+}
