@@ -1,6 +1,7 @@
 /* Moves an accepted session, with its TLS state, to another loop just before it opens. The reply to
  * its HELLO travels with it, so the dialler has sent nothing more as a rule. */
 #include <fcntl.h>
+#include <unistd.h>
 
 #include "proto/net/pool_member.h"
 #include "proto/net/session.h"
@@ -47,11 +48,12 @@ static void on_departure(struct net_turn *turn)
         return;
     }
     bool is_idle = conn->writing_bytes == 0 && uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0;
-    session->move.fd = is_idle ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
+    session->move.fd = is_idle ? dup(fd) : -1; /* ThreadSanitizer does not see F_DUPFD */
     if (session->move.fd < 0) {
         session_close(session, STATUS_BUSY, "the connection cannot move to its event loop");
         return;
     }
+    (void)fcntl(session->move.fd, F_SETFD, FD_CLOEXEC);
     net_turn_cancel(&conn->flush);
     listener_remove(session->listener, session);
     uv_close((uv_handle_t *)&conn->tcp, on_detached);
