@@ -6,6 +6,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
+#include <openssl/x509v3.h>
 
 #include "proto/net/tls.h"
 
@@ -102,9 +103,16 @@ static enum status file_error(struct error *error, const char *what, const char 
 
 enum status tls_load_authority(SSL_CTX *ctx, const char *file, struct error *error)
 {
-    return SSL_CTX_load_verify_file(ctx, file) == 1
-               ? STATUS_OK
-               : file_error(error, "cannot read the authority's certificate", file, "CERTIFICATE");
+    if (SSL_CTX_load_verify_file(ctx, file) != 1) {
+        return file_error(error, "cannot read the authority's certificate", file, "CERTIFICATE");
+    }
+    /* OpenSSL decodes extensions on first use. Done here, handshakes on other threads only read. */
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
+    for (int i = 0; i < sk_X509_num(all); i++) {
+        (void)X509_check_purpose(sk_X509_value(all, i), -1, 0);
+    }
+    sk_X509_pop_free(all, X509_free);
+    return STATUS_OK;
 }
 
 /* Instead of OpenSSL's own, which asks on the terminal. */
