@@ -144,6 +144,7 @@ static void not_there(struct task *task)
 
 enum status store_check(struct store *store, struct log_check *check)
 {
+    CHECK_HOME(store->home);
     struct shard_log *log = check->log;
     struct check_job *job = calloc(1, sizeof(*job));
     if (job == NULL) {

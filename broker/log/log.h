@@ -85,6 +85,9 @@ NODISCARD enum status store_open(const struct store_options *options, struct sto
  * Callbacks of unfinished reads run with CANCELLED. NULL is fine. */
 void store_close(struct store *store);
 
+/* From now on a call from any other thread than this one fails a check. */
+void store_set_home(struct store *store);
+
 struct store_info {
     uint8_t cluster_id[CLUSTER_ID_BYTES], disk_id[DISK_ID_BYTES];
     uint32_t broker;

@@ -256,6 +256,7 @@ static void aim(struct patch_job *job, const struct shard_log *log, const struct
 
 enum status store_patch(struct store *store, struct log_patch *patch)
 {
+    CHECK_HOME(store->home);
     if (patch->data.size > LOG_PATCH_BYTES_MAX) {
         return STATUS_TOO_LARGE;
     }

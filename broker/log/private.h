@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "base/home.h"
 #include "base/list.h"
 #include "base/ring.h"
 #include "broker/log/extents.h"
@@ -193,6 +194,7 @@ struct shard_map {
 };
 
 struct store {
+    struct home home;
     struct store_options options;
     char dir[STORE_PATH_BYTES], journal_dir[STORE_PATH_BYTES];
     struct extents *extents;

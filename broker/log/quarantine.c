@@ -118,6 +118,7 @@ enum status store_quarantine(struct store *store, uint64_t wall_ms, uint64_t kee
                              void (*each)(void *context, uint64_t shard), void *context,
                              struct quarantine_info *out)
 {
+    CHECK_HOME(store->home);
     struct sweep sweep = {
         .store = store, .wall_ms = wall_ms, .keep_ms = keep_ms, .each = each, .context = context};
     log_path_join(sweep.dir, store->dir, "quarantine");

@@ -341,6 +341,7 @@ static void read_done(struct task *task)
 
 enum status store_read(struct store *store, struct log_read *read)
 {
+    CHECK_HOME(store->home);
     struct read_job *job = calloc(1, sizeof(*job));
     if (job == NULL) {
         return STATUS_NO_MEMORY;
@@ -461,6 +462,7 @@ static void seek_done(struct task *task)
 
 enum status store_seek(struct store *store, struct log_seek *seek)
 {
+    CHECK_HOME(store->home);
     struct read_job *job = calloc(1, sizeof(*job));
     if (job == NULL) {
         return STATUS_NO_MEMORY;

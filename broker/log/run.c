@@ -13,6 +13,7 @@ int store_event_fd(const struct store *store)
 
 void store_flush(struct store *store)
 {
+    CHECK_HOME(store->home);
     journal_flush(store->journal);
     if (journal_next_position(store->journal) - store->space_checked_at > SPACE_EVERY_BYTES) {
         store_check_space(store);
@@ -26,6 +27,7 @@ uint64_t store_synced(const struct store *store)
 
 enum status store_poll(struct store *store, uint64_t *out_synced)
 {
+    CHECK_HOME(store->home);
     eventfd_t count;
     (void)eventfd_read(store->event_fd, &count);
     enum status status = journal_poll(store->journal);
@@ -42,11 +44,13 @@ enum status store_poll(struct store *store, uint64_t *out_synced)
 
 void store_submit(struct store *store, struct task *task)
 {
+    CHECK_HOME(store->home);
     disk_worker_submit(&store->syncer, task);
 }
 
 void store_settle(struct store *store)
 {
+    CHECK_HOME(store->home);
     if (store->out == STATUS_OK) {
         log_apply_advance(store, true);
     }
@@ -76,6 +80,7 @@ enum status store_sync(struct store *store, bool segments)
 
 void store_check_space(struct store *store)
 {
+    CHECK_HOME(store->home);
     store->space_checked_at = journal_next_position(store->journal);
     struct disk_space space;
     if (store->disk->space(store->disk->context, store->dir, &space) >= 0) {
@@ -104,6 +109,7 @@ static bool is_low(const struct store *store)
 
 void store_status(const struct store *store, struct store_status *out)
 {
+    CHECK_HOME(store->home);
     *out = (struct store_status){
         .out = store->out != STATUS_OK,
         .full = store_is_full(store),
@@ -117,6 +123,7 @@ void store_status(const struct store *store, struct store_status *out)
 
 enum status store_admit_control(struct store *store, size_t bytes)
 {
+    CHECK_HOME(store->home);
     enum status status =
         store->out != STATUS_OK ? store->out : journal_admit(store->journal, bytes);
     if (status == STATUS_BUSY && !store->room_wanted) {
@@ -128,6 +135,7 @@ enum status store_admit_control(struct store *store, size_t bytes)
 
 enum status store_admit(struct store *store, size_t bytes)
 {
+    CHECK_HOME(store->home);
     if (store->out != STATUS_OK) {
         return store->out;
     }

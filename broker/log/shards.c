@@ -317,11 +317,13 @@ uint64_t log_segment_first_ms(const struct shard_log *log, uint32_t index)
 
 struct shard_log *store_find_shard(struct store *store, uint64_t shard)
 {
+    CHECK_HOME(store->home);
     return shard_map_get(&store->map, shard);
 }
 
 struct shard_log *store_next_shard(struct store *store, struct shard_log *log)
 {
+    CHECK_HOME(store->home);
     struct list *next = log == NULL ? store->shards.next : log->link.next;
     return next == &store->shards ? NULL : CONTAINER_OF(next, struct shard_log, link);
 }
@@ -329,6 +331,7 @@ struct shard_log *store_next_shard(struct store *store, struct shard_log *log)
 enum status store_create_shard(struct store *store, uint64_t shard, uint32_t disk_gen,
                                uint32_t promised, struct shard_log **out, uint64_t *out_lsn)
 {
+    CHECK_HOME(store->home);
     struct shard_log *log = shard_map_get(&store->map, shard);
     if (log != NULL) {
         *out = log;
@@ -359,6 +362,7 @@ enum status store_create_shard(struct store *store, uint64_t shard, uint32_t dis
 enum status store_delete_shard(struct store *store, struct shard_log *log, bool quarantine,
                                uint64_t *out_lsn)
 {
+    CHECK_HOME(store->home);
     enum status status = log_ops_reserve(store, log->segment_count + 1);
     if (status == STATUS_OK) {
         status = store->out;

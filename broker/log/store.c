@@ -484,6 +484,11 @@ void store_close(struct store *store)
     store_free(store);
 }
 
+void store_set_home(struct store *store)
+{
+    store->home = home_here();
+}
+
 void store_info(const struct store *store, struct store_info *out)
 {
     *out = store->info;

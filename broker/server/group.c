@@ -261,7 +261,7 @@ static bool open_parts(struct group *g)
                                         .shards = g->shards,
                                         .presence = s->presence,
                                         .route = l->view.route,
-                                        .copy_bytes = server_share(s, config->copy_bandwidth),
+                                        .copy_bytes = config->copy_bandwidth,
                                         .context = g,
                                         .schedule = group_schedule,
                                         .reset_changed = on_reset_changed,
@@ -319,6 +319,8 @@ static void connect_parts(struct group *g)
     g->caller = (struct caller){.loop = g->loop, .group = g};
     g->data_keys.shards = g->shards;
     g->data_keys.on_wanted = on_key_wanted;
+    g->health.path = g->path;
+    g->health.is_first = g->index == 0;
     g->health.store = g->store;
     g->health.peers = g->peers;
     g->health.orders = &g->orders;
@@ -347,6 +349,7 @@ enum status group_open(struct group *g, struct error *error)
     const struct server_config *config = l->server->config;
     struct shards_hooks hooks = group_shards_hooks;
     hooks.context = g;
+    store_set_home(g->store);
     net_turn_init(&g->turn, on_turn);
     g->armed_ms = UINT64_MAX;
     g->health = l->time; /* shards ask for the time while they are opened */

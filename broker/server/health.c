@@ -37,13 +37,18 @@ static void log_change(struct health *h, enum unfit unfit)
     if (unfit == h->logged) {
         return;
     }
+    bool is_about_clock = unfit == UNFIT_CLOCK || (unfit == UNFIT_NOT && h->logged == UNFIT_CLOCK);
     h->logged = unfit;
+    if (is_about_clock && !h->is_first) {
+        return;
+    }
     struct slow_figures figures = slow_figures(&h->slow);
     if (unfit == UNFIT_DISK) {
-        trace(TRACE_WARNING, "health",
-              "this disk is slow and others are not: 1 of 100 journal writes takes %u ms or more; "
-              "other brokers should lead",
-              figures.sync_us / 1000);
+        trace(
+            TRACE_WARNING, "health",
+            "%s: this disk is slow and others are not: 1 of 100 journal writes takes %u ms or more; "
+            "other brokers should lead",
+            h->path, figures.sync_us / 1000);
     } else if (unfit == UNFIT_LOOP) {
         trace(TRACE_WARNING, "health",
               "this process is %u ms late and others are not: other brokers should lead",
@@ -74,7 +79,7 @@ bool health_certificate_expired(const struct health *h)
 static void log_certificate(struct health *h)
 {
     bool expired = health_certificate_expired(h);
-    if (expired && !h->logged_expired) {
+    if (expired && !h->logged_expired && h->is_first) {
         trace(TRACE_ERROR, "health",
               "this broker's certificate has expired: new connections fail, and other brokers "
               "should lead. Make a new certificate (weirctl certificates)");
@@ -86,13 +91,17 @@ static void log_space(struct health *h, const struct store_status *disk)
 {
     if (disk->full != h->logged_full) {
         trace(disk->full ? TRACE_ERROR : TRACE_INFO, "health",
-              "%llu MiB are free, disk-reserve is %llu MiB: %s",
+              "%s: %llu MiB are free, disk-reserve is %llu MiB: %s", h->path,
               (unsigned long long)(disk->free_bytes >> 20),
               (unsigned long long)(disk->reserve_bytes >> 20),
               disk->full ? "puts are refused. Free space on this disk, or lower disk-reserve"
                          : "accepting puts again");
     }
     h->logged_full = disk->full;
+    if (disk->out && !h->logged_out) {
+        h->logged_out = true;
+        trace(TRACE_ERROR, "health", "%s is out of service: check or replace its disk", h->path);
+    }
 }
 
 void health_look(struct health *h)

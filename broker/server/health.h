@@ -14,16 +14,18 @@ struct peers;
 struct store;
 
 struct health {
-    struct net_loop *loop; /* these six are filled in by hand */
+    struct net_loop *loop; /* up to `is_first`, these are filled in by hand */
     struct store *store;
     struct peers *peers;
     struct orders *orders;
     const struct net_tls *tls;
     const struct cluster_clock *clock;
+    const char *path; /* of the group */
+    bool is_first;    /* the first group logs what concerns the whole broker */
 
     struct slow slow;
     uint32_t logged; /* as BrokerBeat.unfit: what the log says */
-    bool logged_full, logged_expired;
+    bool logged_full, logged_out, logged_expired;
 };
 
 void health_open(struct health *health, uint32_t slow_factor);
