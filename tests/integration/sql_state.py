@@ -66,9 +66,12 @@ class Application:
         return [int(size) for size in re.findall(r"restoring a snapshot of (\d+) bytes", self.c.log(WORKER))]
 
     def records_read(self):
-        """By the present process of the worker."""
+        return self.metric("weir_sql_records_total")
+
+    def metric(self, name):
+        """Of the present process of the worker."""
         with urllib.request.urlopen(f"http://{self.metrics}/metrics", timeout=30) as response:
-            return int(re.search(r"^weir_sql_records_total (\d+)", response.read().decode(), re.MULTILINE)[1])
+            return int(re.search(rf"^{name} (\d+)", response.read().decode(), re.MULTILINE)[1])
 
     def stop(self):
         self.c.run("weirctl", "sql", "stop", "app")
@@ -128,6 +131,7 @@ class Application:
         self.put(100)
         self.expect_rows_of_a_replay(OUTPUTS[:2])
         expect("snapshot is lost" in self.c.log(WORKER), "the log does not say so")
+        expect(self.metric("weir_sql_lost_snapshots_total") > 0, "the loss is not counted")
 
     def deletion(self):
         wait_until(self.snapshot_streams, 90, "there is no new snapshot", every=1)

@@ -346,6 +346,25 @@ static uint32_t plan_output(const struct comparison *c, const struct plan_output
                            : handover_generation(handover->generations, old);
 }
 
+/* A snapshot is restored only with the same text and tables. */
+static void warn_of_history(const struct comparison *c, struct sql_errors *warnings)
+{
+    const struct handover_update *u = c->update;
+    bool keeps_history = false;
+    for (size_t i = 0; i < u->after->operator_count; i++) {
+        keeps_history |= u->after->operators[i]->keeps_history;
+    }
+    bool is_same = u->body_before && u->body_after &&
+                   bytes_equal(u->body_before->sql, u->body_after->sql) &&
+                   memcmp(c->before.tables, c->after.tables, sizeof(c->after.tables)) == 0;
+    if (keeps_history && !is_same && u->after->output_count > 0) {
+        sql_error_add(
+            warnings, u->after->outputs[0].target_place, NULL,
+            "warning: running totals, top rows and joins without a time bound are rebuilt "
+            "from the retained records; those that have expired no longer count");
+    }
+}
+
 bool handover_plan(const struct handover_update *update, struct handover *handover,
                    struct sql_errors *warnings)
 {
@@ -375,6 +394,7 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         }
         size += (size_t)snprintf(text + size, GENERATION_BYTES, "%u,", generations[i]);
     }
+    warn_of_history(&c, warnings);
     handover->generations = bytes_of(text, size);
     return true;
 }

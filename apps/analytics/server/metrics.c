@@ -75,6 +75,9 @@ static void write_totals(const struct server *server, struct metrics *m)
                 (double)atomic_load(&server->records));
     metrics_one(m, "weir_sql_rows_total", METRIC_COUNTER,
                 "Rows written to streams by all applications.", (double)atomic_load(&server->put));
+    metrics_one(m, "weir_sql_lost_snapshots_total", METRIC_COUNTER,
+                "Snapshots that were missing or damaged.",
+                (double)atomic_load(&server->lost_snapshots));
     metrics_one(m, "weir_sql_errors_total", METRIC_COUNTER,
                 "Records and rows that went to an error stream.",
                 (double)atomic_load(&server->errors));

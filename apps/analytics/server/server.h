@@ -71,6 +71,7 @@ struct server {
     uint64_t log_bytes_max;
 
     atomic_ullong records, put, errors; /* of all tasks so far */
+    atomic_ullong lost_snapshots;
     atomic_bool quit;
 
     /* Of slots.c: */

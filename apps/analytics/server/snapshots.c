@@ -55,6 +55,7 @@ bool run_restore(struct run *run)
     enum weir_status status = has_snapshot ? restore(run, checkpoint, &why) : WEIR_OK;
     if (status != WEIR_OK) {
         bool is_lost = status == WEIR_NOT_FOUND || status == WEIR_CORRUPT || status == WEIR_INVALID;
+        atomic_fetch_add(&run->runner->task->server->lost_snapshots, is_lost);
         checkpoint->snapshot_ms = is_lost ? 0 : checkpoint->snapshot_ms;
         run->error.status = WEIR_UNAVAILABLE;
         (void)snprintf(run->error.text, sizeof(run->error.text), "its snapshot %s: %.160s",
