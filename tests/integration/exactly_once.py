@@ -5,7 +5,7 @@ those that a replay of the same records gives.
 
 usage: exactly_once.py --bin DIR [--only NAME] [--kills N] [--seed N]
 
-The default is some dozens of kills in a minute; `--kills 1000` takes half an hour."""
+The default is some dozens of kills in a minute; `--kills 1000` takes a quarter of an hour."""
 import collections
 import json
 import os
