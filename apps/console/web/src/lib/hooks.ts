@@ -59,7 +59,7 @@ export interface Position {
   y: number;
 }
 
-/** Pointing, clicking and dragging across an element. Spread `handlers` on it; `brush` is the style of the selection. */
+/** Pointing, clicking and dragging across an element. Spread `handlers` on it; `brush` styles the selection. */
 export function useBrush(onSelect: (from: number, to: number) => void, onClick: (at: Position) => void) {
   const [start, setStart] = useState<number>();
   const [pointer, setPointer] = useState<Position>();

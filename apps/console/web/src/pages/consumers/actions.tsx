@@ -14,9 +14,12 @@ function ResetPreview({ args }: { args: { app: string; from: string; stream: str
   const { data, error } = useApi("GET /apps/:app/reset", from && from === args.from ? args : null, ONCE);
   if (!data) return <Notice tone="idle">{error ? sentence(error.message) : "Counting the records…"}</Notice>;
   return (
-    <Notice
-      tone={data.skipped ? "warning" : "info"}
-    >{`In ${plural(data.shards, "shard")}, ${plural(data.repeated, "record")} will be read again and ${count(data.skipped)} skipped.`}</Notice>
+    <Notice tone={data.skipped ? "warning" : "info"}>
+      <p>
+        In {plural(data.shards, "shard")}, {plural(data.repeated, "record")} will be read again and{" "}
+        {count(data.skipped)} skipped.
+      </p>
+    </Notice>
   );
 }
 

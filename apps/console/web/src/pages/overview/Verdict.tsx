@@ -78,8 +78,8 @@ function Alike({ findings, shownCommand }: { findings: Finding[]; shownCommand?:
 }
 
 function extent({ brokers, controllers }: Cluster): string {
-  const zones = new Set(brokers.map(({ zone }) => zone)).size;
-  return `${plural(brokers.length, "broker")} in ${plural(zones, "zone")} · ${plural(controllers.length, "controller")}`;
+  const zones = plural(new Set(brokers.map(({ zone }) => zone)).size, "zone");
+  return `${plural(brokers.length, "broker")} in ${zones} · ${plural(controllers.length, "controller")}`;
 }
 
 /** The first sentence of `weirctl health`, then each further finding, all with their remedies. */

@@ -46,7 +46,7 @@ export function HotKeys({ shard, sample }: { shard: number; sample: Sample }) {
         ))}
       </ol>
       <small>
-        From {plural(sample.records, "record")} in {duration(sample.sampled_ms)}.
+        Estimated from about {plural(sample.records, "record")} in {duration(sample.sampled_ms)}.
       </small>
     </>
   );

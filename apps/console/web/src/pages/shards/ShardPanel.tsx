@@ -27,6 +27,7 @@ function ReplicaState({ replica: { alive, leader, in_sync, lag } }: { replica: R
 
 function Replicas({ stream, shard }: { stream: string; shard: Shard }) {
   const [survivor, ...others] = shard.replicas.filter(({ alive }) => alive);
+  const recovery = { survivor: survivor?.broker, "accept-loss": true };
   return (
     <div className="stack tight">
       {shard.replicas.map((replica) => (
@@ -42,9 +43,7 @@ function Replicas({ stream, shard }: { stream: string; shard: Shard }) {
             Start one of the other brokers. Only if both their disks are lost for good, force a recovery. It can lose
             acknowledged records.
           </p>
-          <Command
-            text={shell`weirctl shard force-recover ${stream} ${shard.shard} --survivor ${survivor.broker} --accept-loss`}
-          />
+          <Command text={shell`weirctl shard force-recover ${stream} ${shard.shard} ${recovery}`} />
         </Notice>
       )}
     </div>

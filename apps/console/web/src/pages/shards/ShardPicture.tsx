@@ -106,7 +106,7 @@ export function ShardPicture({ shards, measure, marked, pin }: Props) {
           ref={canvas}
           style={{ height: heightOf(lineage) }}
           role="img"
-          aria-label={`Lineage and hash ranges of ${plural(shards.length, "shard")}; the table below has the same facts`}
+          aria-label={`Lineage and hash ranges of ${plural(shards.length, "shard")}, as in the table below`}
         />
         {brush && <div className="brush" style={brush} />}
       </div>

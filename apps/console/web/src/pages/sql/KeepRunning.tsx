@@ -17,7 +17,8 @@ function withOutput(sql: string, stream: string): string | null {
   const start = code.length - code.slice(code.lastIndexOf(";") + 1).trimStart().length;
   if (!/^(select|with)\b/i.test(code.slice(start))) return null;
   const view = `CREATE VIEW query_rows AS\n${sql.slice(start, code.length)};`;
-  return `${sql.slice(0, start)}${view}\nCREATE OUTPUT FROM query_rows TO STREAM '${stream.replaceAll("'", "''")}' FORMAT JSON;`;
+  const output = `CREATE OUTPUT FROM query_rows TO STREAM '${stream.replaceAll("'", "''")}' FORMAT JSON;`;
+  return `${sql.slice(0, start)}${view}\n${output}`;
 }
 
 export function KeepRunning({ sql }: { sql: string }) {

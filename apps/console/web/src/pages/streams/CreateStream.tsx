@@ -61,7 +61,10 @@ export function FirstStream() {
   const examples: Record<string, string> = {
     weir: "weir stream create orders --shards 2",
     aws: `aws kinesis create-stream --endpoint-url ${endpoint} \\\n  --stream-name orders --shard-count 2`,
-    boto3: `kinesis = boto3.client("kinesis", endpoint_url="${endpoint}")\nkinesis.create_stream(StreamName="orders", ShardCount=2)`,
+    boto3: [
+      `kinesis = boto3.client("kinesis", endpoint_url="${endpoint}")`,
+      'kinesis.create_stream(StreamName="orders", ShardCount=2)',
+    ].join("\n"),
   };
   return (
     <Empty icon="streams" title="No streams yet.">

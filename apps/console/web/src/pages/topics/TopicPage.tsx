@@ -101,7 +101,11 @@ function SubscriptionPanel({ topic, of, onClose }: { topic: string; of: Subscrip
 const NoSubscriptions = ({ topic }: { topic: Topic }) => (
   <Empty icon="topics" title="No subscriptions yet.">
     <Command
-      text={shell`aws sns subscribe --endpoint-url "$AWS_ENDPOINT_URL" ${{ "topic-arn": topic.arn, protocol: "sqs", "notification-endpoint": "QUEUE_ARN" }}`}
+      text={shell`aws sns subscribe --endpoint-url "$AWS_ENDPOINT_URL" ${{
+        "topic-arn": topic.arn,
+        protocol: "sqs",
+        "notification-endpoint": "QUEUE_ARN",
+      }}`}
     />
   </Empty>
 );
