@@ -7,7 +7,7 @@ from string import Template
 TIERS = ("quick", "default", "ci", "full")
 KINDS = ("setup", "build", "serial", "compute", "process")  # in the order in which they run
 PREPARATIONS = ("setup", "build")
-PROGRAM_FOLDERS = ("tests/integration", "tests/deploy", "tests/compat")
+PROGRAM_FOLDERS = ("tests/integration", "tests/deploy", "tests/compat", "tests/browser")
 
 
 class UsageError(Exception):

@@ -1,0 +1,89 @@
+#!/usr/bin/python3
+"""What the console costs a browser. Sizes and counts are checked. Times are only printed, as CPU time of the page's thread.
+
+usage: budgets.py --bin DIR [--only NAME] [--seconds N (of tailing, 20)] [--rate N (records per second, 50000)]"""
+import json
+import sys
+
+from browser import Browser, script
+from cluster import Cluster, alone, arguments_of, expect, run_all
+
+ELEMENTS_MAX = 3000
+
+
+def kilobytes(page, pattern):
+    return page.js("""performance.getEntriesByType('resource').filter(({name}) => name.match(arguments[0]))
+                      .reduce((sum, entry) => sum + entry.encodedBodySize, 0)""", pattern) / 1000
+
+
+def elements(page):
+    count = page.js("document.querySelectorAll('*').length")
+    expect(count <= ELEMENTS_MAX, f"{count} elements")
+    return f"{count} elements"
+
+
+def tasks(page):
+    """Milliseconds of CPU time of each task of the page's thread since the last call."""
+    events = [json.loads(entry["message"])["message"]["params"] for entry in page.driver.get_log("performance")]
+    threads = {event["tid"] for event in events if event.get("name") == "UpdateCounters"}
+    return [event.get("tdur", 0) / 1000 for event in events if event.get("name") == "RunTask" and event["tid"] in threads]
+
+
+def downloads(page):
+    first, font = kilobytes(page, r"\.(js|css)$"), kilobytes(page, r"\.ttf$")
+    tasks(page)
+    page.devtools("Network.clearBrowserCache")
+    page.load(page.url)
+    page.see("Live,")
+    painted = page.js("""new Promise(resolve => new PerformanceObserver(list => resolve(list.getEntries().at(-1).startTime))
+                         .observe({type: 'largest-contentful-paint', buffered: true}))""")
+    cpu = sum(tasks(page))
+    page.go("/sql")
+    editor = kilobytes(page, "CodeMirror")
+    expect(0 < first <= 200 and 0 < editor <= 80, f"the first page has {first} kB, the editor {editor} kB")
+    return f"first page {first:.0f} kB, editor {editor:.0f} kB, font {font:.0f} kB; painted after {painted:.0f} ms, with {cpu:.0f} ms of CPU"
+
+
+def large_cluster(page):
+    page.driver.execute_script(script("large.js"))
+    page.js("fetch('/api/v1/streams/load/shards').then(() => null)")  # makes the reply, outside the measurement
+    page.go("/streams")
+    page.see("50 of 1,000 streams")
+    listed = elements(page)
+    tasks(page)
+    page.go("/streams/load/shards?sort=-load")
+    drawn = sorted(tasks(page))
+    expect(page.rows("Shards")[0]["Shard"] == "12000", "the hot shard is not first")
+    page.drag(page.find("image", "Lineage*"), 0.69, 0.71)
+    page.find("button", "Zoom out")
+    page.js("scrollTo(0, 1e9)")
+    page.wait(lambda: page.rows("Shards")[-1]["Shard"] == "4999", "scrolling does not reach the last shard")
+    return f"list: {listed}; 15,000 shards: {elements(page)}, {sum(drawn):.0f} ms of CPU, longest task {drawn[-1]:.0f} ms"
+
+
+def tail_for(seconds, rate):
+    def tail(page):
+        page.go("/streams/load")
+        tasks(page)
+        longest = 0
+        for _ in range(0, seconds, 20):
+            page.cluster.run("weir", "bench", "load", "--consumers", "0", "--record-bytes", "24", "--rate", rate, "--duration", "20s")
+            longest = max(longest, *tasks(page))
+        page.see("not shown")
+        heap = page.devtools("Runtime.getHeapUsage")
+        megabytes = (heap["totalSize"] + heap["embedderHeapUsedSize"]) / 1e6
+        expect(megabytes <= 150, f"the heaps have {megabytes} MB")
+        return f"{elements(page)}, longest task {longest:.0f} ms, heaps {megabytes:.0f} MB after {seconds} s"
+    return tail
+
+
+def main():
+    arguments = arguments_of(__doc__, "--only", "--seconds", "--rate")
+    alone()
+    with Cluster(arguments.bin, controllers=1, deliveries=0, analysts=0, console=True) as cluster, Browser(cluster, trace=True) as page:
+        cluster.create("load", 1)
+        return run_all(page.cases(downloads, tail_for(int(arguments.seconds or 20), arguments.rate or "50000"), large_cluster), arguments.only)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

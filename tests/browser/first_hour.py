@@ -1,0 +1,69 @@
+#!/usr/bin/python3
+"""A new user's first hour in the console: sign in by link, create, put, tail, split, search, query and deliver.
+
+usage: first_hour.py --bin DIR"""
+import pathlib
+import sys
+
+from browser import Browser, Keys
+from cluster import Cluster, alone, arguments_of, expect, run_all
+
+LOGIN, CART, PAY = '{"page": "/login", "ms": 12}', '{"page": "/cart", "ms": 48}', '{"page": "/pay", "ms": 95}'
+QUERY = 'SELECT STREAM "page", "ms" FROM visits WHERE "ms" > 40'  # the tutorial's
+
+
+def wait_column(page, table, column, values):
+    page.wait(lambda: sorted(row.get(column, "") for row in page.rows(table)) == sorted(values), f"{column} of {table} is not {values}")
+
+
+def first_hour(page):
+    cluster = page.cluster
+    expect("login" not in page.driver.current_url, "the link's code stays in the address")
+    page.see("No streams yet.")
+    page.change("Create stream", {"Name": "visits"})
+    page.see("Waiting for the first record")
+
+    page.change("Put record", {"Partition key": "ann", "Data": LOGIN})
+    wait_column(page, "Records", "Data", [LOGIN])
+    cluster.run("weir", "put", "visits", "--key", "bob", stdin=CART)
+    wait_column(page, "Records", "Data", [LOGIN, CART])
+
+    page.click("link", "Shards")
+    page.open_row("Shards")
+    page.click("button", "Split*")
+    page.submit("Split")
+    wait_column(page, "Shards", "State", ["Closed", "Open", "Open"])
+    cluster.run("weir", "put", "visits", "--key", "ann", stdin=PAY)
+
+    page.click("link", "Records")
+    page.fill({"Key": "ann"})
+    page.press(Keys.ENTER)
+    page.see("Complete")
+    wait_column(page, "Records", "Data", [LOGIN, PAY])
+    page.open_row("Records", "/pay")
+    page.see('{\n  "page": "/pay",\n  "ms": 95\n}', "region", "Record")
+
+    page.click("link", "SQL")
+    page.fill({"SQL": QUERY})
+    page.click("button", "Run")
+    wait_column(page, "Rows", "page", ["/cart", "/pay"])
+
+    archive = pathlib.Path(cluster.dir, "archive")
+    archive.mkdir()
+    page.click("link", "Deliveries")
+    page.change("Create target", {"Name": "archive", "Path": str(archive)})
+    page.change("Create delivery", {"Name": "visits-raw", "Stream": "visits", "Target": "archive", "Buffer for at most": "1s"})
+    page.see("\n3\n", "region", "Records delivered")
+    lines = [line for path in archive.glob("*/*/*/*/visits-raw-*") for line in path.read_text().splitlines()]
+    expect(sorted(lines) == [CART, LOGIN, PAY], f"delivered: {lines}")
+
+
+def main():
+    arguments = arguments_of(__doc__)
+    alone()
+    with Cluster(arguments.bin, controllers=1, analysts=0, console=True) as cluster, Browser(cluster) as page:
+        return run_all(page.cases(first_hour))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,139 @@
+#!/usr/bin/python3
+"""The console's forms change the cluster as they say, and keep their input when the cluster rejects it.
+
+usage: forms.py --bin DIR [--only NAME]"""
+import json
+import sys
+
+import shop
+from browser import Browser, Keys
+from cluster import Cluster, alone, arguments_of, expect, run_all
+
+
+def streams(page):
+    page.tolerate("status of 409")
+    page.go("/streams")
+    page.click("button", "Create stream")
+    page.fill({"Name": "orders", "Shards": "2"})
+    page.click("button", "Create")
+    page.see("already", "dialog", "*")
+    page.fill({"Name": "scratch"})
+    page.submit("Create")
+    page.see("2 shards")
+    page.change("Put record", {"Partition key": "k", "Data": '{"tier": "gold"}'})
+    page.click("link", "Show it")
+    page.change("Put again")
+    page.go("/streams/scratch?where=tier = gold")
+    page.see("2 matches")
+    page.go("/streams/scratch/shards?shard=0")
+    page.change("Move leader")
+    page.change("Merge")
+    page.see("1 shard ·")
+    page.go("/streams/scratch/settings")
+    page.change("Change", {"Retention": "3d"})
+    page.see("3 d", "region", "Retention")
+    page.change("Add tag", {"Key": "team", "Value": "a b"})
+    page.see("a b", "table", "Tags")
+    page.change("Remove")
+    page.see("No tags.")
+    page.tolerate("status of 409|/streams/scratch .* 404")
+    page.change("Delete stream", {"Type scratch to confirm": "scratch"})
+    expect("scratch" not in page.cluster.run("weirctl", "stream", "list").stdout, "the stream is still there")
+
+
+def times_are_the_users(page):
+    page.devtools("Emulation.setTimezoneOverride", timezoneId="Asia/Kolkata")
+    page.go("/streams/orders")
+    page.fill({"From": "2026-02-30 14:00"})
+    page.press(Keys.ENTER)
+    expect("from=" not in page.driver.current_url, "February 30 is accepted")
+    page.fill({"From": "2026-02-03 14:00"})
+    page.press(Keys.ENTER)
+    page.wait(lambda: "from=2026-02-03T08%3A30" in page.driver.current_url, "the time is not that of the browser's zone")
+    page.see("since 02-03 14:00")
+
+
+def queues_and_topics(page):
+    page.go("/queues")
+    page.change("Create queue", {"Name": "jobs.fifo"})
+    page.change("Send message", {"Message": "resize 7", "Group": "images", "Attributes": "by = form"})
+    message = page.cluster.json("weir", "queue", "receive", "jobs.fifo", "--count", "1")
+    expect((message["body"], message["receive_count"], message["attributes"]["by"]["value"]) == ("resize 7", 1, "form"), f"received {message}")
+    page.click("button", "Replay")
+    page.see("1 message would be sent again")
+    page.submit("Replay")
+    page.see("resize 7", "table", "Messages")
+    page.change("Purge", {"Type jobs.fifo to confirm": "jobs.fifo"})
+    page.see("The queue is empty.")
+    page.go("/queues/emails-failed")
+    page.change("Send message", {"Message": "bounced"})
+    page.change("Redrive", {"To queue": "invoices"})
+    page.see("Moved\n1", "region", "Last redrive")
+    page.go("/topics/order-events")
+    page.change("Publish", {"Message": "order 9", "Attributes": "status = paid"})
+    page.go("/queues/invoices")
+    page.see("order 9", "table", "Messages")
+
+
+def sql_application(page):
+    page.cluster.run("weir", "put", "payments", stdin='{"cents": 7}\n')
+    page.go("/sql")
+    page.fill({"SQL": "SELECT STREAM cents FROM payments WHERE WHERE"})
+    page.see("Line 1:")
+    page.wait(lambda: page.js("document.querySelector('.underlined')?.textContent") == "WHERE", "the error is not underlined")
+    page.fill({"SQL": """SELECT STREAM cents * 2 AS "twice" FROM payments WHERE ';' <> '--'; -- a comment"""})
+    page.click("button", "Keep running")
+    page.fill({"Name": "doubled", "Existing stream for the rows": "returns", "Start at": "trim-horizon"})
+    page.submit("Create")
+    page.see("Running", "region", "doubled")
+    row = page.cluster.run("weir", "get", "returns", "--follow", "--count", "1").stdout
+    expect(json.loads(row) == {"twice": 14}, f"the application wrote {row}")
+    page.change("Stop")
+    page.see("Stopped", "region", "doubled")
+
+
+def deliveries(page):
+    page.go("/deliveries/orders-archive")
+    page.click("button", "Test")
+    page.click("button", "Test")
+    page.submit("Done")
+    page.change("Pause")
+    page.see("Paused")
+    page.change("Change buffering", {"Interval": "2m"})
+    page.see("2 min", "region", "Settings")
+    page.change("Rewind", {"Continue from": "yesterday", "Type orders-archive to confirm": "orders-archive"})
+
+
+def access(page):
+    page.go("/access/keys")
+    page.click("button", "Create key")
+    page.fill({"User": "loader"})
+    page.click("button", "Create")
+    page.see("cannot be shown again")
+    key = page.js("[...document.querySelectorAll('dialog code')].map(code => code.textContent)")
+    page.submit("Done")
+    page.change("Grant access", {"Who": "loader", "Resource name": "orders"})
+    page.go("/access?who=loader")
+    page.click("button", "Write policy")
+    page.fill({"Name": "by-hand"})
+    page.submit("Save")
+    page.see("kinesis:PutRecords", "region", "by-hand")
+    page.go("/access/explain?who=loader&verb=read&resource=orders")
+    page.see("Allowed")
+    page.tolerate("status of 40[13]")
+    page.sign_in_with(*key)
+    page.click("button", "loader")
+    page.click("button", "Sign out")
+    page.find("heading", "Sign in")
+
+
+def main():
+    arguments = arguments_of(__doc__, "--only")
+    alone()
+    with Cluster(arguments.bin, controllers=1, console=True) as cluster, Browser(cluster) as page:
+        shop.build(cluster)
+        return run_all(page.cases(streams, times_are_the_users, queues_and_topics, sql_application, deliveries, access), arguments.only)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
