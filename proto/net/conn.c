@@ -561,7 +561,7 @@ void conn_close(struct conn *conn)
         (void)uv_cancel((uv_req_t *)&conn->resolve); /* its callback comes in any case */
     }
     if (!uv_is_closing((uv_handle_t *)&conn->tcp)) {
-        conn_close_socket(conn, on_tcp_closed);
+        uv_close((uv_handle_t *)&conn->tcp, on_tcp_closed);
     }
 }
 

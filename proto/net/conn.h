@@ -87,7 +87,6 @@ void conn_accept(struct conn *conn, struct net_loop *loop, struct net_tls *tls,
                  const struct conn_events *events, int fd);
 /* Gives a connection that has no socket the accepted `fd`, on conn->loop. False: it has failed. */
 bool conn_attach(struct conn *conn, int fd);
-void conn_close_socket(struct conn *conn, uv_close_cb on_closed);
 /* Takes a PROXY header, as it comes: then the address is the client's, and is_relayed is false.
  * False: more has to come, or it has failed. `endpoint` may stay empty. */
 bool conn_take_header(struct conn *conn, char endpoint[DOOR_NAME_BYTES]);

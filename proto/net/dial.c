@@ -10,9 +10,6 @@
 #include "proto/net/conn.h"
 #include "proto/net/pool_member.h"
 
-#ifdef __SANITIZE_THREAD__
-void sanitizer_pre_close(long fd) __asm__("__sanitizer_syscall_pre_impl_close");
-#endif
 #include <unistd.h>
 
 enum { KEEPALIVE_S = 15 };
@@ -75,7 +72,7 @@ static void connect_failed(struct conn *conn, int rc)
         return;
     }
     if (conn->address_next < conn->address_count) {
-        conn_close_socket(conn, on_failed_socket_closed);
+        uv_close((uv_handle_t *)&conn->tcp, on_failed_socket_closed);
         return;
     }
     conn_fail(conn, STATUS_UNAVAILABLE, "%s: cannot connect: %s", conn->address, uv_strerror(rc));
@@ -207,19 +204,6 @@ bool conn_take_header(struct conn *conn, char endpoint[DOOR_NAME_BYTES])
     conn->in =
         bytes_of(conn->in.data + (header.size - before), conn->in.size + before - header.size);
     return true;
-}
-
-/* libuv closes by the system call itself. Unless it is told, ThreadSanitizer takes the next
- * descriptor with this number, on any thread, for this socket. */
-void conn_close_socket(struct conn *conn, uv_close_cb on_closed)
-{
-#ifdef __SANITIZE_THREAD__
-    uv_os_fd_t fd;
-    if (uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0) {
-        sanitizer_pre_close(fd);
-    }
-#endif
-    uv_close((uv_handle_t *)&conn->tcp, on_closed);
 }
 
 bool conn_attach(struct conn *conn, int fd)

@@ -286,3 +286,27 @@ void net_trace(struct net_loop *loop, const char *format, ...)
     va_end(args);
     trace(TRACE_WARNING, "net", "%s", text);
 }
+
+#ifdef __SANITIZE_THREAD__
+#    include <dlfcn.h>
+#    include <sys/syscall.h>
+#    include <unistd.h>
+
+/* libuv closes descriptors through syscall(), which ThreadSanitizer does not intercept. It would
+ * take the next descriptor with the same number, on any thread, for the old one. */
+__attribute__((visibility("default"))) long syscall(long number, ...)
+{
+    long a[6], (*real)(long, ...);
+    va_list arguments;
+    va_start(arguments, number);
+    for (int i = 0; i < 6; i++) {
+        a[i] = va_arg(arguments, long);
+    }
+    va_end(arguments);
+    if (number == SYS_close) {
+        return close((int)a[0]);
+    }
+    *(void **)&real = dlsym(RTLD_NEXT, "syscall");
+    return real(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+}
+#endif

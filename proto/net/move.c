@@ -56,7 +56,7 @@ static void on_departure(struct net_turn *turn)
     (void)fcntl(session->move.fd, F_SETFD, FD_CLOEXEC);
     net_turn_cancel(&conn->flush);
     listener_remove(session->listener, session);
-    conn_close_socket(conn, on_detached);
+    uv_close((uv_handle_t *)&conn->tcp, on_detached);
 }
 
 void session_move(struct session *session, struct session_home home)

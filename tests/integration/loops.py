@@ -122,6 +122,7 @@ def test_what_one_loop_has_confirmed_holds_on_all(cluster):
         seen = [reader.list_tags_for_stream(StreamName="s")["Tags"] for reader in many]
         expect(seen == [[{"Key": "round", "Value": str(i)}]] * len(many), f"round {i}: {seen}")
     cluster.run("weirctl", "key", "disable", key["access_key_id"])
+    wait_for("one loop rejects the key", 2, lambda: refused(many[0].list_shards, StreamName="s")[0])
     codes = {refused(one.list_shards, StreamName="s")[0] for one in many}
     expect(codes == {"UnrecognizedClientException"}, f"with a disabled key: {codes}")
 
