@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration"))
+sys.path.append(os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration"))
 from cluster import FAKETIME, TREE, Cluster, Failed, expect, patient, wait_until  # noqa: E402, F401
 from partition import die_with_parent, ip  # noqa: E402
 
