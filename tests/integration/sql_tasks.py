@@ -155,6 +155,8 @@ def a_thousand_applications(c):
     expect(counts == {1: APPLICATIONS_MAX, 2: APPLICATIONS_MAX}, f"copies: {counts}")
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda name: c.run("weirctl", "sql", "delete", name), [*names, "many"]))
+    for name in workers[1:]:
+        c.local("start", name)
 
 
 def split_and_joined_by_load(c):
@@ -173,9 +175,12 @@ def split_and_joined_by_load(c):
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=patient(10)) as page:
                 return float(re.search(r"^weir_sql_cores_wanted (\S+)", page.read().decode(), re.MULTILINE)[1]) > 1
         wait_until(wants_cores, 30, "no cores are wanted", every=0.5)
+        time.sleep(3)
+        used = [task["millicores"] for task in app.tasks()]
     wait_until(lambda: len(app.tasks()) == 1, 120, lambda: app.control("describe").stdout, every=1)
     app.check(feeder.count)
     wait_until(lambda: "_weir_sql_tasks_1" not in internal_streams(c, "tasks"), 60, "the log's first stream stays", every=1)
+    return f"tasks used {used} millicores"
 
 
 def main():
