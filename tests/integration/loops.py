@@ -147,6 +147,13 @@ def test_settings_out_of_range_are_named(cluster):
         expect(result.returncode == 1 and f"{key}: " in result.stderr, f"{key} = {value}: {result.stderr}")
 
 
+def test_a_start_that_fails_ends_all_threads(cluster):
+    second = ["weir-broker", "--config", os.path.join(cluster.dir, "broker-1", "config"), "--data-dir", os.path.join(cluster.dir, "second")]
+    for more, cause in ([], "already in use"), (["--queue-memory", "much"], "queue-memory: "), (["--limit-operations", "x"], "limit-operations"):
+        result = cluster.run(*second, *more, check=False)
+        expect(result.returncode == 1 and cause in result.stderr, f"{more}: exit code {result.returncode}: {result.stderr}")
+
+
 @contextlib.contextmanager
 def stopped(thread):
     seize, interrupt, detach, any_thread = 0x4206, 0x4207, 17, 0x40000000
