@@ -95,20 +95,20 @@ def names_stay_text(page):
     cluster.run("weir", "queue", "create", "named")
     cluster.run("weir", "queue", "send", "named", "--attribute", f"__proto__={TEXT}", stdin=TEXT)
     source = {"named": (10, lambda _: {"key": MARKUP, MARKUP: TEXT, "__proto__": 2**63 - 1})}
-    with shop.traffic(cluster, source, [("reader", "named", MARKUP)]):
+    with shop.traffic(cluster, source, [("reader", "named", "javascript:ran")]):  # a worker's name cannot contain markup
         for _ in with_and_without_policy(page):
             for path, shown in (("/streams/named/settings", "__proto__\t=cmd"), ("/streams/named/shards?shard=0", MARKUP),
-                                ("/consumers/reader", MARKUP), ("/deliveries/rejected", MARKUP), ("/deliveries", MARKUP), ("/", "named"),
+                                ("/consumers/reader", "javascript:ran"), ("/deliveries/rejected", MARKUP), ("/deliveries", MARKUP), ("/", "named"),
                                 ("/events", "named"), (f"/streams/named/shards?key={TEXT}", SHOWN), ("/queues/named", SHOWN)):
                 page.go(path)
                 only_text(page, shown)
             page.open_row("Messages")
             only_text(page, f"__proto__\n{SHOWN}", "region", "Message")
-            page.go("/sql?sql=SELECT STREAM * FROM named")
+            page.go(f'/sql?sql=SELECT STREAM *, 1 AS "column {MARKUP}" FROM named')
             page.click("button", "named")
             page.click("button", "Run")
-            only_text(page, MARKUP, "region", "Streams")
-            for shown in (SHOWN, str(2**63 - 1)):
+            only_text(page, "__proto__", "region", "Streams")
+            for shown in (f"column {MARKUP}", SHOWN, str(2**63 - 1)):
                 only_text(page, shown, "table", "Rows")
     cluster.run("weirctl", "delivery", "delete", "rejected")
     target.shutdown()

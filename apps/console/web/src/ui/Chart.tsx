@@ -51,7 +51,7 @@ function Legend({ times, series, format, limit }: ChartProps) {
     <ul className="legend">
       {series.map((one) => (
         <li key={one.label}>
-          <i className={`line ${one.color}`} />
+          {one.label && <i className={`line ${one.color}`} />}
           {visible(one.label)} <b>{format(value(one))}</b>
         </li>
       ))}

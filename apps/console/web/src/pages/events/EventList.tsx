@@ -5,6 +5,7 @@ import { classes, list, visible } from "@/lib/text";
 import { Icon, type IconName } from "@/ui/Icon";
 import { Empty } from "@/ui/Layout";
 import { Link } from "@/ui/Link";
+import { Status } from "@/ui/Status";
 import { Ago, Time } from "@/ui/Time";
 import { groupOutages, type Outage } from "./outages";
 import "./events.css";
@@ -67,7 +68,8 @@ function OutageRow({ event, brief, outage: { brokers, endMs, parts } }: RowProps
           <Icon name="right" />
           <span>
             <b>{endMs ? `Outage of ${names} for ${duration(endMs - event.time_ms)}` : `${names} went down`}</b>{" "}
-            <span className="tag">{plural(parts.length, "event")}</span>
+            <span className="tag">{plural(parts.length, "event")}</span>{" "}
+            {parts.some((part) => part.event.ongoing) && <Status tone="problem">Ongoing</Status>}
           </span>
           <When event={event} brief={brief} />
         </summary>

@@ -29,7 +29,7 @@ export function groupOutages(events: ClusterEvent[]): Entry[] {
       open.outage.brokers.add(broker);
       down.add(broker);
     }
-    if (!open || event.ongoing || !(down.has(broker) || event.topic === "leader")) {
+    if (!open || !(down.has(broker) || event.topic === "leader")) {
       entries.add(entry);
       continue;
     }

@@ -4,22 +4,9 @@ import { useClock } from "@/lib/time";
 import { StreamField } from "@/pages/streams/StreamField";
 import { Action, POSITION_HINT } from "@/ui/Action";
 import { Field } from "@/ui/Field";
+import { missingInputs, withOutput } from "./application";
 
-const COMMENT_OR_QUOTED = /--.*|\/\*[\s\S]*?\*\/|'[^']*'|"[^"]*"/g;
-
-/** The SQL at the same length, with comments as spaces and quoted text as underscores. */
-const skeleton = (sql: string) =>
-  sql.replace(COMMENT_OR_QUOTED, (text) => (/^['"]/.test(text) ? "_" : " ").repeat(text.length));
-
-/** Makes the query at the end write its rows to a stream. Null if the SQL does not end with a query. */
-function withOutput(sql: string, stream: string): string | null {
-  const code = skeleton(sql).replace(/[\s;]+$/, "");
-  const start = code.length - code.slice(code.lastIndexOf(";") + 1).trimStart().length;
-  if (!/^(select|with)\b/i.test(code.slice(start))) return null;
-  const view = `CREATE VIEW query_rows AS\n${sql.slice(start, code.length)};`;
-  const output = `CREATE OUTPUT FROM query_rows TO STREAM '${stream.replaceAll("'", "''")}' FORMAT JSON;`;
-  return `${sql.slice(0, start)}${view}\n${output}`;
-}
+const BLANK = { name: "", inputs: "", output: "", from: "" };
 
 export function KeepRunning({ sql }: { sql: string }) {
   const clock = useClock();
@@ -28,18 +15,31 @@ export function KeepRunning({ sql }: { sql: string }) {
       label="Keep running"
       title="Create an application"
       route="POST /sql/apps"
-      initial={{ name: "", output: "", from: "" }}
-      args={({ name, output, from }) => ({ name, sql: withOutput(sql, output) ?? sql, from: clock.absolute(from) })}
+      initial={BLANK}
+      load={async () => ({ ...BLANK, inputs: await missingInputs(sql) })}
+      args={({ name, inputs, output, from }) => ({
+        name,
+        sql: inputs + (withOutput(sql, output) ?? sql),
+        from: clock.absolute(from),
+      })}
       check={() => (sql.trim() ? undefined : "Write a query first.")}
       onDone={({ name }) => navigate(pageOf("sql", name))}
     >
-      {({ bind }) => (
+      {({ values, bind }) => (
         <>
           <p>An application runs in the cluster, and stores each of its rows exactly once.</p>
           <div className="fields">
             <Field label="Name" required {...bind("name")} />
             {withOutput(sql, "") && <StreamField label="Existing stream for the rows" required {...bind("output")} />}
           </div>
+          {values.inputs && (
+            <Field
+              label="Inputs"
+              rows={5}
+              hint="Discovered from the records. Check that later ones will fit."
+              {...bind("inputs")}
+            />
+          )}
           <Field label="Start at" placeholder="latest" hint={POSITION_HINT} {...bind("from")} />
         </>
       )}

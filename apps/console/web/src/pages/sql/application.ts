@@ -1,0 +1,45 @@
+/** What an ad hoc query lacks to be an application: declared inputs, and an output. */
+import { call } from "@/api/client";
+
+const COMMENT_OR_QUOTED = /--.*|\/\*[\s\S]*?\*\/|'[^']*'|"[^"]*"/g;
+
+/** The SQL at the same length, with comments as spaces and quoted text as underscores. */
+const skeleton = (sql: string) =>
+  sql.replace(COMMENT_OR_QUOTED, (text) => (/^['"]/.test(text) ? "_" : " ").repeat(text.length));
+
+/** Makes the query at the end write its rows to a stream. Null if the SQL does not end with a query. */
+export function withOutput(sql: string, stream: string): string | null {
+  const code = skeleton(sql).replace(/[\s;]+$/, "");
+  const start = code.length - code.slice(code.lastIndexOf(";") + 1).trimStart().length;
+  if (!/^(select|with)\b/i.test(code.slice(start))) return null;
+  const view = `CREATE VIEW query_rows AS\n${sql.slice(start, code.length)};`;
+  const output = `CREATE OUTPUT FROM query_rows TO STREAM '${stream.replaceAll("'", "''")}' FORMAT JSON;`;
+  return `${sql.slice(0, start)}${view}\n${output}`;
+}
+
+/** The names, as written, that the first group of `pattern` matches at its end. */
+function namesAfter(pattern: RegExp, sql: string): string[] {
+  return [...skeleton(sql).matchAll(pattern)].map(({ 0: match = "", 1: name = "", index = 0 }) =>
+    sql.slice(index, index + match.length).slice(-name.length),
+  );
+}
+
+/** The discovered columns of the stream that the query calls `written`, or "" if that is no stream. */
+async function declaration(written: string): Promise<string> {
+  const q = written.replaceAll('"', "");
+  const streams = (await call("GET /streams", { q })).data?.streams.map(({ name }) => name) ?? [];
+  const stream = streams.includes(q) ? q : streams.find((name) => name.toUpperCase() === written.toUpperCase());
+  if (!stream) return "";
+  const { data, error } = await call("GET /streams/:stream/columns", { stream });
+  if (error) throw new Error(error.message);
+  return `${data.sql.trim().replace(/(INPUT )"[^"]*"/, (_, create) => create + written)}\n`;
+}
+
+/** Declarations for the streams that the SQL reads without declaring them. */
+export async function missingInputs(sql: string): Promise<string> {
+  const canonical = (name: string) => (name.startsWith('"') ? name.slice(1, -1) : name.toUpperCase());
+  const read = namesAfter(/\b(?:FROM|JOIN|TABLE)\s+(?!STREAM\b)(\w+)/gi, sql);
+  const missing = new Map(read.map((name) => [canonical(name), name]));
+  for (const name of namesAfter(/\bCREATE\s+(?:OR\s+REPLACE\s+)?\w+\s+(\w+)/gi, sql)) missing.delete(canonical(name));
+  return (await Promise.all([...missing.values()].map(declaration))).join("");
+}
