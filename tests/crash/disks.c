@@ -106,7 +106,7 @@ int main(int argc, char **argv)
     r.f.options.backend = JOURNAL_BACKEND_THREAD;
     r.f.options.buffered = true; /* a write, then a sync: two steps */
     trace_init(&r.trace, NULL);
-    record_forget_directories(has_option(argc, argv, "--forget-directories") ? "/group-2" : NULL);
+    record_forget_directories(has_option(argc, argv, "--forget-directories") ? "/a" : NULL);
     record_begin(r.f.dir, &r.trace);
     turns_begin(1);
     serve(&r, 1, 1);

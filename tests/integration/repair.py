@@ -14,7 +14,9 @@ import time
 from cluster import Cluster, expect, run_all, wait_for
 
 STREAM, SHARDS, LINES = "mended", 3, 6000
-SETTINGS = ["segment-bytes=256KiB", "ring-bytes=1MiB", "block-bytes=64KiB", "journal-file-bytes=4MiB", "journal-files=4",
+# Each group must fill a journal file, or a restart rewrites the damaged segments from it.
+JOURNAL_KIB = 4096 // int(os.environ.get("WEIR_GROUPS_PER_DIR") or 1)
+SETTINGS = ["segment-bytes=256KiB", "ring-bytes=1MiB", "block-bytes=64KiB", f"journal-file-bytes={JOURNAL_KIB}KiB", "journal-files=4",
             "cache-bytes=0"]
 
 
