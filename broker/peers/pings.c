@@ -200,8 +200,10 @@ static void on_timer(struct net_timer *timer)
 enum status peers_start_pings(struct peers *peers)
 {
     publish_disk(peers);
-    return net_timer_start(peers->options.loop, &peers->timer, now(peers) + PING_EVERY_MS,
-                           on_timer);
+    /* Further groups mostly have nothing to send: they wake together with their other timers. */
+    uint64_t early_ms = peers->options.group == 0 ? 0 : now(peers) % PING_EVERY_MS;
+    return net_timer_start(peers->options.loop, &peers->timer,
+                           now(peers) + PING_EVERY_MS - early_ms, on_timer);
 }
 
 bool peers_is_heard(const struct peers *peers, uint32_t broker)

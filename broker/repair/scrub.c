@@ -335,6 +335,9 @@ static void tick(struct net_timer *timer)
     uint64_t next_ms = s->credit > 0 && s->state.started_ms != 0 && s->wait_until_ms == 0
                            ? 1
                            : (uint64_t)SCRUB_TICK_MS;
+    if (s->state.started_ms == 0 && s->options.period_ms >= 60 * 1000) {
+        next_ms = 1000 - now(s) % 1000; /* between passes: together with the loop's other timers */
+    }
     status_ignore(net_timer_start(s->options.loop, timer, now(s) + next_ms, tick),
                   "a timer that has just fired has its room");
 }

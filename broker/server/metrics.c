@@ -90,7 +90,7 @@ static void write_disk(const struct measured *of, struct metrics *m)
     store_status(of->store, &disk);
     metrics_one(m, "weir_disk_out", METRIC_GAUGE,
                 "1: a disk write failed; writes are disabled until a restart.",
-                shards_are_out(of->shards) ? 1 : 0);
+                shards_are_out(of->shards) || of->has_unusable_disk ? 1 : 0);
     metrics_one(m, "weir_disk_full", METRIC_GAUGE,
                 "1: free space is below the reserve, and puts are rejected.", disk.full ? 1 : 0);
     metrics_one(m, "weir_disk_free_bytes", METRIC_GAUGE, "Free space of the data directory.",

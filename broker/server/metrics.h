@@ -11,6 +11,7 @@
 /* What they are read from. */
 struct measured {
     uint32_t broker;
+    bool has_unusable_disk; /* a directory was left out at the start */
     const struct store *store;
     const struct shards *shards;
     const struct route *route;

@@ -109,6 +109,7 @@ static void write_loop_metrics(struct server_loop *l, void *pages)
     }
     FOR_EACH_GROUP (l) {
         const struct measured measured = {.broker = s->config->id,
+                                          .has_unusable_disk = s->disks->total > s->disks->count,
                                           .store = g->store,
                                           .shards = g->shards,
                                           .route = l->view.route,
