@@ -124,13 +124,16 @@ PARTS = {
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
     "apps/console": "apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/process lib/topics proto/net",
-    "apps/cli": "lib/analytics apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition apps/analytics/live apps/analytics/plan "
-                "apps/analytics/tables apps/analytics/task",
+    "apps/cli": "lib/analytics apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition "
+                "apps/analytics/live apps/analytics/plan "
+                "apps/analytics/prepare apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb", "broker/crypt", "broker/health", "broker/keys",
+OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb",
+        "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
-        "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "apps/analytics/store", "broker/gateway", "client/cluster", "client/handle", "client/reader",
+        "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "apps/analytics/store", "broker/gateway",
+        "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
 PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")

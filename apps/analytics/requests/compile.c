@@ -1,5 +1,5 @@
 /* Checks the SQL of an application, and computes its next body. */
-#include "apps/analytics/definition/prepare.h"
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/requests/internal.h"
 #include "apps/analytics/tables/tables.h"
 #include "base/text.h"

@@ -6,8 +6,8 @@
 
 #include <weir/identity.h>
 
-#include "apps/analytics/definition/prepare.h"
 #include "apps/analytics/definition/streams.h"
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/tables/tables.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/text.h"

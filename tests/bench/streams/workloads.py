@@ -107,7 +107,8 @@ def shards(system, options, count):
         before = machine.counters(servers)
         time.sleep(options.seconds)
         idle = machine.since(before, servers)
-        return {**stream.load(**system.trickling | {"window": 8}, rate=1000, warm_up="2s"), "idle_cores": idle["server_cpu"] / idle["seconds"], "create_s": stream.create_seconds}
+        figures = stream.load(**system.trickling | {"window": 8}, rate=1000, warm_up="2s")
+        return {**figures, "idle_cores": idle["server_cpu"] / idle["seconds"], "create_s": stream.create_seconds}
 
 
 def failover(system, options):

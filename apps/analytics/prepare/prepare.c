@@ -1,4 +1,4 @@
-#include "apps/analytics/definition/prepare.h"
+#include "apps/analytics/prepare/prepare.h"
 
 #include <stdio.h>
 
