@@ -233,6 +233,7 @@ struct census {
 static void count_member(void *context, uint32_t index)
 {
     struct census *census = context;
+    CHECK(census->pool->members != NULL);
     const struct pool_member *member = &census->pool->members[index];
     census->objects += member->loop->objects + !list_empty(&member->loop->turns);
     census->sent += member->sent;

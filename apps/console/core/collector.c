@@ -247,7 +247,7 @@ const char *collector_brokers(struct collector *collector, struct arena *arena)
     const char *list = "";
     size_t count = cluster == NULL ? 0 : cluster->broker_count, named = 0;
     for (size_t i = 0; i < 2 * count && named < BROKERS_NAMED && list != NULL; i++) {
-        const struct weir_broker_status *broker = &cluster->brokers[i % count];
+        const struct weir_broker_status *broker = &cluster->brokers[i < count ? i : i - count];
         if ((processes_answer(&collector->processes, broker->name) != NULL) == (i < count)) {
             list = (const char *)arena_format(
                        arena, strchr(broker->host, ':') != NULL ? "%s%s[%s]:%u" : "%s%s%s:%u", list,

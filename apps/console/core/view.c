@@ -99,6 +99,7 @@ bool view_open(struct view *view, struct call *call)
     }
     call->as_of_ms = c->as_of_ms;
     view->sees_all_apps = call->session->sees_all_apps;
+    view->stream_count = 0;
     add_streams(view);
     IDMAP_FOR_EACH (node, &c->apps) {
         const struct tracked_app *app = (const struct tracked_app *)node;

@@ -124,7 +124,8 @@ static size_t plan_windows(const struct descent *descent, const struct range *ra
 size_t newest_read(struct newest *newest, struct call *call, const struct weir_stream *stream,
                    struct range *ranges, size_t count)
 {
-    AUTO(free_pointer) struct depth *depths = calloc(stream->shard_count, sizeof(*depths));
+    AUTO(free_pointer)
+    struct depth *depths = calloc(stream->shard_count + (size_t)1, sizeof(*depths));
     AUTO(free_pointer) struct range *windows = calloc(count + 1, sizeof(*windows));
     struct descent descent = {newest, depths};
     struct reading reading = {.call = call,

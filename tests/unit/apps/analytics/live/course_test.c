@@ -83,7 +83,7 @@ struct world {
     unsigned fenced, repeated;
 };
 
-struct lane {
+struct test_lane {
     uint32_t next_seq;
     uint8_t mark[BATCH_TOKEN_BYTES];
 };
@@ -93,8 +93,8 @@ struct worker {
     struct course course;
     struct plan *plan;
     size_t at[INPUTS], shard[INPUTS];
-    struct lane lanes[INPUTS][STREAMS * SHARDS_MAX]; /* of each identity */
-    size_t lane_count;                               /* of the targets that it asked */
+    struct test_lane lanes[INPUTS][STREAMS * SHARDS_MAX]; /* of each identity */
+    size_t lane_count;                                    /* of the targets that it asked */
     bool is_fenced, is_alive;
 };
 
@@ -105,7 +105,7 @@ static void put(struct worker *worker, size_t identity, const struct row *row,
 {
     struct world *w = worker->world;
     unsigned key = (unsigned)row->values[0];
-    struct lane *lanes = worker->lanes[identity];
+    struct test_lane *lanes = worker->lanes[identity];
     size_t to = SIZE_MAX;
     for (size_t i = 0; i < worker->lane_count; i++) {
         const struct target *t = &w->targets[i];
@@ -182,7 +182,7 @@ static void begin(struct worker *worker, struct world *w)
     worker->plan = plan_new(bytes_of_string(w->code), NULL, &errors);
     assert_non_null(worker->plan);
     for (size_t i = 0; i < w->target_count * INPUTS; i++) {
-        struct lane *lane = &worker->lanes[i % INPUTS][i / INPUTS];
+        struct test_lane *lane = &worker->lanes[i % INPUTS][i / INPUTS];
         struct producer_newest newest;
         if (producer_table_newest(w->targets[i / INPUTS].table, PRODUCER_NAMED | (i % INPUTS + 1),
                                   &newest)) {
