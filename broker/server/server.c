@@ -29,6 +29,7 @@ NODISCARD static enum status start_loops(struct server *s, struct error *error)
         s->loops[i].index = i;
         s->loops[i].net = i < s->loop_count ? net_pool_loop(s->pool, i) : control;
     }
+    CHECK(s->loop_count > 0);
     for (uint32_t i = 0; i < s->group_count; i++) {
         s->groups[i].loop = &s->loops[i % s->loop_count];
         s->groups[i].index = i;

@@ -175,7 +175,11 @@ static struct node *rewritten(const struct windowing *w, struct node *node)
     enum bound bound = bound_of(node);
     if (bound != BOUND_NONE &&
         !(w->rows && node->kind == NODE_NAME && name_resolve(w->rows, node, true))) {
-        struct node *value = result_bound(w, bound, node->place);
+        /* In ksqlDB a session ends with its last row; in Flink, a gap later. */
+        bool is_last_row = w->window->kind == WINDOW_SESSION && is_among(node->name, " WINDOWEND ");
+        struct node *value = is_last_row
+                                 ? made_call(w->planner, node->place, "MAX", w->window->time, NULL)
+                                 : result_bound(w, bound, node->place);
         if (is_among(node->name, " WINDOWSTART WINDOWEND ")) { /* ksqlDB's are numbers */
             value = made_call(w->planner, node->place, "UNIX_TIMESTAMP", value, NULL);
         }

@@ -42,6 +42,23 @@ static struct type common_decimal(struct type a, struct type b)
     return (struct type){TYPE_DECIMAL, (uint8_t)all, (uint8_t)scale, 0};
 }
 
+static struct type common_number(struct type a, struct type b)
+{
+    if ((a.kind == TYPE_NUMBER && (type_is_integer(b) || b.kind == TYPE_NUMBER)) ||
+        (b.kind == TYPE_NUMBER && type_is_integer(a))) {
+        return type_of(TYPE_NUMBER);
+    }
+    if (type_is_double(a) || type_is_double(b)) {
+        bool is_quotient =
+            (type_is_exact(a) || type_is_quotient(a)) && (type_is_exact(b) || type_is_quotient(b));
+        return (struct type){.kind = TYPE_DOUBLE, .precision = is_quotient ? QUOTIENT_DIGITS : 0};
+    }
+    if (a.kind == TYPE_DECIMAL || b.kind == TYPE_DECIMAL) {
+        return common_decimal(a, b);
+    }
+    return a.kind > b.kind ? a : b;
+}
+
 bool type_common(struct type a, struct type b, struct type *out)
 {
     if (a.kind == TYPE_NULL || b.kind == TYPE_NULL) {
@@ -49,20 +66,7 @@ bool type_common(struct type a, struct type b, struct type *out)
         return true;
     }
     if (type_is_number(a) && type_is_number(b)) {
-        bool has_decimal = a.kind == TYPE_DECIMAL || b.kind == TYPE_DECIMAL;
-        if ((a.kind == TYPE_NUMBER && (type_is_integer(b) || b.kind == TYPE_NUMBER)) ||
-            (b.kind == TYPE_NUMBER && type_is_integer(a))) {
-            *out = type_of(TYPE_NUMBER);
-        } else if (type_is_double(a) || type_is_double(b)) {
-            bool is_quotient = (type_is_exact(a) || type_is_quotient(a)) &&
-                               (type_is_exact(b) || type_is_quotient(b));
-            *out =
-                (struct type){.kind = TYPE_DOUBLE, .precision = is_quotient ? QUOTIENT_DIGITS : 0};
-        } else if (has_decimal) {
-            *out = common_decimal(a, b);
-        } else {
-            *out = a.kind > b.kind ? a : b;
-        }
+        *out = common_number(a, b);
         return true;
     }
     if ((type_is_text(a) && type_is_text(b)) || (type_is_binary(a) && type_is_binary(b))) {

@@ -26,6 +26,9 @@ WHERE userId = 'ann' GROUP BY userId EMIT CHANGES;
 SELECT userId, COUNT(*) n FROM orders WINDOW SESSION (60 SECONDS) GROUP BY userId EMIT CHANGES;
 --> userId, n: bob, 1 | ann, 3 | cy, 1
 
+SELECT userId, WINDOWEND - WINDOWSTART ms FROM orders WINDOW SESSION (60 SECONDS) GROUP BY userId HAVING COUNT(*) = 1 EMIT FINAL;
+--> userId, ms: bob, 0 | cy, 0
+
 SELECT userId, LATEST_BY_OFFSET(amount) l, EARLIEST_BY_OFFSET(amount) e FROM orders GROUP BY userId EMIT CHANGES;
 --> userId, l, e: ann, 10.0, 10.0 | bob, 40.0, 40.0 | ann, 30.0, 10.0 | ann, 20.0, 10.0 | cy, 5.0, 5.0
 
