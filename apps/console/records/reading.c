@@ -25,7 +25,7 @@ bool shard_has_offsets(const struct weir_shard *shard)
 
 bool shard_has_key(const struct weir_shard *shard, struct bytes partition_key)
 {
-    struct hash_range range;
+    struct hash_range range = {0};
     return hash_key_from_decimal(shard->hash_first, &range.first) == STATUS_OK &&
            hash_key_from_decimal(shard->hash_last, &range.last) == STATUS_OK &&
            hash_range_has(range, hash_key_of_partition_key(partition_key));

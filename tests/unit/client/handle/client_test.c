@@ -343,7 +343,13 @@ TEST(a_deleted_stream_fails_what_waits_and_what_comes)
     scene.fake.brokers[0].refuse = 1000;
     scene.fake.brokers[0].refuse_with = STATUS_NOT_FOUND;
     put(0, 5);
-    fake_run_ms(&scene.fake, 30);
+    /* A retry in flight would end as UNCERTAIN: delete at the start of a long backoff. */
+    fake_run_ms(&scene.fake, 300);
+    for (uint64_t puts = scene.fake.brokers[0].calls[RPC_PUT];
+         scene.fake.brokers[0].calls[RPC_PUT] == puts;) {
+        fake_run_ms(&scene.fake, 1);
+    }
+    fake_run_ms(&scene.fake, 5);
     scene.fake.deleting = true;
     fake_tell(&scene.fake);
     wait_over();
