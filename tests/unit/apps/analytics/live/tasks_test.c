@@ -541,7 +541,7 @@ static void run_seed(const char *code, const struct profile *profile, unsigned s
 static void search(const char *code, enum division division)
 {
     const char *given = getenv("WEIR_SEEDS");
-    unsigned seeds = given ? (unsigned)strtoul(given, NULL, 10) : IS_SANITIZED ? 4 : 30;
+    unsigned seeds = given ? (unsigned)strtoul(given, NULL, 10) : IS_SANITIZED ? 8 : 30;
     struct profile profile = {.division = division,
                               .text_sum = 1,
                               .parallelism.tasks = 4,
