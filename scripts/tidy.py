@@ -31,6 +31,7 @@ LAYERS = {
     "lib/iam/rights": "lib/aws lib/iam proto/schema",
     "lib/http": "proto/net",
     "lib/analytics": "lib/aws",
+    "lib/archive": "proto/schema",
     "lib/dynamodb": "",
     "lib/topics": "proto/schema",
     "lib/delivery/name": "",
@@ -129,7 +130,7 @@ PARTS = {
                 "apps/analytics/prepare apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb",
+OPEN = ("lib/analytics", "lib/archive", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb",
         "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "apps/analytics/store", "broker/gateway",
@@ -137,7 +138,7 @@ OPEN = ("lib/analytics", "apps/status", "lib/aws", "lib/topics", "base", "lib/ia
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
 PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")
-PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
+PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "lib/archive/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",

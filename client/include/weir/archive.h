@@ -1,0 +1,108 @@
+/* The archive: old records in an object store, and the restore of a lost cluster from there.
+ *
+ * All functions block, from any thread but the client's own. `timeout_ms` 0 is the default, and
+ * `error` may be NULL. Changes need the permission weir:OperateCluster, the status
+ * weir:DescribeCluster. WEIR_UNSUPPORTED: a process of the cluster is too old. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <weir/client.h>
+#include <weir/status.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The retention of an archived stream that keeps its records for good, in hours. */
+enum { WEIR_RETENTION_FOREVER = 876000 };
+
+enum weir_archive_action {
+    WEIR_ARCHIVE_SET = 1,           /* target, bucket, prefix, lag_ms, keep_ms; NULL and 0 stay */
+    WEIR_ARCHIVE_UNSET,             /* once no stream is archived, and their objects are deleted */
+    WEIR_ARCHIVE_STREAM_ON,         /* stream, local_s (0: 24 hours, or as it is), allow_clear */
+    WEIR_ARCHIVE_STREAM_OFF,        /* stream, accept_loss */
+    WEIR_ARCHIVE_SKIP,              /* stream, shard, accept_loss: gives up what is damaged */
+    WEIR_ARCHIVE_ADOPT,             /* a restored cluster may delete its predecessors' objects */
+    WEIR_ARCHIVE_ALLOW_FEWER_ZONES, /* for the shards that are being restored */
+};
+
+struct weir_archive_change {
+    enum weir_archive_action action;
+    const char *target, *bucket, *prefix;
+    uint64_t lag_ms, keep_ms;
+    const char *stream;
+    uint32_t shard, local_s;
+    bool allow_clear; /* the stream is not encrypted, so the store can read its records */
+    bool accept_loss;
+};
+
+WEIR_NODISCARD enum weir_status weir_archive_control(struct weir_client *client,
+                                                     const struct weir_archive_change *change,
+                                                     uint32_t timeout_ms, struct weir_error *error);
+
+struct weir_archive_stream {
+    const char *name;
+    uint32_t local_s, retention_hours, shards;
+    uint64_t bytes, pieces; /* in the store */
+    uint64_t pending_bytes; /* that brokers cannot drop yet */
+    uint64_t lag_ms;        /* a restore would lose at most the records of so long */
+};
+
+enum weir_archive_problem_kind {
+    WEIR_ARCHIVE_DAMAGED = 2, /* an object is missing or corrupt: reads of the range fail */
+    WEIR_ARCHIVE_GAP = 3,     /* brokers dropped the range unarchived: uploads have stopped */
+    WEIR_ARCHIVE_FORK = 4,    /* the log does not continue the archive: uploads have stopped */
+    WEIR_ARCHIVE_LOST = 5,    /* the range was skipped */
+};
+
+struct weir_archive_problem {
+    enum weir_archive_problem_kind kind;
+    const char *stream;
+    uint32_t shard;
+    uint64_t begin, end; /* offsets */
+};
+
+struct weir_archive_worker {
+    const char *name;
+    const char *error; /* of its requests to the store; "": they succeed */
+    uint64_t failing_ms;
+};
+
+struct weir_archive {
+    bool is_set; /* false: the cluster has no archive, and all else is zero or "" */
+    const char *target, *bucket, *prefix;
+    uint64_t wanted_lag_ms, keep_ms;
+    uint64_t line;
+    uint64_t restored_ms; /* Unix time of the last restore; 0: there was none */
+    bool needs_adoption;  /* it was restored, and deletes nothing that was written before */
+
+    uint64_t lag_ms; /* the age of the oldest thing that a restore would lose, at most */
+    uint64_t state_lag_ms, state_bytes; /* of the controllers' state; no bytes: none is known */
+    uint64_t disks_last_s;              /* without uploads; UINT64_MAX: no limit is known */
+    uint32_t fullest_broker;
+
+    uint32_t shards_behind;    /* wait for a worker after a restore of the controllers */
+    uint32_t shards_restoring; /* take no records yet after a restore of the whole cluster */
+    uint32_t shards_dropped;   /* whose objects are still to be deleted */
+    const char *restore_error; /* why restoring shards wait; or "" */
+
+    struct weir_archive_stream *streams; /* by name: those that the caller may see */
+    size_t stream_count;
+    struct weir_archive_problem *problems;
+    size_t problem_count;
+    struct weir_archive_worker *workers;
+    size_t worker_count;
+};
+
+/* *out is the caller's, to free. */
+WEIR_NODISCARD enum weir_status weir_archive_status(struct weir_client *client, uint32_t timeout_ms,
+                                                    struct weir_archive **out,
+                                                    struct weir_error *error);
+void weir_archive_free(struct weir_archive *archive); /* NULL is fine */
+
+#ifdef __cplusplus
+}
+#endif
