@@ -19,6 +19,7 @@
  *             ledger 1                         6fc3ba8
  *             state 7                          874479d
  *             topic 1                          c508e93
+ *             archive 1                        faa98a2
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
@@ -98,3 +99,7 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 /* The log of tasks, and the blocks of rows that they exchange. */
 #define FORMAT_SQL_TASKS 1
 #define OLDEST_SQL_TASKS 1
+
+/* The objects of the archive, which only weir-archivist reads (apps/archivist/core/object.h). */
+#define FORMAT_ARCHIVE 1
+#define OLDEST_ARCHIVE 1
