@@ -1,5 +1,6 @@
 #include "apps/status/finding.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -28,6 +29,19 @@ void judge_add(struct judge *judge, const struct about *about, enum severity sev
         (void)snprintf(finding->command, sizeof(finding->command), "%s%s", about->command,
                        takes_name ? about->name : "");
     }
+}
+
+void judge_duration(uint64_t ms, char out[DURATION_BYTES])
+{
+    static const struct {
+        uint64_t ms;
+        const char *name;
+    } units[] = {{86400000, "days"}, {3600000, "hours"}, {60000, "minutes"}, {1000, "s"}};
+    size_t i = 0;
+    while (i + 1 < sizeof(units) / sizeof(units[0]) && ms < 2 * units[i].ms) {
+        i++;
+    }
+    (void)snprintf(out, DURATION_BYTES, "%" PRIu64 " %s", ms / units[i].ms, units[i].name);
 }
 
 void finding_write(const struct judge_finding *finding, struct json *json)

@@ -8,6 +8,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include "apps/status/archive.h"
 #include "apps/status/backlog.h"
 #include "apps/status/prom.h"
 #include "base/address.h"
@@ -142,6 +143,26 @@ static enum weir_status check_topics(const struct health_options *options, struc
     return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without topics */
 }
 
+/* The cluster's own findings depend on whether it is being restored. Returns that. */
+static bool check_cluster(const struct health_options *options, const struct weir_cluster *cluster,
+                          uint32_t timeout_ms, struct health *out)
+{
+    struct weir_archive *archive = NULL;
+    if (cluster->active_controller != 0) {
+        enum weir_status status = weir_archive_status(options->client, timeout_ms, &archive, NULL);
+        out->archive = status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without one */
+    }
+    const struct weir_cluster rest = archive_without_restoring(cluster, archive);
+    judge_cluster(&out->judge, &rest, clock_unix_ms());
+    if (archive != NULL) {
+        judge_archive(&out->judge, archive);
+        judge_archive_problems(&out->judge, archive);
+    }
+    bool is_restoring = archive != NULL && archive->shards_restoring > 0;
+    weir_archive_free(archive);
+    return is_restoring;
+}
+
 /* ---- finding the controllers ---- */
 
 enum { BOOTSTRAP_MAX = 16 }; /* the client takes no longer list */
@@ -220,7 +241,7 @@ enum weir_status health_check(const struct health_options *options, struct healt
     struct judge *judge = &out->judge;
     struct weir_cluster *cluster = NULL;
     memset(out, 0, sizeof(*out));
-    out->apps = out->queues = out->topics = WEIR_UNAVAILABLE;
+    out->apps = out->queues = out->topics = out->archive = WEIR_UNAVAILABLE;
     if (get_status(options, &budget, judge, &cluster, error) == WEIR_OK) {
         if (processes_ask_of(options->client, cluster, WEIR_PROCESS_METRICS, NULL, NULL,
                              time_for_step(&budget, PROCESSES_PERCENT), &out->processes,
@@ -229,9 +250,12 @@ enum weir_status health_check(const struct health_options *options, struct healt
             return error->status;
         }
         out->processes.cluster = cluster;
-        judge_cluster(judge, cluster, clock_unix_ms());
+        bool is_restoring =
+            check_cluster(options, cluster, time_for_step(&budget, PROCESSES_PERCENT), out);
         look_at_processes(judge, &out->processes);
-        if (cluster->active_controller != 0) { /* else nobody could answer */
+        if (is_restoring) { /* they would all be without leaders */
+            out->apps = out->queues = out->topics = WEIR_BUSY;
+        } else if (cluster->active_controller != 0) { /* else nobody could answer */
             out->queues =
                 check_queues(options, cluster, judge, time_for_step(&budget, PROCESSES_PERCENT));
             out->topics = check_topics(options, judge, time_for_step(&budget, PROCESSES_PERCENT));

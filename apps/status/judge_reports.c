@@ -8,25 +8,10 @@
 enum {
     CERTIFICATE_DAYS = 30,
     EXPIRY_PERCENT = 80, /* of the retention: an unread record of that age is a problem */
-    DURATION_BYTES = 32,
 };
 
 static const double limit_near = 0.9;
 static const uint64_t day_ms = UINT64_C(24) * 60 * 60 * 1000;
-
-/* "13 s", "5 minutes", "9 days": in the largest unit of which there are two. */
-static void duration_text(uint64_t ms, char out[DURATION_BYTES])
-{
-    static const struct {
-        uint64_t ms;
-        const char *name;
-    } units[] = {{86400000, "days"}, {3600000, "hours"}, {60000, "minutes"}, {1000, "s"}};
-    size_t i = 0;
-    while (i + 1 < sizeof(units) / sizeof(units[0]) && ms < 2 * units[i].ms) {
-        i++;
-    }
-    (void)snprintf(out, DURATION_BYTES, "%" PRIu64 " %s", ms / units[i].ms, units[i].name);
-}
 
 static const char *kind_of(const char *process)
 {
@@ -118,7 +103,7 @@ void judge_backlog(struct judge *judge, const struct judge_backlog *backlog)
                    is_delivery ? "see weirctl delivery list: resume it, or start a weir-delivery"
                                : "start its workers, or delete it: weirctl app delete %s",
                    app->name);
-    duration_text(backlog->retention_ms > backlog->age_ms ? backlog->retention_ms - backlog->age_ms
+    judge_duration(backlog->retention_ms > backlog->age_ms ? backlog->retention_ms - backlog->age_ms
                                                           : 0,
                   left);
     if (backlog->retention_ms > 0 &&
@@ -148,7 +133,7 @@ void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, 
         judge_add(judge, ABOUT("certificate_expired", "cluster", ""), OUTAGE, RENEW_CERTIFICATE,
                   "the certificate of %s has expired", whose);
     } else if (end_ms - now_ms < CERTIFICATE_DAYS * day_ms) {
-        duration_text(end_ms - now_ms, left);
+        judge_duration(end_ms - now_ms, left);
         judge_add(judge, ABOUT("certificate_expiring", "cluster", ""), WARNING, RENEW_CERTIFICATE,
                   "the certificate of %s expires in %s", whose, left);
     }
@@ -195,7 +180,7 @@ void judge_topics(struct judge *judge, const struct weir_topic_stream *stream)
     enum { LATE_MS = 5 * 60 * 1000 };
     uint64_t at_risk_ms = (uint64_t)stream->retention_hours * 3600 * 1000 / 4 * 3;
     char lag[DURATION_BYTES];
-    duration_text(stream->behind_ms, lag);
+    judge_duration(stream->behind_ms, lag);
     if (stream->unowned_leases > 0 && stream->behind_messages > 0) {
         judge_add(
             judge, ABOUT("topics_without_worker", "topic", "", "systemctl start weir-delivery"),
@@ -208,7 +193,7 @@ void judge_topics(struct judge *judge, const struct weir_topic_stream *stream)
                   "see the log of weir-delivery; add workers, or use weirctl topic isolate",
                   "topics in %s are delivered %s late", stream->name, lag);
     }
-    duration_text(stream->cursor_behind_ms, lag);
+    judge_duration(stream->cursor_behind_ms, lag);
     if (stream->cursor_behind_ms >= LATE_MS) {
         judge_add(judge, ABOUT("subscriber_behind", "topic", ""),
                   stream->cursor_behind_ms >= at_risk_ms ? PROBLEM : WARNING,

@@ -15,3 +15,8 @@ struct about {
 
 void judge_add(struct judge *judge, const struct about *about, enum severity severity,
                const char *todo, const char *format, ...) __attribute__((format(printf, 5, 6)));
+
+enum { DURATION_BYTES = 32 };
+
+/* "13 s", "5 minutes", "9 days": in the largest unit of which there are two. */
+void judge_duration(uint64_t ms, char out[DURATION_BYTES]);

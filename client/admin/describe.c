@@ -6,6 +6,8 @@
 #include <weir/keyring.h>
 #include <weir/metadata.h>
 
+#include <weir/archive.h>
+
 #include "base/clock.h"
 #include "base/gaps.h"
 #include "client/admin/admin.h"
@@ -43,6 +45,7 @@ struct described_stream {
     struct weir_stream stream;
     struct shard_gaps *gaps; /* by shard number */
     char key[WEIR_RING_KEY_ID_BYTES];
+    uint32_t archive_local_s;
 };
 
 static struct shard_gaps *gaps_of(const struct weir_stream *stream)
@@ -53,6 +56,11 @@ static struct shard_gaps *gaps_of(const struct weir_stream *stream)
 const char *weir_stream_key(const struct weir_stream *stream)
 {
     return ((const struct described_stream *)stream)->key;
+}
+
+uint32_t weir_stream_archive_local_s(const struct weir_stream *stream)
+{
+    return ((const struct described_stream *)stream)->archive_local_s;
 }
 
 void weir_stream_free(struct weir_stream *stream)
@@ -171,6 +179,7 @@ static struct weir_stream *make_stream(const struct route *metadata, const struc
     if (row->attributes->encrypted) {
         (void)snprintf(described->key, sizeof(described->key), "%s", row->attributes->ring_key);
     }
+    described->archive_local_s = row->attributes->archive_local_s;
     stream->shards = calloc(row->shard_count + (size_t)1, sizeof(*stream->shards));
     described->gaps = calloc(row->shard_count + (size_t)1, sizeof(*described->gaps));
     if (stream->shards == NULL || described->gaps == NULL) {

@@ -155,10 +155,10 @@ static double share_copied(const struct broker_calls *all, const struct weir_mov
     if (leader == NULL || copy == NULL) {
         return (double)NAN;
     }
-    uint64_t end = max_u64(copy->durable_end, leader->log_start);
-    return end >= leader->commit
-               ? 1
-               : (double)(end - leader->log_start) / (double)(leader->commit - leader->log_start);
+    /* Of an archived stream only what is recent is copied, from where the copy was installed. */
+    uint64_t start = max_u64(leader->log_start, max_u64(leader->local_start, copy->local_start));
+    uint64_t end = max_u64(copy->durable_end, start);
+    return end >= leader->commit ? 1 : (double)(end - start) / (double)(leader->commit - start);
 }
 
 enum weir_status weir_moves_progress(struct weir_client *client, const struct weir_move *moves,

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "lib/archive/row.h"
+
 void text_time(uint64_t unix_ms, char out[TEXT_TIME_BYTES])
 {
     time_t seconds = (time_t)(unix_ms / 1000);
@@ -35,4 +37,13 @@ void text_duration(uint64_t ms, char out[TEXT_DURATION_BYTES])
              rest = (unsigned)(ms % units[i].ms / units[i + 1].ms);
     (void)snprintf(out, TEXT_DURATION_BYTES, "%u%.2s%.0u%.2s", whole, units[i].name, rest,
                    rest > 0 ? units[i + 1].name : "");
+}
+
+void text_retention(uint32_t hours, char out[TEXT_DURATION_BYTES])
+{
+    if (hours == ARCHIVE_RETENTION_FOREVER) {
+        (void)snprintf(out, TEXT_DURATION_BYTES, "forever");
+    } else {
+        (void)snprintf(out, TEXT_DURATION_BYTES, "%u h", hours);
+    }
 }

@@ -15,3 +15,6 @@ void text_time(uint64_t unix_ms, char out[TEXT_TIME_BYTES]);
 
 /* "30s", "1h30m", "4d": the largest unit and the next one, rounded down. */
 void text_duration(uint64_t ms, char out[TEXT_DURATION_BYTES]);
+
+/* "24 h", "forever". */
+void text_retention(uint32_t hours, char out[TEXT_DURATION_BYTES]);

@@ -19,6 +19,8 @@ static void print_unchecked(const char *what, enum weir_status status, const cha
 {
     if (status == WEIR_DENIED) {
         (void)printf("%s were not checked: that needs %s\n", what, permission);
+    } else if (status == WEIR_BUSY) {
+        (void)printf("%s were not checked: the cluster is busy, or being restored\n", what);
     } else if (status != WEIR_OK) {
         (void)printf("%s were not checked: no active controller listed them in time\n", what);
     }
@@ -40,6 +42,7 @@ static int print(const struct program *program, const struct health *health)
         json_bool(&json, "applications_checked", health->apps == WEIR_OK);
         json_bool(&json, "queues_checked", health->queues == WEIR_OK);
         json_bool(&json, "topics_checked", health->topics == WEIR_OK);
+        json_bool(&json, "archive_checked", health->archive == WEIR_OK);
         json_array_begin(&json, "findings");
         for (size_t i = 0; i < judge->count; i++) {
             json_object_begin(&json, NULL);

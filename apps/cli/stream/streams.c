@@ -87,12 +87,12 @@ int run_stream_delete(struct program *program, const char *const *words)
 int run_stream_retention(struct program *program, const char *const *words)
 {
     struct error bad;
-    uint64_t hours;
-    if (args_hours(words[1], "RETENTION", 1, 8760, &hours, &bad) != STATUS_OK) {
+    uint32_t hours;
+    if (args_retention(words[1], "RETENTION", &hours, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
     struct weir_error error;
-    if (weir_stream_retention(program->client, words[0], (uint32_t)hours, program->timeout_ms,
+    if (weir_stream_retention(program->client, words[0], hours, program->timeout_ms,
                               &error) != WEIR_OK) {
         return program_error(program, &error);
     }
@@ -251,12 +251,13 @@ static int print_list(const struct program *program, const struct figures *figur
         if (!is_listed(program, stream)) {
             continue;
         }
-        char created[TEXT_TIME_BYTES];
+        char created[TEXT_TIME_BYTES], retention[TEXT_DURATION_BYTES];
         text_time(stream->created_ms, created);
+        text_retention(stream->retention_hours, retention);
         table_add(&table, TABLE_PLAIN, "%s", stream->name);
         table_add(&table, state_colour(stream->state), "%s", weir_stream_state_name(stream->state));
         table_add(&table, TABLE_PLAIN, "%u", stream->shard_count);
-        table_add(&table, TABLE_PLAIN, "%u h", stream->retention_hours);
+        table_add(&table, TABLE_PLAIN, "%s", retention);
         table_add(&table, TABLE_FAINT, "%s", created);
         struct stream_size size = size_of(figures, stream->name);
         add_size(&table, &size);
@@ -354,6 +355,10 @@ static int shards_as_json(const struct program *program, const struct weir_strea
     json_object_begin(&json, NULL);
     if (with_stream) {
         stream_fields(&json, stream);
+        json_bool(&json, "archived", weir_stream_archive_local_s(stream) != 0);
+        if (weir_stream_archive_local_s(stream) != 0) {
+            json_number(&json, "archive_local_s", weir_stream_archive_local_s(stream));
+        }
     } else {
         json_string(&json, "stream", stream->name);
     }
@@ -427,6 +432,23 @@ static int shards_as_table(const struct program *program, const struct weir_stre
     return program_print_table(program, &table);
 }
 
+static void print_stream(const struct weir_stream *stream)
+{
+    char created[TEXT_TIME_BYTES], retention[TEXT_DURATION_BYTES], local[TEXT_DURATION_BYTES];
+    text_time(stream->created_ms, created);
+    text_retention(stream->retention_hours, retention);
+    (void)printf("stream     %s\nstate      %s\nshards     %u\nretention  %s\n", stream->name,
+                 weir_stream_state_name(stream->state), stream->shard_count, retention);
+    if (weir_stream_archive_local_s(stream) != 0) {
+        text_duration((uint64_t)weir_stream_archive_local_s(stream) * 1000, local);
+        (void)printf("archived   yes; brokers keep the last %s\n", local);
+    }
+    if (stream->third_copy_ms != WEIR_CLUSTER_WAIT) {
+        (void)printf("third copy %u ms\n", stream->third_copy_ms);
+    }
+    (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created, stream->version);
+}
+
 static int describe(struct program *program, const char *name, bool with_stream)
 {
     struct weir_error error;
@@ -440,16 +462,7 @@ static int describe(struct program *program, const char *name, bool with_stream)
         code = shards_as_json(program, stream, with_stream);
     } else {
         if (with_stream) {
-            char created[TEXT_TIME_BYTES];
-            text_time(stream->created_ms, created);
-            (void)printf("stream     %s\nstate      %s\nshards     %u\nretention  %u h\n",
-                         stream->name, weir_stream_state_name(stream->state), stream->shard_count,
-                         stream->retention_hours);
-            if (stream->third_copy_ms != WEIR_CLUSTER_WAIT) {
-                (void)printf("third copy %u ms\n", stream->third_copy_ms);
-            }
-            (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created,
-                         stream->version);
+            print_stream(stream);
         }
         code = shards_as_table(program, stream);
     }

@@ -43,6 +43,11 @@ WEIR_NODISCARD enum weir_status weir_archive_control(struct weir_client *client,
                                                      const struct weir_archive_change *change,
                                                      uint32_t timeout_ms, struct weir_error *error);
 
+/* For how long brokers keep the stream's archived records; 0: it is not archived. Only for a result
+ * of weir_stream_describe(), not for an entry of a list. */
+struct weir_stream;
+uint32_t weir_stream_archive_local_s(const struct weir_stream *stream);
+
 struct weir_archive_stream {
     const char *name;
     uint32_t local_s, retention_hours, shards;

@@ -1,0 +1,159 @@
+/* The commands that change the archive, and what is archived. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/cli/common/values.h"
+#include "lib/archive/row.h"
+
+enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000, BUCKET_BYTES = 256 };
+
+/* `done` is the field that tells programs so. */
+static int control(struct program *program, const struct weir_archive_change *change,
+                   const char *done)
+{
+    struct weir_error error;
+    if (weir_archive_control(program->client, change, program->timeout_ms, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    if (!program->json) {
+        return EXIT_CODE_OK;
+    }
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_bool(&json, done, true);
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
+/* In milliseconds; 0 if the option is not given. */
+static uint64_t period(struct values *values, const char *option, uint64_t bare_ms, uint64_t low_ms,
+                       uint64_t high_ms)
+{
+    const char *text = values_text(values, option);
+    uint64_t ms = 0;
+    struct error bad = {0};
+    bool is_good =
+        text == NULL || args_period(text, option, bare_ms, low_ms, high_ms, &ms, &bad) == STATUS_OK;
+    values_require(values, is_good, "%s", bad.text);
+    return ms;
+}
+
+struct location {
+    char bucket[BUCKET_BYTES], prefix[ARCHIVE_PREFIX_MAX + 1];
+};
+
+/* From "weir" and "/prod/eu/", or from "s3://weir/prod/eu". */
+static void take_location(struct values *values, struct location *out)
+{
+    const char *bucket = values_text(values, "--bucket"), *prefix = values_text(values, "--prefix");
+    values_require(values, prefix == NULL || strstr(prefix, "://") == NULL,
+                   "--prefix is a path within the bucket; give a whole URL as --bucket");
+    if (bucket != NULL) {
+        bucket += strncmp(bucket, "s3://", 5) == 0 ? 5 : 0;
+        size_t length = strcspn(bucket, "/");
+        values_require(values, length > 0 && length < BUCKET_BYTES && bucket[length - 1] != ':',
+                       "--bucket must be a bucket's name, or s3://BUCKET/PREFIX");
+        (void)snprintf(out->bucket, sizeof(out->bucket), "%.*s", (int)length, bucket);
+        const char *rest = bucket + length + strspn(bucket + length, "/");
+        values_require(values, *rest == '\0' || prefix == NULL,
+                       "--bucket has a prefix already; leave out one of them");
+        prefix = *rest == '\0' ? prefix : rest;
+    }
+    if (prefix != NULL) {
+        prefix += strspn(prefix, "/");
+        size_t length = strlen(prefix);
+        while (length > 0 && prefix[length - 1] == '/') {
+            length--;
+        }
+        values_require(values, length <= ARCHIVE_PREFIX_MAX, "the prefix is longer than %d bytes",
+                       ARCHIVE_PREFIX_MAX);
+        (void)snprintf(out->prefix, sizeof(out->prefix), "%.*s", (int)length, prefix);
+    }
+}
+
+int run_archive_set(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct values values = {.program = program};
+    struct location location = {0};
+    take_location(&values, &location);
+    struct weir_archive_change change = {.action = WEIR_ARCHIVE_SET,
+                                         .target = values_text(&values, "--target"),
+                                         .bucket = location.bucket,
+                                         .prefix = location.prefix};
+    change.lag_ms = period(&values, "--lag", SECOND_MS, ARCHIVE_LAG_MS_MIN, ARCHIVE_LAG_MS_MAX);
+    change.keep_ms = period(&values, "--keep", HOUR_MS, ARCHIVE_KEEP_MS_MIN, ARCHIVE_KEEP_MS_MAX);
+    values_require(&values,
+                   change.target != NULL || location.bucket[0] != '\0' ||
+                       location.prefix[0] != '\0' || change.lag_ms != 0 || change.keep_ms != 0,
+                   "nothing to set: name a target with --target, or a setting to change");
+    int code = values_finish(&values);
+    return code != EXIT_CODE_OK ? code : control(program, &change, "set");
+}
+
+int run_archive_unset(struct program *program, const char *const *words)
+{
+    (void)words;
+    return control(program, &(struct weir_archive_change){.action = WEIR_ARCHIVE_UNSET}, "unset");
+}
+
+int run_archive_skip(struct program *program, const char *const *words)
+{
+    struct weir_archive_change change = {
+        .action = WEIR_ARCHIVE_SKIP, .stream = words[0], .accept_loss = program->accept_loss};
+    if (weir_shard_parse(words[1], &change.shard) != WEIR_OK) {
+        return program_fail(program, WEIR_INVALID,
+                            "'%.60s' is not a shard: shardId-000000000000, or its number",
+                            words[1]);
+    }
+    if (!program->accept_loss) {
+        return program_fail(program, WEIR_INVALID,
+                            "this gives up records for good ('weirctl archive status' shows "
+                            "which): confirm with --accept-loss");
+    }
+    return control(program, &change, "skipped");
+}
+
+int run_archive_adopt(struct program *program, const char *const *words)
+{
+    (void)words;
+    if (!program_confirm(program, "This cluster will delete objects that the original one needs. "
+                                  "Is the original gone for good?")) {
+        return program_fail(program, WEIR_CANCELLED, "nothing was changed");
+    }
+    return control(program, &(struct weir_archive_change){.action = WEIR_ARCHIVE_ADOPT}, "adopted");
+}
+
+int run_archive_restore_zones(struct program *program, const char *const *words)
+{
+    (void)words;
+    return control(program, &(struct weir_archive_change){.action = WEIR_ARCHIVE_ALLOW_FEWER_ZONES},
+                   "allowed");
+}
+
+int run_stream_archive(struct program *program, const char *const *words)
+{
+    struct values values = {.program = program};
+    bool is_off = values_text(&values, "--off") != NULL;
+    values_exclusive(&values, "--off", "--local");
+    values_exclusive(&values, "--off", "--allow-clear");
+    values_require(&values, is_off || !program->accept_loss, "--accept-loss needs --off");
+    uint64_t local_ms =
+        period(&values, "--local", HOUR_MS, (uint64_t)ARCHIVE_LOCAL_S_MIN * SECOND_MS,
+               (uint64_t)8760 * HOUR_MS);
+    int code = values_finish(&values);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    const struct weir_archive_change change = {
+        .action = is_off ? WEIR_ARCHIVE_STREAM_OFF : WEIR_ARCHIVE_STREAM_ON,
+        .stream = words[0],
+        .local_s = (uint32_t)((local_ms + SECOND_MS - 1) / SECOND_MS),
+        .allow_clear = values_text(&values, "--allow-clear") != NULL,
+        .accept_loss = program->accept_loss};
+    struct weir_error error;
+    if (weir_archive_control(program->client, &change, program->timeout_ms, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    return program_changed(program, words[0], true);
+}

@@ -1,0 +1,187 @@
+/* weirctl archive status, and archive restore status. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "apps/cli/common/program.h"
+#include "apps/cli/common/text.h"
+#include "apps/status/archive.h"
+
+enum { PROBLEMS_SHOWN = 20 };
+
+static void print_settings(const struct weir_archive *archive)
+{
+    char lag[TEXT_DURATION_BYTES], keep[TEXT_DURATION_BYTES];
+    text_duration(archive->wanted_lag_ms, lag);
+    text_duration(archive->keep_ms, keep);
+    (void)printf("target    %s%s%s%s%s\n", archive->target,
+                 archive->bucket[0] != '\0' ? ", bucket " : "", archive->bucket,
+                 archive->prefix[0] != '\0' ? ", prefix " : "", archive->prefix);
+    (void)printf("settings  lag %s, keep %s\nline      %016" PRIx64 "\n", lag, keep, archive->line);
+}
+
+static void print_risk(const struct weir_archive *archive)
+{
+    char text[ARCHIVE_TEXT_BYTES], size[TEXT_SIZE_BYTES], age[TEXT_DURATION_BYTES];
+    archive_loss_text(archive, text);
+    (void)printf("behind    %s\n", text);
+    if (archive->state_bytes > 0) {
+        text_size(archive->state_bytes, size);
+        text_duration(archive->state_lag_ms, age);
+        (void)printf("state     %s, %s behind\n", size, age);
+    }
+    archive_disks_text(archive, text);
+    (void)printf("disks     %s\n", text[0] != '\0' ? text : "no limit is known");
+    if (archive->shards_dropped > 0) {
+        (void)printf("deleting  the objects of %u shard%s\n", archive->shards_dropped,
+                     archive->shards_dropped == 1 ? "" : "s");
+    }
+}
+
+static void print_workers(const struct weir_archive *archive)
+{
+    if (archive->worker_count == 0) {
+        (void)printf("workers   none\n");
+    }
+    for (size_t i = 0; i < archive->worker_count; i++) {
+        const struct weir_archive_worker *worker = &archive->workers[i];
+        char since[TEXT_DURATION_BYTES];
+        text_duration(worker->failing_ms, since);
+        (void)printf("%-9s %s", i == 0 ? "workers" : "", worker->name);
+        if (worker->error[0] != '\0') {
+            (void)printf(", failing for %s: %s", since, worker->error);
+        }
+        (void)printf("\n");
+    }
+}
+
+static void add_stream(struct table *table, const struct weir_archive_stream *stream)
+{
+    char local[TEXT_DURATION_BYTES], retention[TEXT_DURATION_BYTES], lag[TEXT_DURATION_BYTES];
+    char bytes[TEXT_SIZE_BYTES], pending[TEXT_SIZE_BYTES];
+    text_duration((uint64_t)stream->local_s * 1000, local);
+    text_retention(stream->retention_hours, retention);
+    text_duration(stream->lag_ms, lag);
+    text_size(stream->bytes, bytes);
+    text_size(stream->pending_bytes, pending);
+    table_add(table, TABLE_PLAIN, "%s", stream->name);
+    table_add(table, TABLE_PLAIN, "%u", stream->shards);
+    table_add(table, TABLE_PLAIN, "%s", local);
+    table_add(table, TABLE_PLAIN, "%s", retention);
+    table_add(table, TABLE_PLAIN, "%s", bytes);
+    table_add(table, TABLE_PLAIN, "%" PRIu64, stream->pieces);
+    table_add(table, TABLE_PLAIN, "%s", pending);
+    table_add(table, TABLE_PLAIN, "%s", lag);
+}
+
+static int print_streams(const struct program *program, const struct weir_archive *archive)
+{
+    static const char *const headings[] = {"STREAM",    ">SHARDS", ">LOCAL",   ">RETENTION",
+                                           ">ARCHIVED", ">PIECES", ">PENDING", ">BEHIND"};
+    if (archive->stream_count == 0) {
+        (void)printf("streams   none; weirctl stream archive STREAM adds one\n");
+        return EXIT_CODE_OK;
+    }
+    struct table table;
+    table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
+    for (size_t i = 0; i < archive->stream_count; i++) {
+        add_stream(&table, &archive->streams[i]);
+    }
+    (void)printf("\n");
+    return program_print_table(program, &table);
+}
+
+static void print_advice(const char *word, const char *what, const char *todo)
+{
+    (void)printf("\n%-8s %s\n         %s\n", word, what, todo);
+}
+
+static void print_findings(const struct weir_archive *archive)
+{
+    static struct judge judge; /* too large for the stack */
+    judge_archive(&judge, archive);
+    for (size_t i = 0; i < judge.count; i++) {
+        const struct judge_finding *finding = &judge.finding[i];
+        print_advice(finding->is_problem ? "problem:" : "warning:", finding->what, finding->todo);
+    }
+    for (size_t i = 0; i < archive->problem_count && i < PROBLEMS_SHOWN; i++) {
+        char what[JUDGE_TEXT_BYTES], todo[JUDGE_TEXT_BYTES];
+        archive_problem_explain(&archive->problems[i], what, todo);
+        print_advice(archive->problems[i].kind == WEIR_ARCHIVE_LOST ? "note:" : "problem:", what,
+                     todo);
+    }
+    if (archive->problem_count > PROBLEMS_SHOWN) {
+        (void)printf("\nand %zu more: --json lists them\n",
+                     archive->problem_count - PROBLEMS_SHOWN);
+    }
+    if (archive->needs_adoption) {
+        print_advice("note:", "this cluster was restored, and deletes no objects from before that",
+                     "unless this is a drill, or the original may still run: weirctl archive adopt");
+    }
+}
+
+static int print_status(const struct program *program, const struct weir_archive *archive)
+{
+    print_settings(archive);
+    print_risk(archive);
+    print_workers(archive);
+    int code = print_streams(program, archive);
+    print_findings(archive);
+    return code;
+}
+
+static int print_restore(const struct program *program, const struct weir_archive *archive)
+{
+    (void)program;
+    if (archive->restored_ms == 0) {
+        (void)printf("this cluster has not been restored\n");
+        return EXIT_CODE_OK;
+    }
+    char when[TEXT_TIME_BYTES];
+    text_time(archive->restored_ms, when);
+    (void)printf("restored  %s\nline      %016" PRIx64 "\n", when, archive->line);
+    uint32_t waiting = archive->shards_restoring + archive->shards_behind;
+    if (waiting == 0) {
+        (void)printf("shards    all are restored\n");
+    } else {
+        (void)printf("shards    %u to go\n", waiting);
+    }
+    print_workers(archive);
+    print_findings(archive);
+    return EXIT_CODE_OK;
+}
+
+static int show(struct program *program,
+                int (*print)(const struct program *program, const struct weir_archive *archive))
+{
+    struct weir_archive *archive = NULL;
+    struct weir_error error;
+    if (weir_archive_status(program->client, program->timeout_ms, &archive, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    int code = EXIT_CODE_OK;
+    if (program->json) {
+        struct json json = {0};
+        json_object_begin(&json, NULL);
+        archive_write(archive, &json);
+        json_object_end(&json);
+        code = program_print_json(program, &json);
+    } else if (archive->is_set) {
+        code = print(program, archive);
+    } else {
+        (void)printf("the cluster has no archive; weirctl archive set --target NAME sets one up\n");
+    }
+    weir_archive_free(archive);
+    return code;
+}
+
+int run_archive_status(struct program *program, const char *const *words)
+{
+    (void)words;
+    return show(program, print_status);
+}
+
+int run_archive_restore_status(struct program *program, const char *const *words)
+{
+    (void)words;
+    return show(program, print_restore);
+}

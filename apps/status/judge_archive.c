@@ -1,0 +1,155 @@
+/* The rules for the archive and for restores from it. */
+#include <stdio.h>
+
+#include "apps/status/archive.h"
+#include "apps/status/rules.h"
+#include "base/minmax.h"
+
+enum {
+    FAILING_MS = 10 * 1000, /* requests that fail for less are only retried */
+    LAG_FACTOR = 3,         /* of the wanted lag */
+    LAG_MARGIN_MS = 60 * 1000,
+    LAG_PROBLEM_MS = 3600 * 1000, /* beyond the wanted lag */
+    DISKS_PROBLEM_S = 6 * 3600,
+    STAKES_BYTES = 2 * ARCHIVE_TEXT_BYTES + 2,
+};
+
+#define STATUS_COMMAND "weirctl archive status"
+
+/* What it costs that uploads are late. */
+static void stakes_text(const struct weir_archive *archive, char out[STAKES_BYTES])
+{
+    char loss[ARCHIVE_TEXT_BYTES], disks[ARCHIVE_TEXT_BYTES];
+    archive_loss_text(archive, loss);
+    archive_disks_text(archive, disks);
+    (void)snprintf(out, STAKES_BYTES, "%s%s%s", loss, disks[0] != '\0' ? "; " : "", disks);
+}
+
+/* False: no worker's requests fail. */
+static bool judge_store(struct judge *judge, const struct weir_archive *archive, const char *stakes)
+{
+    const struct weir_archive_worker *longest = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < archive->worker_count; i++) {
+        const struct weir_archive_worker *worker = &archive->workers[i];
+        if (worker->error[0] != '\0' && worker->failing_ms >= FAILING_MS) {
+            count++;
+            longest = count == 1 || worker->failing_ms > longest->failing_ms ? worker : longest;
+        }
+    }
+    if (longest == NULL) {
+        return false;
+    }
+    char since[DURATION_BYTES], todo[JUDGE_TEXT_BYTES];
+    judge_duration(longest->failing_ms, since);
+    (void)snprintf(todo, sizeof(todo),
+                   "check the store, and the address and keys of target %.64s; %.64s reports: %s",
+                   archive->target, longest->name, longest->error);
+    judge_add(judge, ABOUT("archive_store_failing", "cluster", "", STATUS_COMMAND), PROBLEM, todo,
+              "the archive's store has failed for %s at %zu of %zu workers: %s", since, count,
+              archive->worker_count, stakes);
+    return true;
+}
+
+/* One finding, for the first cause. */
+static void judge_uploads(struct judge *judge, const struct weir_archive *archive)
+{
+    char stakes[STAKES_BYTES];
+    stakes_text(archive, stakes);
+    if (archive->worker_count == 0) {
+        judge_add(judge,
+                  ABOUT("archive_without_worker", "cluster", "", "systemctl start weir-archivist"),
+                  PROBLEM, "start a weir-archivist",
+                  "the archive has no worker, so nothing is uploaded and old records cannot be "
+                  "read: %s",
+                  stakes);
+        return;
+    }
+    bool is_restoring = archive->shards_restoring > 0 || archive->shards_behind > 0;
+    if (judge_store(judge, archive, stakes) || is_restoring ||
+        archive->lag_ms <= LAG_FACTOR * archive->wanted_lag_ms + LAG_MARGIN_MS) {
+        return;
+    }
+    bool is_urgent = archive->lag_ms > archive->wanted_lag_ms + LAG_PROBLEM_MS ||
+                     archive->disks_last_s < DISKS_PROBLEM_S;
+    judge_add(judge, ABOUT("archive_behind", "cluster", "", STATUS_COMMAND),
+              is_urgent ? PROBLEM : WARNING,
+              "see which streams in " STATUS_COMMAND
+              "; add a weir-archivist, or check the network to the store",
+              "the archive is behind: %s", stakes);
+}
+
+static void judge_restore(struct judge *judge, const struct weir_archive *archive)
+{
+    char todo[JUDGE_TEXT_BYTES] = "wait: weirctl archive restore status shows the progress";
+    if (archive->worker_count == 0) {
+        (void)snprintf(todo, sizeof(todo), "start all brokers, then a weir-archivist");
+    } else if (archive->restore_error[0] != '\0') {
+        (void)snprintf(todo, sizeof(todo),
+                       "%.200s: start all brokers; if they are in fewer than three zones: weirctl "
+                       "archive restore allow-fewer-zones",
+                       archive->restore_error);
+    }
+    if (archive->shards_restoring > 0) {
+        judge_add(judge, ABOUT("shards_restoring", "cluster", "", "weirctl archive restore status"),
+                  OUTAGE, todo, "%u shard%s being restored from the archive, and take%s no records",
+                  archive->shards_restoring, archive->shards_restoring == 1 ? " is" : "s are",
+                  archive->shards_restoring == 1 ? "s" : "");
+    }
+    if (archive->shards_behind > 0) {
+        judge_add(
+            judge, ABOUT("archive_catching_up", "cluster", "", "weirctl archive restore status"),
+            WARNING,
+            archive->worker_count == 0 ? "start a weir-archivist"
+                                       : "wait; if it persists, see the log of weir-archivist",
+            "the controllers were restored, and the archive of %u shard%s has not been "
+            "checked since: old records may be unreadable until then",
+            archive->shards_behind, archive->shards_behind == 1 ? "" : "s");
+    }
+}
+
+void judge_archive(struct judge *judge, const struct weir_archive *archive)
+{
+    if (archive->is_set) {
+        judge_restore(judge, archive);
+        judge_uploads(judge, archive);
+    }
+}
+
+static void judge_kind(struct judge *judge, const struct weir_archive *archive,
+                       enum weir_archive_problem_kind kind, const char *code)
+{
+    const struct weir_archive_problem *first = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < archive->problem_count; i++) {
+        if (archive->problems[i].kind == kind && count++ == 0) {
+            first = &archive->problems[i];
+        }
+    }
+    if (first == NULL) {
+        return;
+    }
+    char what[JUDGE_TEXT_BYTES], todo[JUDGE_TEXT_BYTES], more[64] = "";
+    archive_problem_explain(first, what, todo);
+    if (count > 1) {
+        (void)snprintf(more, sizeof(more), " (and %zu more: " STATUS_COMMAND ")", count - 1);
+    }
+    judge_add(judge, ABOUT(code, "cluster", "", STATUS_COMMAND), PROBLEM, todo, "%s%s", what, more);
+}
+
+void judge_archive_problems(struct judge *judge, const struct weir_archive *archive)
+{
+    judge_kind(judge, archive, WEIR_ARCHIVE_DAMAGED, "archive_damaged");
+    judge_kind(judge, archive, WEIR_ARCHIVE_GAP, "archive_gap");
+    judge_kind(judge, archive, WEIR_ARCHIVE_FORK, "archive_fork");
+}
+
+struct weir_cluster archive_without_restoring(const struct weir_cluster *cluster,
+                                              const struct weir_archive *archive)
+{
+    struct weir_cluster rest = *cluster;
+    uint32_t restoring = archive == NULL ? 0 : archive->shards_restoring;
+    rest.shards_without_leader -= min_u32(rest.shards_without_leader, restoring);
+    rest.shards_without_majority -= min_u32(rest.shards_without_majority, restoring);
+    return rest;
+}

@@ -1,0 +1,155 @@
+/* The archive: its settings, and what a restore would lose. */
+#include <weir/archive.h>
+
+#include "client/admin/admin.h"
+#include "client/handle/result.h"
+#include "proto/schema/archive.pb-c.h"
+#include "proto/schema/common.pb-c.h"
+#include "proto/schema/in_arena.h"
+
+/* ---- changes ---- */
+
+static const Weir__ArchiveControl__Action actions[] = {
+    [WEIR_ARCHIVE_SET] = WEIR__ARCHIVE_CONTROL__ACTION__SET,
+    [WEIR_ARCHIVE_UNSET] = WEIR__ARCHIVE_CONTROL__ACTION__UNSET,
+    [WEIR_ARCHIVE_STREAM_ON] = WEIR__ARCHIVE_CONTROL__ACTION__STREAM_ON,
+    [WEIR_ARCHIVE_STREAM_OFF] = WEIR__ARCHIVE_CONTROL__ACTION__STREAM_OFF,
+    [WEIR_ARCHIVE_SKIP] = WEIR__ARCHIVE_CONTROL__ACTION__SKIP,
+    [WEIR_ARCHIVE_ADOPT] = WEIR__ARCHIVE_CONTROL__ACTION__ADOPT,
+    [WEIR_ARCHIVE_ALLOW_FEWER_ZONES] = WEIR__ARCHIVE_CONTROL__ACTION__ALLOW_FEWER_ZONES,
+};
+
+static const struct admin_wait until_known = {
+    .every_ms = 20,
+    .is_settled = admin_is_active,
+    .late = "the stream is changed, but not all brokers know of it yet",
+};
+
+enum weir_status weir_archive_control(struct weir_client *client,
+                                      const struct weir_archive_change *change, uint32_t timeout_ms,
+                                      struct weir_error *error)
+{
+    if (change->action < WEIR_ARCHIVE_SET || change->action > WEIR_ARCHIVE_ALLOW_FEWER_ZONES) {
+        return handle_error(error, STATUS_INVALID, "unknown action %d", (int)change->action);
+    }
+    Weir__ArchiveSettings settings = WEIR__ARCHIVE_SETTINGS__INIT;
+    settings.target = admin_text(change->target);
+    settings.bucket = admin_text(change->bucket);
+    settings.prefix = admin_text(change->prefix);
+    settings.lag_ms = change->lag_ms;
+    settings.keep_ms = change->keep_ms;
+
+    Weir__ArchiveControl body = WEIR__ARCHIVE_CONTROL__INIT;
+    body.action = actions[change->action];
+    body.settings = change->action == WEIR_ARCHIVE_SET ? &settings : NULL;
+    body.stream = admin_text(change->stream);
+    body.shard = change->shard;
+    body.local_s = change->local_s;
+    body.allow_clear = change->allow_clear;
+    body.accept_loss = change->accept_loss;
+
+    struct admin_question question = {
+        .method = RPC_ARCHIVE_CONTROL, .body = &body.base, .changes = true};
+    if (change->action == WEIR_ARCHIVE_STREAM_ON || change->action == WEIR_ARCHIVE_STREAM_OFF) {
+        question.stream = body.stream;
+        question.then = admin_wait;
+        question.wait = &until_known;
+    }
+    return admin_ask(client, &question, ADMIN_WAIT(timeout_ms, NULL, error));
+}
+
+/* ---- the status ---- */
+
+void weir_archive_free(struct weir_archive *archive)
+{
+    result_free(archive);
+}
+
+static void fill_settings(const Weir__ArchiveSettings *from, struct weir_archive *out)
+{
+    out->is_set = true;
+    out->target = from->target;
+    out->bucket = from->bucket;
+    out->prefix = from->prefix;
+    out->wanted_lag_ms = from->lag_ms;
+    out->keep_ms = from->keep_ms;
+    out->line = from->line;
+    out->restored_ms = from->restored_ms;
+    out->needs_adoption = from->n_old_lines > 0 && !from->owns_old_lines;
+}
+
+static void fill_totals(const Weir__ArchiveStatus *from, struct weir_archive *out)
+{
+    out->lag_ms = from->lag_ms;
+    out->state_lag_ms = from->state_lag_ms;
+    out->state_bytes = from->state_bytes;
+    out->disks_last_s = from->disks_last_s;
+    out->fullest_broker = from->fullest_broker;
+    out->shards_behind = from->shards_behind;
+    out->shards_restoring = from->shards_restoring;
+    out->shards_dropped = from->shards_dropped;
+    out->restore_error = from->restore_error;
+}
+
+static void fill_lists(const Weir__ArchiveStatus *from, struct weir_archive *out)
+{
+    struct arena *arena = result_arena(out);
+    out->streams = in_arena_take(arena, from->n_streams * sizeof(*out->streams));
+    out->problems = in_arena_take(arena, from->n_problems * sizeof(*out->problems));
+    out->workers = in_arena_take(arena, from->n_workers * sizeof(*out->workers));
+    if (arena->failed) {
+        return;
+    }
+    for (size_t i = 0; i < from->n_streams; i++) {
+        const Weir__ArchiveStatus__Stream *one = from->streams[i];
+        out->streams[out->stream_count++] =
+            (struct weir_archive_stream){.name = one->name,
+                                         .local_s = one->local_s,
+                                         .retention_hours = one->retention_hours,
+                                         .shards = one->shards,
+                                         .bytes = one->bytes,
+                                         .pieces = one->pieces,
+                                         .pending_bytes = one->pending_bytes,
+                                         .lag_ms = one->lag_ms};
+    }
+    for (size_t i = 0; i < from->n_problems; i++) {
+        const Weir__ArchiveRange *range = from->problems[i]->range;
+        if (range != NULL && range->kind >= WEIR_ARCHIVE_DAMAGED &&
+            range->kind <= WEIR_ARCHIVE_LOST) {
+            out->problems[out->problem_count++] =
+                (struct weir_archive_problem){.kind = (enum weir_archive_problem_kind)range->kind,
+                                              .stream = from->problems[i]->stream,
+                                              .shard = from->problems[i]->shard,
+                                              .begin = range->begin,
+                                              .end = range->end};
+        }
+    }
+    for (size_t i = 0; i < from->n_workers; i++) {
+        const Weir__ArchiveStatus__Worker *one = from->workers[i];
+        out->workers[out->worker_count++] = (struct weir_archive_worker){
+            .name = one->name, .error = one->error, .failing_ms = one->failing_ms};
+    }
+}
+
+enum weir_status weir_archive_status(struct weir_client *client, uint32_t timeout_ms,
+                                     struct weir_archive **out, struct weir_error *error)
+{
+    struct weir_archive *archive = result_new(sizeof(*archive));
+    if (archive == NULL) {
+        return handle_error(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    *archive = (struct weir_archive){.target = "", .bucket = "", .prefix = "", .restore_error = ""};
+    Weir__Empty body = WEIR__EMPTY__INIT;
+    struct admin_read read = {.method = RPC_ARCHIVE_STATUS,
+                              .body = &body.base,
+                              .reply_type = &weir__archive_status__descriptor,
+                              .arena = result_arena(archive)};
+    enum weir_status status = admin_read(client, &read, timeout_ms, error);
+    const Weir__ArchiveStatus *reply = read.reply;
+    if (status == WEIR_OK && reply->settings != NULL) {
+        fill_settings(reply->settings, archive);
+        fill_totals(reply, archive);
+        fill_lists(reply, archive);
+    }
+    return result_give(archive, status, out, error);
+}
