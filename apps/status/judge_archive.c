@@ -149,7 +149,7 @@ struct weir_cluster archive_without_restoring(const struct weir_cluster *cluster
 {
     struct weir_cluster rest = *cluster;
     uint32_t restoring = archive == NULL ? 0 : archive->shards_restoring;
-    rest.shards_without_leader -= min_u32(rest.shards_without_leader, restoring);
-    rest.shards_without_majority -= min_u32(rest.shards_without_majority, restoring);
+    rest.shards_without_leader -= (uint32_t)min_u64(rest.shards_without_leader, restoring);
+    rest.shards_without_majority -= (uint32_t)min_u64(rest.shards_without_majority, restoring);
     return rest;
 }
