@@ -195,6 +195,17 @@ services:
     networks: [weir]
     volumes: ["worker-certificates:/etc/weir/certs:ro", "/var/tmp"] # the latter for windows that need more than memory
 
+  # Copies streams to the archive (docs/operating/archive.md); a target that is a folder is /var/lib/weir here.
+  archivist:
+    <<: *server
+    hostname: archivist-1
+    command: [archivist]
+    environment:
+      <<: *controllers
+      WEIR_METRICS_LISTEN: 0.0.0.0:9351
+    networks: [weir]
+    volumes: ["archivist:/var/lib/weir", "worker-certificates:/etc/weir/certs:ro"]
+
   # The web console (docs/using/console.md). It has no TLS here, so its port is published on loopback whatever WEIR_BIND says.
   console:
     <<: *server
@@ -252,6 +263,7 @@ volumes:
   worker-certificates:
   console-certificates:
   delivery:
+  archivist:
   controller-1:
   controller-2:
   controller-3:

@@ -42,5 +42,5 @@ _weir_server() {
 }
 
 complete -F _weir weir weirctl
-complete -o default -F _weir_server weir-broker weir-controller weir-delivery weir-analyst weir-console
+complete -o default -F _weir_server weir-broker weir-controller weir-delivery weir-analyst weir-archivist weir-console
 complete -F _weir_local weir-local

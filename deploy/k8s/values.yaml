@@ -21,7 +21,7 @@ certificates:
 # controllers share a node. false: brokers get the made-up zones a, b and c, so one failure can take all replicas of a shard.
 multiZone: false
 
-# Each of the five components also takes nodeSelector, tolerations, priorityClassName and podAnnotations.
+# Each of the six components also takes nodeSelector, tolerations, priorityClassName and podAnnotations.
 # `config` takes the keys of docs/reference/configuration.md.
 controller:
   replicas: 3 # 1, 3 or 5, at the first install only
@@ -53,6 +53,14 @@ analyst:
   resources:
     requests: {cpu: 250m, memory: 1Gi}
     limits: {memory: 2Gi}
+  config: {}
+
+# Idle until the cluster has an archive (docs/operating/archive.md).
+archivist:
+  replicas: 2
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 1Gi}
   config: {}
 
 # The web console. For an Ingress to the Service weir-console, set

@@ -27,6 +27,10 @@ scrape_configs:
     static_configs:
       - targets: ["analyst:9331"]
     relabel_configs: *names
+  - job_name: weir-archivist
+    static_configs:
+      - targets: ["archivist:9351"]
+    relabel_configs: *names
   - job_name: weir-console
     static_configs:
       - targets: ["console:9341"]

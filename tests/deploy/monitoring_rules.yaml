@@ -133,6 +133,88 @@ tests:
             exp_annotations:
               summary: delivery orders does not get on
               description: Its records wait in the stream, and are lost when they pass its retention.
+  - name: a cluster without an archive needs no worker
+    interval: 1m
+    input_series:
+      - {series: 'weir_archive_workers{instance="controller-1"}', values: '0x20'}
+      - {series: 'weir_archive_wanted_lag_seconds{instance="controller-1"}', values: '0x20'}
+      - {series: 'weir_archive_lag_seconds{instance="controller-1"}', values: '0x20'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: WeirArchiveWithoutWorker, exp_alerts: []}
+      - {eval_time: 15m, alertname: WeirArchiveBehind, exp_alerts: []}
+  - name: small disks are no alarm while uploads keep up
+    interval: 1m
+    input_series:
+      - {series: 'weir_archive_wanted_lag_seconds{instance="controller-1"}', values: '60x20'}
+      - {series: 'weir_archive_lag_seconds{instance="controller-1"}', values: '70x20'}
+      - {series: 'weir_archive_disks_last_seconds{instance="controller-1"}', values: '3600x20'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: WeirArchiveDisksFill, exp_alerts: []}
+      - {eval_time: 15m, alertname: WeirArchiveBehind, exp_alerts: []}
+  - name: the store of the archive is unreachable
+    interval: 1m
+    input_series:
+      - {series: 'weir_archive_wanted_lag_seconds{instance="controller-1"}', values: '60x30'}
+      - {series: 'weir_archive_lag_seconds{instance="controller-1"}', values: '0+60x30'}
+      - {series: 'weir_archive_failing_workers{instance="controller-1"}', values: '2x30'}
+      - {series: 'weir_archive_disks_last_seconds{instance="controller-1"}', values: '86400x19 7200x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: WeirArchiveStoreFails, exp_alerts: []}
+      - eval_time: 6m
+        alertname: WeirArchiveStoreFails
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: 'the store of the archive fails at 2 of its workers'
+              description: 'Brokers keep what is not uploaded, so their disks fill.'
+      - {eval_time: 14m, alertname: WeirArchiveBehind, exp_alerts: []}
+      - eval_time: 16m
+        alertname: WeirArchiveBehind
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: 'a restore from the archive would lose the last 16m 0s'
+              description: 'Records or the state of the controllers are uploaded late.'
+      - {eval_time: 19m, alertname: WeirArchiveDisksFill, exp_alerts: []}
+      - eval_time: 23m
+        alertname: WeirArchiveDisksFill
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: 'the archive is behind, and a disk is full in 2h 0m 0s'
+              description: 'Brokers drop nothing that is not uploaded: they will reject puts.'
+  - name: a damaged archive, and a restore without a worker
+    interval: 1m
+    input_series:
+      - {series: 'weir_archive_wanted_lag_seconds{instance="controller-1"}', values: '60x20'}
+      - {series: 'weir_archive_workers{instance="controller-1"}', values: '1x4 0x15'}
+      - {series: 'weir_archive_problems{instance="controller-1"}', values: '0x4 1x15'}
+      - {series: 'weir_archive_shards_restoring{instance="controller-1"}', values: '8x20'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: WeirArchiveWithoutWorker, exp_alerts: []}
+      - eval_time: 8m
+        alertname: WeirArchiveWithoutWorker
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: 'the archive has no worker'
+              description: 'Nothing is uploaded, and records that only the archive has cannot be read.'
+      - {eval_time: 9m, alertname: WeirArchiveDamaged, exp_alerts: []}
+      - eval_time: 11m
+        alertname: WeirArchiveDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: 'the archive has damaged or missing ranges: 1'
+              description: 'Their records cannot be read, or uploads of their shards have stopped.'
+      - {eval_time: 14m, alertname: WeirRestoreWaits, exp_alerts: []}
+      - eval_time: 16m
+        alertname: WeirRestoreWaits
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: 'shards wait for their restore: 8'
+              description: 'They take no records until then.'
   - name: topics in trouble
     interval: 1m
     input_series:

@@ -28,6 +28,7 @@ enum {
     BROKER_METRICS_PORT = 9311,
     DELIVERY_METRICS_PORT = 9321,
     ANALYST_METRICS_PORT = 9331,
+    ARCHIVIST_METRICS_PORT = 9351,
     CONSOLE_PORT = 7380,
     CONSOLE_METRICS_PORT = 9341,
     URL_BYTES = HOST_BYTES + 32,
@@ -191,7 +192,7 @@ static enum status make_broker(struct job *job, const char *dir, size_t number)
     return status == STATUS_OK ? write_file(job, dir, "broker.conf", text) : status;
 }
 
-/* Should this machine also deliver streams, or run SQL applications: `kind` is delivery or analyst. */
+/* Should this machine also run a worker: `kind` is delivery, analyst or archivist. */
 static enum status make_worker(struct job *job, const char *dir, size_t number, const char *kind,
                                int metrics_port)
 {
@@ -253,7 +254,10 @@ static enum status make_machine(struct job *job, size_t number)
     if (status == STATUS_OK) {
         status = make_worker(job, dir, number, "delivery", DELIVERY_METRICS_PORT);
     }
-    return status == STATUS_OK ? make_worker(job, dir, number, "analyst", ANALYST_METRICS_PORT)
+    if (status == STATUS_OK) {
+        status = make_worker(job, dir, number, "analyst", ANALYST_METRICS_PORT);
+    }
+    return status == STATUS_OK ? make_worker(job, dir, number, "archivist", ARCHIVIST_METRICS_PORT)
                                : status;
 }
 
@@ -388,11 +392,12 @@ int run_certificates(struct program *program, const char *const *words)
         (void)printf(
             "\nCopy each directory to /etc/weir on its machine, and start the services:\n"
             "  scp -r %s/%s/. root@%s:/etc/weir/\n"
-            "  systemctl enable --now weir-controller weir-broker weir-delivery weir-analyst\n"
+            "  systemctl enable --now weir-controller weir-broker\n"
+            "  systemctl enable --now weir-delivery weir-analyst weir-archivist\n"
             "  systemctl enable --now weir-console    # on the first machine, at port 7380\n"
             "For weir and weirctl: . %s/client/env\n"
             "For AWS clients:      . %s/client/aws-env\n"
-            "Ports 9301, 9311, 9321, 9331 and 9341 serve /metrics without authentication.\n"
+            "Ports 9301, 9311, 9321, 9331, 9341 and 9351 serve /metrics without authentication.\n"
             "Keep %s/authority off the cluster: its CA key gives full access.\n",
             job->out, job->host[0], job->host[0], job->out, job->out, job->out);
     }

@@ -12,6 +12,7 @@ resources:
   - brokers.yaml
   - delivery.yaml
   - analyst.yaml
+  - archivist.yaml
   - console.yaml
   - services.yaml
   - disruption.yaml

@@ -177,6 +177,48 @@ groups:
         annotations:
           summary: 'delivery {{ $labels.delivery }} does not get on'
           description: 'Its records wait in the stream, and are lost when they pass its retention.'
+      - alert: WeirArchiveWithoutWorker
+        expr: 'max(weir_archive_workers) == 0 and max(weir_archive_wanted_lag_seconds) > 0'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'the archive has no worker'
+          description: 'Nothing is uploaded, and records that only the archive has cannot be read.'
+      - alert: WeirArchiveStoreFails
+        expr: 'max(weir_archive_failing_workers) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the store of the archive fails at {{ $value }} of its workers'
+          description: 'Brokers keep what is not uploaded, so their disks fill.'
+      - alert: WeirArchiveBehind
+        expr: 'max(weir_archive_lag_seconds) > 3 * max(weir_archive_wanted_lag_seconds) + 60'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'a restore from the archive would lose the last {{ $value | humanizeDuration }}'
+          description: 'Records or the state of the controllers are uploaded late.'
+      - alert: WeirArchiveDisksFill
+        expr: 'min(weir_archive_disks_last_seconds) < 6 * 3600 and max(weir_archive_lag_seconds) > 3 * max(weir_archive_wanted_lag_seconds) + 60'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'the archive is behind, and a disk is full in {{ $value | humanizeDuration }}'
+          description: 'Brokers drop nothing that is not uploaded: they will reject puts.'
+      - alert: WeirArchiveDamaged
+        expr: 'max(weir_archive_problems) > 0'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'the archive has damaged or missing ranges: {{ $value }}'
+          description: 'Their records cannot be read, or uploads of their shards have stopped.'
+      - alert: WeirRestoreWaits
+        expr: 'max(weir_archive_shards_restoring) > 0'
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: 'shards wait for their restore: {{ $value }}'
+          description: 'They take no records until then.'
       - alert: WeirSubscriberBehind
         expr: 'max(weir_topic_subscriber_behind_seconds) > 900'
         for: 5m

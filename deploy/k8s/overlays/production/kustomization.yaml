@@ -2,8 +2,8 @@
 # cert-manager and its CSI driver, metrics for the Prometheus operator. Copy it, and change
 #
 #   - the image, in a registry of yours
-#   - the cluster's UUID, in certificates.yaml, issuer.yaml, delivery.yaml, analyst.yaml and console.yaml (uuidgen),
-#     only before the first start
+#   - the cluster's UUID, in certificates.yaml, issuer.yaml, delivery.yaml, analyst.yaml, archivist.yaml and console.yaml
+#     (uuidgen), only before the first start
 #   - the storage class, the sizes, and the number of brokers, in broker.yaml and controller.yaml
 #
 # and make the cluster key, once, with a copy in a safe place:
@@ -28,4 +28,5 @@ patches:
   - path: certificates.yaml
   - path: delivery.yaml
   - path: analyst.yaml
+  - path: archivist.yaml
   - path: console.yaml

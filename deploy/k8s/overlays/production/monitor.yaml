@@ -21,7 +21,7 @@ metadata:
 spec:
   selector:
     matchExpressions:
-      - {key: app.kubernetes.io/component, operator: In, values: [delivery, analyst, console]}
+      - {key: app.kubernetes.io/component, operator: In, values: [delivery, analyst, archivist, console]}
   podMetricsEndpoints:
     - port: metrics
       interval: 15s
