@@ -1,5 +1,7 @@
 #include "lib/archive/row.h"
 
+#include <stddef.h>
+
 #include "base/check.h"
 #include "base/minmax.h"
 #include "lib/archive/mutant.h"

@@ -13,7 +13,7 @@ enum {
     CHUNKS_KEPT = 128,       /* 8 MiB at most stay with an idle loop */
     READ_BYTES = 128 * 1024, /* one read of a socket; within the L2 cache */
     TRACES_PER_SECOND = 10,  /* about strangers' connections */
-    NET_METHODS_MAX = 320,   /* numbers of methods, for counting */
+    NET_METHODS_MAX = 352,   /* numbers of methods, for counting */
     TURN_ROUNDS = 8,         /* a turn may schedule turns; then the sockets get a look in */
 };
 
