@@ -31,26 +31,6 @@ static struct delivery *find(struct worker *worker, uint64_t id)
 
 /* ---- targets ---- */
 
-static void take_secret(const struct weir_definition *from, const char *name, char *out,
-                        size_t most)
-{
-    for (size_t i = 0; i < from->secret_count; i++) {
-        if (strcmp(from->secrets[i].name, name) == 0 && from->secrets[i].size <= most) {
-            memcpy(out, from->secrets[i].value, from->secrets[i].size);
-        }
-    }
-}
-
-/* `to` is zeroed, so a part of the token that is not full ends it. */
-static void take_secrets(const struct weir_definition *from, struct target *to)
-{
-    take_secret(from, TARGET_SECRET, to->secret, TARGET_SECRET_BYTES - 1);
-    for (size_t i = 0; i < TARGET_TOKEN_PARTS; i++) {
-        take_secret(from, target_token_parts[i], to->session_token + i * TARGET_TOKEN_PART_BYTES,
-                    TARGET_TOKEN_PART_BYTES);
-    }
-}
-
 /* Who is to sign for a search service is another target, which an administrator has made. */
 static void take_role(struct worker *worker, struct place *place)
 {
@@ -105,7 +85,10 @@ static bool fetch_place(struct worker *worker, bool is_own, const char *name, st
             place_drop(place);
             place = NULL;
         } else {
-            take_secrets(from, &place->target);
+            for (size_t i = 0; i < from->secret_count; i++) {
+                target_take_secret(&place->target, from->secrets[i].name,
+                                   bytes_of(from->secrets[i].value, from->secrets[i].size));
+            }
             take_role(worker, place);
             place->target.is_given = !is_own;
         }

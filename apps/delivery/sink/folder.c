@@ -3,9 +3,9 @@
  * neither can cut short what the other has synced. */
 #include "apps/delivery/sink/folder.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "base/text.h"
 
 enum {
@@ -199,29 +200,107 @@ enum status folder_get(const struct target *target, const struct object *object,
     return got == 0 ? STATUS_OK : failed("cannot read", path, error);
 }
 
-enum status folder_list(const struct target *target, const char *bucket, const char *prefix,
-                        struct buf *out, struct error *error)
+/* Something below the target is not there. That counts only if the target itself is. */
+static enum status check_root(const struct target *target, struct error *error)
 {
-    char root[PATH_BYTES];
-    int length =
-        snprintf(root, sizeof(root), "%s%s%s", target->path, bucket[0] == '\0' ? "" : "/", bucket);
-    char *const paths[] = {root, NULL};
-    FTS *walk = length > 0 && (size_t)length < sizeof(root)
-                    ? fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, NULL)
-                    : NULL;
-    if (walk == NULL) {
-        return failed("cannot list", target->path, error);
+    return access(target->path, X_OK) == 0 ? STATUS_OK : failed("cannot open", target->path, error);
+}
+
+enum status folder_get_range(const struct target *target, const struct object *object,
+                             struct sink_range range, struct buf *out, struct error *error)
+{
+    char path[PATH_BYTES];
+    struct stat about;
+    if (path_of(target, object, path) == 0) {
+        return error_set(error, STATUS_INVALID, "the object name is not a valid path");
+    }
+    AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT) {
+        enum status status = check_root(target, error);
+        return status != STATUS_OK ? status
+                                   : error_set(error, STATUS_NOT_FOUND, "%s is missing", path);
+    }
+    if (fd < 0 || fstat(fd, &about) != 0) {
+        return failed("cannot read", path, error);
+    }
+    uint64_t end = min_u64((uint64_t)about.st_size, range.from + range.size);
+    if (end > range.from && buf_reserve(out, end - range.from) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    for (ssize_t got = 1; range.from < end && got > 0; range.from += (uint64_t)got) {
+        got = pread(fd, out->data + out->size, end - range.from, (off_t)range.from);
+        if (got < 0) {
+            return failed("cannot read", path, error);
+        }
+        out->size += (size_t)got;
+    }
+    return STATUS_OK;
+}
+
+struct walk {
+    const struct target *target;
+    const struct sink_listing *listing;
+    char path[PATH_BYTES];
+    size_t key_at; /* where in the path the key begins */
+    struct error *error;
+};
+
+static void close_folder(DIR **folder)
+{
+    if (*folder != NULL) {
+        (void)closedir(*folder);
+    }
+}
+
+/* The path has `length` bytes, the last a slash. It ends, since paths are bounded. */
+static enum status walk_folder(struct walk *walk, size_t length) /* NOLINT(misc-no-recursion) */
+{
+    const struct sink_listing *listing = walk->listing;
+    const char *key = walk->path + walk->key_at;
+    walk->path[length] = '\0';
+    AUTO(close_folder) DIR *folder = opendir(walk->path);
+    if (folder == NULL) {
+        return errno == ENOENT ? check_root(walk->target, walk->error)
+                               : failed("cannot list", walk->path, walk->error);
     }
     enum status status = STATUS_OK;
-    for (FTSENT *at = fts_read(walk); at != NULL && status == STATUS_OK; at = fts_read(walk)) {
-        const char *key = at->fts_path + (at->fts_pathlen > length ? length + 1 : length);
-        size_t most = strlen(key) < strlen(prefix) ? strlen(key) : strlen(prefix);
-        if (at->fts_info == FTS_D && strncmp(key, prefix, most) != 0) {
-            (void)fts_set(walk, at, FTS_SKIP); /* nothing in it has the prefix */
-        } else if (at->fts_info == FTS_F && strncmp(key, prefix, strlen(prefix)) == 0) {
-            status = buf_append(out, key, strlen(key) + 1);
+    const struct dirent *entry;
+    for (errno = 0; status == STATUS_OK && (entry = readdir(folder)) != NULL; errno = 0) {
+        struct stat about;
+        size_t end = length + strlen(entry->d_name);
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+            end + 2 > PATH_BYTES) {
+            continue;
+        }
+        memcpy(walk->path + length, entry->d_name, end - length + 1);
+        if (strncmp(key, listing->prefix, strlen(listing->prefix)) != 0) {
+            continue;
+        }
+        if (fstatat(dirfd(folder), entry->d_name, &about, AT_SYMLINK_NOFOLLOW) != 0) {
+            status = errno == ENOENT ? STATUS_OK : failed("cannot list", walk->path, walk->error);
+        } else if (S_ISDIR(about.st_mode)) {
+            memcpy(walk->path + end, "/", 2);
+            status = listing->only_folders ? listing->visit(listing->context, key, 0)
+                                           : walk_folder(walk, end + 1);
+        } else if (S_ISREG(about.st_mode) && !listing->only_folders) {
+            status = listing->visit(listing->context, key, (uint64_t)about.st_size);
         }
     }
-    (void)fts_close(walk);
-    return status == STATUS_OK ? status : error_set(error, status, "out of memory");
+    return status == STATUS_OK && errno != 0 ? failed("cannot list", walk->path, walk->error)
+                                             : status;
+}
+
+enum status folder_each(const struct target *target, const struct sink_listing *listing,
+                        struct error *error)
+{
+    const char *slash = strrchr(listing->prefix, '/');
+    size_t folders = slash == NULL ? 0 : (size_t)(slash + 1 - listing->prefix);
+    const struct object first = {.bucket = listing->bucket,
+                                 .key = bytes_of(listing->prefix, folders)};
+    struct walk walk = {.target = target, .listing = listing, .error = error};
+    if (path_of(target, &first, walk.path) == 0) {
+        return error_set(error, STATUS_INVALID, "the prefix is not a valid path");
+    }
+    walk.key_at = strlen(walk.path) - folders;
+    return walk_folder(&walk, strlen(walk.path));
 }

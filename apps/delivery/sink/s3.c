@@ -1,6 +1,7 @@
 #include "apps/delivery/sink/s3.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 enum {
     HOST_BYTES = 512,
     ANSWER_MAX = 16 * 1024 * 1024, /* a list of 1,000 keys */
+    ERROR_MAX = 64 * 1024,
     OBJECT_MAX = 1024 * 1024 * 1024,
     QUERY_BYTES = 4 * 1024,
     ID_BYTES = 1024,
@@ -36,6 +38,7 @@ struct request {
     struct object object;    /* key: "" for the bucket's own */
     const uint8_t *md5;      /* of its body, where that is known already */
     char query[QUERY_BYTES]; /* encoded and sorted */
+    char range[64];          /* the header; "": none */
     char host[HOST_BYTES];   /* with the port */
     struct buf path, url;
     struct exchange x;
@@ -114,6 +117,9 @@ static enum status write_headers(struct request *r)
                                          .storage_class = r->object.storage_class,
                                          .md5 = body.size > 0 ? md5 : NULL};
     enum status status = exchange_sign(&r->x, r->target, &place);
+    if (status == STATUS_OK && r->range[0] != '\0') {
+        status = exchange_header(&r->x, "Range", r->range);
+    }
     if (status == STATUS_OK && strcmp(r->method, "GET") != 0) {
         status = exchange_header(&r->x, "Content-Type", "application/octet-stream");
     }
@@ -494,7 +500,6 @@ enum status s3_get(CURL *curl, const struct target *target, const struct object 
 
 bool s3_lacks(CURL *curl, const struct target *target, const struct object *object)
 {
-    enum { ERROR_MAX = 64 * 1024 }; /* of an object that is there no more is read */
     AUTO(request_release)
     struct request r = {.method = "GET",
                         .target = target,
@@ -504,32 +509,64 @@ bool s3_lacks(CURL *curl, const struct target *target, const struct object *obje
     return ask(curl, &r, &why) == STATUS_VALIDATION || r.x.code == 404;
 }
 
-enum status s3_list(CURL *curl, const struct target *target, const char *bucket, const char *prefix,
-                    struct buf *out, struct error *error)
+enum status s3_get_range(CURL *curl, const struct target *target, const struct object *object,
+                         struct sink_range range, struct buf *out, struct error *error)
 {
-    char begin[QUERY_BYTES / 2], token[ID_BYTES] = "", encoded[ID_BYTES + 32] = "";
-    enum status status = write_encoded(prefix, begin, sizeof(begin));
+    AUTO(request_release)
+    struct request r = {.method = "GET",
+                        .target = target,
+                        .object = {.bucket = object->bucket, .key = object->key},
+                        .x = {.answer_max = range.size + ERROR_MAX}};
+    char code[64];
+    (void)snprintf(r.range, sizeof(r.range), "bytes=%" PRIu64 "-%" PRIu64, range.from,
+                   range.from + range.size - 1);
+    enum status status = ask(curl, &r, error);
     if (status != STATUS_OK) {
-        return error_set(error, status, "the prefix %s is too long", prefix);
+        take_element(&r.x.answer, "Code", code, sizeof(code));
+        return r.x.code == 416 ? STATUS_OK
+               : r.x.code == 404 && strcmp(code, "NoSuchKey") == 0
+                   ? error_set(error, STATUS_NOT_FOUND, "%s has no object %.*s", target->url,
+                               (int)object->key.size, (const char *)object->key.data)
+               : status == STATUS_NOT_FOUND ? STATUS_UNAVAILABLE
+                                            : status;
     }
-    do {
-        AUTO(request_release)
-        struct request r = {.method = "GET",
-                            .target = target,
-                            .object = {.bucket = bucket, .key = bytes_of("", 0)}};
-        char key[QUERY_BYTES];
-        size_t at = 0;
-        (void)snprintf(r.query, sizeof(r.query), "%s%s%slist-type=2&prefix=%s",
-                       encoded[0] == '\0' ? "" : "continuation-token=", encoded,
-                       encoded[0] == '\0' ? "" : "&", begin);
-        status = ask(curl, &r, error);
-        while (status == STATUS_OK && next_element(&r.x.answer, &at, "Key", key, sizeof(key))) {
-            status = buf_append(out, key, strlen(key) + 1);
+    if (r.x.answer.size > range.size || (r.x.code != 206 && range.from > 0)) {
+        return error_set(error, STATUS_INVALID, "%s does not return ranges of objects", target->url);
+    }
+    status = buf_append(out, r.x.answer.data, r.x.answer.size);
+    return status == STATUS_OK ? status : error_set(error, status, "out of memory");
+}
+
+enum status s3_list(CURL *curl, const struct target *target, const struct sink_listing *listing,
+                    struct s3_cursor *cursor, struct error *error)
+{
+    AUTO(request_release)
+    struct request r = {.method = "GET",
+                        .target = target,
+                        .object = {.bucket = listing->bucket, .key = bytes_of("", 0)}};
+    char key[QUERY_BYTES / 2], text[ID_BYTES];
+    bool goes_on = cursor->token[0] != '\0';
+    if (write_encoded(listing->prefix, key, sizeof(key)) != STATUS_OK ||
+        snprintf(r.query, sizeof(r.query), "%s%s%s%slist-type=2&prefix=%s",
+                 goes_on ? "continuation-token=" : "", cursor->token, goes_on ? "&" : "",
+                 listing->only_folders ? "delimiter=%2F&" : "", key) >= (int)sizeof(r.query)) {
+        return error_set(error, STATUS_INVALID, "the prefix %s is too long", listing->prefix);
+    }
+    enum status status = ask(curl, &r, error);
+    if (status == STATUS_OK && memmem(r.x.answer.data, r.x.answer.size, "ListBucket", 10) == NULL) {
+        return error_set(error, STATUS_UNAVAILABLE, "%s did not return a listing", target->url);
+    }
+    /* Each of the two is searched for by itself, since stores order the fields differently. */
+    for (size_t at = 0, size_at = 0;
+         status == STATUS_OK &&
+         next_element(&r.x.answer, &at, listing->only_folders ? "Prefix" : "Key", key, sizeof(key));) {
+        if (!listing->only_folders) {
+            (void)next_element(&r.x.answer, &size_at, "Size", text, sizeof(text));
+            status = listing->visit(listing->context, key, strtoull(text, NULL, 10));
+        } else if (strlen(key) > strlen(listing->prefix)) {
+            status = listing->visit(listing->context, key, 0);
         }
-        if (status == STATUS_OK) {
-            take_element(&r.x.answer, "NextContinuationToken", token, sizeof(token));
-            status = write_encoded(token, encoded, sizeof(encoded));
-        }
-    } while (status == STATUS_OK && token[0] != '\0');
-    return status;
+    }
+    take_element(&r.x.answer, "NextContinuationToken", text, sizeof(text));
+    return status == STATUS_OK ? write_encoded(text, cursor->token, sizeof(cursor->token)) : status;
 }

@@ -13,8 +13,19 @@ NODISCARD enum status s3_delete(CURL *curl, const struct target *target,
                                 const struct object *object, struct error *error);
 NODISCARD enum status s3_get(CURL *curl, const struct target *target, const struct object *object,
                              struct buf *out, struct error *error);
-NODISCARD enum status s3_list(CURL *curl, const struct target *target, const char *bucket,
-                              const char *prefix, struct buf *out, struct error *error);
+NODISCARD enum status s3_get_range(CURL *curl, const struct target *target,
+                                   const struct object *object, struct sink_range range,
+                                   struct buf *out, struct error *error);
+
+/* Where a listing goes on. Zeroed at first; its token is empty again after the last page. */
+struct s3_cursor {
+    char token[3 * 1024];
+};
+/* Visits one page. */
+NODISCARD enum status s3_list(CURL *curl, const struct target *target,
+                              const struct sink_listing *listing, struct s3_cursor *cursor,
+                              struct error *error);
+
 bool s3_lacks(CURL *curl, const struct target *target, const struct object *object);
 
 /* Whether the bucket goes into the path. Apart from --path-style it does where it cannot be part of

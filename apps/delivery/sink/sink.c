@@ -215,15 +215,48 @@ enum status sink_get(struct sink *sink, const struct target *target, const struc
     return explain(sink, target, status, error);
 }
 
+enum status sink_get_range(struct sink *sink, const struct target *target,
+                           const struct object *object, struct sink_range range, struct buf *out,
+                           struct error *error)
+{
+    if (target->type == TARGET_FOLDER) {
+        return folder_get_range(target, object, range, out, error);
+    }
+    enum status status = ready_for_objects(sink, target, error);
+    status =
+        status == STATUS_OK ? s3_get_range(sink->curl, target, object, range, out, error) : status;
+    return explain(sink, target, status, error);
+}
+
+enum status sink_each(struct sink *sink, const struct target *target,
+                      const struct sink_listing *listing, struct error *error)
+{
+    if (target->type == TARGET_FOLDER) {
+        return folder_each(target, listing, error);
+    }
+    struct s3_cursor cursor = {0};
+    enum status status = STATUS_OK;
+    do { /* the visitor may have used the handle */
+        status = ready_for_objects(sink, target, error);
+        status =
+            status == STATUS_OK ? s3_list(sink->curl, target, listing, &cursor, error) : status;
+    } while (status == STATUS_OK && cursor.token[0] != '\0');
+    return explain(sink, target, status, error);
+}
+
+static enum status append_key(void *context, const char *key, uint64_t bytes)
+{
+    (void)bytes;
+    return buf_append(context, key, strlen(key) + 1);
+}
+
 enum status sink_list(struct sink *sink, const struct target *target, const char *bucket,
                       const char *prefix, struct buf *out, struct error *error)
 {
-    if (target->type == TARGET_FOLDER) {
-        return folder_list(target, bucket, prefix, out, error);
-    }
-    enum status status = ready_for_objects(sink, target, error);
-    status = status == STATUS_OK ? s3_list(sink->curl, target, bucket, prefix, out, error) : status;
-    return explain(sink, target, status, error);
+    const struct sink_listing listing = {
+        .bucket = bucket, .prefix = prefix, .visit = append_key, .context = out};
+    enum status status = sink_each(sink, target, &listing, error);
+    return status == STATUS_NO_MEMORY ? error_set(error, status, "out of memory") : status;
 }
 
 /* ---- records ---- */

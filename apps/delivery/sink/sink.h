@@ -20,6 +20,20 @@ struct object {
     const char *storage_class; /* NULL or "": the store's default */
 };
 
+struct sink_range {
+    uint64_t from, size;
+};
+
+struct sink_listing {
+    const char *bucket, *prefix;
+    /* In place of objects, what their keys have up to the first slash after the prefix, which then
+     * is empty or ends with a slash. */
+    bool only_folders;
+    /* Anything but OK ends the listing, which returns it. It may use the sink. */
+    enum status (*visit)(void *context, const char *key, uint64_t bytes);
+    void *context;
+};
+
 struct sink;
 
 /* `stop`: a request under way ends when it becomes true. Both are borrowed. NULL: out of memory. */
@@ -53,6 +67,14 @@ NODISCARD enum status sink_delete(struct sink *sink, const struct target *target
 /* Appends its body. As sink_put(). */
 NODISCARD enum status sink_get(struct sink *sink, const struct target *target,
                                const struct object *object, struct buf *out, struct error *error);
+/* Appends up to `size` bytes from `from` on: fewer only at its end. `size` is above 0. NOT_FOUND: the
+ * object is not there, though its bucket is. Else as sink_put(). */
+NODISCARD enum status sink_get_range(struct sink *sink, const struct target *target,
+                                     const struct object *object, struct sink_range range,
+                                     struct buf *out, struct error *error);
+/* Visits the keys in no order, with little memory however many there are. As sink_put(). */
+NODISCARD enum status sink_each(struct sink *sink, const struct target *target,
+                                const struct sink_listing *listing, struct error *error);
 /* Appends the keys that begin with `prefix`, each with a zero behind it, in no order. */
 NODISCARD enum status sink_list(struct sink *sink, const struct target *target, const char *bucket,
                                 const char *prefix, struct buf *out, struct error *error);

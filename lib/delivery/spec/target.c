@@ -110,3 +110,16 @@ enum status target_parse(struct bytes body, struct target *out, struct error *er
     enum status status = fields_read(&json, fields, FIELD_COUNT, out, NULL, error);
     return status == STATUS_OK ? target_check(out, error) : status;
 }
+
+/* The target was zeroed, so a part of the token that is not full ends it. */
+void target_take_secret(struct target *target, const char *name, struct bytes value)
+{
+    if (strcmp(name, TARGET_SECRET) == 0 && value.size > 0 && value.size < TARGET_SECRET_BYTES) {
+        memcpy(target->secret, value.data, value.size);
+    }
+    for (size_t i = 0; i < TARGET_TOKEN_PARTS && value.size > 0; i++) {
+        if (strcmp(name, target_token_parts[i]) == 0 && value.size <= TARGET_TOKEN_PART_BYTES) {
+            memcpy(target->session_token + i * TARGET_TOKEN_PART_BYTES, value.data, value.size);
+        }
+    }
+}

@@ -67,3 +67,5 @@ NODISCARD enum status target_check(const struct target *target, struct error *er
 void target_write(const struct target *target, struct json *json);
 /* Parses and checks. */
 NODISCARD enum status target_parse(struct bytes body, struct target *out, struct error *error);
+/* After that: a secret of its definition. One that is unknown or too long is ignored. */
+void target_take_secret(struct target *target, const char *name, struct bytes value);
