@@ -122,6 +122,7 @@ LAYERS = {
 # Parts that stand on the client library: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
     "apps/analytics": "lib/delivery/name lib/analytics lib/aws lib/http lib/process",
+    "apps/archivist": "apps/delivery/sink client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
     "apps/console": "apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/process lib/topics proto/net",
@@ -130,7 +131,7 @@ PARTS = {
                 "apps/analytics/prepare apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("lib/analytics", "lib/archive", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb",
+OPEN = ("apps/archivist/core", "lib/analytics", "lib/archive", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb",
         "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "apps/analytics/store", "broker/gateway",
@@ -138,7 +139,7 @@ OPEN = ("lib/analytics", "lib/archive", "apps/status", "lib/aws", "lib/topics", 
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
 PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")
-PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "lib/archive/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
+PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "lib/archive/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",

@@ -1,0 +1,11 @@
+# weir-archivist. The simulator compiles the core once more, with the mutants of lib/archive/mutant.h in it.
+weir_library(archivist_core
+    SOURCES core/job.c core/name.c core/object.c core/pack.c core/read.c core/repair.c core/restore.c core/sweep.c
+            core/tree.c core/upload.c
+    LINK archive proto_wire base)
+weir_library(archivist_cache SOURCES server/cache.c LINK base)
+weir_program(weir-archivist
+    SOURCES server/brokers.c server/config.c server/fetch_state.c server/lane.c server/main.c server/rounds.c
+            server/serve.c server/shards.c server/store.c server/sync.c
+    LINK archivist_core archivist_cache delivery_sink weir_client process PkgConfig::UV)
+target_compile_definitions(weir-archivist PRIVATE WEIR_VERSION="${PROJECT_VERSION}")

@@ -1,0 +1,109 @@
+/* What the jobs share. Private to this folder. */
+#pragma once
+
+#include "apps/archivist/core/job.h"
+#include "base/cleanup.h"
+#include "base/minmax.h"
+#include "lib/archive/mutant.h"
+
+enum {
+    ARCHIVE_FETCH_BYTES = 8 * 1024 * 1024,
+    ARCHIVE_PIECE_BYTES_MIN = 4 * 1024 * 1024, /* less goes into packs */
+};
+
+/* ---- job.c ---- */
+
+/* Sets the job's error, unless the status is OK. */
+enum status job_fail(struct archive_job *job, enum status status, const char *name);
+/* Whether the store has answered, and the object is not what it must be. */
+static inline bool job_is_damage(enum status status)
+{
+    return status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
+}
+
+bool job_has_lease(const struct archive_job *job);
+/* Raises the lease. MORE: it has it now, and the row may be another. */
+NODISCARD enum status job_take(struct archive_job *job);
+/* Fills in shard and fence. After a failure the job has no lease, since the change may yet apply. */
+NODISCARD enum status job_change(struct archive_job *job, struct archive_change change,
+                                 struct bytes producers);
+/* A6. */
+bool job_parents_are_archived(const struct archive_job *job);
+/* A26: whether it may write or delete there. */
+bool job_owns_line(const struct archive_job *job, uint64_t line);
+
+/* Uploads a new object of this attempt, and fills in all of *object but its offsets. */
+NODISCARD enum status job_put_object(struct archive_job *job, enum archive_kind kind,
+                                     struct bytes body, struct archive_object *object);
+/* The whole object, with its hash checked. `is_cached`: through the cache. */
+NODISCARD enum status job_get_object(struct archive_job *job, enum archive_kind kind,
+                                     const struct archive_object *object, bool is_cached,
+                                     struct buf *out);
+
+/* Batches that continue a tip. */
+struct chain {
+    struct archive_tip tip; /* moves along */
+    struct buf batches;
+    struct archive_range lineage; /* if the last batch is one */
+    bool is_full;                 /* it has all that a piece can, or ends as a piece must */
+};
+void chain_release(struct chain *chain);
+/* Checks what was appended to chain->batches from `from` on. Keeps what continues the tip, up to the
+ * offset `end`; batches that the tip has passed are dropped. CORRUPT: a batch is damaged. STALE: it
+ * does not continue the tip (A2). */
+NODISCARD enum status chain_take(struct chain *chain, uint64_t shard, size_t from, uint64_t end);
+/* Fetches from a replica until the chain is full or reaches `end`. Errors as there, and the io's. */
+NODISCARD enum status chain_fetch(struct archive_job *job, struct chain *chain, uint64_t end);
+
+/* ---- tree.c ---- */
+
+struct tree {
+    struct archive_job *job;
+    bool is_cached;
+    struct archive_head head;
+    /* The way to the piece that was found last. */
+    struct archive_object loaded[ARCHIVE_LEVELS - 1];
+    struct archive_node pages[ARCHIVE_LEVELS - 1];
+    const struct archive_entry *path[ARCHIVE_LEVELS];
+    struct archive_range damage; /* what the page covers that could not be loaded */
+};
+
+/* `head` with line 0 gives an empty tree. *out is set, and to be freed, even if this fails. */
+NODISCARD enum status tree_open(struct archive_job *job, const struct archive_object *head,
+                                bool is_cached, struct tree **out);
+void tree_free(struct tree **tree);
+/* The first piece that ends above `offset` and has a batch from `time_ms` or later; valid until the
+ * next search. MORE: there is none. */
+NODISCARD enum status tree_find(struct tree *tree, uint64_t offset, uint64_t time_ms,
+                                const struct archive_entry **out);
+/* Adds a piece that is in the store, with its batches, and uploads the pages that become full.
+ * `before` is the tip that it continues. */
+NODISCARD enum status tree_append(struct tree *tree, const struct archive_object *piece,
+                                  const struct archive_tip *before, const struct chain *chain);
+/* Uploads the head, and commits it (A4). */
+NODISCARD enum status tree_commit(struct tree *tree, const struct archive_tip *tip,
+                                  struct archive_range lineage);
+
+/* ---- upload.c ---- */
+
+/* Makes a piece of a chain that continues the row, and commits it. Needs the lease. */
+NODISCARD enum status upload_piece(struct archive_job *job, struct chain *chain);
+
+/* ---- pack.c ---- */
+
+/* Appends a pack's fragments, as archive_directory_decode() does. */
+NODISCARD enum status pack_get_directory(struct archive_job *job, const char *name,
+                                         struct buf *out);
+
+/* ---- read.c ---- */
+
+/* Appends a range of an object of `total` bytes, through the cache. */
+NODISCARD enum status read_range(struct archive_job *job, const char *name, uint64_t total,
+                                 uint64_t from, uint64_t size, struct buf *out);
+
+/* ---- repair.c ---- */
+
+/* Tries to make a DAMAGED range sound again (A19). Needs the lease. CORRUPT: it stays damaged. */
+NODISCARD enum status repair_range(struct archive_job *job, struct archive_range range);
+/* Reads a piece whole, and reports what is damaged in it. */
+NODISCARD enum status repair_scrub(struct archive_job *job, const struct archive_entry *piece);

@@ -1,0 +1,77 @@
+/* All that the archive's jobs can do to the world. The worker gives them the store and the cluster,
+ * the simulator a model of both.
+ *
+ * Every function blocks, and sets *error unless it returns OK. A request that fails may have been
+ * carried out, or may still be. Names are relative to PREFIX/CLUSTER-UUID/. */
+#pragma once
+
+#include "base/bytes.h"
+#include "lib/archive/row.h"
+
+enum { ARCHIVE_NAME_BYTES = 160 };
+
+/* A range of an object that is fetched and cached as one. */
+struct archive_block {
+    char name[ARCHIVE_NAME_BYTES];
+    uint64_t from, size;
+};
+
+/* What a shard's leader says of its log (ArchiveLog in proto/schema/archive.proto). */
+struct archive_log {
+    struct archive_tip start;
+    uint64_t commit, pending_bytes, seal_end;
+    uint32_t generation;
+    bool has_tip;
+};
+
+/* Anything but OK ends the listing, which returns it. It may use the io. */
+typedef enum status archive_visit(void *context, const char *name, uint64_t bytes);
+
+struct archive_io {
+    void *context;
+
+    /* ---- the store. NOT_FOUND always means the object, never its bucket ---- */
+
+    enum status (*put)(void *context, const char *name, struct bytes body, struct error *error);
+    /* Appends up to `size` bytes: fewer only at the object's end. */
+    enum status (*get)(void *context, const char *name, uint64_t from, uint64_t size,
+                       struct buf *out, struct error *error);
+    enum status (*remove)(void *context, const char *name, struct error *error);
+    /* Every object whose name begins with the prefix, in any order. */
+    enum status (*list)(void *context, const char *prefix, archive_visit *visit, void *visitor,
+                        struct error *error);
+    /* The first parts of all names, which are the lines. */
+    enum status (*list_lines)(void *context, archive_visit *visit, void *visitor,
+                              struct error *error);
+
+    /* ---- the store, through the cache ---- */
+
+    /* Appends `size` bytes from `at` in the block. CORRUPT: the object is too short for the block. */
+    enum status (*read)(void *context, const struct archive_block *block, uint64_t at,
+                        uint64_t size, struct buf *out, struct error *error);
+    /* It will be read soon. Returns at once. */
+    void (*prefetch)(void *context, const struct archive_block *block);
+    /* What is cached of the object is damaged. */
+    void (*forget)(void *context, const char *name);
+
+    /* ---- brokers ---- */
+
+    /* Appends committed batches as they are stored, from the one that holds `offset`; none at the
+     * end. EXPIRED: the replica's log begins later. */
+    enum status (*fetch)(void *context, uint64_t shard, uint64_t offset, uint32_t max_bytes,
+                         struct buf *out, struct error *error);
+    /* Tells the leader the row's tip; with a `probe` it only asks whether the log has that one. */
+    enum status (*tell)(void *context, const struct archive_row *row,
+                        const struct archive_tip *probe, struct archive_log *out,
+                        struct error *error);
+
+    /* ---- controllers ---- */
+
+    /* On OK *out is the row afterwards. `producers` is for RESUME. */
+    enum status (*change)(void *context, const struct archive_change *change,
+                          struct bytes producers, struct archive_row *out, struct error *error);
+    /* Returns when the store has a state with every stream, shard and key that there is now. */
+    enum status (*await_state)(void *context, struct error *error);
+    /* The newest that is known of a shard's row. False: it has none. */
+    bool (*find_row)(void *context, uint64_t shard, struct archive_row *out);
+};

@@ -1,0 +1,224 @@
+/* The steps that jobs are made of: leases, uploads that are read back, and chains of batches. */
+#include "apps/archivist/core/internal.h"
+#include "base/check.h"
+#include "base/sha256.h"
+
+enum status job_fail(struct archive_job *job, enum status status, const char *name)
+{
+    const char *why = status == STATUS_NOT_FOUND     ? "is missing"
+                      : status == STATUS_CORRUPT     ? "is damaged"
+                      : status == STATUS_UNSUPPORTED ? "was written by a newer version of Weir"
+                                                     : NULL;
+    return status == STATUS_OK ? status
+           : why != NULL       ? error_set(&job->error, status, "the object %s %s", name, why)
+                               : error_set(&job->error, status, "%s: %s", name, status_text(status));
+}
+
+/* ---- the row ---- */
+
+bool job_has_lease(const struct archive_job *job)
+{
+    const struct archive_tenure *tenure = job->tenure;
+    return tenure->lease != 0 && tenure->lease == job->row.lease && tenure->line == job->view.line;
+}
+
+enum status job_change(struct archive_job *job, struct archive_change change,
+                       struct bytes producers)
+{
+    struct archive_tenure *tenure = job->tenure;
+    CHECK(change.kind == ARCHIVE_TAKE || job_has_lease(job));
+    change.shard = job->row.shard;
+    change.line = job->view.line;
+    change.lease = tenure->lease;
+    change.previous = job->row.head;
+    struct archive_row row;
+    enum status status = job->io->change(job->io->context, &change, producers, &row, &job->error);
+    if (status == STATUS_OK) {
+        job->row = row;
+    }
+    tenure->line = job->view.line;
+    tenure->lease = status == STATUS_OK ? job->row.lease : 0;
+    return status;
+}
+
+enum status job_take(struct archive_job *job)
+{
+    enum status status =
+        job_change(job, (struct archive_change){.kind = ARCHIVE_TAKE}, (struct bytes){0});
+    return status == STATUS_OK ? STATUS_MORE : status;
+}
+
+void archive_report(struct archive_job *job, struct archive_range range)
+{
+    const struct archive_range *known = archive_row_range(&job->row, range.kind, range.begin);
+    const struct archive_range *lost = archive_row_range(&job->row, ARCHIVE_LOST, range.begin);
+    if (range.begin >= range.end || (known != NULL && known->end >= range.end) ||
+        (lost != NULL && lost->end >= range.end)) {
+        return;
+    }
+    const struct archive_change change = {
+        .kind = ARCHIVE_DAMAGE, .shard = job->row.shard, .line = job->view.line, .range = range};
+    struct archive_row row;
+    struct error why;
+    status_ignore(job->io->change(job->io->context, &change, (struct bytes){0}, &row, &why),
+                  "whoever meets it next reports it again");
+}
+
+bool job_parents_are_archived(const struct archive_job *job)
+{
+    const struct archive_row *row = &job->row;
+    for (uint32_t i = 0; i < row->parent_count && !ARCHIVE_MUTANT(CHILD_FIRST); i++) {
+        struct archive_row parent;
+        if (job->io->find_row(job->io->context, row->shard >> 32 << 32 | row->parents[i], &parent) &&
+            parent.state != ARCHIVE_DROPPED && !parent.tip.is_sealed) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool job_owns_line(const struct archive_job *job, uint64_t line)
+{
+    bool is_old = false;
+    for (size_t i = 0; i < job->view.old_line_count; i++) {
+        is_old = is_old || job->view.old_lines[i] == line;
+    }
+    return line == job->view.line || (is_old && job->view.owns_old_lines);
+}
+
+/* ---- objects ---- */
+
+enum status archive_put(struct archive_job *job, const char *name, struct bytes body)
+{
+    const struct archive_io *io = job->io;
+    AUTO(buf_release) struct buf back = {0};
+    enum status status = io->put(io->context, name, body, &job->error);
+    for (size_t at = 0; status == STATUS_OK && at < body.size; at += ARCHIVE_FETCH_BYTES) {
+        size_t size = min_u64(ARCHIVE_FETCH_BYTES, body.size - at);
+        back.size = 0;
+        status = io->get(io->context, name, at, size, &back, &job->error);
+        if (status == STATUS_NOT_FOUND ||
+            (status == STATUS_OK &&
+             !bytes_equal(buf_bytes(&back), bytes_of(body.data + at, size)))) {
+            return error_set(&job->error, STATUS_IO,
+                             "the store does not return what was written to %s", name);
+        }
+    }
+    return status;
+}
+
+enum status job_put_object(struct archive_job *job, enum archive_kind kind, struct bytes body,
+                           struct archive_object *object)
+{
+    CHECK(job_has_lease(job) && body.size <= ARCHIVE_OBJECT_BYTES);
+    object->line = job->view.line;
+    object->lease = job->tenure->lease;
+    object->attempt = job->tenure->attempt;
+    object->bytes = body.size;
+    sha256_of(body, object->hash);
+    const struct archive_name name = archive_name_of(job->row.shard, kind, object);
+    enum status status = archive_put(job, name.text, body);
+    return ARCHIVE_MUTANT(COMMIT_BEFORE_PUT) ? STATUS_OK : status;
+}
+
+enum status job_get_object(struct archive_job *job, enum archive_kind kind,
+                           const struct archive_object *object, bool is_cached, struct buf *out)
+{
+    const struct archive_io *io = job->io;
+    const struct archive_name name = archive_name_of(job->row.shard, kind, object);
+    uint8_t hash[SHA256_BYTES];
+    out->size = 0;
+    enum status status =
+        is_cached ? read_range(job, name.text, object->bytes, 0, object->bytes, out)
+                  : io->get(io->context, name.text, 0, object->bytes + 1, out, &job->error);
+    if (status == STATUS_OK) {
+        sha256_of(buf_bytes(out), hash);
+        status = memcmp(hash, object->hash, sizeof(hash)) == 0 ? status : STATUS_CORRUPT;
+    }
+    if (job_is_damage(status)) {
+        io->forget(io->context, name.text);
+        return job_fail(job, status, name.text);
+    }
+    return status;
+}
+
+/* ---- chains ---- */
+
+void chain_release(struct chain *chain)
+{
+    buf_release(&chain->batches);
+}
+
+static void chain_add(struct chain *chain, const struct batch_header *h)
+{
+    struct archive_tip *tip = &chain->tip;
+    tip->end = batch_end(h);
+    tip->epoch = h->epoch;
+    tip->crc = h->header_crc;
+    tip->generation = h->generation;
+    tip->last_ms = max_u64(tip->last_ms, h->append_ms);
+    tip->bytes += batch_bytes(h);
+    tip->is_sealed = h->control_type == BATCH_SEAL;
+    if (h->control_type == BATCH_LINEAGE) {
+        chain->lineage = (struct archive_range){ARCHIVE_LINEAGE, h->base_offset, tip->end};
+    }
+    chain->is_full = tip->is_sealed || h->control_type == BATCH_LINEAGE;
+}
+
+enum status chain_take(struct chain *chain, uint64_t shard, size_t from, uint64_t end)
+{
+    struct buf *all = &chain->batches;
+    size_t kept = from;
+    enum status status = STATUS_OK;
+    for (size_t at = from; at < all->size && !chain->is_full && chain->tip.end < end;) {
+        struct batch_header h;
+        if (batch_decode(bytes_of(all->data + at, all->size - at), &h) != STATUS_OK ||
+            h.shard != shard) {
+            status = STATUS_CORRUPT;
+            break;
+        }
+        size_t size = batch_bytes(&h);
+        bool is_new = batch_end(&h) > chain->tip.end;
+        if (is_new && (h.base_offset != chain->tip.end || h.prev_crc != chain->tip.crc) &&
+            !ARCHIVE_MUTANT(ARCHIVE_UNCHAINED)) {
+            status = STATUS_STALE;
+            break;
+        }
+        chain->is_full = is_new && kept + size > archive_piece_room();
+        if (is_new && !chain->is_full) {
+            if (kept != at) {
+                memmove(all->data + kept, all->data + at, size);
+            }
+            kept += size;
+            chain_add(chain, &h);
+        }
+        at += size;
+    }
+    all->size = kept;
+    return status;
+}
+
+enum status chain_fetch(struct archive_job *job, struct chain *chain, uint64_t end)
+{
+    const struct archive_io *io = job->io;
+    while (!chain->is_full && chain->tip.end < end) {
+        size_t from = chain->batches.size;
+        uint32_t size = (uint32_t)min_u64(ARCHIVE_FETCH_BYTES, archive_piece_room() - from + 1);
+        enum status status = io->fetch(io->context, job->row.shard, chain->tip.end, size,
+                                       &chain->batches, &job->error);
+        if (status != STATUS_OK || chain->batches.size == from) {
+            return status;
+        }
+        status = chain_take(chain, job->row.shard, from, end);
+        if (status != STATUS_OK) {
+            return error_set(&job->error, status, "at offset %llu the shard's log %s",
+                             (unsigned long long)chain->tip.end,
+                             status == STATUS_STALE ? "does not continue its archive"
+                                                    : "fails its checks");
+        }
+        if (chain->batches.size == from) {
+            break;
+        }
+    }
+    return STATUS_OK;
+}

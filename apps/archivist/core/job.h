@@ -1,0 +1,135 @@
+/* The archive's jobs: all that a worker does (docs/internals/archive.md).
+ *
+ * A job is a function that runs from top to bottom, and reaches the world only through its struct
+ * archive_io. It has no clock, no thread and no randomness, so the simulator runs it as the worker
+ * does. It may fail or be frozen at any request: it is safe to run again, and beside any other job.
+ * Times are cluster time in Unix milliseconds. */
+#pragma once
+
+#include "apps/archivist/core/object.h"
+
+/* What a job knows of the cluster, as of its start. */
+struct archive_view {
+    uint64_t now_ms;
+    uint64_t line, lag_ms, keep_ms;
+    const uint64_t *old_lines; /* the newest first; borrowed */
+    size_t old_line_count;
+    bool owns_old_lines, is_from_archive;
+    bool is_restoring; /* some row is BEHIND or RESTORING */
+    uint64_t state_ms; /* the store has a state with all changes before this time; 0: not known */
+    uint64_t local_ms, retention_ms; /* of the shard's stream */
+};
+
+/* What a sweep leaves for the next mark. */
+struct archive_swept {
+    bool is_done, is_empty;
+    uint64_t mark_ms; /* of the mark that it followed */
+    uint64_t scrub_offset;
+};
+
+/* What a worker remembers of one of its shards. Zeroed at first; one job at a time may have it. */
+struct archive_tenure {
+    uint64_t line, lease; /* lease 0: it has none */
+    uint64_t attempt;
+    uint64_t pending_from, pending_ms; /* the append time of the batch at this offset; 0: unknown */
+    uint64_t pending_bytes;
+    uint64_t safe_ms; /* all that was committed before is in pieces */
+    uint64_t repair_ms;
+    struct archive_swept swept;
+};
+
+struct archive_job {
+    const struct archive_io *io;
+    struct archive_view view;
+    struct archive_row row;        /* follows the job's changes */
+    struct archive_tenure *tenure; /* NULL for jobs that need no lease */
+    struct error error;            /* why it has failed */
+};
+
+/* ---- a shard's row: with the tenure ---- */
+
+/* The next thing that an ACTIVE or DROPPED row needs: a piece, retention, a repair or a mark. Also
+ * tells the leader how far the shard is archived. MORE: run it again at once. */
+NODISCARD enum status archive_advance(struct archive_job *job);
+
+/* The fragments in the packs of old lines. A zeroed struct is empty. */
+struct archive_packs {
+    struct archive_pack_ref {
+        struct archive_name name;
+        uint64_t bytes;
+    } * packs;
+    size_t pack_count, pack_capacity;
+    struct archive_packed {
+        struct archive_fragment fragment;
+        size_t pack;
+    } * fragments; /* by shard and begin */
+    size_t fragment_count, fragment_capacity;
+};
+/* Only those that RESTORING rows lack. It needs no row or tenure. */
+NODISCARD enum status archive_packs_load(struct archive_job *job, struct archive_packs *out);
+void archive_packs_release(struct archive_packs *packs);
+
+/* Brings a BEHIND or RESTORING row up to the store, and ends that state (A22, A24). `packs` is only
+ * read, and only for RESTORING. */
+NODISCARD enum status archive_restore(struct archive_job *job, const struct archive_packs *packs);
+
+/* ---- packs: no tenure ---- */
+
+/* How far a worker has packed a shard. Zeroed at first. */
+struct archive_pack_cursor {
+    uint64_t chain_ms, end;
+    uint32_t crc;
+};
+
+/* A pack while it is built. A zeroed struct is empty. */
+struct archive_pack {
+    struct buf fragments; /* of struct archive_fragment */
+    struct buf batches;
+};
+void archive_pack_release(struct archive_pack *pack);
+
+/* Adds what the job's shard has after its row and after the cursor, which moves on. The caller keeps
+ * the new cursor only if the pack is written. OK: nothing that was committed is left out.
+ *
+ * MORE   the pack is full: write it, and call again
+ * BUSY   it is for a piece: there is much, or a SEAL or a LINEAGE, or the parents are not archived */
+NODISCARD enum status archive_pack_add(struct archive_job *job, struct archive_pack *pack,
+                                       struct archive_pack_cursor *cursor);
+/* Uploads and empties it, whatever the result. `worker` and `attempt` make its name unique. */
+NODISCARD enum status archive_pack_write(struct archive_job *job, struct archive_pack *pack,
+                                         uint64_t worker, uint64_t attempt);
+
+/* ---- deleting and scrubbing: no tenure ---- */
+
+/* Whether what the row's mark does not reach may be deleted now (A16). */
+bool archive_sweep_is_due(const struct archive_row *row, const struct archive_view *view);
+/* Deletes that, checks the rest, and reports what is damaged. *out is for the tenure. */
+NODISCARD enum status archive_sweep(struct archive_job *job, struct archive_swept *out);
+/* Deletes the packs and states that no restore needs. It needs no row. */
+NODISCARD enum status archive_sweep_cluster(struct archive_job *job);
+
+/* ---- reading: no tenure ---- */
+
+struct archive_reading {
+    uint64_t offset, time_ms; /* in: the first batch that ends above one, and is as recent as the other */
+    uint32_t max_bytes;       /* in; 0: only seek */
+    uint64_t next;            /* after the batches; of a seek where that batch begins */
+    uint64_t behind_bytes;    /* from there to the tip */
+    struct archive_range damage;
+};
+
+/* Appends whole, checked batches, at least one. A LINEAGE stands for a lost range.
+ *
+ * EXPIRED   the offset is below the row's first; never of a seek
+ * MORE      the row has nothing that late: it may be out of date
+ * CORRUPT   an object is missing or damaged: `damage` is for archive_report() */
+NODISCARD enum status archive_read(struct archive_job *job, struct archive_reading *reading,
+                                   struct buf *out);
+
+/* Raises the alarm for a range, unless the row has it already. It leaves job->error as it is. */
+void archive_report(struct archive_job *job, struct archive_range range);
+
+/* ---- objects: no row ---- */
+
+/* Uploads it, reads it back, and compares. */
+NODISCARD enum status archive_put(struct archive_job *job, const char *name, struct bytes body);

@@ -1,0 +1,129 @@
+/* The names and layouts of the archive's objects. Pure; decoders accept any bytes.
+ *
+ * Numbers are little-endian. Every object ends with a trailer, which for a piece covers only its
+ * index, and in a pack follows the directory:
+ *
+ *     u32 magic   u32 format (FORMAT_ARCHIVE)   u32 CRC-32C of what it covers, and of these two
+ *
+ *     piece   batches as stored; for the first one and after each 64 KiB: u64 offset, u64 append
+ *             time, u32 place in the piece; trailer
+ *     page    256 entries; trailer
+ *     head    u64 shard, u64 chain_ms, u32 is_provisional; its start and tip as in row.h; for each
+ *             of 4 levels: u32 count, entries; u32 count, batch headers of producers; trailer
+ *     entry   u64 line, lease, attempt, begin, end, bytes; SHA-256; u64 last_ms, bytes_before,
+ *             pieces_before, batch_bytes
+ *     pack    u32 count; for each fragment: u64 shard, u64 begin, u64 end, u32 bytes; trailer; then
+ *             the batches of all fragments */
+#pragma once
+
+#include "apps/archivist/core/io.h"
+#include "proto/wire/batch.h"
+
+enum {
+    ARCHIVE_OBJECT_BYTES = 32 * 1024 * 1024, /* at most; larger ones would be uploaded in parts */
+    ARCHIVE_BLOCK_BYTES = 4 * 1024 * 1024,
+    ARCHIVE_LEVELS = 4,
+    ARCHIVE_NODE_ENTRIES = 256,
+    ARCHIVE_TRAILER_BYTES = 12,
+    ARCHIVE_FRAGMENT_BYTES = 28,
+};
+
+/* ---- names ---- */
+
+enum archive_kind { ARCHIVE_PIECE, ARCHIVE_PAGE, ARCHIVE_HEAD };
+
+struct archive_name {
+    char text[ARCHIVE_NAME_BYTES];
+};
+
+struct archive_name archive_name_of(uint64_t shard, enum archive_kind kind,
+                                    const struct archive_object *object);
+/* Of all of a shard's objects in a line, followed by `rest`. */
+struct archive_name archive_shard_prefix(uint64_t line, uint64_t shard, const char *rest);
+/* Of all of a line's "packs" or "state", followed by `rest`. */
+struct archive_name archive_line_prefix(uint64_t line, const char *folder, const char *rest);
+struct archive_name archive_pack_name(uint64_t line, uint64_t time_ms, uint64_t worker,
+                                      uint64_t attempt);
+struct archive_name archive_state_name(uint64_t line, uint64_t time_ms, uint64_t index);
+
+/* False: it is not a name of ours. `bytes` and `hash` of *out are zero. */
+bool archive_name_parse(const char *name, uint64_t shard, enum archive_kind *out_kind,
+                        struct archive_object *out);
+/* A directory keeps a file under another name until it is whole. Gives the name that it was to get;
+ * false: it is no such file. */
+bool archive_name_unfinished(const char *name, struct archive_name *out);
+/* The line that a name begins with; 0: none. */
+uint64_t archive_name_line(const char *name);
+/* When a pack or a state was written; 0: it is neither. */
+uint64_t archive_name_time(const char *name);
+
+/* ---- trees ---- */
+
+/* A piece, or a page with all below it. */
+struct archive_entry {
+    struct archive_object object;
+    uint64_t last_ms;                     /* no batch is younger */
+    uint64_t bytes_before, pieces_before; /* in the chain */
+    uint64_t batch_bytes;                 /* of a piece: where its index begins */
+};
+
+struct archive_node {
+    uint32_t count;
+    struct archive_entry entries[ARCHIVE_NODE_ENTRIES];
+};
+
+/* Level 0 lists pieces, each higher one pages of the level below. Higher levels are older. */
+struct archive_head {
+    uint64_t shard, chain_ms;
+    bool is_provisional; /* of a restored cluster that may be a drill */
+    struct archive_start first;
+    struct archive_tip tip;
+    struct archive_node levels[ARCHIVE_LEVELS];
+    struct buf producers; /* batch headers, oldest first */
+};
+
+/* Encoders append, and fail only with NO_MEMORY. Decoders return CORRUPT, UNSUPPORTED for a newer
+ * format, or NO_MEMORY. */
+NODISCARD enum status archive_page_encode(const struct archive_node *page, struct buf *out);
+NODISCARD enum status archive_page_decode(struct bytes in, struct archive_node *out);
+NODISCARD enum status archive_head_encode(const struct archive_head *head, struct buf *out);
+NODISCARD enum status archive_head_decode(struct bytes in, struct archive_head *out);
+
+/* The batch is the newest of the head's chain. NO_MEMORY. */
+NODISCARD enum status archive_head_note(struct archive_head *head, const struct batch_header *h,
+                                        const uint8_t header[BATCH_HEADER_BYTES]);
+
+/* ---- pieces ---- */
+
+/* The most that a piece's batches may have. */
+size_t archive_piece_room(void);
+/* Appends the index to whole, checked batches. NO_MEMORY. */
+NODISCARD enum status archive_piece_finish(struct buf *piece);
+
+/* A stretch of a piece's batches: at least 64 KiB, unless it is the last. */
+struct archive_stretch {
+    uint64_t begin, end; /* offsets */
+    uint64_t place;      /* where it begins in the piece */
+};
+/* The stretch in which to look for the first batch that ends above `offset` and was appended at or
+ * after `time_ms`. */
+NODISCARD enum status archive_index_find(struct bytes index, const struct archive_entry *piece,
+                                         uint64_t offset, uint64_t time_ms,
+                                         struct archive_stretch *out);
+
+/* ---- packs ---- */
+
+struct archive_fragment {
+    uint64_t shard, begin, end;
+    uint64_t place, bytes; /* in the pack */
+};
+
+/* The bytes of a directory with so many fragments. */
+static inline uint64_t archive_directory_bytes(uint64_t count)
+{
+    return 4 + count * ARCHIVE_FRAGMENT_BYTES + ARCHIVE_TRAILER_BYTES;
+}
+NODISCARD enum status archive_directory_encode(const struct archive_fragment *fragments,
+                                               size_t count, struct buf *out);
+/* Appends struct archive_fragment to *out. `in` is the pack's beginning, with all of the directory. */
+NODISCARD enum status archive_directory_decode(struct bytes in, struct buf *out);

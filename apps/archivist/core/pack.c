@@ -1,0 +1,189 @@
+/* Packs: the newest batches of many quiet shards in one object, so that `lag` holds for them without
+ * a request each. They need no lease, since whatever is committed is true (A1). */
+#include <stdlib.h>
+
+#include "apps/archivist/core/internal.h"
+#include "base/array.h"
+
+enum { DIRECTORY_GUESS_BYTES = 64 * 1024 };
+
+/* ---- writing ---- */
+
+void archive_pack_release(struct archive_pack *pack)
+{
+    buf_release(&pack->fragments);
+    buf_release(&pack->batches);
+}
+
+static size_t fragment_count(const struct archive_pack *pack)
+{
+    return pack->fragments.size / sizeof(struct archive_fragment);
+}
+
+static enum status add_fragment(struct archive_job *job, struct archive_pack *pack, uint64_t begin,
+                                const struct chain *chain)
+{
+    const struct archive_fragment fragment = {
+        .shard = job->row.shard, .begin = begin, .end = chain->tip.end, .bytes = chain->batches.size};
+    uint64_t bytes = archive_directory_bytes(fragment_count(pack) + 1) + pack->batches.size;
+    if (bytes + fragment.bytes > ARCHIVE_OBJECT_BYTES) {
+        return STATUS_MORE;
+    }
+    enum status status = buf_reserve(&pack->fragments, sizeof(fragment));
+    if (status == STATUS_OK) {
+        status = buf_append(&pack->batches, chain->batches.data, chain->batches.size);
+    }
+    if (status == STATUS_OK) {
+        status = buf_append(&pack->fragments, &fragment, sizeof(fragment));
+    }
+    return job_fail(job, status, "a pack");
+}
+
+enum status archive_pack_add(struct archive_job *job, struct archive_pack *pack,
+                             struct archive_pack_cursor *cursor)
+{
+    const struct archive_row *row = &job->row;
+    if (row->tip.is_sealed) {
+        return STATUS_OK;
+    }
+    if (row->state != ARCHIVE_ACTIVE || row->chain_ms == 0 || !job_parents_are_archived(job)) {
+        return STATUS_BUSY;
+    }
+    AUTO(chain_release) struct chain chain = {.tip = row->tip};
+    if (cursor->chain_ms == row->chain_ms && cursor->end > row->tip.end) {
+        chain.tip.end = cursor->end;
+        chain.tip.crc = cursor->crc;
+    }
+    uint64_t begin = chain.tip.end;
+    for (size_t from = 0;; from = chain.batches.size) {
+        enum status status = job->io->fetch(job->io->context, row->shard, chain.tip.end,
+                                            ARCHIVE_PIECE_BYTES_MIN, &chain.batches, &job->error);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        size_t fetched = chain.batches.size - from;
+        if (chain_take(&chain, row->shard, from, UINT64_MAX) != STATUS_OK || chain.is_full ||
+            chain.batches.size >= ARCHIVE_PIECE_BYTES_MIN) {
+            return STATUS_BUSY;
+        }
+        if (fetched == 0 || chain.tip.last_ms > job->view.now_ms) {
+            break;
+        }
+    }
+    enum status status = chain.tip.end == begin ? STATUS_OK : add_fragment(job, pack, begin, &chain);
+    if (status == STATUS_OK) {
+        *cursor = (struct archive_pack_cursor){row->chain_ms, chain.tip.end, chain.tip.crc};
+    }
+    return status;
+}
+
+enum status archive_pack_write(struct archive_job *job, struct archive_pack *pack, uint64_t worker,
+                               uint64_t attempt)
+{
+    AUTO(archive_pack_release) struct archive_pack taken = *pack;
+    *pack = (struct archive_pack){0};
+    if (taken.fragments.size == 0) {
+        return STATUS_OK;
+    }
+    AUTO(buf_release) struct buf body = {0};
+    const struct archive_name name =
+        archive_pack_name(job->view.line, job->view.now_ms, worker, attempt);
+    enum status status = archive_directory_encode((const void *)taken.fragments.data,
+                                                  fragment_count(&taken), &body);
+    status = status == STATUS_OK ? buf_append(&body, taken.batches.data, taken.batches.size) : status;
+    if (status != STATUS_OK) {
+        return job_fail(job, status, name.text);
+    }
+    status = job->io->await_state(job->io->context, &job->error);
+    return status == STATUS_OK ? archive_put(job, name.text, buf_bytes(&body)) : status;
+}
+
+/* ---- reading ---- */
+
+enum status pack_get_directory(struct archive_job *job, const char *name, struct buf *out)
+{
+    const struct archive_io *io = job->io;
+    AUTO(buf_release) struct buf body = {0};
+    enum status status = io->get(io->context, name, 0, DIRECTORY_GUESS_BYTES, &body, &job->error);
+    uint64_t bytes = body.size < 4 ? 0 : archive_directory_bytes(get_u32(body.data));
+    if (status == STATUS_OK && bytes > body.size && body.size == DIRECTORY_GUESS_BYTES &&
+        bytes <= ARCHIVE_OBJECT_BYTES) {
+        status = io->get(io->context, name, body.size, bytes - body.size, &body, &job->error);
+    }
+    return status == STATUS_OK ? job_fail(job, archive_directory_decode(buf_bytes(&body), out), name)
+                               : status;
+}
+
+void archive_packs_release(struct archive_packs *packs)
+{
+    free(packs->packs);
+    free(packs->fragments);
+    *packs = (struct archive_packs){0};
+}
+
+struct loading {
+    struct archive_job *job;
+    struct archive_packs *out;
+};
+
+static bool is_lacked(const struct archive_job *job, const struct archive_fragment *fragment)
+{
+    struct archive_row row;
+    return job->io->find_row(job->io->context, fragment->shard, &row) &&
+           row.state == ARCHIVE_RESTORING && fragment->end > row.tip.end;
+}
+
+/* A damaged pack ends the prefixes of its shards there. One that is gone was not needed any more. */
+static enum status load_pack(void *context, const char *name, uint64_t bytes)
+{
+    const struct loading *loading = context;
+    struct archive_packs *all = loading->out;
+    AUTO(buf_release) struct buf directory = {0};
+    enum status status = archive_name_time(name) == 0 || strlen(name) >= ARCHIVE_NAME_BYTES
+                             ? STATUS_NOT_FOUND
+                             : pack_get_directory(loading->job, name, &directory);
+    if (status != STATUS_OK) {
+        return job_is_damage(status) ? STATUS_OK : status;
+    }
+    if (!ARRAY_ROOM(all->packs, all->pack_count, all->pack_capacity)) {
+        return job_fail(loading->job, STATUS_NO_MEMORY, name);
+    }
+    all->packs[all->pack_count] = (struct archive_pack_ref){.bytes = bytes};
+    memcpy(all->packs[all->pack_count++].name.text, name, strlen(name));
+    const struct archive_fragment *fragments = (const void *)directory.data;
+    for (size_t i = 0; i < directory.size / sizeof(*fragments); i++) {
+        if (!is_lacked(loading->job, &fragments[i])) {
+            continue;
+        }
+        if (!ARRAY_ROOM(all->fragments, all->fragment_count, all->fragment_capacity)) {
+            return job_fail(loading->job, STATUS_NO_MEMORY, name);
+        }
+        all->fragments[all->fragment_count++] =
+            (struct archive_packed){.fragment = fragments[i], .pack = all->pack_count - 1};
+    }
+    return STATUS_OK;
+}
+
+static int compare_fragments(const void *left, const void *right)
+{
+    const struct archive_fragment *a = &((const struct archive_packed *)left)->fragment;
+    const struct archive_fragment *b = &((const struct archive_packed *)right)->fragment;
+    return a->shard != b->shard   ? (a->shard < b->shard ? -1 : 1)
+           : a->begin != b->begin ? (a->begin < b->begin ? -1 : 1)
+                                  : (a->end > b->end) - (a->end < b->end);
+}
+
+enum status archive_packs_load(struct archive_job *job, struct archive_packs *out)
+{
+    struct loading loading = {.job = job, .out = out};
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < job->view.old_line_count && status == STATUS_OK; i++) {
+        const struct archive_name prefix = archive_line_prefix(job->view.old_lines[i], "packs", "");
+        status = job->io->list(job->io->context, prefix.text, load_pack, &loading, &job->error);
+    }
+    if (status != STATUS_OK) {
+        archive_packs_release(out);
+    }
+    array_sort(out->fragments, out->fragment_count, sizeof(*out->fragments), compare_fragments);
+    return status;
+}

@@ -1,0 +1,285 @@
+/* Old records for brokers (A12 to A15). Everything comes through the cache, in blocks of 4 MiB. */
+#include <stdio.h>
+
+#include "apps/archivist/core/internal.h"
+
+enum { BLOCKS_AHEAD = 2, WINDOW_BYTES = 256 * 1024 };
+
+/* ---- blocks ---- */
+
+static struct archive_block block_at(const char *name, uint64_t total, uint64_t at)
+{
+    struct archive_block block = {.from = at - at % ARCHIVE_BLOCK_BYTES};
+    block.size = min_u64(ARCHIVE_BLOCK_BYTES, total - block.from);
+    (void)snprintf(block.name, sizeof(block.name), "%s", name);
+    return block;
+}
+
+enum status read_range(struct archive_job *job, const char *name, uint64_t total, uint64_t from,
+                       uint64_t size, struct buf *out)
+{
+    enum status status = from > total || size > total - from ? STATUS_CORRUPT : STATUS_OK;
+    for (uint64_t end = from + size; from < end && status == STATUS_OK;) {
+        const struct archive_block block = block_at(name, total, from);
+        uint64_t part = min_u64(end, block.from + block.size) - from;
+        status = job->io->read(job->io->context, &block, from - block.from, part, out, &job->error);
+        from += part;
+    }
+    return status;
+}
+
+/* A small piece is one block, with its index. */
+static struct archive_block index_block(const char *name, const struct archive_entry *piece)
+{
+    struct archive_block block = block_at(name, piece->object.bytes, 0);
+    if (block.size < piece->object.bytes) {
+        block.from = piece->batch_bytes;
+        block.size = piece->object.bytes - piece->batch_bytes;
+    }
+    return block;
+}
+
+/* The blocks after the one that holds `place`, also in the following pieces. */
+static void prefetch(struct tree *tree, struct archive_entry piece, uint64_t place)
+{
+    const struct archive_io *io = tree->job->io;
+    for (uint32_t i = 0; i < BLOCKS_AHEAD; i++) {
+        const struct archive_entry *next = NULL;
+        place += ARCHIVE_BLOCK_BYTES - place % ARCHIVE_BLOCK_BYTES;
+        if (place >= piece.batch_bytes) {
+            if (tree_find(tree, piece.object.end, 0, &next) != STATUS_OK) {
+                return;
+            }
+            piece = *next;
+            place = 0;
+        }
+        const struct archive_name name =
+            archive_name_of(tree->job->row.shard, ARCHIVE_PIECE, &piece.object);
+        const struct archive_block block = block_at(name.text, piece.object.bytes, place);
+        io->prefetch(io->context, &block);
+        if (next != NULL && block.size < piece.object.bytes) {
+            const struct archive_block index = index_block(name.text, &piece);
+            io->prefetch(io->context, &index);
+        }
+    }
+}
+
+/* ---- one piece ---- */
+
+/* Reads a piece's batches in order. out->data[kept, out->size) is what follows `place`. */
+struct scan {
+    struct archive_job *job;
+    struct archive_entry piece;
+    struct archive_name name;
+    uint64_t place, offset;
+    struct buf *out;
+    size_t kept;
+    uint64_t window; /* it reads so much at a time */
+};
+
+static enum status scan_need(struct scan *scan, uint64_t bytes)
+{
+    uint64_t have = scan->out->size - scan->kept, from = scan->place + have;
+    uint64_t left = scan->piece.batch_bytes - from;
+    if (have >= bytes) {
+        return STATUS_OK;
+    }
+    uint64_t in_block = ARCHIVE_BLOCK_BYTES - from % ARCHIVE_BLOCK_BYTES;
+    uint64_t size = max_u64(bytes - have, min_u64(scan->window, min_u64(left, in_block)));
+    return size > left ? STATUS_CORRUPT
+                       : read_range(scan->job, scan->name.text, scan->piece.object.bytes, from,
+                                    size, scan->out);
+}
+
+static struct bytes scan_rest(const struct scan *scan)
+{
+    return bytes_of(scan->out->data + scan->kept, scan->out->size - scan->kept);
+}
+
+static enum status scan_header(struct scan *scan, struct batch_header *out)
+{
+    enum status status = scan_need(scan, BATCH_HEADER_BYTES);
+    if (status == STATUS_OK &&
+        (batch_header_decode(scan_rest(scan), out) != STATUS_OK ||
+         out->shard != scan->job->row.shard || out->base_offset != scan->offset)) {
+        return STATUS_CORRUPT;
+    }
+    return status == STATUS_OK ? scan_need(scan, batch_bytes(out)) : status;
+}
+
+static void scan_pass(struct scan *scan, const struct batch_header *h)
+{
+    scan->kept += batch_bytes(h);
+    scan->place += batch_bytes(h);
+    scan->offset = batch_end(h);
+}
+
+/* Stops before the first batch that is wanted. */
+static enum status scan_to(struct scan *scan, const struct archive_reading *reading)
+{
+    size_t from = scan->kept;
+    struct batch_header h;
+    enum status status = STATUS_OK;
+    while ((status = scan_header(scan, &h)) == STATUS_OK &&
+           (batch_end(&h) <= reading->offset || h.append_ms < reading->time_ms)) {
+        scan_pass(scan, &h);
+    }
+    if (status == STATUS_OK && scan->kept > from) {
+        const struct bytes rest = scan_rest(scan);
+        memmove(scan->out->data + from, rest.data, rest.size);
+        scan->out->size = from + rest.size;
+    }
+    scan->kept = from;
+    return status;
+}
+
+/* What follows a good batch fails the next read, not this one. */
+static enum status scan_take(struct scan *scan, uint32_t max_bytes)
+{
+    const struct archive_row *row = &scan->job->row;
+    size_t from = scan->kept;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && scan->offset < scan->piece.object.end &&
+           scan->kept - from < max_bytes &&
+           (scan->kept == from || archive_row_range(row, ARCHIVE_LOST, scan->offset) == NULL)) {
+        struct batch_header h;
+        scan->window = max_bytes - (scan->kept - from);
+        status = scan_header(scan, &h);
+        if (status == STATUS_OK && scan->kept > from &&
+            scan->kept - from + batch_bytes(&h) > max_bytes) {
+            break;
+        }
+        if (status == STATUS_OK && batch_decode(scan_rest(scan), &h) != STATUS_OK) {
+            status = STATUS_CORRUPT;
+        }
+        if (status == STATUS_OK) {
+            scan_pass(scan, &h);
+        }
+    }
+    return scan->kept > from ? STATUS_OK : status;
+}
+
+static enum status read_piece(struct scan *scan, struct archive_reading *reading)
+{
+    struct archive_job *job = scan->job;
+    const struct archive_entry *piece = &scan->piece;
+    const struct archive_block block = index_block(scan->name.text, piece);
+    AUTO(buf_release) struct buf index = {0};
+    struct archive_stretch stretch = {.begin = piece->object.begin, .end = piece->object.end};
+    reading->damage = (struct archive_range){ARCHIVE_DAMAGED, stretch.begin, stretch.end};
+    enum status status =
+        job->io->read(job->io->context, &block, piece->batch_bytes - block.from,
+                      piece->object.bytes - piece->batch_bytes, &index, &job->error);
+    if (status == STATUS_OK) {
+        status =
+            archive_index_find(buf_bytes(&index), piece, reading->offset, reading->time_ms, &stretch);
+    }
+    if (status != STATUS_OK) {
+        return status;
+    }
+    scan->place = stretch.place;
+    scan->offset = stretch.begin;
+    status = scan_to(scan, reading);
+    if (status == STATUS_OK && reading->max_bytes > 0) {
+        status = scan_take(scan, reading->max_bytes);
+    }
+    reading->damage.begin = scan->offset;
+    reading->damage.end = scan->offset < stretch.end ? stretch.end : piece->object.end;
+    return status;
+}
+
+/* ---- the row ---- */
+
+/* Native readers report a LINEAGE as lost records, and all readers go on after it. */
+static enum status read_lost(struct archive_job *job, struct archive_reading *reading, uint64_t end,
+                             struct buf *out)
+{
+    uint8_t batch[BATCH_HEADER_BYTES + EPOCH_START_BYTES];
+    struct batch_header h;
+    const struct batch_slot slot = {
+        .shard = job->row.shard, .epoch = 1, .append_ms = job->row.tip.last_ms};
+    batch_make_epoch_start(&(struct epoch_start){.epoch = 1, .lineage = true}, &slot, batch, &h);
+    h.base_offset = reading->offset;
+    h.count = (uint32_t)min_u64(end - reading->offset, BATCH_LINEAGE_OFFSETS);
+    batch_header_encode(&h, batch);
+    reading->next = reading->max_bytes == 0 ? reading->offset : batch_end(&h);
+    return job_fail(job, buf_append(out, batch, reading->max_bytes == 0 ? 0 : sizeof(batch)),
+                    "a read");
+}
+
+static enum status read_tree(struct tree *tree, struct archive_reading *reading, struct buf *out)
+{
+    struct archive_job *job = tree->job;
+    const struct archive_entry *found = NULL;
+    enum status status = tree_find(tree, reading->offset, reading->time_ms, &found);
+    reading->damage = tree->damage;
+    bool is_seek = reading->max_bytes == 0;
+    if (!is_seek && (status == STATUS_MORE ||
+                     (status == STATUS_OK && found->object.begin > reading->offset))) {
+        reading->damage.begin = reading->offset;
+        reading->damage.end = found != NULL ? found->object.begin : job->row.tip.end;
+        return error_set(&job->error, STATUS_CORRUPT, "no piece of the archive has offset %llu",
+                         (unsigned long long)reading->offset);
+    }
+    if (status != STATUS_OK) {
+        return status;
+    }
+    struct scan scan = {.job = job,
+                        .piece = *found,
+                        .name = archive_name_of(job->row.shard, ARCHIVE_PIECE, &found->object),
+                        .out = out,
+                        .kept = out->size,
+                        .window = WINDOW_BYTES};
+    status = read_piece(&scan, reading);
+    out->size = scan.kept;
+    if (job_is_damage(status) || status == STATUS_UNSUPPORTED) {
+        job->io->forget(job->io->context, scan.name.text);
+        return job_fail(job, status, scan.name.text);
+    }
+    reading->next = scan.offset;
+    reading->behind_bytes = job->row.tip.bytes -
+                            min_u64(job->row.tip.bytes, scan.piece.bytes_before + scan.place);
+    if (status == STATUS_OK && !is_seek) {
+        prefetch(tree, scan.piece, scan.place - 1);
+    }
+    return status;
+}
+
+enum status archive_read(struct archive_job *job, struct archive_reading *reading, struct buf *out)
+{
+    const struct archive_row *row = &job->row;
+    bool is_seek = reading->max_bytes == 0;
+    if (reading->offset < row->first.offset && !is_seek) {
+        return error_set(&job->error, STATUS_EXPIRED,
+                         "offset %llu is no longer kept: the shard begins at %llu",
+                         (unsigned long long)reading->offset, (unsigned long long)row->first.offset);
+    }
+    reading->offset = max_u64(reading->offset, row->first.offset);
+    if (reading->offset >= row->tip.end || reading->time_ms > row->tip.last_ms) {
+        return STATUS_MORE;
+    }
+    const struct archive_range *lost = archive_row_range(row, ARCHIVE_LOST, reading->offset);
+    if (lost != NULL && !is_seek) {
+        return read_lost(job, reading, lost->end, out);
+    }
+    if (is_seek && reading->time_ms == 0) {
+        reading->next = reading->offset;
+        return STATUS_OK;
+    }
+    AUTO(tree_free) struct tree *tree = NULL;
+    enum status status = tree_open(job, &row->head, true, &tree);
+    reading->damage = tree != NULL ? tree->damage : reading->damage;
+    status = status == STATUS_OK ? read_tree(tree, reading, out) : status;
+    if (!job_is_damage(status)) {
+        return status;
+    }
+    /* What a seek cannot look into may hold its time. If that is given up, it begins there. */
+    reading->damage.begin = max_u64(reading->damage.begin, row->first.offset);
+    lost = archive_row_range(row, ARCHIVE_LOST, reading->damage.begin);
+    if (is_seek && lost != NULL) {
+        reading->next = reading->damage.begin;
+        return STATUS_OK;
+    }
+    job->error.status = STATUS_CORRUPT;
+    return ARCHIVE_MUTANT(MISSING_IS_EXPIRED) ? STATUS_EXPIRED : STATUS_CORRUPT;
+}

@@ -1,0 +1,263 @@
+/* After a restore a row is older than the store (A22). It adopts the furthest head; if the brokers
+ * are lost too, it then takes what packs add, and the shard goes on from there (A24). */
+#include "apps/archivist/core/internal.h"
+#include "base/array.h"
+#include "base/sha256.h"
+
+enum { CANDIDATES_MAX = 32 };
+
+/* ---- heads ---- */
+
+struct candidates {
+    struct archive_job *job;
+    struct archive_object heads[CANDIDATES_MAX]; /* the furthest first */
+    size_t count;
+    uint32_t age; /* of the line that is listed: of equal heads the one in the newer line wins */
+    uint32_t ages[CANDIDATES_MAX];
+};
+
+/* A LINEAGE takes 2^31 offsets, so a higher generation has the higher end. */
+static bool is_further(const struct candidates *all, const struct archive_object *head, size_t than)
+{
+    const struct archive_object *other = &all->heads[than];
+    return head->end != other->end       ? head->end > other->end
+           : all->age != all->ages[than] ? all->age < all->ages[than]
+           : head->lease != other->lease ? head->lease > other->lease
+                                         : head->attempt > other->attempt;
+}
+
+static enum status note_head(void *context, const char *name, uint64_t bytes)
+{
+    struct candidates *all = context;
+    enum archive_kind kind;
+    struct archive_object head;
+    if (!archive_name_parse(name, all->job->row.shard, &kind, &head) || kind != ARCHIVE_HEAD ||
+        head.end <= all->job->row.tip.end || bytes > ARCHIVE_OBJECT_BYTES) {
+        return STATUS_OK;
+    }
+    head.bytes = bytes;
+    size_t at = all->count;
+    for (; at > 0 && is_further(all, &head, at - 1); at--) {
+        if (at < CANDIDATES_MAX) {
+            all->heads[at] = all->heads[at - 1];
+            all->ages[at] = all->ages[at - 1];
+        }
+    }
+    if (at < CANDIDATES_MAX) {
+        all->heads[at] = head;
+        all->ages[at] = all->age;
+        all->count += all->count < CANDIDATES_MAX;
+    }
+    return STATUS_OK;
+}
+
+static enum status list_heads(struct candidates *all, uint64_t line)
+{
+    struct archive_job *job = all->job;
+    const struct archive_name prefix = archive_shard_prefix(line, job->row.shard, "heads/");
+    all->age++;
+    return job->io->list(job->io->context, prefix.text, note_head, all, &job->error);
+}
+
+static bool is_old_line(const struct archive_view *view, uint64_t line)
+{
+    for (size_t i = 0; i < view->old_line_count; i++) {
+        if (view->old_lines[i] == line) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Its own piece and pages may have been deleted as orphans. The rest it has from a committed head. */
+static enum status check_whole(struct archive_job *job, const struct archive_object *name,
+                               const struct archive_head *head)
+{
+    for (uint32_t level = 0; level < ARCHIVE_LEVELS; level++) {
+        const struct archive_node *node = &head->levels[level];
+        const struct archive_object *last =
+            node->count == 0 ? NULL : &node->entries[node->count - 1].object;
+        if (last == NULL || last->line != name->line || last->lease != name->lease ||
+            last->attempt != name->attempt) {
+            continue;
+        }
+        const struct archive_name of =
+            archive_name_of(job->row.shard, level == 0 ? ARCHIVE_PIECE : ARCHIVE_PAGE, last);
+        AUTO(buf_release) struct buf byte = {0};
+        enum status status = job->io->get(job->io->context, of.text, 0, 1, &byte, &job->error);
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    return STATUS_OK;
+}
+
+/* While brokers live, their log decides: it has the head's tip, or has dropped it. */
+static enum status check_log(struct archive_job *job, const struct archive_tip *tip)
+{
+    struct archive_log log;
+    enum status status = job->io->tell(job->io->context, &job->row, tip, &log, &job->error);
+    return status != STATUS_OK                         ? (job_is_damage(status) ? STATUS_UNAVAILABLE : status)
+           : log.has_tip || tip->end < log.start.end ? STATUS_OK
+                                                       : STATUS_CORRUPT;
+}
+
+/* NOT_FOUND, CORRUPT: it is not to be adopted. */
+static enum status try_head(struct archive_job *job, struct archive_object head,
+                            struct archive_change *out)
+{
+    const struct archive_name name = archive_name_of(job->row.shard, ARCHIVE_HEAD, &head);
+    AUTO(buf_release) struct buf body = {0};
+    AUTO(tree_free) struct tree *tree = NULL;
+    enum status status = tree_open(job, &(struct archive_object){0}, false, &tree);
+    if (status == STATUS_OK) {
+        status = job->io->get(job->io->context, name.text, 0, head.bytes, &body, &job->error);
+    }
+    if (status == STATUS_OK) {
+        status = job_fail(job, archive_head_decode(buf_bytes(&body), &tree->head), name.text);
+    }
+    if (status != STATUS_OK) {
+        return status;
+    }
+    const struct archive_head *found = &tree->head;
+    if (found->shard != job->row.shard || found->tip.end != head.end ||
+        found->chain_ms < job->row.chain_ms ||
+        (found->is_provisional && !is_old_line(&job->view, head.line))) {
+        return STATUS_CORRUPT;
+    }
+    status = check_whole(job, &head, found);
+    if (status == STATUS_OK && job->row.state == ARCHIVE_BEHIND) {
+        status = check_log(job, &found->tip);
+    }
+    if (status == STATUS_OK) {
+        sha256_of(buf_bytes(&body), head.hash);
+        out->head = head;
+        out->tip = found->tip;
+        out->first = found->first;
+        out->time_ms = found->chain_ms;
+    }
+    return status;
+}
+
+/* Keeps in *best the furthest head that can be adopted. */
+static enum status choose(struct candidates *all, struct archive_change *best)
+{
+    enum status status = STATUS_NOT_FOUND;
+    for (size_t i = 0; i < all->count && all->heads[i].end > best->head.end && job_is_damage(status);
+         i++) {
+        status = try_head(all->job, all->heads[i], best);
+    }
+    return job_is_damage(status) ? STATUS_OK : status;
+}
+
+struct adoption {
+    struct archive_job *job;
+    struct archive_change change;
+};
+
+/* The same backup may have been restored before, and that cluster wrote to a line which the backup
+ * does not know. Each is tried by itself, so that the heads of a drill hide no others. */
+static enum status try_line(void *context, const char *name, uint64_t bytes)
+{
+    (void)bytes;
+    struct adoption *adoption = context;
+    struct archive_job *job = adoption->job;
+    struct candidates all = {.job = job};
+    uint64_t line = archive_name_line(name);
+    if (line == 0 || line == job->view.line || is_old_line(&job->view, line)) {
+        return STATUS_OK;
+    }
+    enum status status = list_heads(&all, line);
+    return status == STATUS_OK ? choose(&all, &adoption->change) : status;
+}
+
+static enum status adopt(struct archive_job *job)
+{
+    struct adoption adoption = {.job = job, .change.kind = ARCHIVE_ADOPT};
+    struct candidates all = {.job = job};
+    enum status status = STATUS_OK;
+    /* Lines before the one of the row's head have nothing that continues it. */
+    uint64_t line = job->view.line;
+    for (size_t i = 0; i < job->view.old_line_count && line != job->row.head.line && status == STATUS_OK;
+         i++) {
+        line = job->view.old_lines[i];
+        status = list_heads(&all, line);
+    }
+    status = status == STATUS_OK ? choose(&all, &adoption.change) : status;
+    if (status == STATUS_OK && job->row.state == ARCHIVE_BEHIND) {
+        status = job->io->list_lines(job->io->context, try_line, &adoption, &job->error);
+    }
+    return status == STATUS_OK ? job_change(job, adoption.change, (struct bytes){0}) : status;
+}
+
+/* ---- packs ---- */
+
+/* A fragment that is damaged or of a log that was given up adds nothing; another one may. */
+static enum status take_fragment(struct archive_job *job, const struct archive_packs *packs,
+                                 const struct archive_packed *packed, struct chain *chain)
+{
+    const struct archive_pack_ref *pack = &packs->packs[packed->pack];
+    size_t from = chain->batches.size;
+    enum status status = read_range(job, pack->name.text, pack->bytes, packed->fragment.place,
+                                    packed->fragment.bytes, &chain->batches);
+    if (status != STATUS_OK) {
+        chain->batches.size = from;
+        return job_is_damage(status) ? STATUS_OK : status;
+    }
+    status_ignore(chain_take(chain, job->row.shard, from, UINT64_MAX), "it keeps what is good");
+    return STATUS_OK;
+}
+
+/* MORE: it has made a piece, and there may be another. */
+static enum status take_packs(struct archive_job *job, const struct archive_packs *packs)
+{
+    uint64_t shard = job->row.shard;
+    AUTO(chain_release) struct chain chain = {.tip = job->row.tip};
+    ARRAY_SEARCH(size_t, at, packs->fragment_count, packs->fragments[at].fragment.shard < shard);
+    enum status status = STATUS_OK;
+    for (; at < packs->fragment_count && status == STATUS_OK && !chain.is_full; at++) {
+        const struct archive_fragment *fragment = &packs->fragments[at].fragment;
+        if (fragment->shard != shard || fragment->begin > chain.tip.end) {
+            break;
+        }
+        if (fragment->end > chain.tip.end) {
+            status = take_fragment(job, packs, &packs->fragments[at], &chain);
+        }
+    }
+    if (status != STATUS_OK || chain.batches.size == 0) {
+        return status;
+    }
+    status = upload_piece(job, &chain);
+    return status == STATUS_OK ? STATUS_MORE : status;
+}
+
+/* ---- the shard ---- */
+
+/* A damaged head costs the producers' marks and the packs, but must not keep the shard down. */
+static enum status resume(struct archive_job *job, const struct archive_packs *packs)
+{
+    enum status status = STATUS_MORE;
+    while (status == STATUS_MORE) {
+        status = job->row.chain_ms == 0 || job->row.tip.is_sealed ? STATUS_OK : take_packs(job, packs);
+    }
+    AUTO(tree_free) struct tree *tree = NULL;
+    status = status == STATUS_OK ? tree_open(job, &job->row.head, false, &tree) : status;
+    if (status != STATUS_OK && !job_is_damage(status)) {
+        return status;
+    }
+    return job_change(job, (struct archive_change){.kind = ARCHIVE_RESUME},
+                      status == STATUS_OK ? buf_bytes(&tree->head.producers) : (struct bytes){0});
+}
+
+enum status archive_restore(struct archive_job *job, const struct archive_packs *packs)
+{
+    enum status status = job_has_lease(job) ? STATUS_MORE : job_take(job);
+    if (status != STATUS_MORE) {
+        return status;
+    }
+    if (job->row.state != ARCHIVE_BEHIND && job->row.state != ARCHIVE_RESTORING) {
+        return STATUS_OK;
+    }
+    status = job->row.since_ms != 0 ? adopt(job) : STATUS_OK;
+    return status == STATUS_OK && job->row.state == ARCHIVE_RESTORING ? resume(job, packs) : status;
+}

@@ -1,0 +1,257 @@
+/* Keeps a shard's row up with its log: pieces, retention, repairs and marks. Each step first decides
+ * from the row as it is known; if something is to be done, it takes the lease and decides again. */
+#include "apps/archivist/core/internal.h"
+#include "base/check.h"
+
+enum { PIECE_MS_MAX = 6 * 3600 * 1000 };
+
+static const struct bytes none = {0};
+
+/* ---- pieces ---- */
+
+/* A head that reaches nothing which can be read is not needed to go on. */
+static enum status open_for_append(struct archive_job *job, struct tree **out)
+{
+    const struct archive_row *row = &job->row;
+    const struct archive_range *lost = archive_row_range(row, ARCHIVE_LOST, row->first.offset);
+    enum status status = tree_open(job, &row->head, false, out);
+    if (!job_is_damage(status)) {
+        return status;
+    }
+    if (row->first.offset < row->head.end && (lost == NULL || lost->end < row->head.end)) {
+        archive_report(job, (*out)->damage);
+        return status;
+    }
+    tree_free(out);
+    return tree_open(job, &(struct archive_object){0}, false, out);
+}
+
+enum status upload_piece(struct archive_job *job, struct chain *chain)
+{
+    const struct archive_tip before = job->row.tip;
+    CHECK(job_has_lease(job) && chain->batches.size > 0 && chain->tip.end > before.end);
+    struct archive_object piece = {.begin = before.end, .end = chain->tip.end};
+    chain->tip.pieces = before.pieces + 1;
+    job->tenure->attempt += ARCHIVE_MUTANT(NAME_REUSED) ? 0 : 1;
+    AUTO(tree_free) struct tree *tree = NULL;
+    enum status status = open_for_append(job, &tree);
+    if (status == STATUS_OK) {
+        status = job_fail(job, archive_piece_finish(&chain->batches), "a piece");
+    }
+    if (status == STATUS_OK) {
+        status = job_put_object(job, ARCHIVE_PIECE, buf_bytes(&chain->batches), &piece);
+    }
+    status = status == STATUS_OK ? tree_append(tree, &piece, &before, chain) : status;
+    return status == STATUS_OK ? tree_commit(tree, &chain->tip, chain->lineage) : status;
+}
+
+/* When the oldest batch that is in no piece was appended. */
+static enum status learn_pending_ms(struct archive_job *job)
+{
+    struct archive_tenure *tenure = job->tenure;
+    if (tenure->pending_ms != 0 && tenure->pending_from == job->row.tip.end) {
+        return STATUS_OK;
+    }
+    AUTO(buf_release) struct buf batch = {0};
+    struct batch_header h;
+    enum status status =
+        job->io->fetch(job->io->context, job->row.shard, job->row.tip.end, 1, &batch, &job->error);
+    bool is_known = status == STATUS_OK && batch_header_decode(buf_bytes(&batch), &h) == STATUS_OK;
+    tenure->pending_from = job->row.tip.end;
+    tenure->pending_ms = is_known ? h.append_ms : 0;
+    return status;
+}
+
+/* Shards are looked at four times within `lag`. */
+static bool piece_is_due(const struct archive_job *job, const struct archive_log *log)
+{
+    const struct archive_view *view = &job->view;
+    uint64_t pending_ms = job->tenure->pending_ms;
+    uint64_t age_ms = pending_ms != 0 && view->now_ms > pending_ms ? view->now_ms - pending_ms : 0;
+    return log->pending_bytes >= archive_piece_room() || log->seal_end != 0 ||
+           log->generation > job->row.tip.generation ||
+           (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN && age_ms >= view->lag_ms * 3 / 4) ||
+           age_ms >= min_u64(PIECE_MS_MAX, view->local_ms / 2);
+}
+
+static enum status upload(struct archive_job *job, const struct archive_log *log)
+{
+    AUTO(chain_release) struct chain chain = {.tip = job->row.tip};
+    enum status status = chain_fetch(job, &chain, UINT64_MAX);
+    if (status == STATUS_STALE) {
+        archive_report(job, (struct archive_range){ARCHIVE_FORK, job->row.tip.end, log->commit});
+    }
+    if (status != STATUS_OK || chain.batches.size == 0) {
+        return status;
+    }
+    status = job->io->await_state(job->io->context, &job->error);
+    status = status == STATUS_OK ? upload_piece(job, &chain) : status;
+    if (status == STATUS_OK && (chain.tip.end >= log->commit || chain.tip.is_sealed)) {
+        job->tenure->safe_ms = job->view.now_ms;
+    }
+    return status == STATUS_OK ? STATUS_MORE : status;
+}
+
+/* ---- where log and archive meet ---- */
+
+static uint64_t cutoff_ms(const struct archive_view *view)
+{
+    return view->now_ms > view->retention_ms ? view->now_ms - view->retention_ms : 0;
+}
+
+/* The chain has not begun, or brokers have dropped what would continue it (A8). */
+static enum status meet_log(struct archive_job *job, const struct archive_log *log)
+{
+    const struct archive_row *row = &job->row;
+    struct archive_change change = {.kind = ARCHIVE_BEGIN, .tip = log->start};
+    if (!job_has_lease(job)) {
+        return job_take(job);
+    }
+    if (row->tip.last_ms != 0 && row->tip.last_ms >= cutoff_ms(&job->view)) {
+        change.kind = ARCHIVE_JUMP;
+    }
+    if (change.kind == ARCHIVE_JUMP && archive_row_range(row, ARCHIVE_LOST, row->tip.end) == NULL) {
+        archive_report(job, (struct archive_range){ARCHIVE_GAP, row->tip.end, log->start.end});
+        return error_set(&job->error, STATUS_STALE,
+                         "brokers have dropped the offsets %llu to %llu, which are not archived",
+                         (unsigned long long)row->tip.end, (unsigned long long)log->start.end - 1);
+    }
+    enum status status = job_change(job, change, none);
+    return status == STATUS_OK ? STATUS_MORE : status;
+}
+
+static enum status follow_log(struct archive_job *job)
+{
+    const struct archive_row *row = &job->row;
+    struct archive_log log;
+    enum status status = job->io->tell(job->io->context, row, NULL, &log, &job->error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    job->tenure->pending_bytes = row->tip.is_sealed ? 0 : log.pending_bytes;
+    if (row->tip.is_sealed || (row->chain_ms != 0 && log.has_tip && log.commit == row->tip.end)) {
+        job->tenure->safe_ms = job->view.now_ms;
+        return STATUS_OK;
+    }
+    if (row->chain_ms == 0 || row->tip.end < log.start.end) {
+        return meet_log(job, &log);
+    }
+    if (log.commit < row->tip.end) {
+        return error_set(&job->error, STATUS_UNAVAILABLE,
+                         "the shard's leader has committed less than is archived");
+    }
+    if (!job_parents_are_archived(job)) {
+        return STATUS_OK;
+    }
+    status = learn_pending_ms(job);
+    if (status != STATUS_OK || (log.has_tip && !piece_is_due(job, &log))) {
+        return status;
+    }
+    return job_has_lease(job) ? upload(job, &log) : job_take(job);
+}
+
+/* ---- retention ---- */
+
+static enum status expire(struct archive_job *job)
+{
+    const struct archive_row *row = &job->row;
+    uint64_t cutoff = cutoff_ms(&job->view);
+    if (row->first.offset == row->tip.end || row->first.until_ms >= cutoff) {
+        return STATUS_OK;
+    }
+    if (!job_has_lease(job)) {
+        return job_take(job);
+    }
+    struct archive_change change = {
+        .kind = ARCHIVE_EXPIRE,
+        .first = {.offset = row->tip.end, .bytes = row->tip.bytes, .pieces = row->tip.pieces},
+        .time_ms = row->tip.last_ms};
+    if (row->tip.last_ms >= cutoff) {
+        AUTO(tree_free) struct tree *tree = NULL;
+        const struct archive_entry *kept = NULL;
+        enum status status = tree_open(job, &row->head, false, &tree);
+        status = status == STATUS_OK ? tree_find(tree, row->first.offset, cutoff, &kept) : status;
+        if (job_is_damage(status)) {
+            archive_report(job, tree->damage);
+        }
+        if (status != STATUS_OK) {
+            return status == STATUS_MORE ? STATUS_OK : status;
+        }
+        change.first = (struct archive_start){.offset = kept->object.begin,
+                                              .bytes = kept->bytes_before,
+                                              .pieces = kept->pieces_before,
+                                              .until_ms = kept->last_ms};
+        change.time_ms = cutoff - 1;
+    }
+    return job_change(job, change, none);
+}
+
+/* ---- repairs and marks ---- */
+
+static enum status repair(struct archive_job *job)
+{
+    const struct archive_row *row = &job->row;
+    struct archive_range damaged[ARCHIVE_RANGES_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < row->range_count; i++) {
+        if (row->ranges[i].kind == ARCHIVE_DAMAGED) {
+            damaged[count++] = row->ranges[i];
+        }
+    }
+    if (count == 0 || job->view.now_ms < job->tenure->repair_ms + job->view.lag_ms) {
+        return STATUS_OK;
+    }
+    if (!job_has_lease(job)) {
+        return job_take(job);
+    }
+    job->tenure->repair_ms = job->view.now_ms;
+    enum status status = STATUS_OK;
+    for (uint32_t i = 0; i < count && status == STATUS_OK && job_has_lease(job); i++) {
+        status = repair_range(job, damaged[i]);
+        status = job_is_damage(status) ? STATUS_OK : status; /* the row has the alarm */
+    }
+    return status;
+}
+
+static enum status mark(struct archive_job *job)
+{
+    const struct archive_row *row = &job->row;
+    struct archive_swept *swept = &job->tenure->swept;
+    bool is_swept = swept->is_done && swept->mark_ms == row->mark.time_ms;
+    if (!is_swept && (row->mark.time_ms != 0 || (row->chain_ms == 0 && row->state == ARCHIVE_ACTIVE))) {
+        return STATUS_OK;
+    }
+    if (!job_has_lease(job)) {
+        return job_take(job);
+    }
+    const struct archive_change change = {.kind = ARCHIVE_MARK,
+                                          .is_empty = is_swept && swept->is_empty,
+                                          .scrub_offset =
+                                              is_swept ? swept->scrub_offset : row->scrub_offset};
+    enum status status = job_change(job, change, none);
+    swept->is_done = swept->is_done && status != STATUS_OK;
+    return status;
+}
+
+/* A step that fails does not hold up the later ones: a leader may be missing for days. */
+enum status archive_advance(struct archive_job *job)
+{
+    static enum status (*const steps[])(struct archive_job * job) = {repair, expire, mark,
+                                                                      follow_log};
+    if (job->row.state != ARCHIVE_ACTIVE) {
+        return job->row.state == ARCHIVE_DROPPED ? mark(job) : STATUS_OK;
+    }
+    struct error first = {0};
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        enum status status = job->row.state == ARCHIVE_ACTIVE ? steps[i](job) : STATUS_OK;
+        if (status == STATUS_MORE && first.status == STATUS_OK) {
+            return status;
+        }
+        if (status != STATUS_OK && first.status == STATUS_OK) {
+            first = job->error;
+            first.status = status;
+        }
+    }
+    job->error = first;
+    return first.status;
+}

@@ -1,0 +1,343 @@
+/* weir-archivist fetch-state: the first step of a restore. It finds the newest whole copy of the
+ * controllers' state in a store, and needs nothing of the lost cluster. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <curl/curl.h>
+
+#include "apps/archivist/server/worker.h"
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/config.h"
+#include "base/hex.h"
+#include "base/sha256.h"
+
+enum {
+    KEY_BYTES = 1024,
+    STATE_HEAD_BYTES = 1024, /* lines of text, with the hash of what follows */
+    PART_BYTES = 8 * 1024 * 1024,
+    TIME_BYTES = 32,
+};
+
+struct options {
+    char *s3, *region, *ca_file, *folder, *bucket, *prefix, *cluster, *line, *out;
+    bool path_style;
+};
+
+#define KEY(name, type, field, fallback, help)                      \
+    {                                                               \
+        name, type, offsetof(struct options, field), fallback, help \
+    }
+
+static const struct config_key keys[] = {
+    KEY("s3", CONFIG_STRING, s3, "", "address of the object store: https://host:port"),
+    KEY("region", CONFIG_STRING, region, "us-east-1", "its region"),
+    KEY("path-style", CONFIG_BOOL, path_style, "false", "the bucket goes into the path"),
+    KEY("ca-file", CONFIG_STRING, ca_file, "", "the store's CA (PEM); empty: the system's"),
+    KEY("folder", CONFIG_STRING, folder, "", "the directory of a folder target, in place of --s3"),
+    KEY("bucket", CONFIG_STRING, bucket, "", "as in weirctl archive set"),
+    KEY("prefix", CONFIG_STRING, prefix, "", "as in weirctl archive set"),
+    KEY("cluster", CONFIG_STRING, cluster, "", "the cluster's UUID, if the store has several"),
+    KEY("line", CONFIG_STRING, line, "", "the line, if the cluster was restored before"),
+    KEY("out", CONFIG_STRING, out, NULL, "the file to write"),
+};
+
+static const struct config_spec spec = {
+    .program = "weir-archivist fetch-state",
+    .summary = "Downloads the controllers' newest state from an archive, for their restore-file.\n"
+               "Credentials: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN.",
+    .version = WEIR_VERSION,
+    .env_prefix = "WEIR_ARCHIVE_",
+    .keys = keys,
+    .key_count = sizeof(keys) / sizeof(keys[0]),
+};
+
+struct found {
+    char key[KEY_BYTES];
+    uint64_t bytes;
+};
+
+struct founds {
+    struct found *items;
+    size_t count, capacity;
+};
+
+struct search {
+    const struct options *options;
+    struct target target;
+    struct sink *sink;
+    struct founds lines;  /* the newest state of each */
+    struct founds states; /* of the last line that had any, the newest first */
+    size_t prefix_bytes;
+    struct error error;
+};
+
+static void founds_release(struct founds *founds)
+{
+    free(founds->items);
+    *founds = (struct founds){0};
+}
+
+/* ---- the target ---- */
+
+static bool copy_text(char *to, size_t size, const char *text)
+{
+    return (size_t)snprintf(to, size, "%s", text != NULL ? text : "") < size;
+}
+
+static enum status read_ca(const char *path, struct target *target, struct error *error)
+{
+    AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t got = fd < 0 ? -1 : read(fd, target->authority, sizeof(target->authority));
+    return got < 0 ? error_set(error, STATUS_IO, "cannot read %s: %s", path, strerror(errno))
+           : got == (ssize_t)sizeof(target->authority)
+               ? error_set(error, STATUS_TOO_LARGE, "%s is larger than 16 KiB", path)
+               : STATUS_OK;
+}
+
+static enum status make_target(const struct options *o, struct target *t, struct error *error)
+{
+    if ((o->s3[0] == '\0') == (o->folder[0] == '\0')) {
+        return error_set(error, STATUS_INVALID, "name the store with either --s3 or --folder");
+    }
+    t->is_given = true;
+    if (o->folder[0] != '\0') {
+        AUTO(free_pointer) char *path = realpath(o->folder, NULL);
+        t->type = TARGET_FOLDER;
+        return path != NULL && copy_text(t->path, sizeof(t->path), path)
+                   ? STATUS_OK
+                   : error_set(error, STATUS_IO, "cannot open %s: %s", o->folder, strerror(errno));
+    }
+    t->type = TARGET_S3;
+    t->path_style = o->path_style;
+    if (!copy_text(t->url, sizeof(t->url), o->s3) ||
+        !copy_text(t->region, sizeof(t->region), o->region) ||
+        !copy_text(t->access_key, sizeof(t->access_key), getenv("AWS_ACCESS_KEY_ID")) ||
+        !copy_text(t->secret, sizeof(t->secret), getenv("AWS_SECRET_ACCESS_KEY")) ||
+        !copy_text(t->session_token, sizeof(t->session_token), getenv("AWS_SESSION_TOKEN"))) {
+        return error_set(error, STATUS_INVALID, "the address, the region or a credential is too long");
+    }
+    if (t->access_key[0] == '\0' || t->secret[0] == '\0' || o->bucket[0] == '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "--s3 needs --bucket, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    }
+    enum status status = o->ca_file[0] != '\0' ? read_ca(o->ca_file, t, error) : STATUS_OK;
+    return status == STATUS_OK ? target_check(t, error) : status;
+}
+
+/* ---- searching ---- */
+
+static enum status add_found(void *context, const char *key, uint64_t bytes)
+{
+    struct founds *all = context;
+    if (!ARRAY_ROOM(all->items, all->count, all->capacity)) {
+        return STATUS_NO_MEMORY;
+    }
+    all->items[all->count].bytes = bytes;
+    all->count += copy_text(all->items[all->count].key, KEY_BYTES, key);
+    return STATUS_OK;
+}
+
+static int compare_newest_first(const void *a, const void *b)
+{
+    uint64_t left = archive_name_time(((const struct found *)a)->key);
+    uint64_t right = archive_name_time(((const struct found *)b)->key);
+    return (left < right) - (left > right);
+}
+
+static enum status list(struct search *s, const char *prefix, bool only_folders, struct founds *out)
+{
+    const struct sink_listing listing = {.bucket = s->options->bucket,
+                                         .prefix = prefix,
+                                         .only_folders = only_folders,
+                                         .visit = add_found,
+                                         .context = out};
+    enum status status = sink_each(s->sink, &s->target, &listing, &s->error);
+    array_sort(out->items, out->count, sizeof(*out->items), compare_newest_first);
+    return status == STATUS_NO_MEMORY ? error_set(&s->error, status, "out of memory") : status;
+}
+
+/* Whether the folder has the name that an option asks for, if it does. */
+static bool is_wanted(const char *folder, const char *parent, const char *option)
+{
+    const char *name = folder + strlen(parent);
+    return option[0] == '\0' ||
+           (strncasecmp(name, option, strlen(option)) == 0 && name[strlen(option)] == '/');
+}
+
+static enum status search_line(struct search *s, const char *line)
+{
+    char prefix[KEY_BYTES + 8];
+    AUTO(founds_release) struct founds states = {0};
+    (void)snprintf(prefix, sizeof(prefix), "%sstate/", line);
+    enum status status = list(s, prefix, false, &states);
+    if (status != STATUS_OK || states.count == 0 || archive_name_time(states.items[0].key) == 0) {
+        return status;
+    }
+    founds_release(&s->states);
+    s->states = states;
+    states = (struct founds){0};
+    return add_found(&s->lines, s->states.items[0].key, s->states.items[0].bytes);
+}
+
+static enum status search_cluster(struct search *s, const char *cluster)
+{
+    AUTO(founds_release) struct founds lines = {0};
+    enum status status = list(s, cluster, true, &lines);
+    for (size_t i = 0; i < lines.count && status == STATUS_OK; i++) {
+        const char *line = lines.items[i].key;
+        if (archive_name_line(line + strlen(cluster)) != 0 &&
+            is_wanted(line, cluster, s->options->line)) {
+            status = search_line(s, line);
+        }
+    }
+    return status;
+}
+
+static enum status search_all(struct search *s)
+{
+    char prefix[KEY_BYTES];
+    const char *given = s->options->prefix + strspn(s->options->prefix, "/");
+    size_t length = strlen(given);
+    while (length > 0 && given[length - 1] == '/') {
+        length--;
+    }
+    (void)snprintf(prefix, sizeof(prefix), "%.*s%s", (int)length, given, length > 0 ? "/" : "");
+    s->prefix_bytes = strlen(prefix);
+    AUTO(founds_release) struct founds clusters = {0};
+    enum status status = list(s, prefix, true, &clusters);
+    for (size_t i = 0; i < clusters.count && status == STATUS_OK; i++) {
+        const char *cluster = clusters.items[i].key;
+        if (strlen(cluster) == s->prefix_bytes + CLUSTER_ID_TEXT_BYTES &&
+            is_wanted(cluster, prefix, s->options->cluster)) {
+            status = search_cluster(s, cluster);
+        }
+    }
+    return status;
+}
+
+/* "--cluster UUID --line LINE   state of TIME" */
+static void describe(FILE *to, const struct search *s, const struct found *state)
+{
+    const char *cluster = state->key + s->prefix_bytes;
+    time_t seconds = (time_t)(archive_name_time(state->key) / 1000);
+    struct tm parts;
+    char when[TIME_BYTES] = "";
+    if (gmtime_r(&seconds, &parts) != NULL) {
+        (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S UTC", &parts);
+    }
+    (void)fprintf(to, "--cluster %.36s --line %.16s   state of %s\n", cluster,
+                  cluster + CLUSTER_ID_TEXT_BYTES, when);
+}
+
+static enum status choose_line(struct search *s)
+{
+    if (s->lines.count == 0) {
+        return error_set(&s->error, STATUS_NOT_FOUND,
+                         "there is no archived state: check --bucket, --prefix, --cluster and --line");
+    }
+    array_sort(s->lines.items, s->lines.count, sizeof(*s->lines.items), compare_newest_first);
+    for (size_t i = 0; i < s->lines.count && s->lines.count > 1; i++) {
+        describe(stderr, s, &s->lines.items[i]);
+    }
+    return s->lines.count == 1
+               ? STATUS_OK
+               : error_set(&s->error, STATUS_INVALID,
+                           "choose one of these. Each restore begins a line, and so does a drill: "
+                           "take the one that was in production last");
+}
+
+/* ---- downloading ---- */
+
+/* CORRUPT, NOT_FOUND: an older one may do. */
+static enum status download(struct search *s, const struct found *state, int fd)
+{
+    const struct object object = {.bucket = s->options->bucket, .key = bytes_of_string(state->key)};
+    AUTO(buf_release) struct buf part = {0};
+    struct sha256 digest = sha256_begin();
+    uint8_t hash[SHA256_BYTES];
+    char head[STATE_HEAD_BYTES + 1] = "", line[2 * SHA256_BYTES + 16] = "\nsha256 ";
+    for (uint64_t at = 0; at < state->bytes; at += PART_BYTES) {
+        part.size = 0;
+        enum status status = sink_get_range(s->sink, &s->target, &object,
+                                            (struct sink_range){at, PART_BYTES}, &part, &s->error);
+        size_t skipped = at == 0 ? STATE_HEAD_BYTES : 0;
+        if (status != STATUS_OK || part.size <= skipped) {
+            return status != STATUS_OK ? status : STATUS_CORRUPT;
+        }
+        memcpy(head, part.data, skipped);
+        sha256_add(&digest, bytes_of(part.data + skipped, part.size - skipped));
+        errno = ENOSPC; /* of a short write */
+        if (pwrite(fd, part.data, part.size, (off_t)at) != (ssize_t)part.size) {
+            return error_set(&s->error, STATUS_IO, "cannot write %s: %s", s->options->out,
+                             strerror(errno));
+        }
+    }
+    sha256_end(&digest, hash);
+    hex_write(hash, sizeof(hash), line + strlen(line));
+    return strstr(head, line) != NULL ? STATUS_OK : STATUS_CORRUPT;
+}
+
+static enum status write_newest(struct search *s)
+{
+    const char *out = s->options->out;
+    char path[4096];
+    (void)snprintf(path, sizeof(path), "%s.part", out);
+    AUTO(close_fd) int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return error_set(&s->error, STATUS_IO, "cannot write %s: %s", out, strerror(errno));
+    }
+    enum status status = STATUS_CORRUPT;
+    const struct found *state = s->states.items;
+    for (; state < s->states.items + s->states.count && archive_name_time(state->key) != 0; state++) {
+        status = download(s, state, fd);
+        if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND) {
+            break;
+        }
+        (void)fprintf(stderr, "%s is damaged or gone: trying an older state\n", state->key);
+        (void)error_set(&s->error, status, "the store has no whole state");
+    }
+    if (status == STATUS_OK &&
+        (ftruncate(fd, (off_t)state->bytes) != 0 || fsync(fd) != 0 || rename(path, out) != 0)) {
+        status = error_set(&s->error, STATUS_IO, "cannot write %s: %s", out, strerror(errno));
+    }
+    if (status == STATUS_OK) {
+        (void)printf("%s: %" PRIu64 " bytes from ", out, state->bytes);
+        describe(stdout, s, state);
+    } else {
+        (void)unlink(path);
+    }
+    return status;
+}
+
+int fetch_state_main(int argc, char **argv)
+{
+    static struct options options;
+    static struct search s = {.options = &options};
+    static const atomic_bool never;
+    struct guard guard;
+    enum config_action action = CONFIG_RUN;
+    enum status status = config_load(&spec, &argc, argv, &options, &action, &s.error);
+    if (status == STATUS_OK && action == CONFIG_EXIT) {
+        return EXIT_SUCCESS;
+    }
+    /* The address is the operator's own, so it may be on this machine. */
+    status = status == STATUS_OK ? guard_parse("127.0.0.0/8,::1", &guard, &s.error) : status;
+    status = status == STATUS_OK ? make_target(&options, &s.target, &s.error) : status;
+    if (status == STATUS_OK &&
+        (curl_global_init(CURL_GLOBAL_DEFAULT) != 0 || (s.sink = sink_new(&guard, &never)) == NULL)) {
+        status = error_set(&s.error, STATUS_NO_MEMORY, "out of memory");
+    }
+    status = status == STATUS_OK ? search_all(&s) : status;
+    status = status == STATUS_OK ? choose_line(&s) : status;
+    status = status == STATUS_OK ? write_newest(&s) : status;
+    sink_free(s.sink);
+    if (status != STATUS_OK) {
+        (void)fprintf(stderr, "%s: %s\n", spec.program, s.error.text);
+    }
+    return status == STATUS_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+}

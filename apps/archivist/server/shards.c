@@ -1,0 +1,265 @@
+/* The worker's table of rows, and the lanes that work on its own shards. */
+#include <stdlib.h>
+
+#include "apps/archivist/server/worker.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/minmax.h"
+#include "base/trace.h"
+
+enum {
+    LOOK_MS_MAX = 15000,
+    RETRY_MS = 1000,
+    SWEEP_LOOK_MS_MAX = 60000,
+};
+
+/* ---- the table ---- */
+
+struct slot *slot_find(const struct worker *worker, uint64_t shard)
+{
+    struct idmap_node *node = idmap_find(&worker->slots, shard);
+    return node == NULL ? NULL : CONTAINER_OF(node, struct slot, by_shard);
+}
+
+static void schedule(struct worker *worker, struct slot *slot, uint64_t after_ms)
+{
+    if (slot->is_mine && !slot->is_busy) {
+        heap_put(&worker->due, &slot->due, clock_steady_ms() + after_ms);
+        (void)pthread_cond_signal(&worker->has_work);
+    }
+}
+
+struct slot *slot_update(struct worker *worker, const struct archive_row *row)
+{
+    struct slot *slot = slot_find(worker, row->shard);
+    if (slot == NULL) {
+        slot = heap_room(&worker->due, worker->slots.count + 1) ? calloc(1, sizeof(*slot)) : NULL;
+        if (slot == NULL) {
+            return NULL;
+        }
+        slot->by_shard.key = row->shard;
+        if (!idmap_add(&worker->slots, &slot->by_shard)) {
+            free(slot);
+            return NULL;
+        }
+    }
+    if (row->changed > slot->row.changed) {
+        bool is_urgent = row->state != slot->row.state || row->range_count != slot->row.range_count;
+        slot->row = *row;
+        if (is_urgent) {
+            schedule(worker, slot, 0);
+        }
+    }
+    return slot;
+}
+
+void slot_assign(struct worker *worker, struct slot *slot, bool is_mine)
+{
+    if (slot->is_mine == is_mine) {
+        return;
+    }
+    slot->is_mine = is_mine;
+    worker->own_shards = is_mine ? worker->own_shards + 1 : worker->own_shards - 1;
+    heap_remove(&worker->due, &slot->due);
+    schedule(worker, slot, 0);
+}
+
+void slot_remove(struct worker *worker, struct slot *slot)
+{
+    slot_assign(worker, slot, false);
+    idmap_remove(&worker->slots, &slot->by_shard);
+    free(slot);
+}
+
+/* Until the worker has looked, only the row tells. A shard without pieces may be as old as its
+ * stream; nobody has promised anything for it before archiving was switched on. */
+uint64_t slot_safe_ms(const struct slot *slot)
+{
+    const struct archive_row *row = &slot->row;
+    uint64_t seen_ms = max_u64(slot->tenure.safe_ms, slot->packed_ms);
+    return row->tip.is_sealed     ? UINT64_MAX
+           : seen_ms != 0         ? max_u64(seen_ms, row->tip.last_ms)
+           : row->tip.last_ms != 0 ? row->tip.last_ms
+                                  : max_u64(row->since_ms, row->chain_ms);
+}
+
+uint64_t *slots_own(const struct worker *worker, size_t *out_count)
+{
+    uint64_t *shards = calloc((size_t)worker->own_shards + 1, sizeof(*shards));
+    *out_count = 0;
+    IDMAP_FOR_EACH (node, &worker->slots) {
+        if (shards != NULL && CONTAINER_OF(node, struct slot, by_shard)->is_mine) {
+            shards[(*out_count)++] = node->key;
+        }
+    }
+    return shards;
+}
+
+/* ---- uploading ---- */
+
+/* The packs are listed once for all shards, and kept until the last of them is restored. */
+static enum status restore(struct worker *worker, struct archive_job *job)
+{
+    if (job->row.state == ARCHIVE_BEHIND) {
+        return archive_restore(job, &(struct archive_packs){0});
+    }
+    enum status status = STATUS_OK;
+    (void)pthread_mutex_lock(&worker->packs_lock);
+    if (worker->packs_line != job->view.line && worker->packs_users > 0) {
+        status = error_set(&job->error, STATUS_BUSY, "an earlier restore has not ended yet");
+    } else if (worker->packs_line != job->view.line) {
+        archive_packs_release(&worker->packs);
+        status = archive_packs_load(job, &worker->packs);
+        worker->packs_line = status == STATUS_OK ? job->view.line : 0;
+    }
+    worker->packs_users += status == STATUS_OK;
+    (void)pthread_mutex_unlock(&worker->packs_lock);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    status = archive_restore(job, &worker->packs);
+    (void)pthread_mutex_lock(&worker->packs_lock);
+    worker->packs_users--;
+    (void)pthread_mutex_unlock(&worker->packs_lock);
+    return status;
+}
+
+static void release_packs(struct worker *worker)
+{
+    (void)pthread_mutex_lock(&worker->packs_lock);
+    if (worker->packs_users == 0) {
+        archive_packs_release(&worker->packs);
+        worker->packs_line = 0;
+    }
+    (void)pthread_mutex_unlock(&worker->packs_lock);
+}
+
+static void log_result(struct slot *slot, enum status status, const struct archive_job *job)
+{
+    status = status == STATUS_MORE ? STATUS_OK : status;
+    bool is_usual = status == STATUS_UNAVAILABLE || status == STATUS_NOT_LEADER ||
+                    status == STATUS_FENCED || status == STATUS_CANCELLED;
+    if (status != STATUS_OK && status != slot->failure) {
+        trace(is_usual ? TRACE_INFO : TRACE_WARNING, "archive", "shard %u of stream %u: %s",
+              (uint32_t)job->row.shard, (uint32_t)(job->row.shard >> 32), job->error.text);
+    }
+    slot->failure = status;
+}
+
+/* With the lock, which it gives up while the job runs. */
+static void advance(struct lane *lane, struct slot *slot, struct archive_job *job)
+{
+    struct worker *worker = lane->worker;
+    struct archive_tenure tenure = slot->tenure;
+    uint64_t shard = slot->row.shard;
+    bool restores = job->row.state == ARCHIVE_BEHIND || job->row.state == ARCHIVE_RESTORING;
+    tenure.swept = slot->swept;
+    job->tenure = &tenure;
+    slot->is_busy = true;
+    heap_remove(&worker->due, &slot->due);
+    worker_unlock(worker);
+    enum status status = restores ? restore(worker, job) : archive_advance(job);
+    worker_lock(worker);
+    slot = slot_find(worker, shard);
+    if (slot == NULL || !slot->is_busy || worker->view.line != job->view.line) {
+        return; /* it was removed meanwhile, and its lease goes with it (A3) */
+    }
+    slot->is_busy = false;
+    slot->tenure = tenure;
+    log_result(slot, status, job);
+    uint64_t look_ms = min_u64(job->view.lag_ms / 4, LOOK_MS_MAX);
+    schedule(worker, slot,
+             status == STATUS_MORE || (restores && status == STATUS_OK) ? 0
+             : status == STATUS_OK                                      ? look_ms
+                                                                        : min_u64(look_ms, RETRY_MS));
+}
+
+void shards_upload(struct lane *lane)
+{
+    struct worker *worker = lane->worker;
+    worker_lock(worker);
+    while (!worker_is_stopping(worker)) {
+        uint64_t now_ms = clock_steady_ms(), next_ms = heap_next(&worker->due);
+        struct slot *slot =
+            next_ms > now_ms ? NULL : CONTAINER_OF(worker->due.items[1], struct slot, due);
+        struct archive_job job;
+        if (slot == NULL) {
+            (void)clock_wait(&worker->has_work, &worker->lock,
+                             clock_after_ms(min_u64(next_ms - now_ms, LOOK_MS_MAX)));
+        } else if (lane_begin(lane, slot, &job)) {
+            advance(lane, slot, &job);
+        } else {
+            worker_wait(worker);
+        }
+    }
+    worker_unlock(worker);
+}
+
+/* ---- sweeping ---- */
+
+static void sweep_shard(struct lane *lane, uint64_t shard)
+{
+    struct worker *worker = lane->worker;
+    struct slot *slot = slot_find(worker, shard);
+    struct archive_job job;
+    struct archive_swept swept;
+    if (slot == NULL || !slot->is_mine || !lane_begin(lane, slot, &job) ||
+        !archive_sweep_is_due(&job.row, &job.view) ||
+        (slot->swept.is_done && slot->swept.mark_ms == job.row.mark.time_ms)) {
+        return;
+    }
+    worker_unlock(worker);
+    if (archive_sweep(&job, &swept) != STATUS_OK) {
+        trace(TRACE_INFO, "sweep", "shard %u of stream %u: %s", (uint32_t)shard,
+              (uint32_t)(shard >> 32), job.error.text);
+    }
+    worker_lock(worker);
+    slot = slot_find(worker, shard);
+    if (slot != NULL && swept.is_done && worker->view.line == job.view.line) {
+        slot->swept = swept;
+        schedule(worker, slot, 0);
+    }
+}
+
+/* False: it is to be tried again. */
+static bool sweep_cluster(struct lane *lane)
+{
+    struct archive_job job;
+    if (!lane->worker->owns_cluster || !lane_begin(lane, NULL, &job) || job.view.state_ms == 0) {
+        return false;
+    }
+    worker_unlock(lane->worker);
+    enum status status = archive_sweep_cluster(&job);
+    if (status != STATUS_OK) {
+        trace(TRACE_INFO, "sweep", "packs and states: %s", job.error.text);
+    }
+    worker_lock(lane->worker);
+    return status == STATUS_OK;
+}
+
+void shards_sweep(struct lane *lane)
+{
+    struct worker *worker = lane->worker;
+    uint64_t looked_ms = 0, cluster_swept_ms = 0;
+    worker_lock(worker);
+    for (; !worker_is_stopping(worker); worker_wait(worker)) {
+        const struct archive_view view = worker->view;
+        if (view.is_restoring ||
+            view.now_ms < looked_ms + min_u64(view.keep_ms / 4, SWEEP_LOOK_MS_MAX)) {
+            continue;
+        }
+        looked_ms = view.now_ms;
+        worker_unlock(worker);
+        release_packs(worker);
+        worker_lock(worker);
+        if (view.now_ms >= cluster_swept_ms + view.keep_ms / 4 && sweep_cluster(lane)) {
+            cluster_swept_ms = view.now_ms;
+        }
+        size_t count = 0;
+        AUTO(free_pointer) uint64_t *shards = slots_own(worker, &count);
+        for (size_t i = 0; i < count && !worker_is_stopping(worker); i++) {
+            sweep_shard(lane, shards[i]);
+        }
+    }
+    worker_unlock(worker);
+}

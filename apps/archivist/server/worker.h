@@ -1,0 +1,192 @@
+/* How the parts of weir-archivist are connected. Private to this folder.
+ *
+ * The client's loop has the connections to controllers and brokers. Everything that blocks runs on a
+ * thread of its own, a lane:
+ *
+ *     sync.c     one: asks the active controller for rows, workers and settings
+ *     shards.c   a few for the pieces of this worker's shards, and one that sweeps them
+ *     rounds.c   one for packs, and one for the controllers' state
+ *     serve.c    some that answer brokers, and some that fetch ahead for them
+ *
+ * A lane copies what its job needs under the worker's lock, and runs it without. */
+#pragma once
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "apps/archivist/core/job.h"
+#include "apps/archivist/server/cache.h"
+#include "apps/delivery/sink/sink.h"
+#include "base/heap.h"
+#include "base/idmap.h"
+#include "client/handle/handle.h"
+#include "proto/schema/archive.pb-c.h"
+
+enum {
+    CALL_MS = 5000,
+    OLD_LINES_MAX = 256,
+    READERS = 8,
+    PREFETCHERS = 8,
+    UPLOADERS_MAX = 16,
+    LANES_MAX = 4 + READERS + PREFETCHERS + UPLOADERS_MAX,
+    ROOT_BYTES = ARCHIVE_PREFIX_MAX + CLUSTER_ID_TEXT_BYTES + 2,
+    BUCKET_BYTES = 256,
+};
+
+/* Where the objects are. */
+struct location {
+    struct target target;
+    char bucket[BUCKET_BYTES];
+    char root[ROOT_BYTES]; /* "PREFIX/CLUSTER-UUID/" */
+};
+
+/* A row, and this worker's part in it. */
+struct slot {
+    struct idmap_node by_shard;
+    struct archive_row row;
+    bool is_mine;
+    bool is_listed;       /* while all rows are read anew */
+    bool is_busy;         /* an uploader has a copy of the tenure */
+    struct heap_item due; /* steady ms; set while it is ours and not busy */
+    struct archive_tenure tenure;
+    struct archive_swept swept; /* for the tenure */
+    struct archive_pack_cursor cursor;
+    uint64_t packed_ms; /* all that was committed before is in pieces or packs */
+    enum status failure;
+};
+
+enum store_method { STORE_PUT, STORE_GET, STORE_LIST, STORE_DELETE, STORE_METHODS };
+
+struct lane;
+
+struct worker {
+    /* Constant. */
+    struct weir_client *client;
+    char name[NODE_NAME_BYTES];
+    uint64_t nonce; /* random: in the names of its packs */
+    uint64_t memory;
+    struct guard guard;
+    struct cache *cache;
+
+    atomic_bool stop;
+    _Atomic uint64_t requests[STORE_METHODS], failures, uploaded_bytes, fetched_bytes, served_bytes;
+
+    /* All below is under the lock. */
+    pthread_mutex_t lock;
+    pthread_cond_t synced, sync_wanted, has_work, has_reads;
+    bool is_sync_wanted;
+    uint64_t syncs_begun, syncs_done; /* done: the number of the last one that has succeeded */
+    struct archive_view view;         /* line 0: there is no archive to work on */
+    uint64_t old_lines[OLD_LINES_MAX];
+    struct location location;
+    uint64_t location_version; /* 0: it is not known */
+    Weir__ArchiveSyncReply *streams; /* the last reply that had them, sorted by id */
+    struct idmap slots;
+    struct heap due;
+    uint32_t own_shards;
+    bool owns_cluster; /* it uploads states, and deletes them and packs */
+    Weir__ArchivedState state;
+    uint64_t applied_index, needed_index;
+    char store_error[ERROR_TEXT_BYTES];
+    uint64_t failing_since_ms; /* steady; 0: the last request has succeeded */
+    enum store_method failing_method;
+    struct list reads;
+    uint32_t read_count;
+
+    /* For restores; under `packs_lock`, which is held while they are loaded. */
+    pthread_mutex_t packs_lock;
+    struct archive_packs packs;
+    uint64_t packs_line;
+    uint32_t packs_users;
+
+    /* The loop's. */
+    struct net_mail begin;
+    struct cluster_watcher watcher;
+    struct list links;
+
+    /* The syncing lane's, until it is joined. */
+    struct lane *lanes[LANES_MAX];
+    uint32_t lane_count;
+};
+
+struct lane {
+    struct worker *worker;
+    pthread_t thread;
+    void (*run)(struct lane *lane);
+    struct archive_io io; /* its context is the lane */
+    struct sink *sink;
+    struct location location;
+    uint64_t location_version;
+    uint64_t old_lines[OLD_LINES_MAX];
+};
+
+static inline void worker_lock(struct worker *worker)
+{
+    (void)pthread_mutex_lock(&worker->lock);
+}
+
+static inline void worker_unlock(struct worker *worker)
+{
+    (void)pthread_mutex_unlock(&worker->lock);
+}
+
+static inline bool worker_is_stopping(struct worker *worker)
+{
+    return atomic_load(&worker->stop);
+}
+
+/* ---- lane.c ---- */
+
+/* NULL: it has no thread or no memory. */
+struct lane *lane_start(struct worker *worker, void (*run)(struct lane *lane));
+void lane_join(struct lane *lane);
+/* With the lock: a job for the shard, or with NULL for the cluster. False: there is nothing to work
+ * on, or the target is not known yet. */
+bool lane_begin(struct lane *lane, const struct slot *slot, struct archive_job *out);
+/* With the lock: waits for the next sync, a second at most. */
+void worker_wait(struct worker *worker);
+
+/* ---- store.c and brokers.c: a lane's io ---- */
+
+void store_connect(struct archive_io *io);
+void brokers_connect(struct archive_io *io);
+/* Its requests count as failed or not, for `weirctl archive status`. */
+void store_note(struct worker *worker, enum store_method method, enum status status, const struct error *error);
+
+/* ---- sync.c ---- */
+
+void sync_run(struct lane *lane);
+/* With the lock: waits for a sync that begins after this call. False: none has succeeded in time. */
+bool sync_await(struct worker *worker, uint64_t timeout_ms);
+
+/* ---- shards.c: with the lock, but for the lanes ---- */
+
+struct slot *slot_find(const struct worker *worker, uint64_t shard); /* NULL: none */
+/* Takes the row if it is newer. NULL: out of memory. */
+struct slot *slot_update(struct worker *worker, const struct archive_row *row);
+void slot_assign(struct worker *worker, struct slot *slot, bool is_mine);
+void slot_remove(struct worker *worker, struct slot *slot);
+/* Before when all that was committed is in the store. */
+uint64_t slot_safe_ms(const struct slot *slot);
+/* Of this worker's shards, for the caller to free. NULL: out of memory. */
+uint64_t *slots_own(const struct worker *worker, size_t *out_count);
+
+void shards_upload(struct lane *lane);
+void shards_sweep(struct lane *lane);
+
+/* ---- rounds.c ---- */
+
+void rounds_pack(struct lane *lane);
+void rounds_save_state(struct lane *lane);
+
+/* ---- serve.c ---- */
+
+/* Connects to the brokers whenever the cluster has an archive, until the client closes. */
+void serve_begin(struct worker *worker);
+void serve_reads(struct lane *lane);
+void serve_prefetch(struct lane *lane);
+
+/* ---- fetch_state.c ---- */
+
+/* weir-archivist fetch-state. Returns the exit code. */
+int fetch_state_main(int argc, char **argv);
