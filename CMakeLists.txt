@@ -43,4 +43,5 @@ include(packaging)
 
 # All that is installed, without the tests.
 add_custom_target(programs DEPENDS weir weirctl weir-broker weir-controller weir-delivery
-    weir-analyst weir-console weir_inspect weir_package weir_shared weir-wordcount weir-logship manuals)
+    weir-analyst weir-archivist weir-console weir_inspect weir_package weir_shared weir-wordcount
+    weir-logship manuals)

@@ -6,6 +6,7 @@ install(TARGETS weir weirctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONE
 install(TARGETS weir-controller RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-controller)
 install(TARGETS weir-delivery RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-delivery)
 install(TARGETS weir-analyst RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-analyst)
+install(TARGETS weir-archivist RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-archivist)
 install(TARGETS weir-console RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-console)
 install(TARGETS weir-broker weir_inspect RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-broker)
 
@@ -30,11 +31,12 @@ weir_manual(weir-broker weir-broker.8 weir-broker)
 weir_manual(weir_inspect weir-inspect.8 weir-broker)
 weir_manual(weir-delivery weir-delivery.8 weir-delivery)
 weir_manual(weir-analyst weir-analyst.8 weir-analyst)
+weir_manual(weir-archivist weir-archivist.8 weir-archivist)
 weir_manual(weir-console weir-console.8 weir-console)
 add_custom_target(manuals ALL DEPENDS ${pages})
 
 # One completion for all programs: it asks them for their usage.
-foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery weir-analyst weir-console)
+foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery weir-analyst weir-archivist weir-console)
     set(component ${program})
     if(program STREQUAL "weirctl")
         set(component weir)
@@ -44,7 +46,7 @@ foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery 
 endforeach()
 
 # Units and configuration name paths, which are known when it is installed: /etc belongs to the prefix /usr.
-foreach(role IN ITEMS controller broker delivery analyst console)
+foreach(role IN ITEMS controller broker delivery analyst archivist console)
     install(CODE "
         set(CMAKE_INSTALL_FULL_BINDIR \${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR})
         set(CMAKE_INSTALL_FULL_SYSCONFDIR \${CMAKE_INSTALL_PREFIX}/etc)
@@ -63,7 +65,7 @@ foreach(role IN ITEMS controller broker delivery analyst console)
     install(FILES ${CMAKE_BINARY_DIR}/systemd/80-weir-${role}.preset DESTINATION lib/systemd/system-preset COMPONENT weir-${role})
 endforeach()
 
-foreach(package IN ITEMS weir weir-controller weir-broker weir-delivery weir-analyst libweir0 libweir-dev)
+foreach(package IN ITEMS weir weir-controller weir-broker weir-delivery weir-analyst weir-archivist libweir0 libweir-dev)
     install(FILES ${CMAKE_SOURCE_DIR}/deploy/debian/copyright
         DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${package} COMPONENT ${package})
 endforeach()
@@ -92,7 +94,7 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_STRIP_FILES ON)
-set(CPACK_COMPONENTS_ALL weir weir-controller weir-broker weir-delivery weir-analyst weir-console libweir0 libweir-dev)
+set(CPACK_COMPONENTS_ALL weir weir-controller weir-broker weir-delivery weir-analyst weir-archivist weir-console libweir0 libweir-dev)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
@@ -122,7 +124,7 @@ function(weir_package name summary)
 endfunction()
 
 weir_package(weir "distributed stream store: the programs weir and weirctl"
-    RECOMMENDS "weir-controller, weir-broker, weir-delivery, weir-analyst, weir-console" SUGGESTS "bash-completion"
+    RECOMMENDS "weir-controller, weir-broker, weir-delivery, weir-analyst, weir-console" SUGGESTS "weir-archivist, bash-completion"
     TEXT "Puts records into the streams of a Weir cluster, reads them, inspects and operates clusters."
          "Includes the manual, alert rules and a dashboard. 'weir dev' needs the recommended packages.")
 weir_package(weir-controller "distributed stream store: the controller"
@@ -137,6 +139,9 @@ weir_package(weir-delivery "distributed stream store: delivery of streams"
 weir_package(weir-analyst "distributed stream store: SQL on streams"
     DEPENDS "passwd, tzdata" SUGGESTS "weir"
     TEXT "Runs SQL applications on the streams of a Weir cluster, and stores each row of their results once.")
+weir_package(weir-archivist "distributed stream store: the archive"
+    DEPENDS "passwd" SUGGESTS "weir"
+    TEXT "Copies the streams and metadata of a Weir cluster to an object store, for long retention and for the restore of a lost cluster.")
 weir_package(weir-console "distributed stream store: the web console"
     DEPENDS "passwd, tzdata, weir (= ${PROJECT_VERSION})"
     TEXT "Shows the health, streams, records, consumers and deliveries of a Weir cluster in a browser, with each user's own permissions.")

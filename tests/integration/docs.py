@@ -31,7 +31,7 @@ def keys_of(program):
 def configuration(bin_dir):
     text = read("docs/reference/configuration.md")
     count = 0
-    for program in ("weir-broker", "weir-controller", "weir-delivery", "weir-analyst", "weir-console"):
+    for program in ("weir-broker", "weir-controller", "weir-delivery", "weir-analyst", "weir-archivist", "weir-console"):
         part = text.split(f"\n## {program}\n")[1].split("\n## ")[0]
         documented = {key: tuple(cells) for key, *cells in re.findall(r"^\| `([a-z][a-z0-9-]+)` \| (.*?) \| (.*?) \| (.*) \|$", part, re.M)}
         known = keys_of(os.path.join(bin_dir, program))

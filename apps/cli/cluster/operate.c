@@ -4,6 +4,7 @@
 
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
+#include "apps/status/archive.h"
 #include "apps/status/judge.h"
 #include "base/clock.h"
 
@@ -292,11 +293,18 @@ static void active_field(struct json *json, const struct weir_cluster *cluster)
 }
 
 /* What stops records now, as weirctl health says it. */
-static void print_state(const struct weir_cluster *cluster)
+static void print_state(const struct program *program, const struct weir_cluster *cluster)
 {
     static struct judge judge; /* too large for the stack */
+    struct weir_archive *archive = NULL;
     judge = (struct judge){0};
-    judge_cluster(&judge, cluster, clock_unix_ms());
+    if (cluster->active_controller != 0 && cluster->shards_without_leader > 0 &&
+        weir_archive_status(program->client, program->timeout_ms, &archive, NULL) == WEIR_OK) {
+        judge_archive(&judge, archive); /* they may be waiting for their restore */
+    }
+    const struct weir_cluster rest = archive_without_restoring(cluster, archive);
+    judge_cluster(&judge, &rest, clock_unix_ms());
+    weir_archive_free(archive);
     (void)printf("state     %s\n", judge.count == 0      ? "healthy"
                                    : judge_stops(&judge) ? "writes or reads are failing:"
                                    : cluster->active_controller == 0
@@ -341,7 +349,7 @@ static int print_cluster(const struct program *program, const struct weir_cluste
         (void)printf("streams   %u with %u shards, %u of them without a leader\n", cluster->streams,
                      cluster->shards, cluster->shards_without_leader);
     }
-    print_state(cluster);
+    print_state(program, cluster);
     int code = print_controllers(program, cluster);
     (void)printf("\n");
     return code != EXIT_CODE_OK ? code : print_brokers(program, cluster);
