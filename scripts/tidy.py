@@ -84,11 +84,11 @@ LAYERS = {
     "controller/balance": "controller/election",
     "controller/moves": "controller/election controller/placement",
     "controller/scaling": "controller/reshard",
-    "controller/db": "lib/dynamodb proto/schema",
+    "controller/db": "lib/archive lib/dynamodb proto/schema",
     "controller/row": "controller/db controller/election controller/moves controller/placement",
     "controller/ring": "proto/schema controller/db",
     "controller/gateway/kms": "lib/aws lib/iam/rights controller/ring",
-    "controller/command": "lib/dynamodb proto/wire proto/schema controller/db controller/lease controller/moves controller/placement "
+    "controller/command": "lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/db controller/lease controller/moves controller/placement "
                           "controller/reshard controller/ring controller/row",
     "controller/watch": "proto/schema controller/db controller/moves",
     "controller/raft": "proto/rpc proto/net proto/schema",
@@ -96,7 +96,7 @@ LAYERS = {
     "controller/pipeline": "proto/net proto/schema controller/command controller/raft",
     "controller/context": "lib/iam lib/iam/rights proto/net proto/route proto/schema controller/command controller/db controller/liveness controller/pipeline "
                           "controller/raft controller/scaling controller/watch",
-    "controller/active": "lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
+    "controller/active": "lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
                          "controller/fitness controller/lag controller/layout controller/lease controller/moves controller/rejoin controller/ring "
                          "controller/row controller/scaling controller/secret controller/zone",
     "controller/gateway": "lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "

@@ -54,6 +54,8 @@ uint32_t moves_missing(const struct controller *c);
 const char *moves_wait_for(const struct controller *c);
 void balance_metrics(const struct controller *c, struct metrics *m);
 
+/* Nothing unless we are active, and there is an archive. */
+void archive_metrics(const struct controller *c, struct metrics *m);
 /* Of streams and applications. */
 void sizes_metrics(const struct controller *c, struct metrics *m);
 /* A shard's records from `offset` on, and the age of the first; 0 until its leader has reported. */

@@ -135,7 +135,13 @@ void handle_register_broker(struct controller *c, struct session_call *call,
                             "this cluster has queues, which a newer version made: broker-%u is "
                             "older, and could not serve them",
                             in->broker);
+    } else if (!in->knows_archive && watch_settings(c->watch)->archive != NULL) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
+                            "this cluster has an archive, which the older version of broker-%u "
+                            "does not know: upgrade it",
+                            in->broker);
     } else if (!has_to_wait(c, call, in)) {
+        ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
         ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;
         ((struct client *)session_data(call->session))->knows_rights = in->knows_rights;
         Weir__CmdRegisterBroker registration;

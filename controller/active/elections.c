@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
+#include "controller/active/archive.h"
 #include "controller/active/duty.h"
 #include "controller/active/voters.h"
 #include "controller/row/row.h"
@@ -17,7 +18,8 @@ static_assert((int)ELECTION_ELECTING == DB_SHARD_ELECTING &&
               "a row's phase is the core's");
 
 enum {
-    PROPOSAL_SHARDS_MAX = 1000, /* in one command */
+    PROPOSAL_SHARDS_MAX = 1000,   /* in one command */
+    GRANT_POINTS_BYTES = 1 << 20, /* a GRANT ends once its resume points have so much */
 };
 
 struct elections {
@@ -48,6 +50,9 @@ static void feed_row(struct controller *c, const struct db_shard *shard)
 {
     if (recall_holds(c)) {
         return; /* all of them come again */
+    }
+    if (shard->cfg.voter_count == 0 && shard->phase != DB_SHARD_DELETED) {
+        return; /* it waits to be restored from the archive */
     }
     struct election_row row = election_row_of(shard);
     elections_feed(c,
@@ -219,12 +224,14 @@ struct batch {
     struct item *item;
     void **pointer; /* what protobuf-c wants: an array of pointers */
     size_t count;
+    struct arena arena; /* of resume points */
 };
 
 static void batch_release(struct batch *batch)
 {
     free(batch->item);
     free(batch->pointer);
+    arena_release(&batch->arena);
 }
 
 static void fill_active(const struct controller *c, struct item *item,
@@ -282,6 +289,28 @@ static void fill_grant(const struct controller *c, struct item *item,
     out->prev_config = config_message(&item->prev, &effect->prev_cfg);
     out->generation = row == NULL ? 0 : row->generation;
     out->waits_for_parents = row != NULL && row->lineage.state == DB_SHARD_WAITING;
+}
+
+/* False: a point cannot be read, and no grant may go without it. */
+static bool add_resume_points(const struct controller *c, struct batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        Weir__GrantShard *grant = &batch->item[i].message.grant;
+        struct db_resume resume;
+        if (db_resume_get(c->db, grant->shard, &resume)) {
+            grant->resume = db_resume_point(c->db, grant->shard, &batch->arena);
+            grant->is_closed = resume.is_closed;
+        }
+    }
+    return db_error(c->db)->status == STATUS_OK;
+}
+
+static uint64_t resume_bytes(const struct controller *c, const struct election_effect *effect)
+{
+    struct db_resume resume;
+    return effect->type == ELECTION_GRANT && db_resume_get(c->db, effect->shard, &resume)
+               ? resume.point_bytes
+               : 0;
 }
 
 static void fill(const struct controller *c, struct item *item,
@@ -375,6 +404,9 @@ static void carry_out(struct controller *c, size_t first, size_t count)
         fill(c, &batch.item[i], &effect[i]);
         batch.pointer[i] = &batch.item[i].message;
     }
+    if (effect->type == ELECTION_GRANT && !add_resume_points(c, &batch)) {
+        return;
+    }
     if (message) {
         send(c, effect->type, client, &batch);
     } else {
@@ -398,10 +430,11 @@ static void flush(struct controller *c)
         bool message = effect[first].type == ELECTION_FENCE || effect[first].type == ELECTION_GRANT;
         size_t limit = message ? ELECTION_FRAME_SHARDS_MAX : PROPOSAL_SHARDS_MAX;
         size_t end = first + 1;
-        while (end < effects->count && end - first < limit &&
+        uint64_t bytes = resume_bytes(c, &effect[first]);
+        while (end < effects->count && end - first < limit && bytes < GRANT_POINTS_BYTES &&
                effect[end].type == effect[first].type &&
                (!message || effect[end].broker == effect[first].broker)) {
-            end++;
+            bytes += resume_bytes(c, &effect[end++]);
         }
         carry_out(c, first, end - first);
         c->counts.elections += effect[first].type == ELECTION_PROPOSE_ELECTING ? end - first : 0;

@@ -49,7 +49,7 @@ static void applied(struct controller *c, const struct db_changes *changes)
 {
     (void)changes;
     uint32_t any;
-    if (recall_holds(c) && !db_is_to_be_renewed(c->db) && db_restored_each(c->db, &any, 1) == 0) {
+    if (!own(c)->is_over && !db_is_to_be_renewed(c->db) && db_restored_each(c->db, &any, 1) == 0) {
         be_over(c);
     }
 }

@@ -47,7 +47,7 @@ uint64_t rejoins_wait_ms(struct controller *c, uint32_t broker, uint64_t boot)
 {
     const struct db_broker *row = watch_broker(c->watch, broker);
     uint64_t now_ms = controller_now(c);
-    if (!c->active || row == NULL || row->boot == boot) {
+    if (!c->active || row == NULL || row->mode == DB_BROKER_REMOVED || row->boot == boot) {
         return 0; /* it is new, or has not ended: only its session had */
     }
     uint64_t before_ms = rejoin_wait_ms(own(c), now_ms, broker);

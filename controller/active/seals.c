@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "controller/active/archive.h"
 #include "controller/active/duty.h"
 
 enum { RESEND_MS = 100, AT_ONCE_MAX = 4000 };
@@ -16,10 +17,15 @@ static struct seals *own(const struct controller *c)
     return duty_state(c, DUTY_SEALS);
 }
 
-static bool is_to_close(const struct db_shard *shard)
+static bool awaits_first_seal(const struct db_shard *shard)
 {
     return shard->lineage.state == DB_SHARD_SEALING && shard->lineage.final_offset == 0 &&
            shard->phase != DB_SHARD_DELETED;
+}
+
+static bool is_to_close(const struct controller *c, const struct db_shard *shard)
+{
+    return awaits_first_seal(shard) || resumes_needs_seal(c, shard);
 }
 
 /* Without a leader it is asked again when there is one. */
@@ -31,8 +37,7 @@ static void ask_to_close(struct controller *c, const uint64_t *shards, size_t co
         size_t led_count = 0;
         for (size_t s = 0; broker->here && led != NULL && s < count; s++) {
             const struct db_shard *row = watch_shard(c->watch, shards[s]);
-            if (row != NULL && is_to_close(row) && row->phase == DB_SHARD_ACTIVE &&
-                row->leader.broker == broker->id) {
+            if (row != NULL && row->phase == DB_SHARD_ACTIVE && row->leader.broker == broker->id) {
                 led[led_count++] = row->id;
             }
         }
@@ -60,7 +65,7 @@ static bool ask_all(struct controller *c)
     }
     for (size_t i = 0; i < total && count < AT_ONCE_MAX; i++) {
         const struct db_shard *row = &rows[(first + i) % total];
-        if (is_to_close(row)) {
+        if (is_to_close(c, row)) {
             own(c)->asked = shards[count++] = row->id;
         }
     }
@@ -78,7 +83,7 @@ static void applied(struct controller *c, const struct db_changes *changes)
 {
     for (size_t i = 0; i < changes->shards.count; i++) {
         const struct db_shard *shard = watch_shard(c->watch, changes->shards.id[i]);
-        if (shard != NULL && is_to_close(shard)) {
+        if (shard != NULL && is_to_close(c, shard)) {
             ask_to_close(c, &shard->id, 1);
             duty_by(c, DUTY_SEALS, controller_now(c) + RESEND_MS);
         }
@@ -103,7 +108,7 @@ void handle_shards_sealed(struct controller *c, struct client *client, Weir__Sha
     size_t count = 0;
     for (size_t i = 0; counts && items != NULL && pointers != NULL && i < in->n_shards; i++) {
         const struct db_shard *row = watch_shard(c->watch, in->shards[i]->shard);
-        if (row != NULL && is_to_close(row)) {
+        if (row != NULL && awaits_first_seal(row) && !resumes_needs_seal(c, row)) {
             weir__cmd_shards_sealed__shard__init(&items[count]);
             items[count].shard = in->shards[i]->shard;
             items[count].end = in->shards[i]->end;
@@ -111,6 +116,9 @@ void handle_shards_sealed(struct controller *c, struct client *client, Weir__Sha
             pointers[count] = &items[count];
             count++;
         }
+    }
+    if (counts) {
+        resumes_sealed(c, in);
     }
     if (count > 0) {
         Weir__CmdShardsSealed sealed = WEIR__CMD_SHARDS_SEALED__INIT;

@@ -9,6 +9,7 @@
 #include "base/minmax.h"
 #include "base/sha256.h"
 #include "base/stream_name.h"
+#include "controller/active/archive.h"
 #include "controller/active/duty.h"
 #include "controller/active/kcl.h"
 #include "controller/context/rights.h"
@@ -42,6 +43,7 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .gap_values = from->n_gaps};
         if (row != NULL && row->leader.broker == broker) {
             status_ignore(lag_report(lag_of(c), &shard), "the next report follows soon");
+            archive_disks_report(c, row, from->bytes);
         }
     }
 }

@@ -2,7 +2,9 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "controller/command/archive.h"
 #include "controller/command/internal.h"
+#include "lib/delivery/spec/target.h"
 #include "proto/schema/definition.pb-c.h"
 
 enum {
@@ -195,7 +197,11 @@ static void rewind_run(struct db *db, const Weir__DefinitionControl *in, Weir__D
 static void delete_row(struct db *db, const Weir__DefinitionControl *in,
                        const Weir__Definition *row, struct db_result *result)
 {
-    if (change_leases(db, in, false, result)) {
+    if (strcmp(row->kind, TARGET_KIND) == 0 && archive_uses_target(db, row->name)) {
+        command_refuse(result, STATUS_IN_USE,
+                       "target %s holds the cluster's archive: remove the archive first",
+                       row->name);
+    } else if (change_leases(db, in, false, result)) {
         db_definition_delete(db, row->id);
         answer(db, row, result);
     }

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "controller/command/archive.h"
 #include "controller/command/internal.h"
 
 /* Adds to the drops what a configuration's brokers hold. */
@@ -22,6 +23,8 @@ void command_drop_shard(struct db *db, const struct db_shard *shard)
     uint64_t ms = 0;
     (void)db_leaderless_take(db, shard->id, &led_by, &ms); /* it needs no other one */
     db_cursors_drop_shard(db, shard->id);
+    archive_drop_shard(db, shard->id);
+    db_resume_delete(db, shard->id);
     drop_replicas(db, shard->id, &shard->cfg);
     drop_replicas(db, shard->id, &shard->prev_cfg);
     if (shard->move.state != 0) {

@@ -2,22 +2,23 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "controller/command/stream_control.h"
 #include "controller/ring/ring.h"
 
-/* Longer than any stream keeps records: data keys that ended before may go. */
-#define DATA_KEY_KEPT_MS ((uint64_t)(COMMAND_RETENTION_HOURS_MAX + 48) * 60 * 60 * 1000)
-
-/* A key whose successor is so old encrypts no record that is still kept. */
-static void forget_old(Weir__StreamAttributes *a, uint64_t now_ms)
+/* A key whose successor is so old encrypts no record that is still kept. Only an archived stream has
+ * a retention above the usual limit (A20). */
+static void forget_old(Weir__StreamAttributes *a, uint32_t retention_hours, uint64_t now_ms)
 {
-    while (a->n_data_keys > 1 && a->data_keys[1]->created_ms + DATA_KEY_KEPT_MS < now_ms) {
+    uint64_t kept_ms = (max_u64(retention_hours, COMMAND_RETENTION_HOURS_MAX) + 48) * 3600 * 1000;
+    while (a->n_data_keys > 1 && a->data_keys[1]->created_ms + kept_ms < now_ms) {
         list_delete(&a->data_keys, &a->n_data_keys, 0);
     }
 }
 
-NODISCARD static bool add_data_key(Weir__StreamAttributes *a, const ProtobufCBinaryData *wrapped,
-                                   const char *ring_key, uint32_t ring_version, uint64_t now_ms)
+NODISCARD static bool add_data_key(const struct db_stream *stream, Weir__StreamAttributes *a,
+                                   const ProtobufCBinaryData *wrapped, const char *ring_key,
+                                   uint32_t ring_version, uint64_t now_ms)
 {
     Weir__DataKey *key = calloc(1, sizeof(*key));
     uint8_t *copy = malloc(wrapped->len + 1);
@@ -35,7 +36,7 @@ NODISCARD static bool add_data_key(Weir__StreamAttributes *a, const ProtobufCBin
     key->version = ++a->data_key_version;
     key->ring_version = ring_version;
     key->created_ms = now_ms;
-    forget_old(a, now_ms);
+    forget_old(a, stream->retention_hours, now_ms);
     return true;
 }
 
@@ -69,7 +70,8 @@ static bool take_data_key(struct control *c, const Weir__RingKey *key)
         command_refuse(c->result, STATUS_BUSY, "the key ring has just been changed: retry");
         return false;
     }
-    return add_data_key(c->attributes, &in->data_key, in->ring_key, in->ring_version, c->now_ms) ||
+    return add_data_key(&c->stream, c->attributes, &in->data_key, in->ring_key, in->ring_version,
+                        c->now_ms) ||
            control_no_memory(c);
 }
 
@@ -150,7 +152,7 @@ void command_data_key(struct db *db, const Weir__Command *command, struct db_res
                newest->version != in->ring_version || ring_key_usable(key) != STATUS_OK ||
                in->wrapped.len == 0 || in->wrapped.len > DB_SEALED_MAX) {
         command_refuse(result, STATUS_STALE, "the stream or the key ring has changed meanwhile");
-    } else if (!add_data_key(a, &in->wrapped, in->ring_key, in->ring_version,
+    } else if (!add_data_key(&stream, a, &in->wrapped, in->ring_key, in->ring_version,
                              db_meta(db)->time_ms)) {
         result->status = STATUS_NO_MEMORY;
     } else {

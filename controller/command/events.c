@@ -3,10 +3,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "controller/command/archive.h"
 #include "controller/command/internal.h"
 
 static void tell_retention(struct db *db, const char *stream, uint32_t hours)
 {
+    if (hours == ARCHIVE_RETENTION_FOREVER) {
+        db_event(db, DB_TOPIC_STREAM, stream, "keeps records forever");
+        return;
+    }
     bool days = hours % 24 == 0 && hours > 24;
     db_event(db, DB_TOPIC_STREAM, stream, "keeps records for %u %s", days ? hours / 24 : hours,
              days         ? "days"
@@ -38,8 +43,12 @@ static void tell_limits(struct db *db, const char *stream, const Weir__StreamLim
 
 static void tell_encryption(struct db *db, const Weir__StreamControl *in)
 {
+    struct db_stream stream;
     if (!in->encryption->encrypt) {
-        db_event(db, DB_TOPIC_STREAM, in->name, "new records are not encrypted any more");
+        bool is_archived =
+            db_stream_find(db, in->name, &stream) && archive_stream_since_ms(db, stream.id) != 0;
+        db_event(db, DB_TOPIC_STREAM, in->name, "new records are not encrypted any more%s",
+                 is_archived ? ", and are archived in plaintext" : "");
     } else {
         db_event(db, DB_TOPIC_STREAM, in->name, "new records are encrypted with %.100s",
                  in->encryption->key_id[0] != '\0' ? in->encryption->key_id

@@ -1,6 +1,7 @@
 /* FORCE_RECOVER: an administrator accepts that what a shard's other replicas had is lost
  * (docs/operating/moves.md). The shard goes on with one voter, in a new epoch and a new recovery
  * generation; the others are no voters any more, whatever they hold. */
+#include "controller/command/archive.h"
 #include "controller/command/internal.h"
 #include "proto/wire/batch.h"
 
@@ -32,6 +33,9 @@ void command_force_recover(struct db *db, const Weir__Command *command, struct d
     if (at == row.cfg.voter_count) {
         command_refuse(result, STATUS_INVALID, "broker-%u has no replica of the shard that counts",
                        in->survivor->broker);
+        return;
+    }
+    if (!archive_recover(db, &row, result)) {
         return;
     }
     struct db_replica survivor = row.cfg.voter[at];

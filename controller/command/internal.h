@@ -51,6 +51,7 @@
     X(table_writes, TABLE_WRITES)             \
     X(rights, RIGHTS)                         \
     X(queue, QUEUE)                           \
+    X(archive, ARCHIVE)                       \
     X(noted, NOTED)                           \
     X(version_reached, VERSION_REACHED)
 

@@ -43,7 +43,7 @@ static void add_disk_load(const struct db_disk_load *load, void *context)
     }
 }
 
-void place_load(struct db *db, struct place *place)
+static void load_brokers(struct db *db, struct place *place)
 {
     CHECK(place->count == 0); /* zeroed by the caller */
     db_broker_each(db, add_alive, place);
@@ -59,8 +59,26 @@ void place_load(struct db *db, struct place *place)
         };
         placement_disks_of(&place->row[i], &place->disks[i]);
     }
+}
+
+void place_load(struct db *db, struct place *place)
+{
+    load_brokers(db, place);
     if (!place->failed && db_has_groups(db)) {
         db_disk_load_each(db, add_disk_load, place);
+    }
+}
+
+void place_load_evenly(struct db *db, struct place *place)
+{
+    load_brokers(db, place);
+    for (uint32_t i = 0; i < place->count && !place->failed; i++) {
+        struct placement_disks *disks = &place->disks[i];
+        for (uint32_t d = 0; d < disks->count; d++) {
+            uint32_t rest = disks->count - 1 - d;
+            disks->disk[d].replicas = (place->row[i].replicas + rest) / disks->count;
+            disks->disk[d].preferred = (place->row[i].preferred + rest) / disks->count;
+        }
     }
 }
 
@@ -146,16 +164,21 @@ static void count_zone(const struct db_broker *broker, void *context)
     }
 }
 
+bool place_has_few_zones(struct db *db)
+{
+    struct zones zones = {0};
+    db_broker_each(db, count_zone, &zones);
+    return zones.count < REPLICAS_PER_SHARD;
+}
+
 enum status place_hidden(struct db *db, struct place *place, uint32_t shards,
                          struct placement_choice *out, struct error *error)
 {
-    struct zones zones = {0};
     if (place->failed) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    db_broker_each(db, count_zone, &zones);
-    return placement_choose(place->broker, place->count, shards, zones.count < REPLICAS_PER_SHARD,
-                            out, error);
+    return placement_choose(place->broker, place->count, shards, place_has_few_zones(db), out,
+                            error);
 }
 
 void place_hidden_stream(struct db *db, const struct place *place,

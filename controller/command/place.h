@@ -13,6 +13,8 @@ struct place {
 };
 
 void place_load(struct db *db, struct place *place);
+/* The same without reading all shards: a broker's replicas count as spread evenly over its disks. */
+void place_load_evenly(struct db *db, struct place *place);
 void place_release(struct place *place);
 
 /* Puts a new shard that is to be elected in its first epoch, on the brokers that were chosen; the
@@ -25,6 +27,9 @@ void place_beside(struct db *db, const struct db_shard *other, struct db_shard *
 
 /* Adds what the choices have added to the counts of brokers: once, at the end. */
 void place_loads(struct db *db, const struct place *place);
+
+/* Whether the brokers that are not removed have too few zones for a shard's replicas. */
+bool place_has_few_zones(struct db *db);
 
 /* placement_choose() for ledgers and streams of topics. Their replicas share a zone only in a cluster
  * that has too few, not because one is down. */

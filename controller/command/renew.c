@@ -7,6 +7,7 @@
  * And replicas may have moved since. Where the rows think them nobody answers, or, worse, somebody
  * who lacks the newest records. Brokers remember the metadata that they had: before anything is
  * elected they tell which of its configurations are newer. */
+#include "controller/command/archive.h"
 #include "controller/command/internal.h"
 #include "controller/moves/move.h"
 
@@ -46,6 +47,7 @@ void command_renew(struct db *db)
     command_finish_deletions(db);
     command_renew_rights(db);
     db_queues_renew(db);
+    archive_renew(db);
 }
 
 /* ---- replicas that have moved ---- */

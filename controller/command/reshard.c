@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "controller/command/archive.h"
 #include "controller/command/attributes.h"
 #include "controller/command/stream_control.h"
 
@@ -271,7 +272,7 @@ void command_reshard(struct db *db, const Weir__Command *command, struct db_resu
     if (!find_stream(&r)) {
         return;
     }
-    if (command_waits_for_held(db, result)) {
+    if (command_waits_for_held(db, result) || archive_holds_stream(db, r.stream.id, result)) {
         return;
     }
     open_shards_load(db, r.stream.id, &r.open);

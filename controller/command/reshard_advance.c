@@ -13,6 +13,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "controller/command/archive.h"
 #include "controller/command/attributes.h"
 #include "controller/command/place.h"
 #include "controller/command/reshard.h"
@@ -61,6 +62,7 @@ bool reshard_begin_step(struct db *db, struct db_stream *stream, const struct re
      * are: those were placed by the rule that the stream was made with. */
     bool chosen = placement_choose(place.broker, place.count, (uint32_t)step->count, false, choices,
                                    NULL) == STATUS_OK;
+    uint64_t archived_ms = archive_stream_since_ms(db, stream->id);
     for (size_t i = 0; i < step->count; i++) {
         const struct reshard_child *child = &step->child[i];
         struct db_shard parent;
@@ -79,6 +81,9 @@ bool reshard_begin_step(struct db *db, struct db_stream *stream, const struct re
             place_beside(db, &parent, &shard);
         }
         db_shard_lineage_put(db, &shard);
+        if (archived_ms != 0) {
+            archive_start_shard(db, &shard, archived_ms);
+        }
     }
     if (chosen) {
         place_loads(db, &place);
@@ -227,8 +232,9 @@ static bool finish(struct db *db, struct db_stream *stream, uint32_t target,
         }
     }
     struct db_result waits = {0};
-    if (step.count > 0 && command_waits_for_held(db, &waits)) {
-        return false; /* command_held_told() comes here again */
+    if (step.count > 0 &&
+        (command_waits_for_held(db, &waits) || archive_holds_stream(db, stream->id, &waits))) {
+        return false; /* command_held_told() or the stream's last RESUME comes here again */
     }
     if (step.count > 0) {
         db_reshard_put(db, stream->id, step.last ? 0 : target);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "controller/command/archive.h"
 #include "controller/command/attributes.h"
 #include "controller/command/reshard.h"
 
@@ -92,7 +93,7 @@ void command_scale(struct db *db, const Weir__Command *command, struct db_result
         return;
     }
     struct db_result waits = {0};
-    if (command_waits_for_held(db, &waits)) {
+    if (command_waits_for_held(db, &waits) || archive_holds_stream(db, stream.id, &waits)) {
         return; /* the load will still be there */
     }
     AUTO(scale_release) struct scale scale = {0};

@@ -47,6 +47,7 @@ static const struct since {
     {&weir__cmd_shards_dropped__descriptor, 320 /* disk_gen */, 4},
     {&weir__cmd_move_begin__item__descriptor, 320 /* to_disk_gen */, 4},
     {&weir__broker_control__descriptor, 320 /* disk_gen */, 4},
+    {&weir__command__descriptor, WEIR__COMMAND__KIND_ARCHIVE, 4},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)

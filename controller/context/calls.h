@@ -7,6 +7,7 @@
 
 #include "controller/context/calls.def"
 #include "controller/context/context.h"
+#include "proto/schema/archive.pb-c.h"
 #include "proto/schema/balance.pb-c.h"
 #include "proto/schema/definition.pb-c.h"
 #include "proto/schema/identity.pb-c.h"

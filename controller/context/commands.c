@@ -12,12 +12,16 @@ struct command_call {
     struct controller *controller;
     struct session_call *call;
     command_answer *answer;
+    command_observer *observe;
 };
 
 static void call_done(struct pipeline_request *request, const struct db_result *result)
 {
     struct command_call *waiting = CONTAINER_OF(request, struct command_call, request);
     struct session_call *call = waiting->call;
+    if (waiting->observe != NULL) {
+        waiting->observe(waiting->controller, result);
+    }
     if (result->status == STATUS_OK) {
         waiting->answer(waiting->controller, call, buf_bytes(&result->body));
     } else if (result->status == STATUS_NOT_ACTIVE) {
@@ -70,6 +74,13 @@ void command_note(struct controller *c, const char *format, ...)
 void command_for_call(struct controller *c, struct session_call *call, Weir__Command *command,
                       uint32_t weight, command_answer *answer)
 {
+    command_for_call_observed(c, call, command, weight, answer, NULL);
+}
+
+void command_for_call_observed(struct controller *c, struct session_call *call,
+                               Weir__Command *command, uint32_t weight, command_answer *answer,
+                               command_observer *observe)
+{
     if (!c->active) {
         reply_not_active(c, call);
         return;
@@ -96,6 +107,7 @@ void command_for_call(struct controller *c, struct session_call *call, Weir__Com
     waiting->controller = c;
     waiting->call = call;
     waiting->answer = answer;
+    waiting->observe = observe;
 }
 
 static void own_done(struct pipeline_request *request, const struct db_result *result)

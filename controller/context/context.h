@@ -38,7 +38,7 @@ struct client {
     Weir__BrokerBeat *beat;            /* its last one; empty before the first */
     uint64_t beat_ms;                  /* when that came: controller_now() */
     bool knows_rights;                 /* a broker that judges by users and policies */
-    bool knows_queues, knows_groups;
+    bool knows_queues, knows_groups, knows_archive;
     uint64_t queues_version; /* of the rows of queues that it has confirmed */
 };
 
@@ -119,6 +119,11 @@ NODISCARD enum status command_submit(struct controller *c, Weir__Command *comman
  * here. */
 void command_for_call(struct controller *c, struct session_call *call, Weir__Command *command,
                       uint32_t weight, command_answer *answer);
+/* The same; `observe`, unless it is NULL, sees the result first, whatever its status. */
+typedef void command_observer(struct controller *c, const struct db_result *result);
+void command_for_call_observed(struct controller *c, struct session_call *call,
+                               Weir__Command *command, uint32_t weight, command_answer *answer,
+                               command_observer *observe);
 /* A command of our own, whose loss is made good by asking again later: so it is lost, too, while
  * a member does not know it. */
 void command_of_ours(struct controller *c, Weir__Command *command, uint32_t weight);

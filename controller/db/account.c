@@ -93,6 +93,7 @@ void db_key_each(struct db *db, void (*visit)(const struct db_key *key, void *co
 
 void db_token_key_add(struct db *db, struct bytes sealed)
 {
+    db->changes.for_archive = true;
     DB_RUN(db, DB_TOKEN_KEY_PUT, sealed);
 }
 
@@ -116,11 +117,13 @@ Weir__RingKey *db_ring_get(struct db *db, const char *id)
 
 void db_ring_put(struct db *db, const Weir__RingKey *key)
 {
+    db->changes.for_archive = true;
     DB_RUN(db, DB_RING_PUT, key->id, &key->base);
 }
 
 void db_ring_delete(struct db *db, const char *id)
 {
+    db->changes.for_archive = true;
     DB_RUN(db, DB_RING_DELETE, id);
 }
 

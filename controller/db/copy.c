@@ -165,3 +165,41 @@ enum status db_renew(const char *path, uint64_t *out_index, struct error *error)
     }
     return status;
 }
+
+static bool has_archive(sqlite3 *sql)
+{
+    sqlite3_stmt *get = NULL;
+    Weir__ClusterSettings *settings = NULL;
+    if (sqlite3_prepare_v2(sql, "SELECT settings FROM settings", -1, &get, NULL) == SQLITE_OK &&
+        sqlite3_step(get) == SQLITE_ROW) {
+        const void *packed = sqlite3_column_blob(get, 0);
+        settings =
+            weir__cluster_settings__unpack(NULL, (size_t)sqlite3_column_bytes(get, 0), packed);
+    }
+    (void)sqlite3_finalize(get);
+    bool has = settings != NULL && settings->archive != NULL;
+    weir__cluster_settings__free_unpacked(settings, NULL);
+    return has;
+}
+
+enum status db_renew_from_archive(const char *path, struct error *error)
+{
+    char text[128];
+    (void)snprintf(text, sizeof(text),
+                   "PRAGMA synchronous = FULL; INSERT OR REPLACE INTO restored VALUES (%d, 0)",
+                   DB_RESTORED_FROM_ARCHIVE);
+    sqlite3 *sql = NULL;
+    int code = sqlite3_open_v2(path, &sql, SQLITE_OPEN_READWRITE, NULL);
+    enum status status = STATUS_OK;
+    if (code != SQLITE_OK) {
+        status = error_set(error, STATUS_IO, "%s: %s", path, sqlite3_errstr(code));
+    } else if (!has_archive(sql)) {
+        status = error_set(error, STATUS_INVALID,
+                           "restore-from-archive: the cluster had no archive when this backup was "
+                           "taken. Use a state from weir-archivist fetch-state");
+    } else if (sqlite3_exec(sql, text, NULL, NULL, NULL) != SQLITE_OK) {
+        status = error_set(error, STATUS_IO, "%s: %s", path, sqlite3_errmsg(sql));
+    }
+    (void)sqlite3_close(sql);
+    return status;
+}

@@ -84,7 +84,7 @@ void db_changes_clear(struct db_changes *changes)
 {
     changes->brokers.count = changes->streams.count = 0;
     changes->shards.count = changes->deleted_streams.count = 0;
-    changes->drops = changes->settings = changes->renewed = false;
+    changes->drops = changes->settings = changes->renewed = changes->for_archive = false;
     changes->applications.count = changes->leases.count = 0;
 }
 
@@ -121,6 +121,7 @@ static void meta_read(struct db *db)
     db->meta = m;
     db_queue_totals_read(db);
     db_topic_totals_read(db);
+    db_archive_totals_read(db);
     uint64_t version = 0;
     db->recalls = db_restored_waits(db, 0, &version);
     db->is_to_be_renewed = db->recalls && version == 0;
@@ -278,20 +279,11 @@ enum status db_upgrade(struct db *db, struct error *error)
     char sql[128];
     (void)snprintf(sql, sizeof(sql), "PRAGMA application_id = %d; PRAGMA user_version = %d;",
                    DB_APPLICATION_ID, DB_FORMAT);
-    const char *const steps[] = {"BEGIN",
-                                 db_schema,
-                                 db_schema_account,
-                                 db_schema_lineage,
-                                 db_schema_leases,
-                                 db_schema_moves,
-                                 db_schema_disks,
-                                 db_schema_balance,
-                                 db_schema_definitions,
-                                 db_schema_tables,
-                                 db_schema_events,
-                                 db_schema_queues,
-                                 db_schema_topics,
-                                 sql,
+    const char *const steps[] = {"BEGIN",           db_schema,         db_schema_account,
+                                 db_schema_lineage, db_schema_leases,  db_schema_moves,
+                                 db_schema_disks,   db_schema_balance, db_schema_definitions,
+                                 db_schema_tables,  db_schema_events,  db_schema_queues,
+                                 db_schema_topics,  db_schema_archive, sql,
                                  "COMMIT"};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         if (sqlite3_exec(db->sql, steps[i], NULL, NULL, NULL) != SQLITE_OK) {
@@ -323,8 +315,9 @@ static enum status prepare_tables(struct db *db, struct error *error)
         return format_refuse(error, db->path, format, DB_FORMAT, OLDEST_STATE);
     }
     /* An unreleased format may gain tables. */
-    if (format < DB_FORMAT || sqlite3_exec(db->sql, "SELECT 1 FROM broker_disks LIMIT 0", NULL,
-                                           NULL, NULL) != SQLITE_OK) {
+    if (format < DB_FORMAT ||
+        sqlite3_exec(db->sql, "SELECT 1 FROM broker_disks, archive_rows LIMIT 0", NULL, NULL,
+                     NULL) != SQLITE_OK) {
         enum status status = db_upgrade(db, error);
         if (status != STATUS_OK) {
             return status;

@@ -115,6 +115,7 @@ struct db_changes {
     bool drops;                  /* rows of db_drop_put() came or went */
     bool settings;               /* db_settings_put() */
     bool renewed;                /* db_renew_numbers(): all rows, and no version before counts */
+    bool for_archive; /* not in the image, but a restore needs it: a key, or a new chain */
 };
 struct db_changes *db_changes(struct db *db);
 bool db_changes_any(const struct db_changes *changes);

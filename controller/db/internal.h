@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/formats.h"
+#include "controller/db/archive.h"
 #include "controller/db/db.h"
 #include "controller/db/values.h"
 
@@ -14,6 +15,7 @@ enum {
     DB_FORMAT = FORMAT_STATE,
     DB_APPLICATION_ID = 0x57454952, /* "WEIR", in the file's header */
     DB_BUSY_MS = 10000, /* a checkpoint on another thread may hold the file for a moment */
+    DB_RESTORED_FROM_ARCHIVE = -1, /* in place of a broker in the table `restored` */
 };
 
 enum db_statement {
@@ -36,6 +38,7 @@ extern const char *const db_schema_tables;
 extern const char *const db_schema_events;
 extern const char *const db_schema_queues;
 extern const char *const db_schema_topics;
+extern const char *const db_schema_archive;
 extern const char *const db_statements[DB_STATEMENT_COUNT];
 
 struct db {
@@ -46,6 +49,7 @@ struct db {
     struct db_changes changes;
     struct db_queue_totals queues;
     struct db_topic_totals topics;
+    struct db_archive_totals archive;
     struct db_table *tables; /* that were asked for */
     uint64_t tables_bytes;   /* of all items, once has_tables_bytes */
     bool has_tables_bytes;
@@ -82,7 +86,8 @@ NODISCARD enum status db_upgrade(struct db *db, struct error *error);
 /* tables.c: what is kept in memory of them. */
 void db_tables_forget(struct db *db);
 
-/* db->queues and db->topics. */
+/* db->archive, db->queues and db->topics. */
+void db_archive_totals_read(struct db *db);
 void db_queue_totals_read(struct db *db);
 void db_queue_totals_write(struct db *db);
 void db_topic_totals_read(struct db *db);

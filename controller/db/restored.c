@@ -10,7 +10,7 @@ const char *const db_schema_balance =
 
     "CREATE TABLE IF NOT EXISTS restored (\n"
     "  broker  INTEGER PRIMARY KEY, -- has not told what it holds since a backup was restored;\n"
-    "                               -- 0: no shard has been led since\n"
+    "                               -- 0: no shard has been led since; -1: all brokers are lost\n"
     "  version INTEGER NOT NULL     -- of the metadata image that it must know; 0: none yet\n"
     ") STRICT;\n";
 

@@ -1,6 +1,6 @@
 /* BACKUP: a consistent copy of the state, made on another thread and fetched in pieces. The active
  * controller makes it, so that everything that was acknowledged before is in it. One copy is kept
- * at a time, in the file backup.db, until it was fetched, another one is made, or we end. */
+ * for administrators and one for the archive's workers, each until it is replaced or we end. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +33,11 @@ struct backup_copy {
     struct backup_head head;
     struct error error;
 };
+
+static enum backup_slot slot_of(const struct session_call *call)
+{
+    return call->caller.role == RPC_ROLE_WORKER ? BACKUP_FOR_WORKERS : BACKUP_FOR_ADMINS;
+}
 
 static void copy_run(uv_work_t *work)
 {
@@ -110,23 +115,26 @@ static void copy_done(uv_work_t *work, int code)
     struct backup_copy *copy = CONTAINER_OF(work, struct backup_copy, work);
     struct controller *c = copy->controller;
     struct session_call *call = copy->call;
+    enum backup_slot slot = slot_of(call);
     copy->under_way = false;
     copy->call = NULL;
     if (copy->error.status == STATUS_OK) {
-        trace(TRACE_INFO, "backup", "a copy of the state after entry %llu, %llu bytes",
+        trace(slot == BACKUP_FOR_WORKERS ? TRACE_DEBUG : TRACE_INFO, "backup",
+              "a copy of the state after entry %llu, %llu bytes",
               (unsigned long long)copy->head.index, (unsigned long long)copy->head.bytes);
         reply_piece(copy, call, 0);
         return;
     }
     trace(TRACE_ERROR, "backup", "%s", copy->error.text);
     session_reply_error(call, copy->error.status, NULL, "%s", copy->error.text);
-    c->node->backup = NULL;
+    c->node->backup[slot] = NULL;
     copy_free(copy);
 }
 
 static void copy_start(struct controller *c, struct session_call *call)
 {
-    if (c->node->backup != NULL && c->node->backup->under_way) {
+    enum backup_slot slot = slot_of(call);
+    if (c->node->backup[slot] != NULL && c->node->backup[slot]->under_way) {
         session_reply_error(call, STATUS_BUSY, NULL, "another backup is in progress");
         return;
     }
@@ -139,10 +147,11 @@ static void copy_start(struct controller *c, struct session_call *call)
         reply_no_memory(call);
         return;
     }
-    uint64_t before = c->node->backup == NULL ? c->options.boot << 20 : c->node->backup->number;
-    if (c->node->backup != NULL) {
-        copy_free(c->node->backup);
-        c->node->backup = NULL;
+    uint64_t before =
+        c->node->backup[slot] == NULL ? c->options.boot << 20 : c->node->backup[slot]->number;
+    if (c->node->backup[slot] != NULL) {
+        copy_free(c->node->backup[slot]);
+        c->node->backup[slot] = NULL;
     }
     copy->controller = c;
     copy->call = call;
@@ -152,14 +161,15 @@ static void copy_start(struct controller *c, struct session_call *call)
     memcpy(copy->head.cluster, c->cluster, CLUSTER_ID_BYTES);
     (void)snprintf(copy->head.software, sizeof(copy->head.software), "%s", WEIR_SOFTWARE);
     (void)snprintf(copy->state, sizeof(copy->state), "%s", c->engine->state_path);
-    (void)snprintf(copy->path, sizeof(copy->path), "%s/backup.db", c->options.dir);
+    (void)snprintf(copy->path, sizeof(copy->path), "%s/%s", c->options.dir,
+                   slot == BACKUP_FOR_WORKERS ? "backup-archive.db" : "backup.db");
     if (uv_queue_work(net_loop_uv(c->options.loop), &copy->work, copy_run, copy_done) != 0) {
         session_reply_error(call, STATUS_NO_MEMORY, NULL, "no thread could be started");
         copy_free(copy);
         return;
     }
     copy->under_way = true;
-    c->node->backup = copy;
+    c->node->backup[slot] = copy;
 }
 
 static void barrier_passed(struct raft_node_request *request, enum status status)
@@ -192,8 +202,13 @@ static void begin(struct controller *c, struct session_call *call)
 
 void handle_backup(struct controller *c, struct session_call *call, Weir__GetBackup *in)
 {
-    const struct backup_copy *copy = c->node->backup;
-    if (in->copy == 0) {
+    enum backup_slot slot = slot_of(call);
+    const struct backup_copy *copy = c->node->backup[slot];
+    if (slot == BACKUP_FOR_WORKERS && watch_settings(c->watch)->archive == NULL) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "workers get the controllers' state only for an archive, and the "
+                            "cluster has none");
+    } else if (in->copy == 0) {
         begin(c, call);
     } else if (copy == NULL || copy->under_way || copy->number != in->copy ||
                in->offset >= BACKUP_HEAD_BYTES + copy->head.bytes) {
@@ -206,13 +221,19 @@ void handle_backup(struct controller *c, struct session_call *call, Weir__GetBac
 
 bool backup_under_way(const struct controller *c)
 {
-    return c->node->backup != NULL && c->node->backup->under_way;
+    bool any = false;
+    for (size_t slot = 0; slot < BACKUP_SLOTS; slot++) {
+        any = any || (c->node->backup[slot] != NULL && c->node->backup[slot]->under_way);
+    }
+    return any;
 }
 
 void backup_release(struct controller *c)
 {
-    if (c->node->backup != NULL) {
-        copy_free(c->node->backup);
-        c->node->backup = NULL;
+    for (size_t slot = 0; slot < BACKUP_SLOTS; slot++) {
+        if (c->node->backup[slot] != NULL) {
+            copy_free(c->node->backup[slot]);
+            c->node->backup[slot] = NULL;
+        }
     }
 }

@@ -12,6 +12,7 @@
 #include "lib/process/process.h"
 
 enum { TABLE_RATES = 256 };
+enum backup_slot { BACKUP_FOR_ADMINS, BACKUP_FOR_WORKERS, BACKUP_SLOTS };
 
 struct node {
     struct controller *controller;
@@ -21,10 +22,10 @@ struct node {
     struct rights_journal *journal; /* what of all decisions its audit log has */
     char name[NODE_NAME_BYTES];
 
-    struct backup_copy *backup;    /* NULL: none was asked for */
-    struct checkpoint *checkpoint; /* under way on another thread, or NULL */
-    struct net_timer gather_timer; /* set while entries wait for their commit */
-    struct net_timer rest_timer;   /* set while writes of items wait for more */
+    struct backup_copy *backup[BACKUP_SLOTS]; /* NULL: none was asked for */
+    struct checkpoint *checkpoint;            /* under way on another thread, or NULL */
+    struct net_timer gather_timer;            /* set while entries wait for their commit */
+    struct net_timer rest_timer;              /* set while writes of items wait for more */
 
     struct table_traffic {
         uint64_t second, count; /* of writes, in this second of the monotonic clock */
@@ -84,9 +85,10 @@ NODISCARD enum status hashes_open(struct controller *c, struct error *error);
 /* An entry has been applied; `before` is the index that was applied before it. */
 void hashes_applied(struct controller *c, uint64_t before);
 
-/* queues.c: the first queue or topic (`what`) waits for all brokers to know them. */
-NODISCARD enum status queues_check_brokers(const struct controller *c, const char *what,
-                                           struct error *error);
+/* features.c: the first use of a feature waits for all brokers to know it. `what` names it. */
+enum broker_feature { FEATURE_QUEUES /* and topics */, FEATURE_ARCHIVE };
+NODISCARD enum status brokers_check_feature(const struct controller *c, enum broker_feature feature,
+                                            const char *what, struct error *error);
 
 /* tables.c */
 void tables_metrics(const struct controller *c, struct metrics *m);

@@ -119,10 +119,12 @@ static struct judged judged_as(struct controller *c, enum rpc_method method,
     case RPC_PROCESS_METRICS:
     case RPC_MOVES_STATUS:
     case RPC_BALANCE_STATUS:
+    case RPC_ARCHIVE_STATUS:
         return (struct judged){"weir:DescribeCluster", CLUSTER, ""};
     case RPC_BROKER_CONTROL:
     case RPC_LEADER_CONTROL:
     case RPC_BALANCE_CONTROL:
+    case RPC_ARCHIVE_CONTROL:
     case RPC_LOG_LEVEL:
         return (struct judged){"weir:OperateCluster", CLUSTER, ""};
     case RPC_PROCESS_LOG:

@@ -120,6 +120,7 @@ static void write_work(const struct controller *c, struct metrics *m)
                 c->active ? moves_missing(c) : 0);
     balance_metrics(c, m);
     sizes_metrics(c, m);
+    archive_metrics(c, m);
 }
 
 /* Those of the whole cluster, whose end stops somebody. */

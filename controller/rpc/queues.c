@@ -137,29 +137,6 @@ static void acknowledge(struct controller *c, struct session_call *call, struct 
     queues_await_brokers(c, call, body, reply_change);
 }
 
-enum status queues_check_brokers(const struct controller *c, const char *what, struct error *error)
-{
-    size_t count = 0;
-    const struct db_broker *brokers = watch_brokers(c->watch, &count);
-    for (size_t i = 0; i < count && !watch_settings(c->watch)->has_queues; i++) {
-        const struct client *client = brokers_client(c, brokers[i].id);
-        if (client != NULL && !client->knows_queues) {
-            return error_set(error, STATUS_UNSUPPORTED,
-                             "broker-%u runs an older version, which does not know %s: upgrade "
-                             "it first",
-                             brokers[i].id, what);
-        }
-        if (client == NULL && !brokers_is_gone(c, &brokers[i])) {
-            /* One that counts as alive is about to register. */
-            return error_set(error, brokers[i].alive ? STATUS_UNAVAILABLE : STATUS_UNSUPPORTED,
-                             "broker-%u is away and may run an older version, which does not know "
-                             "%s: start it, or remove it",
-                             brokers[i].id, what);
-        }
-    }
-    return STATUS_OK;
-}
-
 /* Not in the command: which policies compile differs between releases. */
 static enum status check_policy(const Weir__QueueControl *in, struct error *error)
 {
@@ -188,7 +165,7 @@ static enum status check_change(const struct controller *c, const struct session
     }
     enum status status = check_policy(in, error);
     return status == STATUS_OK && in->action == WEIR__QUEUE_CONTROL__ACTION__CREATE
-               ? queues_check_brokers(c, "queues", error)
+               ? brokers_check_feature(c, FEATURE_QUEUES, "queues", error)
                : status;
 }
 

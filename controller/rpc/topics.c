@@ -272,7 +272,7 @@ static enum status check(const struct controller *c, const Weir__TopicControl *i
     }
     bool may_be_first = in->action == WEIR__TOPIC_CONTROL__ACTION__CREATE ||
                         in->action == WEIR__TOPIC_CONTROL__ACTION__ROTATE_KEY;
-    return may_be_first ? queues_check_brokers(c, "topics", error) : STATUS_OK;
+    return may_be_first ? brokers_check_feature(c, FEATURE_QUEUES, "topics", error) : STATUS_OK;
 }
 
 void handle_topic_control(struct controller *c, struct session_call *call, Weir__TopicControl *in)

@@ -25,6 +25,9 @@ static const struct config_key keys[] = {
         "new cluster"),
     KEY("restore-file", CONFIG_STRING, restore_file, "",
         "backup to restore into an empty data directory; the same on all controllers"),
+    KEY("restore-from-archive", CONFIG_BOOL, restore_from_archive, "false",
+        "with restore-file: all brokers are lost too, so restore the shards from the archive; the "
+        "same on all controllers"),
     KEY("listen-host", CONFIG_STRING, listen_host, "0.0.0.0", "address to listen on"),
     KEY("listen-port", CONFIG_PORT, listen_port, "0",
         "port to listen on; 0: the port of this controller in the list of controllers"),
@@ -210,6 +213,11 @@ static enum status check(const void *config, struct error *error)
     if (c->join && c->restore_file[0] != '\0') {
         return error_set(error, STATUS_INVALID,
                          "restore-file: a controller that joins gets its state from the others");
+    }
+    if (c->restore_from_archive && c->restore_file[0] == '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "restore-from-archive: needs restore-file, a state from weir-archivist "
+                         "fetch-state");
     }
     if (c->lease_moves > 1000) {
         return error_set(error, STATUS_INVALID,

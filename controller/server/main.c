@@ -222,8 +222,9 @@ static enum status start(struct server *server, struct error *error)
                                        config->id, &server->boot, error);
     }
     if (status == STATUS_OK && config->restore_file[0] != '\0') {
-        status = server_restore(config->restore_file, config->data_dir,
-                                net_tls_identity(server->tls)->cluster, &server->restored, error);
+        status =
+            server_restore(config->restore_file, config->restore_from_archive, config->data_dir,
+                           net_tls_identity(server->tls)->cluster, &server->restored, error);
     }
     if (status == STATUS_OK) {
         status = secret_ring_open(config->cluster_key_file, net_tls_identity(server->tls)->cluster,

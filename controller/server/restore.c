@@ -16,7 +16,11 @@
 #include "controller/db/db.h"
 #include "controller/server/server.h"
 
-enum { TERM_JUMP = 1 << 20, MARKER_BYTES = 2 * BACKUP_HASH_BYTES + 2 };
+enum {
+    TERM_JUMP = 1 << 20,
+    HASH_TEXT_BYTES = 2 * BACKUP_HASH_BYTES,
+    MARKER_BYTES = HASH_TEXT_BYTES + 16
+};
 
 static enum status failed(struct error *error, const char *path)
 {
@@ -24,11 +28,11 @@ static enum status failed(struct error *error, const char *path)
                      strerror(errno));
 }
 
-static void marker_of(const struct backup_head *head, char out[MARKER_BYTES])
+static void marker_of(const struct backup_head *head, bool from_archive, char out[MARKER_BYTES])
 {
     hex_write(head->hash, BACKUP_HASH_BYTES, out);
-    out[MARKER_BYTES - 2] = '\n';
-    out[MARKER_BYTES - 1] = '\0';
+    (void)snprintf(out + HASH_TEXT_BYTES, MARKER_BYTES - HASH_TEXT_BYTES, "%s\n",
+                   from_archive ? " from-archive" : "");
 }
 
 /* Whether the directory was begun with this backup; its log exists. */
@@ -37,8 +41,7 @@ static bool is_marked(const char *directory, const char *marker)
     char path[PATH_MAX], text[MARKER_BYTES] = "";
     (void)snprintf(path, sizeof(path), "%s/restored", directory);
     AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && read(fd, text, sizeof(text) - 1) == (ssize_t)sizeof(text) - 1 &&
-           strcmp(text, marker) == 0;
+    return fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 && strcmp(text, marker) == 0;
 }
 
 static enum status mark(const char *directory, const char *marker, struct error *error)
@@ -111,7 +114,25 @@ static enum status publish(const char *directory, const char *from, uint64_t ind
                : failed(error, path);
 }
 
-enum status server_restore(const char *file, const char *directory,
+/* It has a log that did not begin in this way. */
+static enum status reject_directory(const char *directory, const struct backup_head *head,
+                                    bool from_archive, struct error *error)
+{
+    char other[MARKER_BYTES];
+    marker_of(head, !from_archive, other);
+    if (is_marked(directory, other)) {
+        return error_set(error, STATUS_INVALID,
+                         "restore-file: %s was restored from this backup %s restore-from-archive: "
+                         "start it in the same way, or with an empty directory",
+                         directory, from_archive ? "without" : "with");
+    }
+    return error_set(error, STATUS_INVALID,
+                     "restore-file: %s has a controller's state already: a backup needs an "
+                     "empty directory (keep the old one elsewhere until all is well)",
+                     directory);
+}
+
+enum status server_restore(const char *file, bool from_archive, const char *directory,
                            const uint8_t cluster[CLUSTER_ID_BYTES], struct raft_node_restored *out,
                            struct error *error)
 {
@@ -128,7 +149,7 @@ enum status server_restore(const char *file, const char *directory,
     if (status != STATUS_OK) {
         return status;
     }
-    marker_of(&head, marker);
+    marker_of(&head, from_archive, marker);
     if (access(log, F_OK) == 0) {
         if (is_marked(directory, marker)) {
             /* That start may have been cut off before the log had its first entry: then it still
@@ -138,14 +159,14 @@ enum status server_restore(const char *file, const char *directory,
             trace(TRACE_INFO, "server", "restore-file: this directory began with it already");
             return STATUS_OK;
         }
-        return error_set(error, STATUS_INVALID,
-                         "restore-file: %s has a controller's state already: a backup needs an "
-                         "empty directory (keep the old one elsewhere until all is well)",
-                         directory);
+        return reject_directory(directory, &head, from_archive, error);
     }
     status = copy_state(fd, file, &head, state, error);
     if (status == STATUS_OK) {
         status = db_renew(state, &index, error);
+    }
+    if (status == STATUS_OK && from_archive) {
+        status = db_renew_from_archive(state, error);
     }
     if (status == STATUS_OK) {
         status = mark(directory, marker, error);

@@ -16,7 +16,7 @@ struct server_config {
     uint16_t listen_port;
     char *ca_file, *cert_file, *key_file;
     char *restore_file;
-    bool join;
+    bool restore_from_archive, join;
     uint64_t certificate_check_ms;
     char *cluster_key_file, *account_id, *region;
     uint32_t connections_max;
@@ -82,12 +82,13 @@ NODISCARD enum status server_directory_open(const char *path,
 /* Puts the state of a backup (controller/backup/backup.h) into the directory, which is ours and has
  * no log yet, and says with what Raft begins. Numbers that may have been given out after the backup
  * are jumped over. When the directory was begun with this very backup before, nothing is done but
- * to say it again.
+ * to say it again. `from_archive`: the brokers are lost too, and their shards come from the archive.
  *
- * INVALID        no backup, a newer one than this version understands, or the directory has a log
+ * INVALID        no backup, a newer one than this version understands, or the directory has a log;
+ *                or `from_archive`, and the backup has no archive
  * CORRUPT        it is damaged
  * WRONG_CLUSTER  it is of another cluster
  * IO */
-NODISCARD enum status server_restore(const char *file, const char *directory,
+NODISCARD enum status server_restore(const char *file, bool from_archive, const char *directory,
                                      const uint8_t cluster[CLUSTER_ID_BYTES],
                                      struct raft_node_restored *out, struct error *error);

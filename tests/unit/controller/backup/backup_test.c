@@ -129,7 +129,7 @@ static void assert_refused(const struct place *place, const uint8_t *cluster, en
 {
     struct raft_node_restored out = {.index = 4321};
     struct error error = {0};
-    assert_int_equal(server_restore(place->file, place->dir, cluster, &out, &error), status);
+    assert_int_equal(server_restore(place->file, false, place->dir, cluster, &out, &error), status);
     if (strstr(error.text, says) == NULL) {
         fail_msg("'%s' does not say '%s'", error.text, says);
     }
@@ -153,7 +153,8 @@ TEST_IN(set_up, tear_down, a_damaged_backup_is_refused)
     /* its sum is right: it is the database that is refused */
     struct raft_node_restored out;
     struct error error = {0};
-    assert_int_not_equal(server_restore(place->file, place->dir, ours, &out, &error), STATUS_OK);
+    assert_int_not_equal(server_restore(place->file, false, place->dir, ours, &out, &error),
+                         STATUS_OK);
     assert_null(strstr(error.text, "its content does not match its header"));
     /* longer and shorter */
     assert_int_equal(pwrite(fd, "x", 1, BACKUP_HEAD_BYTES + (off_t)sizeof(CONTENT)), 1);
@@ -209,11 +210,13 @@ TEST_IN(set_up, tear_down, a_start_that_was_cut_off_still_begins_with_the_backup
     struct error error = {0};
     char path[96];
     back_up_a_state(place);
-    assert_int_equal(server_restore(place->file, place->dir, ours, &first, &error), STATUS_OK);
+    assert_int_equal(server_restore(place->file, false, place->dir, ours, &first, &error),
+                     STATUS_OK);
     assert_true(first.index > 77 && first.term > 5);
     (void)snprintf(path, sizeof(path), "%s/raft.db", place->dir);
     close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-    assert_int_equal(server_restore(place->file, place->dir, ours, &again, &error), STATUS_OK);
+    assert_int_equal(server_restore(place->file, false, place->dir, ours, &again, &error),
+                     STATUS_OK);
     const struct raft_store_options options = {
         .dir = place->dir, .id = 1, .ids = ids, .id_count = 1, .restored = again, .written = wrote};
     assert_int_equal(raft_store_open(&options, &log, &store, &error), STATUS_OK);

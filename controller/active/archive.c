@@ -1,0 +1,384 @@
+/* ARCHIVE_SYNC and ARCHIVE_CHANGE: the archive's workers, what they report, and the rows that they
+ * need (docs/internals/archive.md). This duty also chooses the line. Reports are only in memory:
+ * workers repeat them to the next active controller. */
+#include "controller/active/archive.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/idmap.h"
+#include "base/minmax.h"
+#include "controller/secret/secret.h"
+#include "lib/archive/wire.h"
+
+enum {
+    GONE_MS = 3000,
+    GATHER_MS = 1500, /* for all workers to find a controller that has just become active */
+    LINE_AGAIN_MS = 500,
+    WORKERS_MAX = 256,
+    ROWS_MAX = 1000, /* of a reply */
+};
+
+struct archive {
+    struct archive_worker *workers; /* by name */
+    size_t count, capacity;
+    uint64_t gathered_ms;     /* controller_now(): from then on the list of workers is complete */
+    uint64_t streams_version; /* 0: to be computed */
+    uint64_t needed_index, applied_index;
+    uint64_t line;             /* that the next two are of */
+    Weir__ArchivedState state; /* line 0: none was reported */
+    uint64_t saved_ms;         /* no unsaved change is known to be older */
+    char restore_error[ERROR_TEXT_BYTES];
+};
+
+static struct archive *own(const struct controller *c)
+{
+    return duty_state(c, DUTY_ARCHIVE);
+}
+
+const struct archive_worker *archive_workers(const struct controller *c, size_t *out_count)
+{
+    *out_count = own(c)->count;
+    return own(c)->workers;
+}
+
+const char *archive_restore_error(const struct controller *c)
+{
+    return own(c)->restore_error;
+}
+
+uint64_t archive_state_lag_ms(const struct controller *c, uint64_t *out_bytes)
+{
+    const struct archive *a = own(c);
+    uint64_t now_ms = controller_clock_ms(c);
+    *out_bytes = a->state.bytes;
+    return a->state.index >= a->applied_index ? 0 : now_ms - min_u64(now_ms, a->saved_ms);
+}
+
+/* ---- workers ---- */
+
+/* The reports of a worker that is gone count until all others have reported without it. */
+static void forget_gone(struct controller *c)
+{
+    struct archive *a = own(c);
+    uint64_t reported_ms = UINT64_MAX;
+    size_t kept = 0;
+    for (size_t i = 0; i < a->count; i++) {
+        if (archive_worker_is_here(c, &a->workers[i])) {
+            reported_ms = min_u64(reported_ms, a->workers[i].reported_ms);
+        }
+    }
+    for (size_t i = 0; i < a->count; i++) {
+        const struct archive_worker *worker = &a->workers[i];
+        bool is_replaced = reported_ms != UINT64_MAX && reported_ms > worker->gone_ms;
+        if (!archive_worker_is_here(c, worker) &&
+            (is_replaced || worker->report_count == 0 || a->count == WORKERS_MAX)) {
+            free(worker->reports);
+        } else {
+            a->workers[kept++] = *worker;
+        }
+    }
+    a->count = kept;
+}
+
+/* NULL: there is no room for another. */
+static struct archive_worker *worker_named(struct archive *a, const char *name)
+{
+    ARRAY_SEARCH(size_t, at, a->count, strcmp(a->workers[at].name, name) < 0);
+    if (at < a->count && strcmp(a->workers[at].name, name) == 0) {
+        return &a->workers[at];
+    }
+    if (a->count == WORKERS_MAX || !ARRAY_ROOM(a->workers, a->count, a->capacity)) {
+        return NULL;
+    }
+    struct archive_worker *worker = &a->workers[at];
+    memmove(worker + 1, worker, (a->count++ - at) * sizeof(*worker));
+    *worker = (struct archive_worker){0};
+    (void)snprintf(worker->name, sizeof(worker->name), "%s", name);
+    return worker;
+}
+
+static int by_stream(const void *left, const void *right)
+{
+    const struct archive_report *a = left, *b = right;
+    return a->stream < b->stream ? -1 : a->stream > b->stream;
+}
+
+static void take_reports(const struct controller *c, struct archive_worker *worker,
+                         const Weir__ArchiveSync *in)
+{
+    struct archive_report *reports = calloc(in->n_reports + 1, sizeof(*reports));
+    if (reports == NULL) {
+        return; /* the last ones stay */
+    }
+    for (size_t i = 0; i < in->n_reports; i++) {
+        reports[i] = (struct archive_report){.stream = in->reports[i]->stream,
+                                             .safe_ms = in->reports[i]->safe_ms,
+                                             .pending_bytes = in->reports[i]->pending_bytes};
+    }
+    qsort(reports, in->n_reports, sizeof(*reports), by_stream);
+    free(worker->reports);
+    worker->reports = reports;
+    worker->report_count = in->n_reports;
+    worker->reported_ms = controller_now(c);
+}
+
+static void take_state(struct archive *a, const Weir__ArchivedState *in)
+{
+    if (in == NULL || in->line == 0 || in->line != a->line || in->index < a->state.index ||
+        (in->index == a->state.index && in->time_ms <= a->state.time_ms)) {
+        return;
+    }
+    a->saved_ms = a->state.line == 0 ? in->time_ms : max_u64(a->saved_ms, in->time_ms);
+    a->state.line = in->line;
+    a->state.index = in->index;
+    a->state.time_ms = in->time_ms;
+    a->state.bytes = in->bytes;
+}
+
+/* False: there is no room for this worker. */
+static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
+{
+    forget_gone(c);
+    struct archive_worker *worker = worker_named(own(c), in->worker);
+    if (worker == NULL) {
+        return false;
+    }
+    worker->gone_ms = controller_now(c) + (in->is_leaving ? 0 : GONE_MS);
+    worker->failing_ms = in->failing_ms;
+    (void)snprintf(worker->error, sizeof(worker->error), "%s", in->error);
+    if (in->has_reports) {
+        take_reports(c, worker, in);
+    }
+    take_state(own(c), in->state);
+    return true;
+}
+
+/* ---- ARCHIVE_SYNC ---- */
+
+/* A hash, so that it is the same on every controller. A stream's name never changes. */
+static uint64_t streams_version(const struct controller *c)
+{
+    if (own(c)->streams_version == 0) {
+        size_t count = 0;
+        const struct db_stream *streams = watch_streams(c->watch, &count);
+        uint64_t hash = 0;
+        for (size_t i = 0; i < count; i++) {
+            uint64_t local_s = archive_local_s(c, &streams[i]);
+            if (local_s != 0) {
+                hash = idmap_mix(hash + streams[i].id);
+                hash = idmap_mix(hash + (local_s << 32 | streams[i].retention_hours));
+            }
+        }
+        own(c)->streams_version = hash | 1;
+    }
+    return own(c)->streams_version;
+}
+
+static void add_streams(const struct controller *c, Weir__ArchiveSyncReply *reply,
+                        struct arena *arena)
+{
+    size_t count = 0;
+    const struct db_stream *streams = watch_streams(c->watch, &count);
+    Weir__ArchivedStream *items = arena_take(arena, (count + 1) * sizeof(*items));
+    reply->streams = arena_take(arena, (count + 1) * sizeof(Weir__ArchivedStream *));
+    for (size_t i = 0; i < count && !arena->failed; i++) {
+        weir__archived_stream__init(&items[i]);
+        items[i].id = streams[i].id;
+        items[i].name = (char *)(uintptr_t)streams[i].name;
+        items[i].local_s = archive_local_s(c, &streams[i]);
+        items[i].retention_hours = streams[i].retention_hours;
+        if (items[i].local_s != 0) {
+            reply->streams[reply->n_streams++] = &items[i];
+        }
+    }
+}
+
+static void add_rows(struct controller *c, const Weir__ArchiveSync *in,
+                     Weir__ArchiveSyncReply *reply, struct arena *arena)
+{
+    const struct db_archive_totals *totals = db_archive_totals(c->db);
+    reply->removals = totals->removals + own(c)->line;
+    reply->starts_over = reply->removals != in->removals;
+    uint64_t since = reply->starts_over ? 0 : in->since;
+    if (since < totals->changed) {
+        db_reads_begin(c->db);
+        size_t count = db_archive_since(c->db, since, arena, reply->rows, ROWS_MAX + 1);
+        db_reads_end(c->db);
+        reply->has_more = count > ROWS_MAX;
+        reply->n_rows = reply->has_more ? ROWS_MAX : count;
+    }
+}
+
+static void reply_sync(struct controller *c, struct session_call *call, const Weir__ArchiveSync *in)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct archive *a = own(c);
+    char *names[WORKERS_MAX];
+    Weir__ArchiveRow *rows[ROWS_MAX + 1];
+    Weir__ArchiveSyncReply reply = WEIR__ARCHIVE_SYNC_REPLY__INIT;
+    reply.settings = archive_settings(c);
+    reply.time_ms = controller_clock_ms(c);
+    reply.workers = names;
+    reply.rows = rows;
+    reply.streams_version = streams_version(c);
+    reply.state = a->state.line != 0 ? &a->state : NULL;
+    reply.applied_index = a->applied_index;
+    reply.needed_index = a->needed_index;
+    reply.definitions_revision = watch_settings(c->watch)->definitions_revision;
+    for (size_t i = 0; i < a->count; i++) {
+        if (archive_worker_is_here(c, &a->workers[i])) {
+            names[reply.n_workers++] = a->workers[i].name;
+        }
+    }
+    add_rows(c, in, &reply, &arena);
+    if (reply.streams_version != in->streams_version) {
+        add_streams(c, &reply, &arena);
+    }
+    if (arena.failed) {
+        reply_no_memory(call);
+    } else {
+        queues_reply(c, call, &reply.base);
+    }
+}
+
+void handle_archive_sync(struct controller *c, struct session_call *call, Weir__ArchiveSync *in)
+{
+    if (in->worker[0] == '\0' || strlen(in->worker) >= ARCHIVE_WORKER_BYTES) {
+        session_reply_error(call, STATUS_INVALID, NULL, "a worker's name has 1 to %d characters",
+                            ARCHIVE_WORKER_BYTES - 1);
+    } else if (!take_sync(c, in)) {
+        session_reply_error(call, STATUS_LIMIT, NULL, "an archive has at most %d workers",
+                            WORKERS_MAX);
+    } else if (db_is_to_be_renewed(c->db) ||
+               (!in->is_leaving && controller_now(c) < own(c)->gathered_ms)) {
+        /* A restored state still has the line of the cluster that it was copied from. */
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "the controller has just become active, and waits for all workers");
+    } else {
+        reply_sync(c, call, in);
+    }
+}
+
+/* ---- ARCHIVE_CHANGE ---- */
+
+static void answer_row(struct controller *c, struct session_call *call, struct bytes body)
+{
+    (void)c;
+    reply_result(call, body, &weir__archive_row__descriptor);
+}
+
+static void on_resume_done(struct controller *c, const struct db_result *result)
+{
+    if (result->status == STATUS_OK || result->status == STATUS_PLACEMENT ||
+        result->status == STATUS_LIMIT) {
+        (void)snprintf(own(c)->restore_error, sizeof(own(c)->restore_error), "%s", result->text);
+    }
+}
+
+void handle_archive_change(struct controller *c, struct session_call *call, Weir__ArchiveChange *in)
+{
+    struct archive_change change;
+    struct archive_row row;
+    if (!archive_change_read(in, &change)) {
+        reply_malformed(call);
+        return;
+    }
+    if (!db_archive_get(c->db, change.shard, &row)) {
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, "the shard has no archive");
+        return;
+    }
+    if (archive_change_needs_clock(&row, &change) &&
+        !expiry_clock_is_confirmed(c, controller_clock_ms(c))) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "nothing expires until half of the brokers confirm the cluster time");
+        return;
+    }
+    Weir__CmdArchive archive = WEIR__CMD_ARCHIVE__INIT;
+    archive.change = in;
+    bool resumes = change.kind == ARCHIVE_RESUME;
+    command_for_call_observed(c, call, &COMMAND(ARCHIVE, archive, &archive), resumes ? 10 : 1,
+                              answer_row, resumes ? on_resume_done : NULL);
+}
+
+/* ---- the duty ---- */
+
+static bool lacks_line(const struct controller *c)
+{
+    return archive_settings(c) != NULL && archive_settings(c)->line == 0;
+}
+
+static uint64_t tick(struct controller *c)
+{
+    if (!lacks_line(c)) {
+        return 0;
+    }
+    Weir__CmdArchive archive = WEIR__CMD_ARCHIVE__INIT;
+    if (secret_random(&archive.line, sizeof(archive.line)) == STATUS_OK) {
+        command_of_ours(c, &COMMAND(ARCHIVE, archive, &archive), 1);
+    }
+    return controller_now(c) + LINE_AGAIN_MS;
+}
+
+static void follow_line(struct controller *c)
+{
+    struct archive *a = own(c);
+    uint64_t line = archive_settings(c) != NULL ? archive_settings(c)->line : 0;
+    if (line != a->line || line == 0) {
+        a->line = line;
+        a->saved_ms = controller_clock_ms(c);
+        weir__archived_state__init(&a->state);
+    }
+    if (lacks_line(c)) {
+        duty_by(c, DUTY_ARCHIVE, controller_now(c));
+    }
+}
+
+static uint64_t begin(struct controller *c)
+{
+    struct archive *a = own(c);
+    a->needed_index = a->applied_index = db_meta(c->db)->applied_index;
+    a->gathered_ms = db_archive_totals(c->db)->rows > 0 ? controller_now(c) + GATHER_MS : 0;
+    follow_line(c);
+    return 0;
+}
+
+static void on_applied(struct controller *c, const struct db_changes *changes)
+{
+    struct archive *a = own(c);
+    bool of_streams =
+        changes->streams.count > 0 || changes->deleted_streams.count > 0 || changes->renewed;
+    if (a->state.index >= a->applied_index) { /* it had everything until now */
+        a->saved_ms = controller_clock_ms(c);
+    }
+    a->applied_index = db_meta(c->db)->applied_index;
+    if (of_streams || changes->shards.count > 0 || changes->settings || changes->for_archive) {
+        a->needed_index = a->applied_index;
+    }
+    if (of_streams) {
+        a->streams_version = 0;
+    }
+    if (changes->settings) {
+        follow_line(c);
+    }
+}
+
+static void clear(struct controller *c)
+{
+    for (size_t i = 0; i < own(c)->count; i++) {
+        free(own(c)->workers[i].reports);
+    }
+    free(own(c)->workers);
+    *own(c) = (struct archive){0};
+}
+
+const struct duty archive_duty = {
+    .state_bytes = sizeof(struct archive),
+    .release = clear,
+    .begin = begin,
+    .tick = tick,
+    .applied = on_applied,
+    .end = clear,
+};

@@ -1,0 +1,65 @@
+/* What the archive's files in controller/active ask of each other, and what other duties ask of
+ * them. Private to the folder. */
+#pragma once
+
+#include "base/arena.h"
+#include "controller/active/duty.h"
+#include "controller/db/archive.h"
+
+enum { ARCHIVE_WORKER_BYTES = 257 }; /* of a name, with its zero */
+
+/* ---- archive.c: what workers have reported ---- */
+
+struct archive_report {
+    uint32_t stream;
+    uint64_t safe_ms, pending_bytes;
+};
+
+struct archive_worker {
+    char name[ARCHIVE_WORKER_BYTES];
+    char error[ERROR_TEXT_BYTES];
+    uint64_t failing_ms;
+    uint64_t gone_ms, reported_ms;  /* controller_now(): when it counts as gone; its last reports */
+    struct archive_report *reports; /* by stream */
+    size_t report_count;
+};
+
+/* By name. Those that are gone stay until the others have reported since. */
+const struct archive_worker *archive_workers(const struct controller *c, size_t *out_count);
+static inline bool archive_worker_is_here(const struct controller *c,
+                                          const struct archive_worker *worker)
+{
+    return controller_now(c) < worker->gone_ms;
+}
+/* The age of the oldest change that no state in the store has. *out_bytes: of the newest one. */
+uint64_t archive_state_lag_ms(const struct controller *c, uint64_t *out_bytes);
+/* Why the last RESUME was rejected, or "". */
+const char *archive_restore_error(const struct controller *c);
+
+/* NULL: the cluster has no archive. */
+static inline Weir__ArchiveSettings *archive_settings(const struct controller *c)
+{
+    return watch_settings(c->watch)->archive;
+}
+
+/* 0: it is not archived. */
+static inline uint32_t archive_local_s(const struct controller *c, const struct db_stream *stream)
+{
+    return stream->state == DB_STREAM_DELETING
+               ? 0
+               : watch_attributes(c->watch, stream->id)->archive_local_s;
+}
+
+/* ---- archive_disks.c ---- */
+
+/* The shard's leader has reported the size of its log. */
+void archive_disks_report(struct controller *c, const struct db_shard *shard, uint64_t bytes);
+/* Until the first broker is full, without uploads; UINT64_MAX: not known. */
+uint64_t archive_disks_last_s(const struct controller *c, uint32_t *out_broker);
+
+/* ---- resumes.c ---- */
+
+/* Whether the shard is closed, and its log needs the SEAL again. */
+bool resumes_needs_seal(const struct controller *c, const struct db_shard *shard);
+/* Proposes the SEALs of such shards. */
+void resumes_sealed(struct controller *c, const Weir__ShardsSealed *in);

@@ -1,0 +1,78 @@
+/* ARCHIVE_CONTROL: checks what a command cannot, because it differs between releases or is not in
+ * the rows, and proposes the change. */
+#include <stdlib.h>
+
+#include "base/cleanup.h"
+#include "controller/rpc/internal.h"
+#include "lib/delivery/spec/target.h"
+
+/* That the target exists is for the command to check. */
+static enum status check_target(struct controller *c, const char *name, const char *bucket,
+                                struct error *error)
+{
+    AUTO(buf_release) struct buf body = {0};
+    Weir__Definition *row = db_definition_find(c->db, TARGET_KIND, name);
+    if (row == NULL) {
+        return STATUS_OK;
+    }
+    bool has_body = db_definition_body_get(c->db, row->id, row->version, &body);
+    weir__definition__free_unpacked(row, NULL);
+    AUTO(free_pointer) struct target *target = malloc(sizeof(*target));
+    if (!has_body || target == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    struct error why;
+    if (target_parse(buf_bytes(&body), target, &why) != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "target %s is not valid: %s", name, why.text);
+    }
+    if (!target_has_objects(target->type)) {
+        return error_set(error, STATUS_INVALID,
+                         "target %s cannot hold an archive: use an S3 target or a directory", name);
+    }
+    if (target->type == TARGET_S3 && bucket[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "an archive in S3 needs a bucket: pass --bucket");
+    }
+    return STATUS_OK;
+}
+
+static enum status check_set(struct controller *c, const Weir__ArchiveSettings *in,
+                             struct error *error)
+{
+    static const Weir__ArchiveSettings none = WEIR__ARCHIVE_SETTINGS__INIT;
+    const Weir__ArchiveSettings *old = watch_settings(c->watch)->archive;
+    in = in != NULL ? in : &none;
+    old = old != NULL ? old : &none;
+    enum status status = check_target(c, in->target[0] != '\0' ? in->target : old->target,
+                                      in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
+    return status == STATUS_OK ? brokers_check_feature(c, FEATURE_ARCHIVE, "archives", error)
+                               : status;
+}
+
+static void answer(struct controller *c, struct session_call *call, struct bytes body)
+{
+    (void)c;
+    (void)body;
+    reply_empty(call);
+}
+
+void handle_archive_control(struct controller *c, struct session_call *call,
+                            Weir__ArchiveControl *in)
+{
+    struct error error;
+    if ((unsigned)in->action > WEIR__ARCHIVE_CONTROL__ACTION__ALLOW_FEWER_ZONES) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
+                            "the controllers do not know this change of the archive");
+        return;
+    }
+    if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__SET &&
+        check_set(c, in->settings, &error) != STATUS_OK) {
+        session_reply_error(call, error.status, NULL, "%s", error.text);
+        return;
+    }
+    const struct db_stream *stream = watch_stream_find(c->watch, in->stream);
+    Weir__CmdArchive archive = WEIR__CMD_ARCHIVE__INIT;
+    archive.control = in;
+    Weir__Command command = COMMAND(ARCHIVE, archive, &archive);
+    command.request = in->request;
+    command_for_call(c, call, &command, stream != NULL ? stream->shard_count : 1, answer);
+}

@@ -1,0 +1,30 @@
+/* A feature that older brokers cannot serve is first used when all brokers know it. From then on
+ * older ones cannot register. */
+#include "controller/rpc/internal.h"
+
+enum status brokers_check_feature(const struct controller *c, enum broker_feature feature,
+                                  const char *what, struct error *error)
+{
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    bool is_used = feature == FEATURE_QUEUES ? settings->has_queues : settings->archive != NULL;
+    size_t count = 0;
+    const struct db_broker *brokers = watch_brokers(c->watch, &count);
+    for (size_t i = 0; i < count && !is_used; i++) {
+        const struct client *client = brokers_client(c, brokers[i].id);
+        if (client != NULL &&
+            !(feature == FEATURE_QUEUES ? client->knows_queues : client->knows_archive)) {
+            return error_set(error, STATUS_UNSUPPORTED,
+                             "broker-%u runs an older version, which does not know %s: upgrade "
+                             "it first",
+                             brokers[i].id, what);
+        }
+        if (client == NULL && !brokers_is_gone(c, &brokers[i])) {
+            /* One that counts as alive is about to register. */
+            return error_set(error, brokers[i].alive ? STATUS_UNAVAILABLE : STATUS_UNSUPPORTED,
+                             "broker-%u is away and may run an older version, which does not know "
+                             "%s: start it, or remove it",
+                             brokers[i].id, what);
+        }
+    }
+    return STATUS_OK;
+}
