@@ -4,7 +4,6 @@
 
 #include "base/arena.h"
 #include "controller/active/duty.h"
-#include "controller/db/archive.h"
 
 enum { ARCHIVE_WORKER_BYTES = 257 }; /* of a name, with its zero */
 

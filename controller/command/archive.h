@@ -4,7 +4,6 @@
 #pragma once
 
 #include "controller/command/internal.h"
-#include "controller/db/archive.h"
 
 /* ---- archive_control.c ---- */
 

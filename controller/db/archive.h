@@ -1,5 +1,5 @@
 /* The archive's tables (docs/internals/archive.md): a row for each shard, and the points at which
- * recovered shards resume. Neither is in the metadata image. */
+ * recovered shards resume. Neither is in the metadata image. Part of controller/db/db.h. */
 #pragma once
 
 #include "base/arena.h"

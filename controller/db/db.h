@@ -23,6 +23,7 @@
 #include "base/limits.h"
 #include "base/replica_id.h"
 #include "base/status.h"
+#include "controller/db/archive.h"
 #include "controller/db/disks.h"
 #include "controller/db/events.h"
 #include "controller/db/file.h"

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/formats.h"
-#include "controller/db/archive.h"
 #include "controller/db/db.h"
 #include "controller/db/values.h"
 
