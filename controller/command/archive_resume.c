@@ -98,8 +98,10 @@ static bool place_again(struct db *db, struct db_shard *shard, bool fewer_zones,
         return false;
     }
     if (placement_choose(place.broker, place.count, 1, fewer_zones, &choice, &error) != STATUS_OK) {
-        command_refuse(result, error.status, "%.160s. Start more brokers%s", error.text,
-                       place.count < REPLICAS_PER_SHARD ? "" : ", or allow fewer zones");
+        command_refuse(result, error.status, "%.150s. Start more brokers%s", error.text,
+                       place.count < REPLICAS_PER_SHARD
+                           ? ""
+                           : ", or run weirctl archive restore allow-fewer-zones");
         return false;
     }
     uint32_t epoch = shard->epoch, version = shard->cfg.version;

@@ -199,7 +199,7 @@ static void delete_row(struct db *db, const Weir__DefinitionControl *in,
 {
     if (strcmp(row->kind, TARGET_KIND) == 0 && archive_uses_target(db, row->name)) {
         command_refuse(result, STATUS_IN_USE,
-                       "target %s holds the cluster's archive: remove the archive first",
+                       "target %s holds the cluster's archive: run weirctl archive unset first",
                        row->name);
     } else if (change_leases(db, in, false, result)) {
         db_definition_delete(db, row->id);

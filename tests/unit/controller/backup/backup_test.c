@@ -225,3 +225,21 @@ TEST_IN(set_up, tear_down, a_start_that_was_cut_off_still_begins_with_the_backup
     assert_int_equal(log.count, 0);
     raft_store_close(store);
 }
+
+TEST_IN(set_up, tear_down, a_restore_from_the_archive_needs_a_backup_that_has_one)
+{
+    const struct place *place = *state;
+    struct raft_node_restored out = {0};
+    struct error error = {0};
+    char path[96];
+    back_up_a_state(place);
+    assert_int_equal(server_restore(place->file, true, place->dir, ours, &out, &error),
+                     STATUS_INVALID);
+    assert_non_null(strstr(error.text, "had no archive"));
+    assert_int_equal(server_restore(place->file, false, place->dir, ours, &out, &error), STATUS_OK);
+    (void)snprintf(path, sizeof(path), "%s/raft.db", place->dir);
+    close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+    assert_int_equal(server_restore(place->file, true, place->dir, ours, &out, &error),
+                     STATUS_INVALID);
+    assert_non_null(strstr(error.text, "without restore-from-archive"));
+}

@@ -124,3 +124,18 @@ TEST_IN(make_directory, remove_directory, so_does_a_copy_of_an_older_controller)
     db_close(db);
     (void)unlink(copy);
 }
+
+TEST_IN(make_directory, remove_directory, an_unreleased_format_gains_the_archives_tables)
+{
+    const char *path = *state;
+    db_close(open_db(path));
+    run(path, "DROP TABLE archive_rows; DROP TABLE archive_totals; DROP TABLE archive_resumes;");
+    struct db *db = open_db(path);
+    db_begin(db);
+    db_archive_put(db, &(struct archive_row){.shard = 1, .state = ARCHIVE_ACTIVE});
+    commit(db, 1);
+    db_close(db);
+    db = open_db(path);
+    assert_int_equal(db_archive_totals(db)->rows, 1);
+    db_close(db);
+}

@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "base/check.h"
+#include "controller/db/db.h"
 #include "controller/secret/secret.h"
 #include "proto/schema/control.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
@@ -111,6 +112,9 @@ static void answer_grant(struct rig_broker *b, const Weir__Grant *grant)
 {
     for (size_t i = 0; i < grant->n_shards; i++) {
         assert_int_equal(grant->shards[i]->boot, b->boot);
+        b->rig->resume_points += grant->shards[i]->resume != NULL ? 1 : 0;
+        b->rig->closed_grants += grant->shards[i]->is_closed ? 1 : 0;
+        b->granted_epoch = grant->shards[i]->is_closed ? grant->shards[i]->epoch : b->granted_epoch;
         Weir__LeadingShard shard = WEIR__LEADING_SHARD__INIT;
         shard.shard = grant->shards[i]->shard;
         shard.epoch = grant->shards[i]->epoch;
@@ -132,6 +136,7 @@ static void answer_seals(struct rig_broker *b, const Weir__SealShards *seals)
         }
         Weir__SealedShard shard = WEIR__SEALED_SHARD__INIT;
         shard.shard = seals->shards[i];
+        shard.epoch = b->granted_epoch;
         shard.end = 1;
         shard.time_ms = clock_ms(b->rig);
         Weir__SealedShard *shards[] = {&shard};
@@ -261,6 +266,7 @@ enum status rig_broker_register(struct rig *rig, uint32_t id)
     message.address = &address;
     message.knows_rights = !rig->broker[id].is_older;
     message.knows_queues = !rig->broker[id].is_older && !rig->broker[id].lacks_queues;
+    message.knows_archive = message.knows_queues && !rig->broker[id].lacks_archive;
     b->disk_gen = 1;
     enum status status = rig_call_on(rig, b->session, RPC_REGISTER_BROKER, &message.base);
     if (status != STATUS_OK) {
@@ -402,6 +408,7 @@ static void start(struct rig *rig)
         .port = rig->port,
         .servers = &self,
         .server_count = 1,
+        .restored = rig->restored,
         .beat_every_ms = BEAT_MS,
         .broker_timeout_ms = rig->is_patient ? LIMIT_MS : 1000,
         .session_grace_ms = 200,
@@ -455,6 +462,24 @@ void rig_restart(struct rig *rig)
 {
     rig->is_patient = true; /* or some die before all have registered, with a slow disk */
     stop(rig);
+    start(rig);
+}
+
+void rig_restore_from_archive(struct rig *rig)
+{
+    char state[96], copy[96], path[RAFT_NODE_PATH_BYTES], command[256];
+    (void)snprintf(state, sizeof(state), "%s/state.db", rig->dir);
+    (void)snprintf(copy, sizeof(copy), "%s.copy", rig->dir);
+    (void)snprintf(command, sizeof(command), "rm -rf %s/*", rig->dir);
+    rig->is_patient = true;
+    rig->restored.term = 1000;
+    stop(rig);
+    assert_int_equal(db_copy(state, copy, &rig->restored.index, NULL), STATUS_OK);
+    assert_int_equal(db_renew(copy, &rig->restored.index, NULL), STATUS_OK);
+    assert_int_equal(db_renew_from_archive(copy, NULL), STATUS_OK);
+    assert_int_equal(system(command), 0);
+    raft_node_restored_path(rig->dir, rig->restored.index, path);
+    assert_int_equal(rename(copy, path), 0);
     start(rig);
 }
 

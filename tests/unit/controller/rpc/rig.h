@@ -20,13 +20,15 @@ struct rig_broker {
     struct session *session; /* NULL: none open */
     struct net_timer beat;
     uint32_t disk_gen, reset; /* reports this broker as reset, unless 0 */
+    uint32_t granted_epoch;   /* of the last closed shard */
     unsigned fences, grants, fresh, drops;
     bool mute;         /* neither beats nor answers */
     bool keep_drops;   /* does not confirm deletions */
     bool mute_fences;  /* beats, but answers no fence */
     bool is_older;     /* does not know rights */
     bool lacks_queues; /* knows rights, but not queues */
-    enum status why;   /* of the last session's end */
+    bool lacks_archive;
+    enum status why; /* of the last session's end */
 };
 
 /* What a call gave. */
@@ -46,14 +48,16 @@ struct rig {
     struct net_tls *tls, *user_tls;
     struct controller *controller;
     uint16_t port;
-    uint32_t id;                 /* the controller's */
-    uint64_t beat_ms;            /* how often brokers beat */
-    char *zone;                  /* of all brokers; NULL: each has its own */
-    uint64_t ahead_ms;           /* of the brokers' clocks */
-    bool is_patient;             /* silent brokers do not die */
-    uint32_t seals_from;         /* shards of streams with lower ids are not closed */
-    struct secret_ring *secrets; /* from the next restart on; the test's */
-    struct session *user;        /* an admin's */
+    uint32_t id;                           /* the controller's */
+    uint64_t beat_ms;                      /* how often brokers beat */
+    char *zone;                            /* of all brokers; NULL: each has its own */
+    uint64_t ahead_ms;                     /* of the brokers' clocks */
+    bool is_patient;                       /* silent brokers do not die */
+    uint32_t seals_from;                   /* shards of streams with lower ids are not closed */
+    struct secret_ring *secrets;           /* from the next restart on; the test's */
+    struct raft_node_restored restored;    /* with which the log began */
+    unsigned resume_points, closed_grants; /* in all grants so far */
+    struct session *user;                  /* an admin's */
     bool user_open;
     struct rig_broker broker[RIG_BROKERS + 1]; /* by id */
     struct rig_reply reply;                    /* of the last call */
@@ -68,6 +72,8 @@ void rig_open(struct rig *rig);
 void rig_close(struct rig *rig);
 /* The controller, on the same directory; is_patient from then on. */
 void rig_restart(struct rig *rig);
+/* The same on a copy of its state, as with restore-from-archive. */
+void rig_restore_from_archive(struct rig *rig);
 /* Instead of rig_open(): a controller that runs in a process of its own. The caller has set certs,
  * loop, user_tls, id and port; rig_part() ends the sessions alone. */
 void rig_meet(struct rig *rig);
