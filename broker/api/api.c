@@ -15,6 +15,7 @@ struct api *api_new(const struct api_options *options)
     api->options = *options;
     list_init(&api->reads_queued);
     list_init(&api->subscriptions);
+    workers_init(&api->workers, options->loop);
     api->limits = limits_new();
     api->loads = loads_new();
     api->slots = slots_new();
@@ -30,6 +31,7 @@ void api_close(struct api *api)
     api->closing = true;
     api_end_subscriptions(api);
     api_refuse_queued(api);
+    workers_close(&api->workers);
 }
 
 void api_free(struct api *api)
@@ -124,7 +126,7 @@ bool api_called(struct api *api, struct session_call *call)
 {
     if (call->method == RPC_PUT) {
         api_put(api, call);
-    } else if (call->method == RPC_READ) {
+    } else if (call->method == RPC_READ || call->method == RPC_ARCHIVE_FETCH) {
         api_read(api, call);
     } else if (call->method == RPC_SUBSCRIBE) {
         api_subscribe(api, call);
@@ -140,6 +142,10 @@ bool api_called(struct api *api, struct session_call *call)
         api_get_history(api, call);
     } else if (call->method == RPC_HOT_KEYS) {
         api_get_hot_keys(api, call);
+    } else if (call->method == RPC_ARCHIVE_TELL) {
+        api_archive_tell(api, call);
+    } else if (call->method == RPC_ARCHIVE_ATTACH) {
+        workers_attach(&api->workers, call);
     } else {
         return false;
     }

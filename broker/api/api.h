@@ -2,7 +2,8 @@
  *
  * A call is answered exactly once: at once, when its put is committed, or when a record arrives for
  * a reader that waits. Everything that waits is bounded: by the calls of a session, by the limits
- * of a shard, and by API_READS_MAX for reads from segments.
+ * of a shard, by API_READS_MAX for reads from segments, and by WORKERS_READS_MAX for those from
+ * the archive.
  *
  * One home thread, that of the loop. */
 #pragma once
@@ -82,6 +83,8 @@ struct api_stats {
     struct histogram committed; /* puts, from their coming to their commit */
     uint32_t reading;           /* reads from segments under way */
     uint32_t reads_queued, subscriptions;
+    uint32_t archive_workers;                 /* attached */
+    uint64_t archive_reads, archive_failures; /* seeks included */
 };
 void api_stats(const struct api *api, struct api_stats *out);
 

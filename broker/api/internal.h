@@ -6,6 +6,7 @@
 #include "broker/api/limits.h"
 #include "broker/api/load.h"
 #include "broker/api/slots.h"
+#include "broker/api/workers.h"
 #include "broker/history/history.h"
 #include "proto/codec/codec.h"
 #include "proto/schema/data.pb-c.h"
@@ -38,6 +39,7 @@ struct api {
     struct list reads_queued; /* pending_read.queued */
     struct list subscriptions;
     uint32_t subscription_count;
+    struct workers workers;
 
     struct histogram committed; /* puts, from their coming to their commit */
     struct limits *limits;
@@ -59,6 +61,9 @@ struct shard *api_shard(struct api *api, struct session_call *call, uint64_t id)
 /* Answers with the leader's name as hint, where that helps. */
 void api_refuse(struct api *api, struct session_call *call, uint64_t shard, enum status status,
                 const char *text);
+
+/* archived.c: the call is about what lies below the log start, and the stream may be archived. */
+void api_refuse_unknown(struct api *api, struct session_call *call, const struct shard *shard);
 
 /* metrics.c: how long puts into the shard wait for their last copy at most. */
 uint32_t api_third_copy_ms(const struct api *api, uint64_t shard);
@@ -84,6 +89,7 @@ void api_confirm(struct api *api, struct session_call *call, const struct shard 
 
 void api_put(struct api *api, struct session_call *call);
 void api_read(struct api *api, struct session_call *call);
+void api_archive_tell(struct api *api, struct session_call *call);
 void api_resolve(struct api *api, struct session_call *call);
 void api_producer_mark(struct api *api, struct session_call *call);
 void api_shard_status(struct api *api, struct session_call *call);

@@ -108,7 +108,10 @@ void api_stats(const struct api *api, struct api_stats *out)
 {
     *out = (struct api_stats){.committed = api->committed,
                               .reading = api->reading,
-                              .subscriptions = api->subscription_count};
+                              .subscriptions = api->subscription_count,
+                              .archive_workers = api->workers.attached_count,
+                              .archive_reads = api->workers.reads,
+                              .archive_failures = api->workers.failures};
     LIST_FOR_EACH (node, &api->reads_queued) {
         out->reads_queued++;
     }

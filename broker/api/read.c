@@ -1,19 +1,11 @@
 /* READ: whole batches below the commit, from memory or from segments; waits for a record
  * when asked to. Any replica answers, up to the commit that it knows (docs/internals/replication.md, "Tips").
- * */
+ * ARCHIVE_FETCH is a READ of the batches as they are stored. */
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "broker/api/expiry.h"
-#include "broker/api/internal.h"
-
-/* What is asked for. */
-struct wish {
-    uint64_t offset;
-    uint32_t max_bytes, max_records;
-    bool limited, tip, uncounted;
-    bool is_native; /* not for GetRecords or SubscribeToShard */
-};
+#include "broker/api/reply.h"
+#include "lib/archive/local.h"
 
 /* A READ that could not be answered at once. */
 struct pending_read {
@@ -31,130 +23,11 @@ struct pending_read {
     struct pending_read *next; /* on the free list */
 };
 
-struct read_result {
-    const struct bytes *pieces;
-    uint32_t piece_count;
-    uint64_t next_offset, last_ms; /* append time of the last batch */
-    const struct log_read *read;   /* that brought it; NULL: from memory */
-};
-
-/* What a reader takes of some batches: of the last one its share. */
-struct taken {
-    uint64_t bytes, records, left;
-};
-
-static void take_of(struct bytes data, uint64_t offset, struct taken *taken)
-{
-    struct batch_header h;
-    while (data.size > 0 && taken->left > 0 && batch_header_decode(data, &h) == STATUS_OK &&
-           batch_bytes(&h) <= data.size) {
-        CHECK(h.count > 0); /* no header without a record decodes */
-        uint64_t skipped = offset > h.base_offset ? offset - h.base_offset : 0;
-        uint64_t count = skipped < h.count ? h.count - skipped : 0;
-        uint64_t wanted = count < taken->left ? count : taken->left;
-        if ((h.flags & BATCH_CONTROL) == 0) {
-            taken->bytes += h.payload_bytes * wanted / h.count;
-            taken->records += wanted;
-            taken->left -= wanted;
-        }
-        data = bytes_of(data.data + batch_bytes(&h), data.size - batch_bytes(&h));
-    }
-}
-
-/* Spends what a limit counts, and counts for the shard's metrics. */
-static void spend(struct api *api, struct shard *shard, const struct wish *wish,
-                  const struct read_result *result)
-{
-    /* Who has a limit asks for one more than it takes, to know whether there is more. */
-    struct taken taken = {
-        .left = wish->max_records == 0 ? UINT64_MAX : wish->max_records - (wish->limited ? 1 : 0)};
-    for (uint32_t i = 0; i < result->piece_count; i++) {
-        take_of(result->pieces[i], wish->offset, &taken);
-    }
-    if (wish->limited) {
-        const struct api_limits rates = api_limits_of(api, shard->id);
-        limits_spend_read(api->limits, &rates, shard->id, net_now_ms(api->options.loop),
-                          taken.bytes);
-    }
-    if (wish->uncounted && !wish->limited) {
-        return;
-    }
-    shard->counters.out_bytes += taken.bytes;
-    shard->counters.out_records += taken.records;
-    uint64_t now_ms = net_wall_ms();
-    bool at_tip = result->next_offset >= shard->commit;
-    shard->counters.iterator_age_ms =
-        at_tip || now_ms < result->last_ms ? 0 : now_ms - result->last_ms;
-    api_record_read(api, shard, taken.bytes, taken.records, wish->is_native);
-}
-
-/* Whether what is committed here is what is newest, as of a second ago at most. */
-static bool knows_tip(const struct api *api, const struct shard *shard)
-{
-    return shard->open && shard->confirmed_ms != 0 &&
-           net_now_ms(api->options.loop) <= shard->confirmed_ms + API_TIP_MS;
-}
-
-static void reply(const struct api *api, struct session_call *call, const struct shard *shard,
-                  const struct read_result *result)
-{
-    Weir__ReadReply message = WEIR__READ_REPLY__INIT;
-    message.next_offset = result->next_offset;
-    message.commit = shard->commit;
-    message.log_start = shard->log_start;
-    if (result->next_offset < shard->commit) {
-        /* Against the newest record, not the clock: it must not grow while nothing is written. */
-        uint64_t newest_ms = shard_newest_ms(shard);
-        uint64_t behind_ms = newest_ms > result->last_ms ? newest_ms - result->last_ms : 0;
-        message.behind_ms = behind_ms == 0 ? 1 : behind_ms;
-        message.behind_bytes =
-            shard_log_bytes_between(shard->log, result->next_offset, shard->commit, result->read);
-        message.behind_gaps = shard->commit - result->next_offset -
-                              shard_count_records(shard, result->next_offset, shard->commit);
-    } else {
-        message.tip = knows_tip(api, shard);
-    }
-    if (shard->sealed && result->next_offset >= shard->seal_end) {
-        message.ended = true; /* behind the SEAL there are control batches only */
-        message.behind_ms = message.behind_bytes = 0;
-        message.tip = true;
-    }
-    session_reply(call, (struct session_payload){.body = &message.base,
-                                                 .pieces = result->pieces,
-                                                 .piece_count = result->piece_count});
-}
-
-/* Decrypts what is encrypted, and replies. Compressed batches stay so: readers decompress. */
-static void reply_plain(struct api *api, struct session_call *call, struct shard *shard,
-                        const struct wish *wish, const struct read_result *result)
-{
-    if (api_reject_expired(call, shard, result->pieces, result->piece_count)) {
-        return;
-    }
-    struct read_result plain = *result;
-    struct bytes opened;
-    enum status status = api->options.vault == NULL
-                             ? STATUS_UNSUPPORTED
-                             : vault_open(api->options.vault, net_now_ms(api->options.loop),
-                                          result->pieces, result->piece_count, &opened);
-    if (status == STATUS_OK) {
-        plain.pieces = &opened;
-        plain.piece_count = 1;
-    } else if (status != STATUS_UNSUPPORTED) { /* else nothing is encrypted */
-        api_refuse(api, call, shard->id, status,
-                   status == STATUS_CORRUPT ? "the encrypted records there have been tampered with"
-                                            : status_text(status));
-        return;
-    }
-    spend(api, shard, wish, &plain);
-    reply(api, call, shard, &plain);
-}
-
 static void reply_empty(struct api *api, struct session_call *call, struct shard *shard,
                         uint64_t offset, bool leads)
 {
     (void)leads; /* the shard knows */
-    reply(api, call, shard, &(struct read_result){.next_offset = offset});
+    api_reply_read(api, call, shard, &(struct read_result){.next_offset = offset});
 }
 
 /* wish.tip: the reader wants to know whether there is nothing, or whether nothing is known here. */
@@ -165,28 +38,26 @@ static void reply_nothing(struct api *api, struct session_call *call, struct sha
         shard->counters.iterator_age_ms = 0;
         api_record_read(api, shard, 0, 0, wish.is_native);
     }
-    if (wish.tip && shard->open && !shard->sealed && !knows_tip(api, shard)) {
+    if (wish.tip && shard->open && !shard->sealed && !api_knows_tip(api, shard)) {
         api_confirm(api, call, shard, wish.offset, reply_empty);
     } else {
         reply_empty(api, call, shard, wish.offset, false);
     }
 }
 
-static void refuse_expired(struct session_call *call, const struct shard *shard, uint64_t offset)
+static uint64_t end_of(const struct shard *shard, const struct wish *wish)
 {
-    session_reply_error(call, STATUS_EXPIRED, NULL,
-                        "offset %llu is no longer kept: the shard begins at %llu",
-                        (unsigned long long)offset, (unsigned long long)shard->log_start);
+    return wish->is_fetch ? archive_fetch_end(shard->commit, shard->end) : shard->commit;
 }
 
 /* False: neither the tail nor the cache has the offset. */
 static bool reply_from_memory(struct api *api, struct session_call *call, struct shard *shard,
                               const struct wish *wish)
 {
-    uint32_t count = shard_log_tail(shard->log, wish->offset, shard->commit, wish->max_bytes,
+    uint32_t count = shard_log_tail(shard->log, wish->offset, end_of(shard, wish), wish->max_bytes,
                                     api->batches, API_TAIL_BATCHES);
     if (count == 0) {
-        count = shard_log_cached(shard->log, wish->offset, shard->commit, wish->max_bytes,
+        count = shard_log_cached(shard->log, wish->offset, end_of(shard, wish), wish->max_bytes,
                                  api->batches, API_TAIL_BATCHES);
     }
     if (count == 0) {
@@ -203,7 +74,7 @@ static bool reply_from_memory(struct api *api, struct session_call *call, struct
                                        .piece_count = used,
                                        .next_offset = last->base + last->count,
                                        .last_ms = last->append_ms};
-    reply_plain(api, call, shard, wish, &result);
+    api_reply_batches(api, call, shard, wish, &result);
     return true;
 }
 
@@ -271,7 +142,7 @@ static void start_read(struct pending_read *p, struct shard *shard)
     struct log_read *read = &p->read;
     read->log = shard->log;
     read->offset = p->wish.offset;
-    read->end = shard->commit;
+    read->end = end_of(shard, &p->wish);
     read->max_bytes = p->wish.max_bytes;
     read->done = read_done;
     read->owner = p;
@@ -324,7 +195,7 @@ static void reply_from_segments(struct pending_read *p, struct shard *shard)
                                        .next_offset = p->read.next,
                                        .last_ms = last_append_ms(data),
                                        .read = &p->read};
-    reply_plain(p->api, p->call, shard, &p->wish, &result);
+    api_reply_batches(p->api, p->call, shard, &p->wish, &result);
     recycle(p);
 }
 
@@ -375,8 +246,9 @@ static void serve(struct pending_read *p)
         refuse(p, api->closing ? STATUS_CLOSING : STATUS_NOT_FOUND, "the shard is gone");
     } else if (p->wish.offset < shard->log_start) {
         call->cancelled = NULL;
-        refuse_expired(call, shard, p->wish.offset);
+        const struct wish wish = p->wish;
         recycle(p);
+        api_read_trimmed(api, call, shard, &wish);
     } else if (p->wish.offset >= shard->commit) {
         call->cancelled = NULL;
         reply_nothing(api, call, shard, p->wish);
@@ -459,7 +331,7 @@ static bool should_confirm_first(const struct api *api, const struct shard *shar
                                  const struct wish *wish)
 {
     return wish->tip && wish->limited && shard->open && !shard->sealed && shard->alone_ms == 0 &&
-           !knows_tip(api, shard) &&
+           !api_knows_tip(api, shard) &&
            (wish->max_records == 0 || shard->commit - wish->offset < wish->max_records) &&
            shard_log_bytes_between(shard->log, wish->offset, shard->commit, NULL) <=
                wish->max_bytes;
@@ -505,10 +377,11 @@ static void read_request(struct api *api, struct session_call *call, struct shar
                          const Weir__Read *request)
 {
     struct wish wish = wish_of(request);
+    wish.is_fetch = call->method == RPC_ARCHIVE_FETCH;
     if (shard->role == REPLICA_HALTED) {
         api_refuse(api, call, shard->id, STATUS_CORRUPT, "this replica is halted");
     } else if (request->offset < shard->log_start) {
-        refuse_expired(call, shard, request->offset);
+        api_read_trimmed(api, call, shard, &wish);
     } else if (request->offset >= shard->commit && !shard->sealed &&
                shards_are_out(api->options.shards)) {
         api_refuse(api, call, shard->id, STATUS_NOT_LEADER,
@@ -574,6 +447,13 @@ void api_read(struct api *api, struct session_call *call)
         session_reply_error(call, STATUS_INVALID, NULL, "READ: the message cannot be decoded");
         return;
     }
+    bool is_fetch = call->method == RPC_ARCHIVE_FETCH;
+    if (is_fetch) { /* it never waits, and counts for nothing */
+        request->wait_ms = 0;
+        request->limit = WEIR__READ__LIMIT__NONE;
+        request->tip = false;
+        request->uncounted = true;
+    }
     if (request->max_bytes == 0) {
         request->max_bytes = API_READ_BYTES;
     } else if (request->max_bytes > API_READ_BYTES_MAX) {
@@ -584,7 +464,7 @@ void api_read(struct api *api, struct session_call *call)
                             "the client has not read earlier responses yet");
     } else {
         struct shard *shard = api_shard(api, call, request->shard);
-        if (shard != NULL && may_read(api, call, shard, request)) {
+        if (shard != NULL && (is_fetch || may_read(api, call, shard, request))) {
             read_request(api, call, shard, request);
         }
     }

@@ -3,14 +3,25 @@
 
 #include "base/minmax.h"
 #include "broker/api/internal.h"
+#include "lib/archive/local.h"
 
-/* A seek by time, under way. */
-struct pending_seek {
-    struct log_seek seek;
+/* The search for the first batch that was appended at a time or later. */
+struct search {
     struct api *api;
     struct session_call *call;
-    uint64_t shard;
-    bool needs_tip; /* only a leader may say that nothing is that recent */
+    uint64_t shard, time_ms;
+    uint64_t searched_end; /* a worker has said that nothing below is that recent */
+    bool needs_tip;        /* only a leader may say that nothing is that recent */
+};
+
+struct log_search {
+    struct log_seek seek;
+    struct search search;
+};
+
+struct archive_search {
+    struct worker_read read;
+    struct search search;
 };
 
 static void reply(struct session_call *call, uint64_t offset)
@@ -53,6 +64,10 @@ static void reply_tip(struct api *api, struct session_call *call, const struct s
 
 static void reply_kept(struct session_call *call, const struct shard *shard, uint64_t offset)
 {
+    if (offset < shard->log_start && shard_retention(shard).local_s != 0) {
+        reply(call, offset); /* a read there finds out whether the archive has it */
+        return;
+    }
     Weir__Position position = WEIR__POSITION__INIT;
     position.offset = max_u64(offset, shard->log_start);
     position.gapless = offset < shard->log_start && offset >= shard_log_dropped_end(shard->log);
@@ -82,55 +97,124 @@ static void reply_offset(struct api *api, struct session_call *call, const struc
     }
 }
 
-static void seek_done(struct log_seek *seek)
+/* ---- by time ---- */
+
+static void search_log(const struct search *search, struct shard *shard);
+
+static enum status on_archive_searched(struct worker_read *read,
+                                       const Weir__ArchiveReadReply *found, struct bytes batches,
+                                       struct error *error)
 {
-    struct pending_seek *p = CONTAINER_OF(seek, struct pending_seek, seek);
-    struct shard *shard = p->api->closing ? NULL : shards_find(p->api->options.shards, p->shard);
+    (void)batches;
+    (void)error;
+    const struct search *search = &CONTAINER_OF(read, struct archive_search, read)->search;
+    struct shard *shard = api_shard(search->api, search->call, search->shard);
+    if (shard != NULL && found->offset < search->searched_end) {
+        reply(search->call, found->offset);
+    } else if (shard != NULL) {
+        search_log(search, shard);
+    }
+    return STATUS_OK;
+}
+
+static void search_archive(const struct search *search, const struct shard *shard)
+{
+    struct archive_search *p = malloc(sizeof(*p));
+    if (p == NULL) {
+        api_refuse(search->api, search->call, shard->id, STATUS_BUSY,
+                   status_text(STATUS_NO_MEMORY));
+        return;
+    }
+    *p = (struct archive_search){.read = {.call = search->call, .on_reply = on_archive_searched},
+                                 .search = *search};
+    p->search.searched_end = shard->log_start;
+    Weir__ArchiveRead message = WEIR__ARCHIVE_READ__INIT;
+    message.shard = shard->id;
+    message.is_seek = true;
+    message.time_ms = search->time_ms;
+    message.log_start = shard->log_start;
+    workers_ask(&search->api->workers, &p->read, &message);
+}
+
+/* In the log below `end` it is at `offset`. Times never fall along a log: unless the log has an
+ * older batch, the archive may have an earlier one that is recent enough (A13). */
+static void finish_search(const struct search *search, const struct shard *shard, uint64_t offset,
+                          uint64_t end)
+{
+    if (search->searched_end < shard->log_start && shard_retention(shard).local_s != 0 &&
+        archive_must_seek(shard->log_start, offset > shard->log_start)) {
+        search_archive(search, shard);
+    } else if (offset >= end && search->needs_tip) {
+        /* Nothing that recent here; a leader may know better. */
+        reply_tip(search->api, search->call, shard);
+    } else {
+        reply(search->call, offset);
+    }
+}
+
+static void on_log_searched(struct log_seek *seek)
+{
+    struct log_search *p = CONTAINER_OF(seek, struct log_search, seek);
+    const struct search *search = &p->search;
+    struct api *api = search->api;
+    struct shard *shard = api->closing ? NULL : shards_find(api->options.shards, search->shard);
     if (seek->status != STATUS_OK || shard == NULL) {
         enum status status = seek->status != STATUS_OK ? seek->status : STATUS_NOT_FOUND;
-        api_refuse(p->api, p->call, p->shard, status, status_text(status));
-    } else if (seek->offset >= seek->end && p->needs_tip) {
-        reply_tip(p->api, p->call, shard); /* nothing that recent here; a leader may know better */
+        api_refuse(api, search->call, search->shard, status, status_text(status));
     } else {
-        reply(p->call, seek->offset);
+        finish_search(search, shard, seek->offset, seek->end);
     }
     free(p);
 }
 
-static void seek_time(struct api *api, struct session_call *call, struct shard *shard,
-                      uint64_t time_ms, bool needs_tip)
+static void search_log(const struct search *search, struct shard *shard)
 {
-    struct pending_seek *p = calloc(1, sizeof(*p));
+    struct api *api = search->api;
+    if (shard->commit == shard->log_start ||
+        (!search->needs_tip && !shard_log_may_begin_before(shard->log, search->time_ms))) {
+        finish_search(search, shard, shard->log_start, shard->commit);
+        return;
+    }
+    struct log_search *p = malloc(sizeof(*p));
     if (p == NULL) {
-        session_reply_error(call, STATUS_NO_MEMORY, NULL, "broker-%u is out of memory",
+        session_reply_error(search->call, STATUS_NO_MEMORY, NULL, "broker-%u is out of memory",
                             api->options.broker);
         return;
     }
-    *p =
-        (struct pending_seek){.api = api, .call = call, .shard = shard->id, .needs_tip = needs_tip};
-    p->seek.log = shard->log;
-    p->seek.time_ms = time_ms;
-    p->seek.end = shard->commit;
-    p->seek.done = seek_done;
+    *p = (struct log_search){.seek = {.log = shard->log,
+                                      .time_ms = search->time_ms,
+                                      .end = shard->commit,
+                                      .done = on_log_searched},
+                             .search = *search};
     enum status status = store_seek(shards_store(api->options.shards), &p->seek);
     if (status != STATUS_OK) {
-        api_refuse(api, call, shard->id, status, status_text(status));
+        api_refuse(api, search->call, shard->id, status, status_text(status));
         free(p);
     }
+}
+
+/* ---- the call ---- */
+
+static bool may_lie_below_log(const struct shard *shard, const Weir__Resolve *request)
+{
+    bool is_offset = request->type == WEIR__POSITION_TYPE__POSITION_AT_OFFSET ||
+                     request->type == WEIR__POSITION_TYPE__POSITION_AFTER_OFFSET;
+    return request->type != WEIR__POSITION_TYPE__POSITION_LATEST &&
+           (is_offset ? request->offset : 0) < shard->log_start;
 }
 
 static void resolve(struct api *api, struct session_call *call, struct shard *shard,
                     const Weir__Resolve *request)
 {
-    uint64_t horizon_ms = shard_horizon_ms(shard);
+    if (may_lie_below_log(shard, request) && shard_retention(shard).is_unknown) {
+        api_refuse_unknown(api, call, shard);
+        return;
+    }
+    struct search search = {
+        .api = api, .call = call, .shard = shard->id, .time_ms = shard_horizon_ms(shard)};
     switch (request->type) {
     case WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON:
-        if (shard->commit > shard->log_start &&
-            shard_log_may_begin_before(shard->log, horizon_ms)) {
-            seek_time(api, call, shard, horizon_ms, false);
-        } else {
-            reply(call, shard->log_start);
-        }
+        search_log(&search, shard);
         return;
     case WEIR__POSITION_TYPE__POSITION_LATEST:
         reply_tip(api, call, shard);
@@ -143,11 +227,9 @@ static void resolve(struct api *api, struct session_call *call, struct shard *sh
                      request->offset == UINT64_MAX ? UINT64_MAX : request->offset + 1);
         return;
     case WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP:
-        if (shard->commit == shard->log_start) {
-            reply_tip(api, call, shard);
-        } else {
-            seek_time(api, call, shard, max_u64(request->timestamp_ms, horizon_ms), true);
-        }
+        search.time_ms = max_u64(request->timestamp_ms, search.time_ms);
+        search.needs_tip = true;
+        search_log(&search, shard);
         return;
     case _WEIR__POSITION_TYPE_IS_INT_SIZE:
     default:

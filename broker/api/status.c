@@ -4,6 +4,7 @@
 
 #include "base/gaps.h"
 #include "broker/api/internal.h"
+#include "broker/shard/archive.h"
 
 enum { GAP_VALUES_IN_REPLY = 8 * API_STATUS_SHARDS_MAX };
 
@@ -80,7 +81,8 @@ static void fill(const struct api *api, struct status_row *row, const struct sha
     row->message.open = view.open;
     row->message.epoch = view.epoch;
     row->message.promised = view.promised;
-    row->message.log_start = view.log_start;
+    row->message.log_start = shard_first(shard);
+    row->message.local_start = shard_retention(shard).local_s != 0 ? view.log_start : 0;
     row->message.commit = view.commit;
     row->message.durable_end = view.durable_end;
     row->message.end = view.last.end;

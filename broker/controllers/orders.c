@@ -261,6 +261,16 @@ static bool on_fence(struct orders *o, struct bytes body)
 
 /* ---- grants ---- */
 
+static struct shard_resume resume_of(const Weir__ResumePoint *m)
+{
+    if (m == NULL) {
+        return (struct shard_resume){0};
+    }
+    return (struct shard_resume){.point = {.end = m->end, .epoch = m->epoch, .crc = m->crc},
+                                 .generation = m->generation,
+                                 .producers = bytes_of(m->producers.data, m->producers.len)};
+}
+
 static void grant(struct orders *o, const Weir__GrantShard *m)
 {
     struct shard *shard = shards_find(o->options.shards, m->shard);
@@ -279,6 +289,8 @@ static void grant(struct orders *o, const Weir__GrantShard *m)
         .epoch = m->epoch,
         .generation = m->generation,
         .waits_for_parents = m->waits_for_parents,
+        .is_closed = m->is_closed,
+        .resume = resume_of(m->resume),
         .replica = {.broker = m->replica->broker, .disk_gen = m->replica->disk_gen},
         .boot = m->boot,
         .config = config_of(m->config),
@@ -286,8 +298,9 @@ static void grant(struct orders *o, const Weir__GrantShard *m)
     };
     enum status status = shard_grant(shard, &order);
     if (status != STATUS_OK) {
-        trace(TRACE_DEBUG, "controllers", "shard %s: grant of epoch %u: %s", SHARD_NAME(m->shard),
-              m->epoch, status_name(status));
+        trace(status == STATUS_INVALID ? TRACE_WARNING : TRACE_DEBUG, "controllers",
+              "shard %s: grant of epoch %u: %s", SHARD_NAME(m->shard), m->epoch,
+              status_name(status));
     }
 }
 

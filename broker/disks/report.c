@@ -29,6 +29,7 @@ void disks_fill_registration(struct disks *disks, Weir__RegisterBroker *message)
     }
     message->boot = disks->boot;
     message->knows_groups = true;
+    message->knows_archive = true;
     message->disk = disks->disk[0].registered.id;
     message->disks = disks->registered;
     message->n_disks = lists_disks(disks) ? disks->count : 0;

@@ -7,6 +7,20 @@
 
 enum { PIECE_BYTES = 1024 * 1024 };
 
+/* After the loss of the whole cluster a ledger begins anew, at its generation times 2^40 and after a
+ * batch that never was (docs/internals/archive.md, A24). Nothing has been trimmed from such a log.
+ * BUSY: its start cannot be read now. */
+NODISCARD static enum status check_untrimmed(struct shard *shard, bool *out)
+{
+    struct log_point start = {0};
+    if (shard->log_start != 0 && shard->log_start % (UINT64_C(1) << 40) == 0 &&
+        shard_log_point_at(shard->log, shard->log_start, &start) != STATUS_OK) {
+        return STATUS_BUSY;
+    }
+    *out = start.epoch == 1 && start.crc == 0;
+    return STATUS_OK;
+}
+
 /* BUSY: the shard is still reading its table of producers. */
 NODISCARD static enum status find_snapshot(struct shard *shard, uint64_t *out)
 {
@@ -124,7 +138,11 @@ NODISCARD static enum status advance(struct leadership *l)
         /* A load in the middle of an epoch waits for what was appended before it. */
         status = l->shard->commit == l->shard->end ? find_snapshot(l->shard, &l->load.next)
                                                    : STATUS_BUSY;
-        status = status == STATUS_OK ? leadership_new_core(l, l->load.next) : status;
+        bool is_whole = false;
+        if (status == STATUS_OK && l->load.next == l->shard->log_start) {
+            status = check_untrimmed(l->shard, &is_whole);
+        }
+        status = status == STATUS_OK ? leadership_new_core(l, is_whole ? 0 : l->load.next) : status;
     }
     uint64_t limit = l->load.bytes + PIECE_BYTES;
     while (status == STATUS_OK && l->load.bytes < limit) {

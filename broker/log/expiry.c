@@ -16,6 +16,21 @@ void shard_log_set_retention(struct shard_log *log, uint32_t hours)
     log->segment_ms = min_u64((uint64_t)hours * HOUR_MS / SEGMENTS_PER_RETENTION, SEGMENT_MS_MAX);
 }
 
+void shard_log_set_local(struct shard_log *log, uint32_t seconds)
+{
+    log->local_s = seconds;
+}
+
+/* For about so long a segment takes batches; 0: until it is full. */
+static uint64_t segment_step_ms(const struct shard_log *log)
+{
+    if (log->local_s == 0) {
+        return log->segment_ms;
+    }
+    return min_u64(log->local_s * UINT64_C(1000) / SEGMENTS_PER_RETENTION,
+                   log->segment_ms != 0 ? log->segment_ms : SEGMENT_MS_MAX);
+}
+
 /* Segments end on a grid of times, so that replicas which once differed end them alike again. Each
  * shard has its own, so that not all shards make files at once. */
 bool log_segment_is_old(const struct shard_log *log, const struct segment *segment,
@@ -24,10 +39,11 @@ bool log_segment_is_old(const struct shard_log *log, const struct segment *segme
     if (segment->bytes == 0) {
         return false;
     }
-    if (log_batch_is_roll(h, log->last.epoch)) {
+    if (log_batch_is_roll(h, log->last.epoch) ||
+        (log->local_s != 0 && h->control_type == BATCH_SEAL)) {
         return true;
     }
-    uint64_t step = log->segment_ms;
+    uint64_t step = segment_step_ms(log);
     if (step == 0 || segment->first_ms == 0) {
         return false;
     }

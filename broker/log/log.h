@@ -246,6 +246,9 @@ uint64_t shard_log_segment_bytes(const struct shard_log *log); /* of all its seg
 /* From now on a segment takes batches for about a quarter of this retention, and about a week at
  * most. 0, as at first: segments end by size only. Not stored. */
 void shard_log_set_retention(struct shard_log *log, uint32_t hours);
+/* The stream is archived, and brokers keep records for so long: that counts as the retention if it
+ * is shorter, and a SEAL begins a segment (A10). 0, as at first: it is not. Not stored. */
+void shard_log_set_local(struct shard_log *log, uint32_t seconds);
 
 struct log_expired {
     uint64_t end;      /* where the next segment begins */

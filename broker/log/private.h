@@ -82,6 +82,7 @@ struct shard_log {
     uint64_t
         roll_end; /* where its newest roll batch ends (broker/log/expiry.h), 0: none is known */
     uint64_t segment_ms;    /* for about so long a segment takes batches; 0: until it is full */
+    uint32_t local_s;       /* of an archived stream; 0: it is not */
     uint32_t control_below; /* at least so many offsets right below log_start held no record */
     bool is_reading_age;
     bool uncertain;

@@ -290,13 +290,14 @@ static void read_done(struct log_read *read)
 
 /* ---- installing a copy ---- */
 
-/* What the follower lacks is trimmed here: its log begins where ours does (docs/internals/replication.md,
- * "Where two logs part"), with what producers wrote before. A frame of its own; it is rare. */
+/* What the follower lacks is trimmed here, or archived: its log begins after that
+ * (docs/internals/replication.md, "Where two logs part"),
+ * with what producers wrote before. A frame of its own; it is rare. */
 static void send_install(struct peer *peer, struct shard_peer *to,
                          const struct replica_append *append)
 {
     AUTO(buf_release) struct buf table = {0};
-    enum status status = shard_log_producers_at(to->shard->log, append->prev.end, &table);
+    enum status status = shard_producers_at(to->shard, append->prev.end, &table);
     if (status != STATUS_OK || table.size > PEER_PRODUCERS_BYTES_MAX) {
         table.size = 0; /* whoever wrote last before it begins anew */
     }

@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
+#include "broker/shard/archive.h"
 
 static const uint64_t HOUR_MS = UINT64_C(3600) * 1000;
 static const uint64_t MINUTE_MS = UINT64_C(60) * 1000;
@@ -39,13 +40,16 @@ static uint64_t pace_ms(const struct log_expired *segment)
     return min_u64(by_size, segment->span_ms / RETENTION_SPEED);
 }
 
+/* The SEAL is the last to go, with the shard. */
+static uint64_t below_seal(const struct shard *shard, uint64_t limit)
+{
+    return shard->seal_end != 0 ? min_u64(limit, shard->seal_end - 1) : limit;
+}
+
 /* Up to where the log may be dropped now; log_start when nowhere. */
 static uint64_t due(struct shard *shard, uint64_t now_ms, uint64_t cutoff_ms)
 {
-    uint64_t limit = shard->commit;
-    if (shard->seal_end != 0 && limit >= shard->seal_end) {
-        limit = shard->seal_end - 1; /* the SEAL is the last to go, with the shard */
-    }
+    uint64_t limit = below_seal(shard, shard->commit);
     uint64_t at = shard->log_start;
     if (shard->retention_lowered) {
         at = shard_log_retention(shard->log, cutoff_ms, limit);
@@ -81,6 +85,25 @@ static bool expire(struct shard *shard, uint64_t now_ms, uint64_t cutoff_ms)
     return shard_log_read_age(shard->log, cutoff_ms);
 }
 
+/* A7. Nothing is lost by it, so it has no pace. True: there is more to do soon. */
+static bool drop_archived(struct shard *shard, uint64_t cutoff_ms)
+{
+    uint64_t limit = shard_archive_limit(shard);
+    uint64_t offset = shard_log_retention(shard->log, cutoff_ms, below_seal(shard, limit));
+    if (offset > shard->log_start) {
+        enum status status = shard_retain(shard, offset);
+        trace(status == STATUS_OK ? TRACE_DEBUG : TRACE_WARNING, "retention",
+              "shard %s: records below offset %llu are archived: %s", SHARD_NAME(shard->id),
+              (unsigned long long)offset, status == STATUS_OK ? "dropped" : status_text(status));
+    }
+    if (shard_log_needs_roll(shard->log, cutoff_ms)) {
+        /* Only if that lets the segment go. */
+        return shard_log_records(shard->log, shard->commit, shard->seal_end).end <= limit &&
+               shard_append_roll(shard) == STATUS_OK;
+    }
+    return shard_log_read_age(shard->log, cutoff_ms);
+}
+
 bool retention_run(struct shards *shards, const struct route *route, const struct peers *peers,
                    uint64_t now_ms, uint64_t wall_ms)
 {
@@ -93,8 +116,16 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
         }
         note_retention(shard, stream->retention_hours);
         uint64_t keep_ms = shard->retention_hours * HOUR_MS;
-        if (keep_ms != 0 && wall_ms > keep_ms && shard->commit > shard->log_start &&
-            retention_clock_is_confirmed(shard, peers, wall_ms)) {
+        uint64_t local_ms = stream->attributes->archive_local_s * UINT64_C(1000);
+        shard_archive_refresh(shard);
+        if (shard->commit == shard->log_start ||
+            !retention_clock_is_confirmed(shard, peers, wall_ms)) {
+            continue;
+        }
+        if (local_ms != 0 && wall_ms > local_ms) {
+            soon = drop_archived(shard, wall_ms - local_ms) || soon;
+        }
+        if (keep_ms != 0 && wall_ms > keep_ms) {
             soon = expire(shard, now_ms, wall_ms - keep_ms) || soon;
         }
     }

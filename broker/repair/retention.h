@@ -1,6 +1,7 @@
 /* What may be dropped: retention by cluster time, guarded (docs/operating/moves.md). Nothing is
  * ever deleted on one clock's word, and not much faster than it was written unless an operator has
- * lowered retention. */
+ * lowered retention. Of an archived stream, what the archive has goes after the local time
+ * (docs/internals/archive.md, A7 and A8). */
 #pragma once
 
 #include "broker/peers/peers.h"

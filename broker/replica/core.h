@@ -7,6 +7,7 @@
  *     follower.c   appends (R10 … R12)
  *     third.c      when producers are told of a commit
  *     move.c       learners (R14), handing the leadership over, installing a copy
+ *     archived.c   copies that begin at the archived end, and leaders that resume there (A9, A21)
  *     holes.c      known damage below the end
  *     uncertain.c  the mark of a damaged log (docs/operating/damage.md, R13)
  *     durable.c    which effects the disk holds
@@ -65,7 +66,8 @@ struct member {
     bool flush;      /* has to hear of a commit or a log start, with or without batches */
     bool greet;      /* uncertain, and has to hear our end */
     bool fenced;     /* promised a higher epoch: it never answers this one again */
-    bool needs_copy; /* lacks what lies below our log start: what is sent next is an install */
+    bool needs_copy; /* lacks what lies below our copy start: what is sent next is an install */
+    bool is_new;     /* a learner, or its log was empty, when it refused an append */
     bool learner;    /* not a voter: fed, never counted (R14) */
     bool uncertain;  /* says its last answer */
     bool told_near;  /* LEARNED was said since the last LEARN */
@@ -140,6 +142,7 @@ struct replica {
     struct asked_voter asked[REPLICA_VOTERS_MAX]; /* all others that may hold something committed */
     uint32_t asked_count;
     uint64_t epoch_base; /* records from here on are of our epoch (R8) */
+    uint64_t archived;   /* the archive has what lies below this boundary; 0: none is known */
     uint64_t progress_ms, flush_ms, start_retry_ms;
     uint32_t voter_count, member_count;
     struct member member[REPLICA_MEMBERS_MAX];
@@ -208,6 +211,8 @@ void holes_ask(struct replica *r, uint64_t now_ms, struct replica_effects *out);
 /* The log was cut at `end`, or begins at `log_start` now. */
 void holes_cut(struct replica *r, uint64_t end);
 void holes_trim(struct replica *r, uint64_t log_start);
+/* Drops a hole below `log_start`, which is committed, with all else that lies there. */
+void holes_drop_below(struct replica *r, uint64_t log_start, struct replica_effects *out);
 /* Up to where a copy of ours may count for a commit. */
 uint64_t holes_limit(const struct replica *r);
 
@@ -228,9 +233,16 @@ NODISCARD enum status move_on_handover(struct replica *r, const struct replica_i
 void move_learned(struct replica *r, struct member *m, uint64_t now_ms,
                   struct replica_effects *out);
 void move_handed(struct replica *r, struct replica_effects *out);
-/* Follower: the log begins at the append's `prev`, and nothing else of it is left. */
-void move_install(struct replica *r, const struct replica_append *append,
-                  struct replica_effects *out);
+/* The log begins at *at, and nothing else of it is left; room must be reserved. */
+void move_install(struct replica *r, const struct log_point *at, struct replica_effects *out);
+
+/* archived.c */
+NODISCARD enum status archived_on_input(struct replica *r, const struct replica_input *in,
+                                        struct replica_effects *out);
+/* Before a valid grant is taken: makes the log hold in->resume, or halts. On an error nothing
+ * has changed. */
+NODISCARD enum status archived_resume(struct replica *r, const struct replica_input *in,
+                                      struct replica_effects *out);
 
 /* third.c */
 void third_begin(struct third *t);
@@ -241,6 +253,8 @@ uint64_t third_deadline(const struct third *t);
 /* follower.c */
 NODISCARD enum status follower_on_append(struct replica *r, const struct replica_append *append,
                                          struct replica_effects *out);
+/* Whether the log has the batch that ends at the point, or had it (R10). */
+bool follower_holds(const struct replica *r, const struct log_point *point);
 void follower_synced(struct replica *r, struct replica_effects *out);
 /* Acknowledges what it could not before. */
 void follower_repaired(struct replica *r, struct replica_effects *out);
@@ -273,6 +287,8 @@ void member_wake_all(struct replica *r, struct replica_effects *out);
 void member_up(struct replica *r, struct replica_id peer, uint64_t boot,
                struct replica_effects *out);
 void member_down(struct replica *r, struct replica_id peer);
+/* What is sent to it next is an install. */
+void member_needs_copy(const struct replica *r, struct member *m);
 void member_timeout(struct replica *r, struct member *m, struct replica_effects *out);
 /* STALE: it says nothing that is not known. */
 NODISCARD enum status member_answered(struct replica *r, struct member *m,

@@ -137,7 +137,7 @@ static void refuse(const struct replica *r, const struct replica_append *a, uint
  * but the history still has its epoch; and one process wrote all of an epoch (R6), so the same
  * epoch at the same offset is the same batch. To take it for another one would cut what may be
  * committed (R13). */
-static bool holds(const struct replica *r, const struct log_point *point)
+bool follower_holds(const struct replica *r, const struct log_point *point)
 {
     struct log_point own;
     if (point->end < r->log_start) {
@@ -162,7 +162,7 @@ static uint32_t first_new(const struct replica *r, const struct replica_append *
     for (uint32_t i = 0; i < a->batch_count; i++) {
         const struct replica_batch *b = &a->batches[i];
         struct log_point at = {.end = b->base + b->count, .epoch = b->epoch, .crc = b->crc};
-        if (!holds(r, &at)) {
+        if (!follower_holds(r, &at)) {
             return i;
         }
         *out_at = at;
@@ -259,10 +259,10 @@ enum status follower_on_append(struct replica *r, const struct replica_append *a
     }
     follow(r, a, out);
     uncertain_greeted(r, a);
-    if (holds(r, &a->prev)) {
+    if (follower_holds(r, &a->prev)) {
         accept(r, a, out);
     } else if (a->install && a->prev.end > r->commit) {
-        move_install(r, a, out);
+        move_install(r, &a->prev, out);
         accept(r, a, out);
     } else if (a->prev.end <= r->commit) {
         replica_halt(r, out); /* R12: never below a known commit */

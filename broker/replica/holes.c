@@ -78,7 +78,7 @@ static void truncate_at_hole(struct replica *r, uint64_t now_ms, struct replica_
 }
 
 /* What somebody trimmed was committed, so every leader has it, or had; we may drop it, too. */
-static void trim_with(struct replica *r, uint64_t log_start, struct replica_effects *out)
+void holes_drop_below(struct replica *r, uint64_t log_start, struct replica_effects *out)
 {
     struct log_point point;
     if (log_start <= r->holes.begin || log_start > r->last.end ||
@@ -160,7 +160,7 @@ static enum status drop_with(struct replica *r, const struct replica_input *in,
         return STATUS_STALE;
     }
     uint64_t before = r->log_start;
-    trim_with(r, in->log_start, out);
+    holes_drop_below(r, in->log_start, out);
     leader_plan_flush(r, in->now_ms);
     return r->log_start > before ? STATUS_OK : STATUS_STALE;
 }
@@ -184,7 +184,7 @@ enum status holes_on_absent(struct replica *r, const struct replica_input *in,
         /* Damage of another history is no trace of ours. */
         uint32_t epoch = history_epoch_below(&r->history, in->offset + 1);
         v->gone = in->gone && (in->gone_epoch == 0 || in->gone_epoch == epoch);
-        trim_with(r, in->log_start, out);
+        holes_drop_below(r, in->log_start, out);
         if (r->holes.count == 0) {
             leader_begin_epoch(r, in->now_ms, out);
         } else if (in->offset == r->holes.begin) {

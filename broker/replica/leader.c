@@ -44,6 +44,7 @@ static void start_leading(struct replica *r, const struct replica_input *in)
     r->open = r->stalled = false;
     holes_on_grant(r, in);
     r->epoch_base = r->verified = r->last.end;
+    r->archived = 0;
     r->flush_ms = REPLICA_NEVER;
     r->progress_ms = in->now_ms;
     r->voter_count = in->config.voter_count;
@@ -79,6 +80,10 @@ enum status leader_on_grant(struct replica *r, const struct replica_input *in,
     }
     if (!may_lead(r, in)) {
         return STATUS_STALE;
+    }
+    enum status status = in->resume.end != 0 ? archived_resume(r, in, out) : STATUS_OK;
+    if (status != STATUS_OK || r->role == REPLICA_HALTED) {
+        return status;
     }
     if (r->last.end < r->commit_hint) {
         replica_halt(r, out); /* chosen although a record known as committed is gone (P7, R12) */

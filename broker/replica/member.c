@@ -80,6 +80,19 @@ static void probe_from(struct member *m, uint64_t next, bool bare)
     m->mark = next;
 }
 
+/* Where a copy that is installed now begins. */
+static uint64_t copy_start(const struct replica *r)
+{
+    return max_u64(r->log_start, r->archived);
+}
+
+/* After a new session it is asked at the copy's start again, not at the end of its own log. */
+void member_needs_copy(const struct replica *r, struct member *m)
+{
+    m->needs_copy = true;
+    probe_from(m, copy_start(r), false);
+}
+
 void member_up(struct replica *r, struct replica_id peer, uint64_t boot,
                struct replica_effects *out)
 {
@@ -165,6 +178,11 @@ static bool refused(const struct replica *r, struct member *m, const struct repl
     if (!relevant || answer->probed == 0 || answer->probed > r->last.end) {
         return false;
     }
+    m->is_new = m->learner || answer->end == 0;
+    if (m->is_new && max_u64(answer->end, m->match) < r->archived) {
+        member_needs_copy(r, m); /* A9 */
+        return true;
+    }
     bool guess;
     uint64_t next = search_next(r, answer, &guess);
     m->needs_copy = next < r->log_start && m->match < r->log_start;
@@ -201,7 +219,7 @@ enum status member_answered(struct replica *r, struct member *m,
     return refused(r, m, answer) || news ? STATUS_OK : STATUS_STALE;
 }
 
-/* Where the next append to `m` starts: at our log start when the batches that it lacks are gone;
+/* Where the next append to `m` starts: at our copy start when the batches that it lacks are gone;
  * false when the log cannot say. */
 static bool next_point(const struct replica *r, struct member *m, struct log_point *out)
 {
@@ -213,8 +231,8 @@ static bool next_point(const struct replica *r, struct member *m, struct log_poi
         if (m->state == MEMBER_STREAM) {
             probe_from(m, m->next, false);
         }
-        m->needs_copy = r->log_start > 0;
-        return replica_point_at(r, r->log_start, out) == STATUS_OK;
+        m->needs_copy = copy_start(r) > 0;
+        return replica_point_at(r, copy_start(r), out) == STATUS_OK;
     }
     /* Not a boundary of our log: the follower named it. Our newest epoch start below it is one. */
     struct replica_answer from = {.probed = m->next, .end = m->next};
@@ -248,7 +266,7 @@ enum status replica_next_append(struct replica *r, struct replica_id to, uint64_
         .leader_boot = r->boot,
         .prev = prev,
         .commit = r->commit,
-        .log_start = r->log_start,
+        .log_start = m->needs_copy ? prev.end : r->log_start,
         .leader_end = r->last.end,
         .to_boot = m->boot,
         .install = m->needs_copy,

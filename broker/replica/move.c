@@ -104,10 +104,8 @@ enum status move_on_handover(struct replica *r, const struct replica_input *in,
 
 /* ---- installing a copy ---- */
 
-void move_install(struct replica *r, const struct replica_append *append,
-                  struct replica_effects *out)
+void move_install(struct replica *r, const struct log_point *at, struct replica_effects *out)
 {
-    const struct log_point *at = &append->prev;
     struct replica_effect *e = replica_emit(out, REPLICA_DO_INSTALL);
     e->seq = durable_take_seq(r);
     e->end = at->end;

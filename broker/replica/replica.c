@@ -212,6 +212,8 @@ static enum status dispatch(struct replica *r, const struct replica_input *in,
         return fence_on_floor(r, in, out);
     case REPLICA_RETAIN:
         return leader_on_retain(r, in, out);
+    case REPLICA_ARCHIVED:
+        return archived_on_input(r, in, out);
     case REPLICA_SEAL:
         return leader_on_seal(r, out);
     case REPLICA_LEARN:

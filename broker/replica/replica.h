@@ -124,7 +124,9 @@ enum replica_input_type {
                        * */
     REPLICA_GRANT,    /* we lead: .epoch, .id, .boot, .config (the voters of the epoch), .previous
                        * (those of the configuration before, while that is possible). Every voter
-                       * counts as connected until PEER_DOWN says otherwise */
+                       * counts as connected until PEER_DOWN says otherwise. .resume, unless its
+                        * end is 0, is committed and archived: a log that lacks it is installed
+                        * there first (A21). INVALID if it is not of an earlier epoch then */
     REPLICA_PROPOSED, /* the shell built a batch in the slot of replica_slot(): .batch */
     REPLICA_SYNCED,   /* the disk holds every effect up to .seq */
     REPLICA_RECEIVE_APPEND,
@@ -137,6 +139,9 @@ enum replica_input_type {
                         * .needs_floor */
     REPLICA_RETAIN,    /* leader: retention allows to drop what lies below .offset, a batch boundary
                         * <= commit. Followers learn it from appends */
+    REPLICA_ARCHIVED,  /* leader: the archive has what lies below .offset, a batch boundary below
+                        * the commit, so new replicas begin there (A9). 0: that holds no longer.
+                        * For this epoch only */
     REPLICA_SEAL,      /* leader: the controllers want the shard closed */
     REPLICA_LEARN,     /* leader: .config.voter are the learners of .epoch from now on, at most
                         * REPLICA_LEARNERS_MAX, none of them a voter: they are fed, and count for
@@ -165,6 +170,7 @@ struct replica_input {
     uint32_t gone_epoch;
     struct replica_holes holes;
     struct replica_config config, previous;
+    struct log_point resume;
     struct replica_batch batch;
     uint32_t third_ms; /* PROPOSED, of data: producers are told of commits when all voters have
                         * them, or after so long */
@@ -252,10 +258,10 @@ void replica_free(struct replica *r);
  *             effect of OK, not this
  * INVALID     the message contradicts itself: nothing changed
  * BUSY        RETAIN where the log is damaged: to be repaired first
- * NOT_LEADER  PROPOSED, RETAIN or LEARN while not leading; SEAL or HANDOVER before EPOCH_START is
- *             committed (R7)
+ * NOT_LEADER  PROPOSED, RETAIN, ARCHIVED or LEARN while not leading; SEAL or HANDOVER before
+ *             EPOCH_START is committed (R7)
  * SEALED      PROPOSED, and the log has a SEAL behind which only control batches may follow; RETAIN
- *             past the SEAL, which stays until the shard is dropped
+ *             or ARCHIVED past the SEAL, which stays until the shard is dropped
  * NO_MEMORY   nothing changed */
 NODISCARD enum status replica_step(struct replica *r, const struct replica_input *in,
                                    struct replica_effects *out);

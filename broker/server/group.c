@@ -6,6 +6,7 @@
 #include "broker/repair/retention.h"
 #include "broker/server/server_internal.h"
 #include "broker/server/traffic.h"
+#include "broker/shard/archive.h"
 
 enum { KEY_WANTED_MS = 50 }; /* keys that are missed within this time are fetched together */
 
@@ -155,7 +156,7 @@ void group_housekeep(struct group *g)
 
 /* ---- what the links say ---- */
 
-static void open_children(struct group *g)
+static void update_shards(struct group *g)
 {
     for (struct shard *shard = shards_next(g->shards, NULL); shard != NULL;
          shard = shards_next(g->shards, shard)) {
@@ -163,6 +164,7 @@ static void open_children(struct group *g)
         if (row != NULL && row->open && shard->waits_for_parents) {
             shard_open_child(shard);
         }
+        shard_archive_refresh(shard);
     }
 }
 
@@ -171,7 +173,7 @@ void group_on_route_changed(struct group *g)
     peers_sync(g->peers);
     data_key_fetch_look(&g->data_keys, group_controller(g), true);
     if (route_version(g->loop->view.route) != 0) {
-        open_children(g);
+        update_shards(g);
         set_floors(g);
     }
     ledgers_on_route_changed(g->ledgers);

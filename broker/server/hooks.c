@@ -13,11 +13,17 @@ static uint64_t hook_wall_ms(void *context)
     return health_append_ms(&((const struct group *)context)->health);
 }
 
-static uint32_t hook_retention_hours(void *context, uint64_t shard)
+static struct shard_retention hook_retention(void *context, uint64_t shard)
 {
-    const struct group *g = context;
-    const struct route_stream *stream = route_stream(g->loop->view.route, (uint32_t)(shard >> 32));
-    return stream != NULL ? stream->retention_hours : 0;
+    const struct route *route = ((const struct group *)context)->loop->view.route;
+    const struct route_stream *stream = route_stream(route, (uint32_t)(shard >> 32));
+    if (stream == NULL) {
+        return (struct shard_retention){.is_unknown = route_version(route) == 0 ||
+                                                      route_settings(route)->archive != NULL};
+    }
+    return (struct shard_retention){.hours = stream->retention_hours,
+                                    .local_s = stream->attributes->archive_local_s,
+                                    .since_ms = stream->attributes->archive_since_ms};
 }
 
 /* Never by this machine's clock alone: a reader does not come back for what it has skipped. */
@@ -104,7 +110,7 @@ static void hook_repair(void *context, const struct shard *shard, uint64_t offse
 const struct shards_hooks group_shards_hooks = {
     .now_ms = hook_now_ms,
     .wall_ms = hook_wall_ms,
-    .retention_hours = hook_retention_hours,
+    .retention = hook_retention,
     .expiry_ms = hook_expiry_ms,
     .random = hook_random,
     .wake = hook_wake,

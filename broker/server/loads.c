@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/gaps.h"
 #include "base/tick.h"
+#include "broker/shard/archive.h"
 #include "proto/schema/balance.pb-c.h"
 #include "proto/schema/control.pb-c.h"
 
@@ -180,9 +181,9 @@ static void add_sizes(struct loads *l, struct traffic *t)
         weir__shard_size__init(out);
         out->shard = shard->id;
         struct log_records records = shard_log_records(shard->log, shard->commit, shard->seal_end);
-        out->start = shard->log_start;
+        out->start = shard_first(shard);
         out->end = records.end;
-        out->records = shard_count_records(shard, shard->log_start, shard->commit);
+        out->records = shard_count_records(shard, out->start, shard->commit);
         out->gaps = t->gaps + t->gap_values;
         out->n_gaps = shard_list_gaps(shard, out->gaps, GAPS_VALUES_MAX);
         t->gap_values += out->n_gaps;

@@ -154,6 +154,13 @@ static void write_api(const struct measured *of, struct metrics *m)
                 stats.reads_queued);
     metrics_one(m, "weir_subscriptions", METRIC_GAUGE, "Native clients' subscriptions.",
                 stats.subscriptions);
+    metrics_one(m, "weir_archive_reads_total", METRIC_COUNTER,
+                "Reads and seeks that needed the archive.", (double)stats.archive_reads);
+    metrics_one(m, "weir_archive_read_failures_total", METRIC_COUNTER,
+                "Reads and seeks that the archive could not serve.",
+                (double)stats.archive_failures);
+    metrics_one(m, "weir_archive_attached_workers", METRIC_GAUGE,
+                "Archive workers that this broker can ask for old records.", stats.archive_workers);
     const struct shard_counters *all = &of->counts->all;
     metrics_one(m, "weir_in_bytes_total", METRIC_COUNTER,
                 "Data and keys of records put into shards led here.", (double)all->in_bytes);

@@ -137,11 +137,12 @@ static enum metrics_rule rule_of(struct bytes family)
         const char *ending;
         enum metrics_rule rule;
     } rules[] = {
-        {"seconds", METRICS_MAX},          {"_behind_latest", METRICS_MAX},
-        {"_lag_records", METRICS_MAX},     {"_disk_out", METRICS_MAX},
-        {"_disk_full", METRICS_MAX},       {"_disk_reserve_bytes", METRICS_MAX},
-        {"_disk_free_bytes", METRICS_MIN}, {"_unfit_to_lead", METRICS_MAX},
-        {"_scrub_late", METRICS_MAX},      {"_progress_ratio", METRICS_MIN},
+        {"seconds", METRICS_MAX},           {"_behind_latest", METRICS_MAX},
+        {"_lag_records", METRICS_MAX},      {"_disk_out", METRICS_MAX},
+        {"_disk_full", METRICS_MAX},        {"_disk_reserve_bytes", METRICS_MAX},
+        {"_disk_free_bytes", METRICS_MIN},  {"_unfit_to_lead", METRICS_MAX},
+        {"_scrub_late", METRICS_MAX},       {"_progress_ratio", METRICS_MIN},
+        {"_attached_workers", METRICS_MIN},
     };
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
         size_t size = strlen(rules[i].ending);

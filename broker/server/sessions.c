@@ -8,6 +8,7 @@
 #include "base/trace.h"
 #include "broker/server/queue_transfers.h"
 #include "broker/server/server_internal.h"
+#include "proto/schema/archive.pb-c.h"
 #include "proto/schema/monitor.pb-c.h"
 
 enum scope {
@@ -29,6 +30,9 @@ static const struct method {
     {RPC_RESOLVE, SCOPE_GROUP, &weir__resolve__descriptor},
     {RPC_PRODUCER_MARK, SCOPE_GROUP, &weir__producer_mark__descriptor},
     {RPC_HOT_KEYS, SCOPE_GROUP, &weir__get_hot_keys__descriptor},
+    {RPC_ARCHIVE_FETCH, SCOPE_GROUP, &weir__read__descriptor},
+    {RPC_ARCHIVE_TELL, SCOPE_GROUP, &weir__archive_tell__descriptor},
+    {RPC_ARCHIVE_ATTACH, SCOPE_GROUP, NULL},
     {RPC_SUBSCRIBE_CREDIT, SCOPE_CREDIT, NULL},
     {RPC_SHARD_STATUS, SCOPE_ALL, NULL},
     {RPC_TRAFFIC, SCOPE_ALL, NULL},
@@ -208,7 +212,8 @@ struct session *sessions_pipe(struct server_loop *l, struct session *session,
 
 static void forward(struct server_loop *l, struct session_call *call, struct server_loop *to)
 {
-    if (call->method == RPC_READ && session_queued(call->session) > SESSION_QUEUE_MAX / 2) {
+    bool is_read = call->method == RPC_READ || call->method == RPC_ARCHIVE_FETCH;
+    if (is_read && session_queued(call->session) > SESSION_QUEUE_MAX / 2) {
         session_reply_error(call, STATUS_BUSY, NULL,
                             "the client has not read earlier responses yet");
     } else {
@@ -243,7 +248,11 @@ static void on_call(struct session *session, struct session_call *call)
     struct server_loop *to = method.scope == SCOPE_PROCESS ? l->server->control
                              : g != NULL                   ? g->loop
                                                            : l;
-    if (to != l) {
+    if (call->method == RPC_ARCHIVE_ATTACH && caller->group == NULL) {
+        /* The group calls back on this session, which a pipe does not carry. */
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "no disk of that generation is in service here");
+    } else if (to != l) {
         forward(l, call, to);
     } else if (g != NULL) {
         serve_in_group(g, call);

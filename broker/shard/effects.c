@@ -42,16 +42,17 @@ static void do_wake(struct shard *shard, struct replica_id to)
     shard->set->hooks.wake(shard->set->hooks.context, peer);
 }
 
-static uint32_t retention_hours(const struct shard *shard)
+struct shard_retention shard_retention(const struct shard *shard)
 {
     const struct shards_hooks *hooks = &shard->set->hooks;
-    return hooks->retention_hours != NULL ? hooks->retention_hours(hooks->context, shard->id) : 0;
+    return hooks->retention != NULL ? hooks->retention(hooks->context, shard->id)
+                                    : (struct shard_retention){0};
 }
 
 uint64_t shard_horizon_ms(const struct shard *shard)
 {
     const struct shards_hooks *hooks = &shard->set->hooks;
-    uint64_t keep_ms = retention_hours(shard) * UINT64_C(3600) * 1000;
+    uint64_t keep_ms = shard_retention(shard).hours * UINT64_C(3600) * 1000;
     uint64_t now_ms = hooks->expiry_ms != NULL ? hooks->expiry_ms(hooks->context) : 0;
     return keep_ms != 0 && now_ms > keep_ms ? now_ms - keep_ms : 0;
 }
@@ -60,7 +61,9 @@ static void do_write(struct shard *shard, const struct replica_effect *e,
                      const struct input_batches *batches)
 {
     struct log_appended appended = {0};
-    shard_log_set_retention(shard->log, retention_hours(shard));
+    const struct shard_retention retention = shard_retention(shard);
+    shard_log_set_retention(shard->log, retention.hours);
+    shard_log_set_local(shard->log, retention.local_s);
     for (uint32_t i = e->first; i < e->first + e->count; i++) {
         const struct batch_header *h = &batches->headers[i];
         enum status status =
@@ -106,7 +109,8 @@ static void do_record(struct shard *shard, const struct replica_effect *e)
     }
 }
 
-/* What the log held is of no use any more: the leader has trimmed what would have to follow it. */
+/* What the log held is of no use any more: what would have to follow it is trimmed, or only the
+ * archive has it. */
 static void do_install(struct shard *shard, const struct replica_effect *e,
                        const struct input_batches *batches)
 {
@@ -116,7 +120,11 @@ static void do_install(struct shard *shard, const struct replica_effect *e,
           SHARD_NAME(shard->id), (unsigned long long)e->end);
     shard->truncations++;
     shard->end = shard->log_start = e->end;
-    producers_installed(shard, e->end, batches->producers);
+    if (batches->resume != NULL) {
+        resume_installed(shard, batches->resume);
+    } else {
+        producers_installed(shard, e->end, batches->producers);
+    }
     enum status status = shard_log_install(shard->log, &start, &lsn);
     if (status != STATUS_OK) {
         shards_fail(shard->set, status, "install");
@@ -165,6 +173,7 @@ static void do_step_down(struct shard *shard, uint32_t epoch)
     trace(TRACE_INFO, "shards", "shard %s: lost leadership of epoch %u, %u puts are uncertain",
           SHARD_NAME(shard->id), epoch, shard->put_count);
     puts_fail(shard, STATUS_UNCERTAIN);
+    archive_forget(shard); /* A7 */
     shard->confirmed_ms = shard->mark_end = 0;
     shard->is_refusing_retries = false; /* others take them now */
     for (uint32_t i = 0; i < SHARD_PEERS_MAX; i++) {

@@ -2,18 +2,34 @@
 
 #include "base/check.h"
 #include "base/gaps.h"
+#include "base/minmax.h"
 #include "proto/wire/batch.h"
 
 struct cursor {
     uint32_t epochs_left;
+    size_t archived_left;
     bool seal_left, roll_left;
 };
 
 static struct cursor cursor_of(const struct gap_source *log)
 {
     return (struct cursor){.epochs_left = log->history_count,
+                           .archived_left = log->archived_values,
                            .seal_left = log->seal_end > log->start,
                            .roll_left = log->roll_end > log->start};
+}
+
+static bool next_archived_gap(const struct gap_source *log, struct cursor *at, uint64_t gap[2])
+{
+    while (at->archived_left >= 2) {
+        at->archived_left -= 2;
+        gap[0] = log->archived[at->archived_left];
+        gap[1] = min_u64(log->archived[at->archived_left + 1], log->start);
+        if (gap[0] < gap[1]) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The next control batch, newest first. False: there are no more. */
@@ -35,7 +51,7 @@ static bool next_gap(const struct gap_source *log, struct cursor *at, uint64_t g
         return true;
     }
     if (!has_epoch) {
-        return false;
+        return next_archived_gap(log, at, gap);
     }
     at->epochs_left--;
     uint64_t begin = log->history[left - 1].start;

@@ -10,7 +10,10 @@ struct gap_source {
     uint64_t start, end; /* of the log */
     uint64_t seal_end;   /* 0: the log has no SEAL */
     uint64_t roll_end;   /* of its roll batch; 0: none */
-    bool was_recovered;  /* by force: only then can an epoch begin with a LINEAGE */
+    const uint64_t
+        *archived; /* the archive's gaps, ascending and disjoint; those below `start` count */
+    size_t archived_values;
+    bool was_recovered; /* by force: only then can an epoch begin with a LINEAGE */
 };
 
 /* The number of records at offsets [from, to). Takes time only for the epochs after `from`. */

@@ -8,6 +8,8 @@
  *     receive.c         appends, answers, fences and grants
  *     resign.c          leaders that cannot go on
  *     move.c            learners, leaders that hand over, installed copies
+ *     archive.c         what a leader is told of the archive
+ *     resume.c          grants that make a log begin at the archived end
  *     rebuild.c         the producer table of a log that was found on the disk */
 #pragma once
 
@@ -28,7 +30,18 @@ struct input_batches {
     const struct batch_header *headers;
     const struct bytes *parts;
     uint32_t parts_each;
-    struct bytes producers; /* of an append that installs a copy */
+    struct bytes producers;            /* of an append that installs a copy */
+    const struct shard_resume *resume; /* of a grant, which may install one too */
+};
+
+struct shard_archive {
+    uint64_t since_ms;   /* of the stream when the next four were told; 0: they are void */
+    uint64_t end, first; /* of the archive */
+    uint64_t *gaps;      /* ascending and disjoint */
+    size_t gap_values;
+    uint64_t copy_start;      /* what the core was told last */
+    struct log_point checked; /* the newest tip that the log was found to have */
+    struct log_point start;   /* the log start's point, as it was read last */
 };
 
 /* Memory that every received append uses again. */
@@ -126,6 +139,23 @@ void shard_append_seal(struct shard *shard, uint32_t epoch);
 void resign_stepped_down(struct shard *shard, uint32_t epoch);
 void resign_check(struct shard *shard, const struct replica_view *view);
 
+/* archive.c */
+/* NULL: nothing was told, or it is void. */
+const struct shard_archive *archive_told(const struct shard *shard);
+void archive_forget(struct shard *shard);
+
+/* resume.c */
+/* Whether the grant should wait for the producer table, as an install would keep that. */
+bool resume_needs_producers(const struct shard *shard, const struct shard_resume *resume);
+/* Before the grant's step: restores what a log that ends at the point may not know. */
+void resume_prepare(struct shard *shard, const struct shard_resume *resume);
+/* The core installs the log at the point; shard->commit is still the old log's. */
+void resume_installed(struct shard *shard, const struct shard_resume *resume);
+
+/* receive.c: shard_grant() of one that may have waited for the producer table. */
+NODISCARD enum status shard_take_grant(struct shard *shard, const struct shard_grant *grant,
+                                       bool has_waited);
+
 /* rebuild.c */
 void rebuild_queue(struct shard *shard, bool first);
 void rebuild_forget(struct shard *shard);
@@ -137,5 +167,7 @@ void rebuild_give_grant(struct shard *shard); /* the one that waits, if any */
 /* The log has these batches now, or ends at `end`. */
 void producers_wrote(struct shard *shard, const struct batch_header *h, bool rolled);
 void producers_truncated(struct shard *shard, uint64_t end);
+/* The log begins at `start` now, and the table is as it should be there. */
+void producers_begin_at(struct shard *shard, uint64_t start);
 /* The log begins at `start` now; what producers wrote before is in `table`, or unknown. */
 void producers_installed(struct shard *shard, uint64_t start, struct bytes table);

@@ -1,6 +1,7 @@
 /* What the controllers order when replicas or leaderships move (docs/operating/moves.md). */
 #include "base/shard_names.h"
 #include "base/trace.h"
+#include "broker/shard/archive.h"
 #include "broker/shard/internal.h"
 
 enum status shard_learn(struct shard *shard, uint32_t epoch, const struct replica_config *learners)
@@ -9,6 +10,7 @@ enum status shard_learn(struct shard *shard, uint32_t epoch, const struct replic
     if (set->out || set->closing) {
         return STATUS_IO;
     }
+    shard_archive_refresh(shard);
     struct replica_input *in = shard_input(shard, REPLICA_LEARN);
     in->epoch = epoch;
     in->config = *learners;

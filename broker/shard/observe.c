@@ -36,6 +36,11 @@ static struct gap_source gap_source_of(const struct shard *shard)
                              .roll_end = shard_log_roll_end(shard->log),
                              .was_recovered = shard->generation > 0 || shard->log_generation > 0};
     log.history = replica_history(shard->replica, &log.history_count);
+    const struct shard_archive *archive = archive_told(shard);
+    if (archive != NULL) {
+        log.archived = archive->gaps;
+        log.archived_values = archive->gap_values;
+    }
     return log;
 }
 

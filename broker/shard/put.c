@@ -315,7 +315,7 @@ NODISCARD static enum status check_open(const struct shard *shard, struct error 
     if (shard->sealed) {
         return error_set(error, STATUS_SEALED, "the shard is closed: its children take the record");
     }
-    if (shard->seal_end != 0) {
+    if (shard->seal_end != 0 || shard->is_closed) {
         return error_set(error, STATUS_BUSY, "the shard is being closed; retry");
     }
     if (shard->waits_for_parents) {

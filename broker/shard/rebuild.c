@@ -68,6 +68,15 @@ void producers_truncated(struct shard *shard, uint64_t end)
     }
 }
 
+void producers_begin_at(struct shard *shard, uint64_t start)
+{
+    shard->producers_upto = start;
+    shard->is_last_ms_known = shard->producers_built = true;
+    /* A grant that waits is void: somebody leads a later epoch. Nor may it come in this step. */
+    free(shard->waiting_grant);
+    shard->waiting_grant = NULL;
+}
+
 void producers_installed(struct shard *shard, uint64_t start, struct bytes table)
 {
     /* Who wrote last before it, and is unknown here, is told so and begins anew. */
@@ -77,11 +86,8 @@ void producers_installed(struct shard *shard, uint64_t start, struct bytes table
               "shard %s: the producer table of the installed copy cannot be decoded",
               SHARD_NAME(shard->id));
     }
-    shard->producers_upto = start;
-    shard->is_last_ms_known = shard->producers_built = true;
-    /* A grant that waits is void: somebody leads a later epoch. Nor may it come in this step. */
-    free(shard->waiting_grant);
-    shard->waiting_grant = NULL;
+    shard->resumed_end = 0;
+    producers_begin_at(shard, start);
 }
 
 void rebuild_queue(struct shard *shard, bool first)
@@ -158,14 +164,19 @@ static void last_ms_is_known(struct shard *shard)
     rebuild_give_grant(shard);
 }
 
-void rebuild_give_grant(struct shard *shard)
+static void give_grant(struct shard *shard, bool has_waited)
 {
     struct shard_grant *grant = shard->waiting_grant;
     shard->waiting_grant = NULL;
     if (grant != NULL) {
-        status_ignore(shard_grant(shard, grant), "the controllers grant again");
+        status_ignore(shard_take_grant(shard, grant, has_waited), "the controllers grant again");
         free(grant);
     }
+}
+
+void rebuild_give_grant(struct shard *shard)
+{
+    give_grant(shard, false);
 }
 
 static bool is_short_of_means(enum status status)
@@ -293,12 +304,16 @@ static bool read_more(struct rebuild *rebuild)
 
 static void finish(struct rebuild *rebuild)
 {
-    if (rebuild->shard != NULL) {
-        rebuild->shard->is_rebuilding = false;
-        rebuild->shard = NULL;
-    }
+    struct shard *shard = rebuild->shard;
+    rebuild->shard = NULL;
     rebuild->damaged_at = 0;
     shards_schedule(rebuild->set);
+    if (shard != NULL) {
+        shard->is_rebuilding = false;
+        if (shard->is_last_ms_known) {
+            give_grant(shard, true); /* one that resumes: the table is as good as it gets */
+        }
+    }
 }
 
 static void start(struct rebuild *rebuild, struct shard *shard)

@@ -242,40 +242,62 @@ static void tell_who_is_away(struct shard *shard, const struct replica_config *c
     }
 }
 
+/* Until enough of the log has been read. The newest grant counts. */
+NODISCARD static enum status defer_grant(struct shard *shard, const struct shard_grant *grant)
+{
+    const struct bytes producers = grant->resume.producers;
+    struct shard_grant *copy = malloc(sizeof(*copy) + producers.size);
+    if (copy == NULL) {
+        return STATUS_NO_MEMORY; /* the controllers grant again */
+    }
+    *copy = *grant;
+    if (producers.size > 0) {
+        copy->resume.producers.data = memcpy(copy + 1, producers.data, producers.size);
+    }
+    free(shard->waiting_grant);
+    shard->waiting_grant = copy;
+    rebuild_queue(shard, true);
+    return STATUS_OK;
+}
+
 enum status shard_grant(struct shard *shard, const struct shard_grant *grant)
+{
+    return shard_take_grant(shard, grant, false);
+}
+
+enum status shard_take_grant(struct shard *shard, const struct shard_grant *grant, bool has_waited)
 {
     if (shard->set->out || shard->set->closing) {
         return STATUS_IO;
     }
-    if (!shard->is_last_ms_known && !rebuild_awaits_repair(shard)) {
-        /* Append times never go back: first the last batch is read. The newest grant counts. */
-        struct shard_grant *copy = malloc(sizeof(*copy));
-        if (copy == NULL) {
-            return STATUS_NO_MEMORY; /* the controllers grant again */
-        }
-        *copy = *grant;
-        free(shard->waiting_grant);
-        shard->waiting_grant = copy;
-        rebuild_queue(shard, true);
-        return STATUS_OK;
+    /* Append times never go back: first the last batch is read. */
+    bool waits = shard->is_last_ms_known
+                     ? !has_waited && resume_needs_producers(shard, &grant->resume)
+                     : !rebuild_awaits_repair(shard);
+    if (waits) {
+        return defer_grant(shard, grant);
     }
+    resume_prepare(shard, &grant->resume);
     /* For EPOCH_START, which the step may write; a grant that is void changes nothing (R17). */
     uint32_t generation = shard->generation;
-    bool waits_for_parents = shard->waits_for_parents;
+    bool waits_for_parents = shard->waits_for_parents, is_closed = shard->is_closed;
     /* The log may know more than controllers that were restored from a backup. */
     shard->generation =
         grant->generation > shard->log_generation ? grant->generation : shard->log_generation;
     shard->waits_for_parents = grant->waits_for_parents && !shard->was_opened;
+    shard->is_closed = grant->is_closed;
     struct replica_input *in = shard_input(shard, REPLICA_GRANT);
     in->epoch = grant->epoch;
     in->id = grant->replica;
     in->boot = grant->boot;
     in->config = grant->config;
     in->previous = grant->previous;
-    enum status status = shard_step(shard, NULL);
+    in->resume = grant->resume.point;
+    enum status status = shard_step(shard, &(struct input_batches){.resume = &grant->resume});
     if (status != STATUS_OK) {
         shard->generation = generation;
         shard->waits_for_parents = waits_for_parents;
+        shard->is_closed = is_closed;
     } else if (shard->role == REPLICA_LEADING) {
         tell_who_is_away(shard, &grant->config);
         if (!shard->producers_built) {

@@ -43,6 +43,14 @@ struct shard_peer {
     void *link_data;
 };
 
+/* How long a stream's records are kept, and where (docs/internals/archive.md). */
+struct shard_retention {
+    uint32_t hours;    /* 0: not known */
+    uint32_t local_s;  /* it is archived, and brokers keep records for so long; 0: it is not */
+    uint64_t since_ms; /* when archiving was switched on */
+    bool is_unknown;   /* the metadata lack the stream, and it may be archived */
+};
+
 struct shards_hooks {
     void *context;
     uint64_t (*now_ms)(void *context);  /* monotonic */
@@ -77,8 +85,8 @@ struct shards_hooks {
      * be stored now, in clear least of all. NULL: nothing is ever encrypted. */
     enum status (*seal)(void *context, const struct shard *shard, bool must, struct batch_header *h,
                         struct bytes *payload, struct error *error);
-    /* The retention of the shard's stream; 0, or NULL: not known. */
-    uint32_t (*retention_hours)(void *context, uint64_t shard);
+    /* Of the shard's stream. NULL: all of it is zero. */
+    struct shard_retention (*retention)(void *context, uint64_t shard);
     /* Cluster time, Unix, by which records expire for readers; 0, or NULL: not known. */
     uint64_t (*expiry_ms)(void *context);
     /* Whether there is a session to that broker: a new leader asks. */
@@ -131,6 +139,7 @@ struct shard {
 
     bool waits_for_parents;  /* a child of a split or merge that is not open yet: takes no puts */
     bool was_opened;         /* shard_open_child() came: a late grant does not close it again */
+    bool is_closed;          /* says the grant: it takes no puts, though its SEAL may be missing */
     uint32_t generation;     /* recovery generation, from the grant */
     uint32_t log_generation; /* of the newest batch, with last_ms */
     bool is_last_ms_known;
@@ -154,7 +163,9 @@ struct shard {
     uint32_t generation_before;    /* of what lies below lineage_base, where the newest … */
     uint64_t lineage_base;         /* … LINEAGE in it begins; 0: none is known */
     uint64_t truncations;          /* so far: what a read brought may be gone */
+    uint64_t resumed_end;          /* where a grant made the log begin; 0: none did */
     struct shard_grant *waiting_grant;
+    struct shard_archive *archive; /* what workers have told this leader; NULL: nothing */
 
     struct shard_counters counted; /* shard_observe() has told so much of them */
     uint64_t commit_before;        /* commit when it was observed last */
@@ -249,9 +260,17 @@ NODISCARD enum status shard_fence(struct shard *shard, uint32_t epoch,
  * replica takes it for its promise and says nothing before. STALE: it needs none. */
 NODISCARD enum status shard_floor(struct shard *shard, uint32_t epoch);
 
+/* Where a recovered shard goes on (A21, A24). */
+struct shard_resume {
+    struct log_point point; /* end 0: there is none */
+    uint32_t generation;    /* of the batch that ends there */
+    struct bytes producers; /* batch headers, oldest first; borrowed for the call */
+};
+
 struct shard_grant {
     uint32_t epoch, generation;
-    bool waits_for_parents;
+    bool waits_for_parents, is_closed;
+    struct shard_resume resume;
     struct replica_id replica;
     uint64_t boot;
     struct replica_config config;
@@ -320,6 +339,12 @@ uint64_t shard_horizon_ms(const struct shard *shard);
  * now. */
 NODISCARD enum status shard_append_roll(struct shard *shard);
 
+struct shard_retention shard_retention(const struct shard *shard);
+
+/* The producer table that a copy which begins at `base` takes along. Errors as
+ * shard_log_producers_at(). */
+NODISCARD enum status shard_producers_at(struct shard *shard, uint64_t base, struct buf *out);
+
 /* ---- watching ---- */
 
 /* About once a second: what was counted since the last call (of iterator_age_ms the newest), and
@@ -339,7 +364,7 @@ struct shard_lack {
 };
 void shard_lack(const struct shard *shard, struct shard_lack *out);
 
-/* The number of records at offsets [from, to) of its log, without control batches. */
+/* The number of records at offsets [from, to) of its log and its archive, without control batches. */
 uint64_t shard_count_records(const struct shard *shard, uint64_t from, uint64_t to);
 /* Its gaps (base/gaps.h): returns the number of elements. `capacity` is at least 2. */
 size_t shard_list_gaps(const struct shard *shard, uint64_t *out, size_t capacity);

@@ -15,6 +15,7 @@ static void shard_release(struct shard *shard)
     replica_free(shard->replica);
     producer_table_free(shard->producers);
     free(shard->waiting_grant);
+    archive_forget(shard);
     shard->replica = NULL;
     shard->producers = NULL;
     shard->waiting_grant = NULL;

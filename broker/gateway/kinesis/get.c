@@ -12,15 +12,19 @@ enum {
     ENOUGH_BYTES = 9 * 1024 * 1024, /* not worth another read */
     RECORDS_DEFAULT = 10000,
     SEEK_MS = 1000, /* then it goes on without */
+    MORE_MS = 1000, /* of an archived stream: records that were read wait so long for more */
 };
 
 struct get {
     struct records records;
     struct value *output;
     uint32_t stream, reads;
-    bool resolved;  /* where the shard begins has been asked for */
-    bool sought;    /* where the first record within retention is, ditto */
-    bool asked_tip; /* whether what was read is all there is, ditto */
+    uint64_t last_ms; /* append time of the last batch that was read */
+    bool is_archived;
+    bool is_seeking; /* the question under way is the one of `sought` */
+    bool resolved;   /* where the shard begins has been asked for */
+    bool sought;     /* where the first record within retention is, ditto */
+    bool asked_tip;  /* whether what was read is all there is, ditto */
 };
 
 static void read_more(struct gateway_request *r, struct get *get);
@@ -62,7 +66,21 @@ static void finish(struct gateway_request *r, struct get *get, uint64_t behind_m
     answer(r, get->output);
 }
 
+/* Only the broker's sentence says what is wrong with the archive. */
+static void reject_failed(struct gateway_request *r, const struct get *get, enum status status,
+                          const struct leader_reply *reply)
+{
+    bool has_cause = get->is_archived && reply->status == STATUS_UNAVAILABLE;
+    gateway_reject_status(r, status, has_cause ? reply->text : NULL);
+}
+
 /* ---- reading ---- */
+
+/* A store that is slow or fails further on must not withhold the records before. */
+static bool holds_archived(const struct get *get)
+{
+    return get->is_archived && get->records.count > 0;
+}
 
 static bool is_enough(const struct get *get)
 {
@@ -84,6 +102,7 @@ static void take(struct gateway_request *r, struct get *get, const Weir__ReadRep
         return;
     }
     uint64_t waited_ms = records_waited_ms(&get->records, last_ms, gateway_wall_ms(r->gateway));
+    get->last_ms = last_ms != 0 ? last_ms : get->last_ms;
     if (get->records.full) {
         finish(r, get, waited_ms, false);
         return;
@@ -95,7 +114,7 @@ static void take(struct gateway_request *r, struct get *get, const Weir__ReadRep
     if (at_tip && !reply->tip && !reply->ended && !get->asked_tip && get->reads < READS_MAX) {
         get->asked_tip = true; /* an empty read: a leader makes sure before it says so */
         read_more(r, get);
-    } else if (at_tip || is_enough(get)) {
+    } else if (at_tip || is_enough(get) || (holds_archived(get) && request_age_ms(r) >= MORE_MS)) {
         /* Without a majority that confirms it nobody knows how far behind that is. */
         uint64_t unknown_ms = reply->tip || reply->ended ? 0 : 1;
         finish(r, get, at_tip ? unknown_ms : waited_ms, reply->ended);
@@ -110,8 +129,8 @@ static void resolved(struct leader_call *call, const struct leader_reply *reply)
     struct get *get = call->owner;
     uint64_t offset = 0;
     enum status status = leader_reply_offset(reply, &offset);
-    if (status != STATUS_OK && !get->sought) {
-        gateway_reject_status(r, status, NULL);
+    if (status != STATUS_OK && !get->is_seeking) {
+        reject_failed(r, get, status, reply);
         return;
     }
     if (offset > get->records.offset) {
@@ -130,6 +149,7 @@ static void ask(struct gateway_request *r, struct get *get, Weir__PositionType t
         return;
     }
     weir__resolve__init(message);
+    get->is_seeking = type == WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP;
     *call = (struct leader_call){.r = r,
                                  .shard = get->records.shard,
                                  .deadline_ms = until_ms,
@@ -161,6 +181,11 @@ static void was_read(struct leader_call *call, const struct leader_reply *reply)
         resolve(r, get);
         return;
     }
+    if (reply->status != STATUS_OK && holds_archived(get)) {
+        finish(r, get, records_waited_ms(&get->records, get->last_ms, gateway_wall_ms(r->gateway)),
+               false);
+        return;
+    }
     if (reply->status == STATUS_THROTTLED) {
         const struct route_stream *stream = route_stream(r->options->route, get->stream);
         refuse_throttled(r, get->records.shard, stream == NULL ? "" : stream->name);
@@ -171,7 +196,7 @@ static void was_read(struct leader_call *call, const struct leader_reply *reply)
         return;
     }
     if (reply->status != STATUS_OK) {
-        gateway_reject_status(r, reply->status, NULL);
+        reject_failed(r, get, reply->status, reply);
         return;
     }
     Weir__ReadReply *message = weir__read_reply__unpack(NULL, reply->body.size, reply->body.data);
@@ -207,6 +232,8 @@ static void read_more(struct gateway_request *r, struct get *get)
     *call = (struct leader_call){.r = r,
                                  .shard = get->records.shard,
                                  .method = RPC_READ,
+                                 .deadline_ms =
+                                     holds_archived(get) ? gateway_now_ms(r->gateway) + MORE_MS : 0,
                                  .any_replica = true,
                                  .done = was_read,
                                  .owner = get};
@@ -288,6 +315,7 @@ void handle_get_records(struct gateway_request *r)
         return;
     }
     get->stream = iterator.stream;
+    get->is_archived = stream->attributes->archive_local_s != 0;
     get->output = value_new(&r->arena, VALUE_STRUCT);
     get->records = (struct records){
         .coder = &kinesis_of(r)->coder,

@@ -180,8 +180,8 @@ static void found(struct gateway_request *r, enum iterator_position position, ui
                                        .deadline_ms = gateway_now_ms(r->gateway) + COUNT_MS,
                                        .done = counted,
                                        .owner = count};
-    leader_call_resolve(&count->call, &count->message, WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON,
-                        0);
+    /* By offset, which needs neither the disk nor the archive. */
+    leader_call_resolve(&count->call, &count->message, WEIR__POSITION_TYPE__POSITION_AT_OFFSET, 0);
 }
 
 void handle_get_shard_iterator(struct gateway_request *r)

@@ -1,4 +1,5 @@
 #include "broker/repair/retention.h"
+#include "broker/shard/archive.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/shard/world.h"
 
@@ -28,6 +29,10 @@ static void set_retention(struct bench *b, uint32_t hours)
     stream.id = (uint32_t)(SHARD_ID >> 32);
     stream.name = name;
     stream.retention_hours = b->world.retention_hours = hours;
+    Weir__StreamAttributes attributes = WEIR__STREAM_ATTRIBUTES__INIT;
+    attributes.archive_local_s = b->world.local_s;
+    attributes.archive_since_ms = b->world.since_ms;
+    stream.attributes = &attributes;
     Weir__MetadataUpdate update = WEIR__METADATA_UPDATE__INIT;
     update.full = true;
     update.version = 1;
@@ -261,5 +266,83 @@ TEST(without_metadata_nothing_is_deleted)
     assert_int_equal(route_apply(b.route, &nothing, NULL), STATUS_OK);
     uint64_t wall = b.world.wall_ms + 1000 * HOUR_MS;
     assert_int_equal(run(&b, wall, wall, wall), 0);
+    bench_close(&b);
+}
+
+/* ---- archived streams ---- */
+
+/* Brokers keep 8 s. Offsets 1 to 6 are records, each in a segment of its own. */
+static void bench_open_archived(struct bench *b, uint32_t hours)
+{
+    bench_open_with(b, 0, 0);
+    b->world.local_s = 8;
+    b->world.since_ms = 77;
+    set_retention(b, hours);
+    for (uint32_t i = 0; i < 6; i++) {
+        struct world_put put;
+        b->world.wall_ms += 3000;
+        world_put(&b->world, 1, world_batch(1, 0, 0, i), &put);
+        world_settle(&b->world);
+    }
+}
+
+static void tell_archived(struct bench *b, uint64_t end)
+{
+    struct shard *shard = world_shard(&b->world, 1);
+    struct shard_tell tell = {.since_ms = b->world.since_ms};
+    struct shard_tell_result result;
+    assert_int_equal(shard_log_point_at(shard->log, end, &tell.tip), STATUS_OK);
+    assert_int_equal(shard_archive_tell(shard, &tell, &result), STATUS_OK);
+}
+
+/* The log start after so much time, and enough runs for a roll batch to take effect. */
+static uint64_t start_after(struct bench *b, uint64_t ms)
+{
+    uint64_t wall = b->world.wall_ms += ms;
+    for (int i = 0; i < 3; i++) {
+        (void)run(b, wall, wall, wall);
+    }
+    return world_shard(&b->world, 1)->log_start;
+}
+
+TEST(records_within_their_retention_go_only_when_archived_and_old_enough)
+{
+    struct bench b;
+    bench_open_archived(&b, 876000);
+    assert_int_equal(start_after(&b, 0), 0);
+    tell_archived(&b, 2);
+    assert_int_equal(start_after(&b, 0), 2);
+    tell_archived(&b, 6);
+    assert_int_equal(start_after(&b, 0), 4);
+    assert_int_equal(start_after(&b, HOUR_MS), 6);
+    assert_int_equal(world_shard(&b.world, 1)->end, 7); /* no roll batch while the store is away */
+    tell_archived(&b, 7);
+    assert_int_equal(start_after(&b, 0), 7);
+    tell_archived(&b, 8);
+    assert_int_equal(start_after(&b, HOUR_MS), 7);
+    assert_int_equal(world_shard(&b.world, 1)->end, 8);
+    bench_close(&b);
+}
+
+TEST(records_beyond_their_retention_go_unarchived)
+{
+    struct bench b;
+    bench_open_archived(&b, 24);
+    assert_int_equal(start_after(&b, 23 * HOUR_MS), 0);
+    assert_int_equal(start_after(&b, 2 * HOUR_MS), 7);
+    bench_close(&b);
+}
+
+TEST(a_closed_shard_shrinks_to_its_seal)
+{
+    struct bench b;
+    bench_open_archived(&b, 24);
+    assert_int_equal(shard_seal(world_shard(&b.world, 1)), STATUS_OK);
+    world_settle(&b.world);
+    b.world.wall_ms += 3000;
+    world_elect(&b.world, 1, 2);
+    tell_archived(&b, 9);
+    assert_int_equal(start_after(&b, HOUR_MS), 7);
+    assert_true(world_shard(&b.world, 3)->sealed);
     bench_close(&b);
 }

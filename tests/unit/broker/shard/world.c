@@ -26,10 +26,14 @@ static uint64_t wall_ms(void *context)
     return ((struct world_broker *)context)->world->wall_ms;
 }
 
-static uint32_t retention_hours(void *context, uint64_t shard)
+static struct shard_retention retention(void *context, uint64_t shard)
 {
     (void)shard;
-    return ((struct world_broker *)context)->world->retention_hours;
+    const struct world *w = ((struct world_broker *)context)->world;
+    return (struct shard_retention){.hours = w->retention_hours,
+                                    .local_s = w->local_s,
+                                    .since_ms = w->since_ms,
+                                    .is_unknown = w->is_unknown};
 }
 
 static bool random_bytes(void *context, uint8_t *to, size_t size)
@@ -159,7 +163,7 @@ static void broker_open(struct world_broker *b)
         .context = b,
         .now_ms = now_ms,
         .wall_ms = wall_ms,
-        .retention_hours = retention_hours,
+        .retention = retention,
         .expiry_ms = wall_ms,
         .random = random_bytes,
         .wake = wake,
@@ -287,6 +291,9 @@ static bool deliver_append(struct world *w, struct world_broker *b, struct shard
         upto = batch[i].base + batch[i].count;
     }
     assert_true(count > 0 || end == append.prev.end);
+    if (append.install && shard_producers_at(shard, append.prev.end, &data) != STATUS_OK) {
+        data.size = 0;
+    }
     bool spares = count > 0 && batch[0].keeper == to->id.broker && batch[0].base >= to->spared_end;
     if (spares) { /* as broker/peers/appends.c has it */
         data.size = BATCH_HEADER_BYTES;

@@ -37,7 +37,10 @@ struct world {
     struct list messages;                          /* answers on their way */
     uint32_t keeper, third_ms;                     /* of what is put from now on */
     uint32_t retention_hours;                      /* 0: not known */
-    uint32_t spared;                               /* appends without their payload */
+    uint32_t local_s;                              /* these three as in struct shard_retention */
+    uint64_t since_ms;
+    bool is_unknown;
+    uint32_t spared; /* appends without their payload */
     struct replica_config config;
 };
 
