@@ -102,7 +102,9 @@ void member_up(struct replica *r, struct replica_id peer, uint64_t boot,
             m->connected = true;
             m->up_boot = max_u64(m->up_boot, boot);
             m->fenced = m->needs_copy = m->woken = false;
-            probe_from(m, m->match > 0 ? m->match : m->next, false);
+            /* At 0 an empty log would match, and get all that the archive has too (A9). */
+            uint64_t next = m->next > 0 ? m->next : r->archived;
+            probe_from(m, m->match > 0 ? m->match : next, false);
             member_wake(r, m, out);
         }
     }

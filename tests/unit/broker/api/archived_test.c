@@ -8,6 +8,7 @@
 #include "tests/unit/broker/api/fake_worker.h"
 #include "tests/unit/broker/shard/world.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { BATCHES = 7, LOG_START = 4, SINCE_MS = 77, APART_MS = 60 * 1000 };
@@ -29,7 +30,8 @@ static void attach(struct bench *b, struct fake_call *call, const char *name)
 {
     char text[32];
     Weir__ArchiveAttach message = WEIR__ARCHIVE_ATTACH__INIT;
-    message.worker = strcpy(text, name);
+    (void)snprintf(text, sizeof(text), "%s", name);
+    message.worker = text;
     fake_call_init(call, RPC_ARCHIVE_ATTACH, &message.base, (struct bytes){0});
     call->call.session = (struct session *)(void *)call;
     assert_true(api_called(b->api, &call->call));
