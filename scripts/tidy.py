@@ -138,7 +138,7 @@ OPEN = ("apps/archivist/core", "lib/analytics", "lib/archive", "apps/status", "l
         "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
-PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")
+PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h", "broker/shard/archive.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "lib/archive/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",

@@ -262,6 +262,28 @@ TEST(a_retry_at_the_next_leader_gets_the_same_id_once_that_is_confirmed)
     bench_close(&b);
 }
 
+TEST(a_restored_ledger_begins_anew_far_above_its_old_offsets)
+{
+    struct bench b;
+    bench_open(&b);
+    struct shard *shard = world_shard(&b.world, 1);
+    struct store_info info;
+    store_info(b.world.broker[1].store, &info);
+    const struct shard_grant grant = {.epoch = 2,
+                                      .generation = 1,
+                                      .resume.point = {.end = UINT64_C(1) << 40, .epoch = 1},
+                                      .replica = shard->self,
+                                      .boot = info.boot_id,
+                                      .config = b.world.config};
+    assert_int_equal(shard_fence(shard, 2, &b.world.config), STATUS_OK);
+    assert_int_equal(shard_grant(shard, &grant), STATUS_OK);
+    settle(&b);
+    assert_true(id_of(&b, send_letter(&b, 1, 'a')) > grant.resume.point.end);
+    world_elect(&b.world, 2, 3);
+    assert_string_equal(receive_letters(&b, 2), "a");
+    bench_close(&b);
+}
+
 TEST(calls_keep_their_order_while_the_log_is_busy)
 {
     struct bench b;

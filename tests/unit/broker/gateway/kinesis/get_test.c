@@ -68,6 +68,30 @@ TEST(a_closed_shard_ends_though_its_records_have_expired)
     testbed_close(&f);
 }
 
+TEST(archived_records_are_not_skipped_while_no_worker_is_there)
+{
+    const struct testbed_shard gone = {.phase = WEIR__SHARD_PHASE__SHARD_DELETED};
+    const struct testbed_shard open = {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE};
+    Weir__StreamAttributes attributes = WEIR__STREAM_ATTRIBUTES__INIT;
+    struct testbed f;
+    testbed_open(&f);
+    attributes.archive_local_s = f.world.local_s = 5;
+    f.attributes = &attributes;
+    testbed_shards(&f, (const struct testbed_shard[]){gone, gone, open}, 3);
+    put(&f, "b2xk");
+    put(&f, "bmV3");
+    assert_int_equal(shard_retain(world_shard(&f.world, 1), 2), STATUS_OK);
+    assert_int_equal(testbed_call(&f, "GetShardIterator",
+                                  "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","
+                                  "\"ShardIteratorType\":\"TRIM_HORIZON\"}"),
+                     200);
+    f.elsewhere = STATUS_UNAVAILABLE;
+    assert_int_equal(testbed_call(&f, "GetRecords", "{\"ShardIterator\":\"%s\"}",
+                                  testbed_text(&f, "ShardIterator")),
+                     503);
+    testbed_close(&f);
+}
+
 static uint16_t get_next(struct testbed *f, uint32_t limit)
 {
     return testbed_call(f, "GetRecords", "{\"ShardIterator\":\"%s\",\"Limit\":%u}",
