@@ -47,8 +47,8 @@ LAYERS = {
     "broker/log": "proto/wire broker/disk broker/journal broker/replica",
     "broker/disks": "proto/schema broker/disk broker/log",
     "proto/route": "proto/schema",
-    "broker/shard": "proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
-    "broker/api": "lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt broker/history proto/route broker/shard",
+    "broker/shard": "lib/archive proto/wire proto/codec broker/crypt broker/kept broker/log broker/replica",
+    "broker/api": "lib/archive lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/crypt broker/history proto/route broker/shard",
     "broker/route": "broker/kept proto/net proto/route proto/schema",
     "broker/history": "proto/schema",
     "broker/queue": "proto/wire proto/schema",
@@ -138,7 +138,7 @@ OPEN = ("apps/archivist/core", "lib/analytics", "lib/archive", "apps/status", "l
         "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
-PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h")
+PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h", "broker/shard/archive.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "lib/archive/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
