@@ -102,6 +102,27 @@ static void clear_stops(struct archive_row *row)
     remove_ranges(row, ARCHIVE_FORK, 0, UINT64_MAX);
 }
 
+/* A range that would become two stays as it is if there is no room. */
+static void clear_damage(struct archive_row *row, uint64_t begin, uint64_t end)
+{
+    remove_ranges(row, ARCHIVE_DAMAGED, begin, end);
+    for (uint32_t i = 0, count = row->range_count; i < count && begin < end; i++) {
+        struct archive_range *range = &row->ranges[i];
+        if (range->kind != ARCHIVE_DAMAGED || range->end <= begin || range->begin >= end) {
+            continue;
+        }
+        if (range->begin >= begin) {
+            range->begin = end;
+        } else if (range->end <= end) {
+            range->end = begin;
+        } else if (row->range_count < ARCHIVE_RANGES_MAX) {
+            row->ranges[row->range_count++] =
+                (struct archive_range){ARCHIVE_DAMAGED, end, range->end};
+            range->end = begin;
+        }
+    }
+}
+
 uint32_t archive_row_skip(struct archive_row *row)
 {
     uint32_t count = 0;
@@ -354,11 +375,13 @@ enum status archive_row_apply(struct archive_row *row, const struct archive_chan
         row->lease = context->new_lease;
         return STATUS_OK;
     }
-    if (change->kind == ARCHIVE_DAMAGE) {
-        return note_damage(row, change->range, error);
+    if (change->kind == ARCHIVE_DAMAGE) { /* a row from before the mark reaches deleted objects */
+        return change->lease < row->mark.lease
+                   ? error_set(error, STATUS_FENCED, "the damage was found by an outdated row")
+                   : note_damage(row, change->range, error);
     }
     if (change->kind == ARCHIVE_REPAIRED) {
-        remove_ranges(row, ARCHIVE_DAMAGED, change->range.begin, change->range.end);
+        clear_damage(row, change->range.begin, change->range.end);
         return STATUS_OK;
     }
     if ((change->lease != row->lease || !archive_object_is(&change->previous, &row->head)) &&

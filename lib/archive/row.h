@@ -101,7 +101,8 @@ struct archive_row {
     struct archive_range ranges[ARCHIVE_RANGES_MAX];
 };
 
-/* All but TAKE, DAMAGE and REPAIRED need the row's lease, and its head as `previous`. */
+/* All but TAKE, DAMAGE and REPAIRED need the row's lease, and its head as `previous`. DAMAGE names
+ * the lease of the row by which it was found. */
 enum archive_change_kind {
     ARCHIVE_TAKE = 1,   /* raises the lease, which fences whoever had it */
     ARCHIVE_BEGIN = 2,  /* a chain begins at `tip`; an earlier one must have expired whole (A8) */

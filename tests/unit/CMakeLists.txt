@@ -67,6 +67,7 @@ weir_test_needs(controller/rpc/refused WRAP pipeline_submit)
 weir_test_needs(controller/pipeline/pipeline ALONE LINK controller_command
     SOURCES controller/pipeline/pipeline.c controller/pipeline/gate.c)
 
+weir_test_needs(apps/archivist/server LINK archivist_cache)
 weir_test_needs(apps/analytics LINK analytics_plan)
 weir_test_needs(apps/analytics/definition LINK analytics_streams)
 weir_test_needs(apps/analytics/live/course LINK analytics_live broker_shard)

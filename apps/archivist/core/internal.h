@@ -103,7 +103,7 @@ NODISCARD enum status read_range(struct archive_job *job, const char *name, uint
 
 /* ---- repair.c ---- */
 
-/* Tries to make a DAMAGED range sound again (A19). Needs the lease. CORRUPT: it stays damaged. */
+/* Takes off a DAMAGED range what is sound, or can be made so (A19). Needs the lease. */
 NODISCARD enum status repair_range(struct archive_job *job, struct archive_range range);
 /* Reads a piece whole, and reports what is damaged in it. */
 NODISCARD enum status repair_scrub(struct archive_job *job, const struct archive_entry *piece);

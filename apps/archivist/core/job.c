@@ -11,7 +11,7 @@ enum status job_fail(struct archive_job *job, enum status status, const char *na
                                                      : NULL;
     return status == STATUS_OK ? status
            : why != NULL       ? error_set(&job->error, status, "the object %s %s", name, why)
-                               : error_set(&job->error, status, "%s: %s", name, status_text(status));
+                         : error_set(&job->error, status, "%s: %s", name, status_text(status));
 }
 
 /* ---- the row ---- */
@@ -56,8 +56,11 @@ void archive_report(struct archive_job *job, struct archive_range range)
         (lost != NULL && lost->end >= range.end)) {
         return;
     }
-    const struct archive_change change = {
-        .kind = ARCHIVE_DAMAGE, .shard = job->row.shard, .line = job->view.line, .range = range};
+    const struct archive_change change = {.kind = ARCHIVE_DAMAGE,
+                                          .shard = job->row.shard,
+                                          .line = job->view.line,
+                                          .lease = job->row.lease,
+                                          .range = range};
     struct archive_row row;
     struct error why;
     status_ignore(job->io->change(job->io->context, &change, (struct bytes){0}, &row, &why),
@@ -69,7 +72,8 @@ bool job_parents_are_archived(const struct archive_job *job)
     const struct archive_row *row = &job->row;
     for (uint32_t i = 0; i < row->parent_count && !ARCHIVE_MUTANT(CHILD_FIRST); i++) {
         struct archive_row parent;
-        if (job->io->find_row(job->io->context, row->shard >> 32 << 32 | row->parents[i], &parent) &&
+        if (job->io->find_row(job->io->context, row->shard >> 32 << 32 | row->parents[i],
+                              &parent) &&
             parent.state != ARCHIVE_DROPPED && !parent.tip.is_sealed) {
             return false;
         }

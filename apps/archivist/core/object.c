@@ -223,8 +223,9 @@ enum status archive_head_note(struct archive_head *head, const struct batch_head
             break;
         }
     }
-    while (all->size > 0 && (all->size >= (size_t)ARCHIVE_PRODUCERS_MAX * BATCH_HEADER_BYTES ||
-                             get_u64(all->data + PRODUCER_MS_AT) + PRODUCER_KEPT_MS < h->append_ms)) {
+    while (all->size > 0 &&
+           (all->size >= (size_t)ARCHIVE_PRODUCERS_MAX * BATCH_HEADER_BYTES ||
+            get_u64(all->data + PRODUCER_MS_AT) + PRODUCER_KEPT_MS < h->append_ms)) {
         remove_producer(all, 0);
     }
     return buf_append(all, header, BATCH_HEADER_BYTES);

@@ -19,11 +19,14 @@
 #include "apps/archivist/core/io.h"
 #include "proto/wire/batch.h"
 
+#ifndef ARCHIVE_NODE_ENTRIES /* the simulator has fewer */
+#    define ARCHIVE_NODE_ENTRIES 256
+#endif
+
 enum {
     ARCHIVE_OBJECT_BYTES = 32 * 1024 * 1024, /* at most; larger ones would be uploaded in parts */
     ARCHIVE_BLOCK_BYTES = 4 * 1024 * 1024,
     ARCHIVE_LEVELS = 4,
-    ARCHIVE_NODE_ENTRIES = 256,
     ARCHIVE_TRAILER_BYTES = 12,
     ARCHIVE_FRAGMENT_BYTES = 28,
 };

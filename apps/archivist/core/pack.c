@@ -23,8 +23,10 @@ static size_t fragment_count(const struct archive_pack *pack)
 static enum status add_fragment(struct archive_job *job, struct archive_pack *pack, uint64_t begin,
                                 const struct chain *chain)
 {
-    const struct archive_fragment fragment = {
-        .shard = job->row.shard, .begin = begin, .end = chain->tip.end, .bytes = chain->batches.size};
+    const struct archive_fragment fragment = {.shard = job->row.shard,
+                                              .begin = begin,
+                                              .end = chain->tip.end,
+                                              .bytes = chain->batches.size};
     uint64_t bytes = archive_directory_bytes(fragment_count(pack) + 1) + pack->batches.size;
     if (bytes + fragment.bytes > ARCHIVE_OBJECT_BYTES) {
         return STATUS_MORE;
@@ -70,7 +72,8 @@ enum status archive_pack_add(struct archive_job *job, struct archive_pack *pack,
             break;
         }
     }
-    enum status status = chain.tip.end == begin ? STATUS_OK : add_fragment(job, pack, begin, &chain);
+    enum status status =
+        chain.tip.end == begin ? STATUS_OK : add_fragment(job, pack, begin, &chain);
     if (status == STATUS_OK) {
         *cursor = (struct archive_pack_cursor){row->chain_ms, chain.tip.end, chain.tip.crc};
     }
@@ -88,9 +91,10 @@ enum status archive_pack_write(struct archive_job *job, struct archive_pack *pac
     AUTO(buf_release) struct buf body = {0};
     const struct archive_name name =
         archive_pack_name(job->view.line, job->view.now_ms, worker, attempt);
-    enum status status = archive_directory_encode((const void *)taken.fragments.data,
-                                                  fragment_count(&taken), &body);
-    status = status == STATUS_OK ? buf_append(&body, taken.batches.data, taken.batches.size) : status;
+    enum status status =
+        archive_directory_encode((const void *)taken.fragments.data, fragment_count(&taken), &body);
+    status =
+        status == STATUS_OK ? buf_append(&body, taken.batches.data, taken.batches.size) : status;
     if (status != STATUS_OK) {
         return job_fail(job, status, name.text);
     }
@@ -110,8 +114,9 @@ enum status pack_get_directory(struct archive_job *job, const char *name, struct
         bytes <= ARCHIVE_OBJECT_BYTES) {
         status = io->get(io->context, name, body.size, bytes - body.size, &body, &job->error);
     }
-    return status == STATUS_OK ? job_fail(job, archive_directory_decode(buf_bytes(&body), out), name)
-                               : status;
+    return status == STATUS_OK
+               ? job_fail(job, archive_directory_decode(buf_bytes(&body), out), name)
+               : status;
 }
 
 void archive_packs_release(struct archive_packs *packs)

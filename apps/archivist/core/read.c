@@ -171,8 +171,8 @@ static enum status read_piece(struct scan *scan, struct archive_reading *reading
         job->io->read(job->io->context, &block, piece->batch_bytes - block.from,
                       piece->object.bytes - piece->batch_bytes, &index, &job->error);
     if (status == STATUS_OK) {
-        status =
-            archive_index_find(buf_bytes(&index), piece, reading->offset, reading->time_ms, &stretch);
+        status = archive_index_find(buf_bytes(&index), piece, reading->offset, reading->time_ms,
+                                    &stretch);
     }
     if (status != STATUS_OK) {
         return status;
@@ -214,8 +214,8 @@ static enum status read_tree(struct tree *tree, struct archive_reading *reading,
     enum status status = tree_find(tree, reading->offset, reading->time_ms, &found);
     reading->damage = tree->damage;
     bool is_seek = reading->max_bytes == 0;
-    if (!is_seek && (status == STATUS_MORE ||
-                     (status == STATUS_OK && found->object.begin > reading->offset))) {
+    if (!is_seek &&
+        (status == STATUS_MORE || (status == STATUS_OK && found->object.begin > reading->offset))) {
         reading->damage.begin = reading->offset;
         reading->damage.end = found != NULL ? found->object.begin : job->row.tip.end;
         return error_set(&job->error, STATUS_CORRUPT, "no piece of the archive has offset %llu",
@@ -237,8 +237,8 @@ static enum status read_tree(struct tree *tree, struct archive_reading *reading,
         return job_fail(job, status, scan.name.text);
     }
     reading->next = scan.offset;
-    reading->behind_bytes = job->row.tip.bytes -
-                            min_u64(job->row.tip.bytes, scan.piece.bytes_before + scan.place);
+    reading->behind_bytes =
+        job->row.tip.bytes - min_u64(job->row.tip.bytes, scan.piece.bytes_before + scan.place);
     if (status == STATUS_OK && !is_seek) {
         prefetch(tree, scan.piece, scan.place - 1);
     }
@@ -250,9 +250,9 @@ enum status archive_read(struct archive_job *job, struct archive_reading *readin
     const struct archive_row *row = &job->row;
     bool is_seek = reading->max_bytes == 0;
     if (reading->offset < row->first.offset && !is_seek) {
-        return error_set(&job->error, STATUS_EXPIRED,
-                         "offset %llu is no longer kept: the shard begins at %llu",
-                         (unsigned long long)reading->offset, (unsigned long long)row->first.offset);
+        return error_set(
+            &job->error, STATUS_EXPIRED, "offset %llu is no longer kept: the shard begins at %llu",
+            (unsigned long long)reading->offset, (unsigned long long)row->first.offset);
     }
     reading->offset = max_u64(reading->offset, row->first.offset);
     if (reading->offset >= row->tip.end || reading->time_ms > row->tip.last_ms) {

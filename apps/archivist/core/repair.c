@@ -5,6 +5,8 @@
 #include "apps/archivist/core/internal.h"
 #include "base/sha256.h"
 
+enum { REPAIR_BYTES_MAX = 256 * 1024 * 1024 }; /* in one job, for which uploads wait */
+
 /* ---- pieces ---- */
 
 /* Reads as readers do, so that the alarm names just what they cannot have. */
@@ -181,15 +183,29 @@ static enum status rebuild_tree(struct archive_job *job, uint64_t damaged)
     return status == STATUS_OK ? tree_commit(tree, &same, (struct archive_range){0}) : status;
 }
 
-/* MORE: the tree is damaged at *offset. */
+/* ---- ranges ---- */
+
+static enum status note_sound(struct archive_job *job, uint64_t begin, uint64_t end)
+{
+    const struct archive_change change = {.kind = ARCHIVE_REPAIRED,
+                                          .shard = job->row.shard,
+                                          .line = job->view.line,
+                                          .range = {ARCHIVE_DAMAGED, begin, end}};
+    struct archive_row row;
+    return job->io->change(job->io->context, &change, (struct bytes){0}, &row, &job->error);
+}
+
+/* Each piece by itself, so that an operator who gives up the rest loses no sound one. MORE: the tree
+ * is damaged at *offset. */
 static enum status repair_pieces(struct archive_job *job, uint64_t *offset, uint64_t end)
 {
     AUTO(tree_free) struct tree *tree = NULL;
     enum status status = tree_open(job, &job->row.head, false, &tree);
-    while (status == STATUS_OK && *offset < end) {
+    for (uint64_t sound_bytes = 0;
+         status == STATUS_OK && *offset < end && sound_bytes < REPAIR_BYTES_MAX;) {
         const struct archive_entry *piece = NULL;
         status = tree_find(tree, *offset, 0, &piece);
-        if (status == STATUS_MORE || (status == STATUS_OK && piece->object.begin > *offset)) {
+        if (status == STATUS_MORE || (status == STATUS_OK && piece->object.begin >= end)) {
             return STATUS_CORRUPT;
         }
         if (status != STATUS_OK) {
@@ -197,9 +213,10 @@ static enum status repair_pieces(struct archive_job *job, uint64_t *offset, uint
         }
         status = check_piece(job, &piece->object);
         status = job_is_damage(status) ? upload_again(job, &piece->object) : status;
-        if (status != STATUS_OK) {
-            return status;
-        }
+        sound_bytes += status == STATUS_OK ? piece->object.bytes : 0;
+        status = status == STATUS_OK     ? note_sound(job, piece->object.begin, piece->object.end)
+                 : job_is_damage(status) ? STATUS_OK
+                                         : status;
         *offset = piece->object.end;
     }
     return job_is_damage(status) ? STATUS_MORE : status;
@@ -209,14 +226,9 @@ enum status repair_range(struct archive_job *job, struct archive_range range)
 {
     uint64_t offset = max_u64(range.begin, job->row.first.offset);
     enum status status = repair_pieces(job, &offset, range.end);
-    if (status == STATUS_MORE) {
-        status = rebuild_tree(job, offset);
-    }
-    if (status != STATUS_OK) {
+    if (status != STATUS_MORE) {
         return status;
     }
-    const struct archive_change change = {
-        .kind = ARCHIVE_REPAIRED, .shard = job->row.shard, .line = job->view.line, .range = range};
-    struct archive_row row;
-    return job->io->change(job->io->context, &change, (struct bytes){0}, &row, &job->error);
+    status = rebuild_tree(job, offset);
+    return status == STATUS_OK ? note_sound(job, offset, range.end) : status;
 }

@@ -64,7 +64,8 @@ static enum status sweep_object(void *context, const char *name, uint64_t bytes)
     }
     if (kind != ARCHIVE_HEAD && !is_unfinished && object.end > sweep->first) {
         const struct archive_entry *entry = NULL;
-        enum status status = sweep->tree == NULL ? STATUS_CORRUPT : find_entry(sweep, &object, &entry);
+        enum status status =
+            sweep->tree == NULL ? STATUS_CORRUPT : find_entry(sweep, &object, &entry);
         if (status != STATUS_OK || entry != NULL) {
             sweep->pieces += entry != NULL && kind == ARCHIVE_PIECE && entry->object.bytes == bytes;
             return job_is_damage(status) ? STATUS_OK : status;
@@ -88,8 +89,9 @@ static enum status check_size(struct archive_job *job, const struct archive_entr
     AUTO(buf_release) struct buf end = {0};
     enum status status =
         job->io->get(job->io->context, name.text, piece->object.bytes - 1, 2, &end, &job->error);
-    return job_is_damage(status) || (status == STATUS_OK && end.size != 1) ? repair_scrub(job, piece)
-                                                                            : status;
+    return job_is_damage(status) || (status == STATUS_OK && end.size != 1)
+               ? repair_scrub(job, piece)
+               : status;
 }
 
 /* Visits the marked pieces from *offset on, until they had `bytes`. *offset is 0 after the last. */
@@ -100,7 +102,8 @@ static enum status walk(struct sweep *sweep, uint64_t *offset, uint64_t bytes,
     struct archive_job *job = sweep->job;
     for (uint64_t done = 0; done <= bytes;) {
         const struct archive_entry *piece = NULL;
-        enum status status = tree_find(sweep->tree, max_u64(*offset, job->row.first.offset), 0, &piece);
+        enum status status =
+            tree_find(sweep->tree, max_u64(*offset, job->row.first.offset), 0, &piece);
         if (status == STATUS_MORE) {
             *offset = 0;
             return STATUS_OK;
@@ -142,18 +145,22 @@ enum status archive_sweep(struct archive_job *job, struct archive_swept *out)
         return STATUS_OK;
     }
     AUTO(tree_free) struct tree *tree = NULL;
-    enum status status = tree_open(job, &row->mark.head, false, &tree);
+    bool has_expired = row->mark.first.offset >= row->mark.head.end; /* its head may be damaged */
+    enum status status =
+        tree_open(job, has_expired ? &(struct archive_object){0} : &row->mark.head, false, &tree);
     struct sweep sweep = {
         .job = job, .tree = status == STATUS_OK ? tree : NULL, .first = row->mark.first.offset};
     const struct archive_entry *kept = NULL;
     if (ARCHIVE_MUTANT(DELETE_BEFORE_COMMIT) && status == STATUS_OK &&
-        tree_find(tree, sweep.first, job->view.now_ms - job->view.retention_ms, &kept) == STATUS_OK) {
+        tree_find(tree, sweep.first, job->view.now_ms - job->view.retention_ms, &kept) ==
+            STATUS_OK) {
         sweep.first = kept->object.begin;
     }
     if (job_is_damage(status) && archive_object_is(&row->mark.head, &row->head)) {
         archive_report(job, tree->damage);
     }
-    status = status == STATUS_OK || job_is_damage(status) ? sweep_line(&sweep, job->view.line) : status;
+    status =
+        status == STATUS_OK || job_is_damage(status) ? sweep_line(&sweep, job->view.line) : status;
     for (size_t i = 0; i < job->view.old_line_count && status == STATUS_OK; i++) {
         status = sweep_line(&sweep, job->view.old_lines[i]);
     }
@@ -228,7 +235,8 @@ static enum status sweep_state(void *context, const char *name, uint64_t bytes)
     uint64_t time_ms = archive_name_time(name);
     bool is_old = time_ms != 0 && time_ms < states->newest_ms &&
                   time_ms + job->view.keep_ms / 2 < job->view.now_ms;
-    return is_old ? job->io->remove(job->io->context, name, &job->error) : sweep_unfinished(job, name);
+    return is_old ? job->io->remove(job->io->context, name, &job->error)
+                  : sweep_unfinished(job, name);
 }
 
 enum status archive_sweep_cluster(struct archive_job *job)

@@ -218,7 +218,8 @@ static enum status mark(struct archive_job *job)
     const struct archive_row *row = &job->row;
     struct archive_swept *swept = &job->tenure->swept;
     bool is_swept = swept->is_done && swept->mark_ms == row->mark.time_ms;
-    if (!is_swept && (row->mark.time_ms != 0 || (row->chain_ms == 0 && row->state == ARCHIVE_ACTIVE))) {
+    if (!is_swept &&
+        (row->mark.time_ms != 0 || (row->chain_ms == 0 && row->state == ARCHIVE_ACTIVE))) {
         return STATUS_OK;
     }
     if (!job_has_lease(job)) {
@@ -237,7 +238,7 @@ static enum status mark(struct archive_job *job)
 enum status archive_advance(struct archive_job *job)
 {
     static enum status (*const steps[])(struct archive_job * job) = {repair, expire, mark,
-                                                                      follow_log};
+                                                                     follow_log};
     if (job->row.state != ARCHIVE_ACTIVE) {
         return job->row.state == ARCHIVE_DROPPED ? mark(job) : STATUS_OK;
     }

@@ -47,9 +47,9 @@ static void on_timer(struct net_timer *timer)
     struct session *session = leader == 0 ? NULL : cluster_replica(cluster, row, leader, &serial);
     call->until_ms = call->until_ms != 0 ? call->until_ms : now_ms + DIAL_MS;
     if (session != NULL) {
-        enum status status = session_call(session, call->method,
-                                          (struct session_payload){.body = call->body}, CALL_MS,
-                                          &call->request, on_reply);
+        enum status status =
+            session_call(session, call->method, (struct session_payload){.body = call->body},
+                         CALL_MS, &call->request, on_reply);
         if (status != STATUS_OK) {
             finish(call, status, status_text(status));
         }

@@ -189,10 +189,10 @@ void cache_prefetch(struct cache *cache, const struct archive_block *block)
 {
     uint64_t now_ms = clock_steady_ms();
     (void)pthread_mutex_lock(&cache->lock);
-    struct entry *entry =
-        find(cache, block) == NULL && make_room(cache, cost_of(block), now_ms - min_u64(now_ms, IDLE_MS))
-            ? add(cache, block)
-            : NULL;
+    struct entry *entry = find(cache, block) == NULL && make_room(cache, cost_of(block),
+                                                                  now_ms - min_u64(now_ms, IDLE_MS))
+                              ? add(cache, block)
+                              : NULL;
     if (entry != NULL) {
         list_push(&cache->queued, &entry->node);
         (void)pthread_cond_signal(&cache->has_queued);

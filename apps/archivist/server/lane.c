@@ -36,7 +36,8 @@ static enum status change_row(void *context, const struct archive_change *change
                               .arena = &arena};
     enum status status = (enum status)admin_read(worker->client, &call, CALL_MS, &why);
     if (status != STATUS_OK) { /* a row that is gone is no object that is missing */
-        return error_set(error, status == STATUS_NOT_FOUND ? STATUS_FENCED : status, "%s", why.text);
+        return error_set(error, status == STATUS_NOT_FOUND ? STATUS_FENCED : status, "%s",
+                         why.text);
     }
     const Weir__ArchiveRow *reply = call.reply;
     if (reply->changed == 0) {

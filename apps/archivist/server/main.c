@@ -13,7 +13,8 @@
 #include "lib/process/memory.h"
 
 enum {
-    MAPPED_FROM = 16 * 1024 * 1024, /* blocks of the cache reuse their pages, pieces give them back */
+    MAPPED_FROM =
+        16 * 1024 * 1024, /* blocks of the cache reuse their pages, pieces give them back */
     KEPT_FREE = 32 * 1024 * 1024,
 };
 
@@ -46,8 +47,8 @@ static void write_metrics(void *context, struct metrics *m)
                 (double)atomic_load(&w->fetched_bytes));
     metrics_one(m, "weir_archivist_served_bytes_total", METRIC_COUNTER,
                 "Bytes of old records returned to brokers.", (double)atomic_load(&w->served_bytes));
-    metrics_one(m, "weir_archivist_cache_bytes", METRIC_GAUGE, "Memory of the cache of old records.",
-                (double)cache_bytes(w->cache));
+    metrics_one(m, "weir_archivist_cache_bytes", METRIC_GAUGE,
+                "Memory of the cache of old records.", (double)cache_bytes(w->cache));
 }
 
 static enum status open_worker(struct worker *worker, const struct archivist_config *config,

@@ -72,7 +72,8 @@ static bool pack_shard(struct round *round, uint64_t shard, uint64_t since_ms)
         packed.time_ms = job.view.now_ms;
     }
     worker_unlock(worker);
-    enum status status = is_wanted ? archive_pack_add(&job, &round->pack, &packed.cursor) : STATUS_BUSY;
+    enum status status =
+        is_wanted ? archive_pack_add(&job, &round->pack, &packed.cursor) : STATUS_BUSY;
     if (status == STATUS_MORE) {
         if (!write_pack(round)) {
             return false;
@@ -136,8 +137,8 @@ static enum status save_state(struct worker *worker, struct archive_job *job)
     AUTO(buf_release) struct buf body = {0};
     struct weir_backup backup;
     struct weir_error why = {0};
-    if (weir_controllers_backup(worker->client, append_state, &body, STATE_CALL_MS, &backup, &why) !=
-        WEIR_OK) {
+    if (weir_controllers_backup(worker->client, append_state, &body, STATE_CALL_MS, &backup,
+                                &why) != WEIR_OK) {
         return error_set(&job->error, (enum status)why.status, "%s", why.text);
     }
     worker_lock(worker);

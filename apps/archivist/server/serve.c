@@ -48,10 +48,11 @@ static enum status try_read(struct lane *lane, struct read *read, struct archive
         return STATUS_MORE;
     }
     uint32_t max_bytes = in->max_bytes == 0 ? READ_BYTES : in->max_bytes;
-    *reading = in->is_seek ? (struct archive_reading){.time_ms = in->time_ms}
-                           : (struct archive_reading){
-                                 .offset = in->offset,
-                                 .max_bytes = (uint32_t)min_u64(max_bytes, READ_BYTES_MAX)};
+    *reading =
+        in->is_seek
+            ? (struct archive_reading){.time_ms = in->time_ms}
+            : (struct archive_reading){.offset = in->offset,
+                                       .max_bytes = (uint32_t)min_u64(max_bytes, READ_BYTES_MAX)};
     read->batches.size = 0;
     enum status status = archive_read(job, reading, &read->batches);
     if (status == STATUS_MORE && in->is_seek && job->row.tip.end >= in->log_start) {
@@ -77,10 +78,11 @@ static void answer(struct lane *lane, struct read *read)
         }
     }
     if (status != STATUS_OK) {
-        (void)error_set(&read->error, status == STATUS_EXPIRED ? status : STATUS_UNAVAILABLE, "%s",
-                        status == STATUS_MORE
-                            ? "the archive does not reach these records yet: see weirctl archive status"
-                            : job.error.text);
+        (void)error_set(
+            &read->error, status == STATUS_EXPIRED ? status : STATUS_UNAVAILABLE, "%s",
+            status == STATUS_MORE
+                ? "the archive does not reach these records yet: see weirctl archive status"
+                : job.error.text);
         return;
     }
     uint64_t gaps[2 * ARCHIVE_RANGES_MAX], end = max_u64(reading.next, read->request->log_start);
@@ -88,7 +90,8 @@ static void answer(struct lane *lane, struct read *read)
     read->reply.offset = reading.next;
     read->reply.end = job.row.tip.end;
     read->reply.behind_bytes = reading.behind_bytes;
-    read->reply.behind_gaps = end - reading.next - gaps_count_records(gaps, values, reading.next, end);
+    read->reply.behind_gaps =
+        end - reading.next - gaps_count_records(gaps, values, reading.next, end);
     atomic_fetch_add(&lane->worker->served_bytes, read->batches.size);
 }
 
@@ -172,10 +175,11 @@ static void on_call(struct session *session, struct session_call *call)
         session_reply_error(call, STATUS_UNSUPPORTED, NULL, "the archivist cannot take this call");
         return;
     }
-    *read = (struct read){.worker = worker,
-                          .call = call,
-                          .request = weir__archive_read__unpack(NULL, call->body.size, call->body.data),
-                          .reply = WEIR__ARCHIVE_READ_REPLY__INIT};
+    *read =
+        (struct read){.worker = worker,
+                      .call = call,
+                      .request = weir__archive_read__unpack(NULL, call->body.size, call->body.data),
+                      .reply = WEIR__ARCHIVE_READ_REPLY__INIT};
     worker_lock(worker);
     bool is_taken = read->request != NULL && worker->read_count < READS_MAX &&
                     worker->view.line != 0 && !worker_is_stopping(worker);
@@ -254,12 +258,14 @@ static void link_ensure(struct worker *worker, const struct route_broker *row, u
                                             .disk_gen = disk_gen};
     struct link *link = malloc(sizeof(*link));
     struct net_link *dialled =
-        link == NULL ? NULL : net_link_open(&options, row->host, row->port, RPC_ROLE_BROKER, row->id);
+        link == NULL ? NULL
+                     : net_link_open(&options, row->host, row->port, RPC_ROLE_BROKER, row->id);
     if (dialled == NULL) {
         free(link);
         return;
     }
-    *link = (struct link){.broker = row->id, .disk_gen = disk_gen, .boot = row->boot, .link = dialled};
+    *link =
+        (struct link){.broker = row->id, .disk_gen = disk_gen, .boot = row->boot, .link = dialled};
     list_push(&worker->links, &link->node);
 }
 
@@ -279,7 +285,9 @@ static void on_metadata(struct cluster_watcher *watcher)
     }
     for (uint32_t i = 0; is_on && i < route_broker_count(route); i++) {
         const struct route_broker *row = route_broker_at(route, i);
-        uint32_t groups = !row->alive || row->port == 0 ? 0 : row->has_groups ? row->disks.count : 1;
+        uint32_t groups = !row->alive || row->port == 0 ? 0
+                          : row->has_groups             ? row->disks.count
+                                                        : 1;
         for (uint32_t g = 0; g < groups; g++) {
             link_ensure(worker, row, row->has_groups ? row->disks.gen[g] : 0);
         }

@@ -77,10 +77,10 @@ uint64_t slot_safe_ms(const struct slot *slot)
 {
     const struct archive_row *row = &slot->row;
     uint64_t seen_ms = max_u64(slot->tenure.safe_ms, slot->packed_ms);
-    return row->tip.is_sealed     ? UINT64_MAX
-           : seen_ms != 0         ? max_u64(seen_ms, row->tip.last_ms)
+    return row->tip.is_sealed      ? UINT64_MAX
+           : seen_ms != 0          ? max_u64(seen_ms, row->tip.last_ms)
            : row->tip.last_ms != 0 ? row->tip.last_ms
-                                  : max_u64(row->since_ms, row->chain_ms);
+                                   : max_u64(row->since_ms, row->chain_ms);
 }
 
 uint64_t *slots_own(const struct worker *worker, size_t *out_count)
@@ -171,7 +171,7 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job *jo
     schedule(worker, slot,
              status == STATUS_MORE || (restores && status == STATUS_OK) ? 0
              : status == STATUS_OK                                      ? look_ms
-                                                                        : min_u64(look_ms, RETRY_MS));
+                                   : min_u64(look_ms, RETRY_MS));
 }
 
 void shards_upload(struct lane *lane)

@@ -79,8 +79,8 @@ static enum status remove_object(void *context, const char *name, struct error *
     if (worker_is_stopping(lane->worker)) {
         return error_set(error, STATUS_CANCELLED, "the worker is stopping");
     }
-    return count(lane, STORE_DELETE, sink_delete(lane->sink, &lane->location.target, &object, error),
-                 error);
+    return count(lane, STORE_DELETE,
+                 sink_delete(lane->sink, &lane->location.target, &object, error), error);
 }
 
 /* ---- listings ---- */
@@ -119,7 +119,8 @@ static enum status walk(struct lane *lane, const char *prefix, bool only_folders
 static enum status list(void *context, const char *prefix, archive_visit *visit, void *visitor,
                         struct error *error)
 {
-    return walk(context, prefix, false, &(struct visitor){.visit = visit, .context = visitor}, error);
+    return walk(context, prefix, false, &(struct visitor){.visit = visit, .context = visitor},
+                error);
 }
 
 static enum status list_lines(void *context, archive_visit *visit, void *visitor,
@@ -134,7 +135,8 @@ static enum status read_block(void *context, const struct archive_block *block, 
                               uint64_t size, struct buf *out, struct error *error)
 {
     const struct cache_source source = {.context = context, .get = get};
-    return cache_read(((struct lane *)context)->worker->cache, &source, block, at, size, out, error);
+    return cache_read(((struct lane *)context)->worker->cache, &source, block, at, size, out,
+                      error);
 }
 
 static void prefetch(void *context, const struct archive_block *block)

@@ -66,7 +66,8 @@ bool sync_await(struct worker *worker, uint64_t timeout_ms)
 static void add_reports(const struct worker *worker, Weir__ArchiveSync *out, struct arena *arena)
 {
     AUTO(free_pointer) struct idmap_node **nodes = idmap_sorted(&worker->slots);
-    out->reports = arena_take(arena, (worker->own_shards + 1) * sizeof(Weir__ArchiveStreamReport *));
+    out->reports =
+        arena_take(arena, (worker->own_shards + 1) * sizeof(Weir__ArchiveStreamReport *));
     out->has_reports = out->reports != NULL && (nodes != NULL || worker->slots.count == 0);
     Weir__ArchiveStreamReport *report = NULL;
     for (uint32_t i = 0; out->has_reports && nodes != NULL && i < worker->slots.count; i++) {
@@ -102,13 +103,15 @@ static bool keep_streams(struct news *news)
     Weir__ArchiveSyncReply only = WEIR__ARCHIVE_SYNC_REPLY__INIT;
     only.streams = news->reply->streams;
     only.n_streams = news->reply->n_streams;
-    array_sort((void *)only.streams, only.n_streams, sizeof(Weir__ArchivedStream *), compare_streams);
+    array_sort((void *)only.streams, only.n_streams, sizeof(Weir__ArchivedStream *),
+               compare_streams);
     uint8_t *packed =
         arena_take_bytes(&news->arena, weir__archive_sync_reply__get_packed_size(&only) + 1);
     weir__archive_sync_reply__free_unpacked(news->streams, NULL);
-    news->streams = packed == NULL ? NULL
-                                   : weir__archive_sync_reply__unpack(
-                                         NULL, weir__archive_sync_reply__pack(&only, packed), packed);
+    news->streams = packed == NULL
+                        ? NULL
+                        : weir__archive_sync_reply__unpack(
+                              NULL, weir__archive_sync_reply__pack(&only, packed), packed);
     return news->streams != NULL;
 }
 
@@ -168,7 +171,8 @@ static enum status fetch_location(struct worker *worker, const Weir__ArchiveSett
     struct weir_error why = {0};
     char cluster[CLUSTER_ID_TEXT_BYTES];
     if (weir_define(worker->client, &options, SYNC_CALL_MS, &list, &why) != WEIR_OK) {
-        return error_set(error, (enum status)why.status, "target %s: %s", settings->target, why.text);
+        return error_set(error, (enum status)why.status, "target %s: %s", settings->target,
+                         why.text);
     }
     const struct weir_definition *from = &list->definitions[0];
     enum status status = target_parse(bytes_of(from->body, from->body_size), &out->target, error);
@@ -316,8 +320,8 @@ static void take_news(struct syncing *s, const Weir__ArchiveSync *next, struct n
         worker->streams = news->streams;
         news->streams = old;
     }
-    bool is_whole = (line == worker->view.line || news->starts_over || s->since == 0) &&
-                    take_rows(s, news);
+    bool is_whole =
+        (line == worker->view.line || news->starts_over || s->since == 0) && take_rows(s, news);
     s->since = is_whole ? next->since : 0;
     s->removals = is_whole ? next->removals : ~next->removals;
     s->streams_version = next->streams_version;

@@ -79,7 +79,7 @@ struct worker {
     struct archive_view view;         /* line 0: there is no archive to work on */
     uint64_t old_lines[OLD_LINES_MAX];
     struct location location;
-    uint64_t location_version; /* 0: it is not known */
+    uint64_t location_version;       /* 0: it is not known */
     Weir__ArchiveSyncReply *streams; /* the last reply that had them, sorted by id */
     struct idmap slots;
     struct heap due;
@@ -151,7 +151,8 @@ void worker_wait(struct worker *worker);
 void store_connect(struct archive_io *io);
 void brokers_connect(struct archive_io *io);
 /* Its requests count as failed or not, for `weirctl archive status`. */
-void store_note(struct worker *worker, enum store_method method, enum status status, const struct error *error);
+void store_note(struct worker *worker, enum store_method method, enum status status,
+                const struct error *error);
 
 /* ---- sync.c ---- */
 

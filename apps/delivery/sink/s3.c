@@ -531,7 +531,8 @@ enum status s3_get_range(CURL *curl, const struct target *target, const struct o
                                             : status;
     }
     if (r.x.answer.size > range.size || (r.x.code != 206 && range.from > 0)) {
-        return error_set(error, STATUS_INVALID, "%s does not return ranges of objects", target->url);
+        return error_set(error, STATUS_INVALID, "%s does not return ranges of objects",
+                         target->url);
     }
     status = buf_append(out, r.x.answer.data, r.x.answer.size);
     return status == STATUS_OK ? status : error_set(error, status, "out of memory");
@@ -559,7 +560,8 @@ enum status s3_list(CURL *curl, const struct target *target, const struct sink_l
     /* Each of the two is searched for by itself, since stores order the fields differently. */
     for (size_t at = 0, size_at = 0;
          status == STATUS_OK &&
-         next_element(&r.x.answer, &at, listing->only_folders ? "Prefix" : "Key", key, sizeof(key));) {
+         next_element(&r.x.answer, &at, listing->only_folders ? "Prefix" : "Key", key,
+                      sizeof(key));) {
         if (!listing->only_folders) {
             (void)next_element(&r.x.answer, &size_at, "Size", text, sizeof(text));
             status = listing->visit(listing->context, key, strtoull(text, NULL, 10));

@@ -1,0 +1,54 @@
+/* Damaged ranges. tests/sim/archive and the controllers' tests have the other rules. */
+#include "lib/archive/row.h"
+
+#include "tests/support/test.h"
+
+static struct archive_row row_of_1000_offsets(void)
+{
+    return (struct archive_row){
+        .state = ARCHIVE_ACTIVE, .lease = 6, .chain_ms = 1, .tip.end = 1000, .mark.lease = 5};
+}
+
+static enum status apply(struct archive_row *row, enum archive_change_kind kind, uint64_t lease,
+                         uint64_t begin, uint64_t end)
+{
+    const struct archive_change change = {
+        .kind = kind, .line = 1, .lease = lease, .range = {ARCHIVE_DAMAGED, begin, end}};
+    struct error error;
+    return archive_row_apply(row, &change, &(struct archive_context){.line = 1}, &error);
+}
+
+TEST(damage_that_a_row_from_before_the_mark_has_met_is_not_believed)
+{
+    struct archive_row row = row_of_1000_offsets();
+    assert_int_equal(apply(&row, ARCHIVE_DAMAGE, 4, 0, 900), STATUS_FENCED);
+    assert_int_equal(row.range_count, 0);
+    assert_int_equal(apply(&row, ARCHIVE_DAMAGE, 5, 0, 900), STATUS_OK);
+    assert_int_equal(row.range_count, 1);
+}
+
+TEST(a_skip_gives_up_only_what_was_not_repaired)
+{
+    struct archive_row row = row_of_1000_offsets();
+    uint64_t gaps[2 * ARCHIVE_RANGES_MAX];
+    assert_int_equal(apply(&row, ARCHIVE_DAMAGE, 6, 100, 500), STATUS_OK);
+    assert_int_equal(apply(&row, ARCHIVE_DAMAGE, 6, 500, 900), STATUS_OK);
+    assert_int_equal(apply(&row, ARCHIVE_REPAIRED, 0, 0, 200), STATUS_OK);
+    assert_int_equal(apply(&row, ARCHIVE_REPAIRED, 0, 300, 700), STATUS_OK);
+    assert_int_equal(apply(&row, ARCHIVE_REPAIRED, 0, 800, 900), STATUS_OK);
+    assert_int_equal(archive_row_skip(&row), 2);
+    assert_int_equal(archive_row_gaps(&row, gaps), 4);
+    assert_memory_equal(gaps, ((uint64_t[]){200, 300, 700, 800}), 4 * sizeof(*gaps));
+}
+
+TEST(a_full_row_forgets_no_damage)
+{
+    struct archive_row row = row_of_1000_offsets();
+    for (uint64_t i = 0; i < ARCHIVE_RANGES_MAX; i++) {
+        assert_int_equal(apply(&row, ARCHIVE_DAMAGE, 6, 20 * i, 20 * i + 10), STATUS_OK);
+    }
+    assert_int_equal(apply(&row, ARCHIVE_DAMAGE, 6, 900, 910), STATUS_LIMIT);
+    assert_int_equal(apply(&row, ARCHIVE_REPAIRED, 0, 3, 6), STATUS_OK);
+    assert_non_null(archive_row_range(&row, ARCHIVE_DAMAGED, 2));
+    assert_non_null(archive_row_range(&row, ARCHIVE_DAMAGED, 6));
+}
