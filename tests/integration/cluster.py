@@ -149,14 +149,14 @@ class Cluster:
     journal_file_bytes = "16MiB"
 
     def __init__(self, bin_dir, controllers=3, brokers=3, settings=(), controller_settings=(), directory=None, wait=True,
-                 cleartext=False, deliveries=None, analysts=None, console=False):
+                 cleartext=False, deliveries=None, analysts=None, console=False, archivists=None):
         self.bin = os.path.abspath(bin_dir)
         self.own_directory = directory is None
         self.dir = directory or tempfile.mkdtemp(prefix="weir-test-")
         self.controllers, self.brokers = controllers, brokers
         self.settings, self.controller_settings = settings, controller_settings
         self.wait, self.cleartext, self.deliveries, self.analysts = wait, cleartext, deliveries, analysts
-        self.console = console
+        self.console, self.archivists = console, archivists
         self.env = None
 
     def __enter__(self):
@@ -196,6 +196,7 @@ class Cluster:
         command += ["--cleartext"] if self.cleartext else []
         command += [] if self.deliveries is None else ["--deliveries", str(self.deliveries)]
         command += [] if self.analysts is None else ["--analysts", str(self.analysts)]
+        command += [] if self.archivists is None else ["--archivists", str(self.archivists)]
         if self.journal_file_bytes and not any(line.startswith("journal-file-bytes") for line in self.settings):
             command += ["--set", f"journal-file-bytes={self.journal_file_bytes}"]
         for line in self.settings:
@@ -239,6 +240,10 @@ class Cluster:
     def names(self):
         return [f"controller-{i + 1}" for i in range(self.controllers)] + [f"broker-{i + 1}" for i in range(self.brokers)]
 
+    def workers(self, kind):
+        """The names of the workers of a kind: delivery, analyst or archivist."""
+        return sorted(name for name in os.listdir(self.dir) if re.fullmatch(rf"{kind}-\d+", name))
+
     def active_controller(self):
         status = self.json("weirctl", "cluster", "status")
         return f"controller-{status['active_controller']}" if isinstance(status["active_controller"], int) else \
@@ -264,7 +269,7 @@ class Cluster:
 
     def no_reports(self):
         """No process said that a check of ours or a sanitizer's failed."""
-        for name in self.names():
+        for name in self.names() + self.workers("archivist"):
             for line in self.log(name).splitlines():
                 expect(not re.search(r"Sanitizer|runtime error:|CHECK failed", line), f"{name}: {line}")
 

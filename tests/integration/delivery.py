@@ -66,6 +66,29 @@ class Folder:
                     with open(os.path.join(at, name), "rb") as file:
                         yield os.path.relpath(os.path.join(at, name), self.path), file.read()
 
+    def sizes(self, prefix=""):
+        """{name: bytes}, also of unfinished files."""
+        found = {}
+        for at, _, files in os.walk(os.path.join(self.path, prefix)):
+            for name in files:
+                with contextlib.suppress(FileNotFoundError):
+                    found[os.path.relpath(os.path.join(at, name), self.path)] = os.path.getsize(os.path.join(at, name))
+        return found
+
+    def read(self, name):
+        """None if there is no such object."""
+        with contextlib.suppress(FileNotFoundError), open(os.path.join(self.path, name), "rb") as file:
+            return file.read()
+        return None
+
+    def write(self, name, body):
+        with tempfile.NamedTemporaryFile(dir=os.path.dirname(self.path), delete=False) as file:
+            file.write(body)
+        os.rename(file.name, os.path.join(self.path, name))
+
+    def delete(self, name):
+        os.unlink(os.path.join(self.path, name))
+
 
 class Store:
     """A real store on loopback, with a bucket `lake`."""
@@ -104,6 +127,24 @@ class Store:
         for page in client.get_paginator("list_objects_v2").paginate(Bucket="lake", Prefix=prefix):
             for row in page.get("Contents", ()):
                 yield row["Key"], client.get_object(Bucket="lake", Key=row["Key"])["Body"].read()
+
+    def sizes(self, prefix=""):
+        """{name: bytes}"""
+        pages = self.client().get_paginator("list_objects_v2").paginate(Bucket="lake", Prefix=prefix)
+        return {row["Key"]: row["Size"] for page in pages for row in page.get("Contents", ())}
+
+    def read(self, name):
+        """None if there is no such object."""
+        client = self.client()
+        with contextlib.suppress(client.exceptions.NoSuchKey):
+            return client.get_object(Bucket="lake", Key=name)["Body"].read()
+        return None
+
+    def write(self, name, body):
+        self.client().put_object(Bucket="lake", Key=name, Body=body)
+
+    def delete(self, name):
+        self.client().delete_object(Bucket="lake", Key=name)
 
     def uploads(self):
         """In parts, under way or left."""
@@ -155,6 +196,11 @@ class Seaweedfs(Store):
         os.mkdir(data)
         return [self.program, "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", f"-dir={data}", "-filer", "-s3", f"-s3.port={self.port}",
                 f"-s3.config={config}", "-master.telemetry=false"]
+
+
+def start_store(name):
+    """One of PROGRAMS. The caller closes it."""
+    return {"garage": Garage, "minio": Minio, "seaweedfs": Seaweedfs}[name](tool(PROGRAMS[name]))
 
 
 def lines_of(store, prefix):
@@ -421,7 +467,7 @@ def refused_upload(cluster, store, way):
 
 
 def into_a_store(bin_dir, seconds, kills, name, large):
-    store = {"garage": Garage, "minio": Minio, "seaweedfs": Seaweedfs}[name](tool(PROGRAMS[name]))
+    store = start_store(name)
     try:
         with old_cluster(bin_dir) as cluster, Way(store.port) as way:
             store.define(cluster, port=None if large else way.port)

@@ -1,10 +1,14 @@
-"""The way to a store on loopback, on which requests fail, dawdle, are garbled, or arrive when their sender has long given them up."""
+"""The way to a store on loopback, on which requests fail, dawdle, are garbled or repeated, or arrive when their sender has long given them up."""
 import calendar
+import collections
 import http.client
 import http.server
 import random
 import threading
 import time
+
+Exchange = collections.namedtuple("Exchange", "method path status sent received")  # the last two are the sizes of the bodies
+PASSED_BACK = ("ETag", "Content-Range", "Last-Modified")
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -19,24 +23,26 @@ class Handler(http.server.BaseHTTPRequestHandler):
             way.garbled += 1
         request = self.command, self.path, body, dict(self.headers)
         way.seen.append((self.command, size))
-        is_late = len(body) == size and random.random() < way.late
-        if is_late:
+        is_late = len(body) == size and (way.holds(self.command, self.path) or random.random() < way.late)
+        is_repeated = len(body) == size and self.command in ("PUT", "DELETE") and random.random() < way.repeated
+        if is_late or is_repeated:
             way.held.append(request)
         if is_late or way.gone or len(body) < size:
             self.close_connection = True
             return
         time.sleep(way.delay)
         if abs(calendar.timegm(time.strptime(self.headers["x-amz-date"], "%Y%m%dT%H%M%SZ")) - time.time()) > 900:  # as S3 does
-            status, tag, answer = 403, "", b"<Error><Code>RequestTimeTooSkewed</Code></Error>"
+            status, headers, answer = 403, {}, b"<Error><Code>RequestTimeTooSkewed</Code></Error>"
         else:
-            status, tag, answer = (503, "", b"") if way.refuses(self.command, self.path) else way.ask(request)
+            status, headers, answer = (503, {}, b"") if way.refuses(self.command, self.path) else way.ask(request)
+        way.answered.append(Exchange(self.command, self.path, status, size, len(answer)))
         self.send_response(status)
-        self.send_header("ETag", tag)
-        self.send_header("Content-Length", str(len(answer)))
+        for name, value in {"Content-Length": str(len(answer)), **headers}.items():
+            self.send_header(name, value)
         self.end_headers()
         self.wfile.write(answer)
 
-    do_PUT = do_POST = do_GET = do_DELETE = pass_on
+    do_PUT = do_POST = do_GET = do_HEAD = do_DELETE = pass_on
 
     def log_message(self, *_):
         pass
@@ -52,7 +58,9 @@ class Way(http.server.ThreadingHTTPServer):
         self.gone, self.delay, self.refuses = False, 0, lambda method, path: False
         self.garbles, self.garbled = lambda path: False, 0  # the first byte of one body is changed
         self.late = 0  # this share of the requests is held back without an answer
-        self.held, self.seen = [], []
+        self.holds = lambda method, path: False  # and so are these
+        self.repeated = 0  # this share of the PUTs and DELETEs is answered, and arrives once more with the late ones
+        self.held, self.seen, self.answered = [], [], []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def ask(self, request):
@@ -60,14 +68,16 @@ class Way(http.server.ThreadingHTTPServer):
         try:
             connection.request(*request)
             answer = connection.getresponse()
-            return answer.status, answer.getheader("ETag", ""), answer.read()
+            names = (*PASSED_BACK, "Content-Length") if request[0] == "HEAD" else PASSED_BACK
+            return answer.status, {name: answer.getheader(name) for name in names if answer.getheader(name)}, answer.read()
         finally:
             connection.close()
 
     def let_late_ones_arrive(self):
         """The oldest last. Returns how many of them the store has taken."""
-        self.late = 0
-        return sum(self.ask(request)[0] == 200 for request in self.held[::-1])
+        self.late = self.repeated = 0
+        held, self.held = self.held, []
+        return sum(self.ask(request)[0] in (200, 204) for request in held[::-1])
 
     def handle_error(self, *_):
         pass  # senders are killed
