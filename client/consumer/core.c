@@ -105,8 +105,8 @@ static enum core_job running_job(const struct core_lease *lease)
     if (lease->restart || lease->told_end) {
         return JOB_NONE;
     }
-    if (!lease->begun) {
-        return lease->reader >= READER_OPEN ? JOB_INITIALISED : JOB_NONE;
+    if (!lease->begun) { /* it may have read to the end while it waited for that checkpoint */
+        return lease->reader >= READER_OPEN || lease->over ? JOB_INITIALISED : JOB_NONE;
     }
     if (!list_empty(&lease->batches)) {
         return JOB_RECORDS;

@@ -57,6 +57,26 @@ TEST(where_latest_begins_is_checkpointed_before_anything_is_processed)
     assert_int_equal(lease->job, JOB_INITIALISED);
 }
 
+TEST(a_shard_that_is_read_to_its_end_before_its_start_is_checkpointed_is_processed)
+{
+    struct scene s;
+    (void)state;
+    begin(&s, false);
+    struct core_lease *lease = assign(&s, 0, 7, (struct mark){.kind = MARK_TIME, .time_ms = 9});
+    core_opened(&s.core, lease, 500, s.now);
+    settle(&s);
+    bring(&s, lease, 500, 1, 1);
+    core_ended(&s.core, lease);
+    settle(&s);
+    assert_int_equal(lease->reader, READER_NONE);
+    stored(&s, lease);
+    assert_int_equal(lease->job, JOB_INITIALISED);
+    done(&s, lease, true);
+    assert_int_equal(lease->job, JOB_RECORDS);
+    done(&s, lease, true);
+    assert_int_equal(lease->job, JOB_ENDED);
+}
+
 TEST(user_records_below_the_checkpoint_are_left_out)
 {
     struct scene s;
