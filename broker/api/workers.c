@@ -118,7 +118,8 @@ static void fail(struct worker_read *read, enum status status, const char *why)
     read->workers->failures++;
     if (read->call != NULL) {
         session_reply_error(take_call(read), is_busy ? STATUS_BUSY : STATUS_UNAVAILABLE,
-                            is_busy ? "wait-20" : NULL, "cannot read from the archive: %s", why);
+                            is_busy ? "wait-20" : SESSION_HINT_ARCHIVE,
+                            "cannot read from the archive: %s", why);
     }
 }
 

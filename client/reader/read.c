@@ -1,4 +1,7 @@
 /* A reader's questions to brokers, and what it makes of the answers. */
+#include <stdio.h>
+#include <string.h>
+
 #include "base/clock.h"
 #include "client/reader/reader.h"
 
@@ -352,8 +355,14 @@ void reader_on_reply(struct session_request *request, const struct session_reply
         return;
     }
     reader->asked = reply->more ? asked : ASK_NOTHING;
+    if (status != STATUS_OK && reply->hint != NULL &&
+        strcmp(reply->hint, SESSION_HINT_ARCHIVE) == 0) {
+        (void)snprintf(reader->archive_error, sizeof(reader->archive_error), "%s",
+                       reply->error.text);
+    }
     if (status == STATUS_OK && !reader->closing) {
         reader->failures = 0;
+        reader->archive_error[0] = '\0';
         if (asked == ASK_START) {
             status = take_start(reader, reply->body);
         } else if (asked == ASK_TIP) {

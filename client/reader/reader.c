@@ -145,7 +145,8 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
     struct weir_error ok = {.status = WEIR_OK};
     struct weir_records *records = take_ready(reader);
     if (records == NULL) {
-        struct records_block *block = calloc(1, sizeof(*block));
+        size_t length = strlen(reader->archive_error);
+        struct records_block *block = calloc(1, sizeof(*block) + length + 1);
         if (block == NULL) {
             struct weir_error error;
             (void)handle_error(&error, STATUS_NO_MEMORY, "out of memory");
@@ -162,6 +163,9 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
         records->bytes_behind = reader->bytes_behind;
         records->next_offset = reader->offset;
         records->promised_ms = reader->promised_ms;
+        if (length > 0) {
+            records->archive_error = memcpy(block->bytes, reader->archive_error, length + 1);
+        }
     }
     give(reader, records, &ok);
 }
@@ -217,7 +221,9 @@ void reader_fail(struct weir_reader *reader, enum status status, const char *tex
 static void on_patience(struct net_timer *timer)
 {
     struct weir_reader *reader = CONTAINER_OF(timer, struct weir_reader, patience);
-    if (reader->opening.opened != NULL) {
+    if (reader->opening.opened != NULL && reader->archive_error[0] != '\0') {
+        reader_fail(reader, STATUS_TIMEOUT, reader->archive_error);
+    } else if (reader->opening.opened != NULL) {
         char text[WEIR_ERROR_TEXT_BYTES];
         (void)snprintf(
             text, sizeof(text),

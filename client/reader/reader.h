@@ -102,6 +102,7 @@ struct weir_reader {
     uint32_t target; /* the broker asked last */
     uint32_t turns;  /* which replica comes next when there is no leader */
     uint32_t failures, corrupt;
+    char archive_error[WEIR_ERROR_TEXT_BYTES]; /* the newest since the last success, or empty */
     struct session_request request;
     struct net_timer retry, patience;
     struct cluster_watcher watcher;

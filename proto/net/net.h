@@ -226,6 +226,8 @@ NODISCARD enum status session_send(struct session *session, enum rpc_method meth
                                    struct session_payload payload);
 
 /* A call of ours; embedded in what waits for it, owned by the session until its last `done`. */
+#define SESSION_HINT_ARCHIVE "archive" /* UNAVAILABLE: the broker is well, the archive is not */
+
 struct session_reply {
     enum status status;
     struct error error; /* when status is not OK: the sentence of the other side or ours */

@@ -78,7 +78,9 @@ static enum weir_processed on_records(struct weir_lease *lease,
         worker_say(lease, "records before these had passed their retention and were skipped");
     }
     if (delivery->lost) {
-        worker_say(lease, "records are missing here: they were lost in a forced recovery");
+        worker_say(
+            lease,
+            "records are missing here: they were lost in a forced recovery or a restore, or given up in the archive");
     }
     (void)pthread_mutex_lock(&consume->lock);
     size_t printed = print(consume, lease, delivery);

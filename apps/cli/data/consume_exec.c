@@ -242,7 +242,9 @@ static enum weir_processed on_records(struct weir_lease *lease,
         worker_say(lease, "records before these had passed their retention and were skipped");
     }
     if (delivery->lost) {
-        worker_say(lease, "records are missing here: they were lost in a forced recovery");
+        worker_say(
+            lease,
+            "records are missing here: they were lost in a forced recovery or a restore, or given up in the archive");
     }
     p->json.out.size = 0;
     multilang_process_records(&p->json, delivery->records, delivery->count, behind_ms(delivery));

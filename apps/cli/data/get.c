@@ -149,6 +149,10 @@ static int print_records(struct get *get, const struct shard_get *shard)
                                 "%s: the next records are damaged on every replica that responds",
                                 shard->id);
         }
+        if (records->archive_error != NULL) {
+            return program_fail(get->program, WEIR_UNAVAILABLE, "%s: %s", shard->id,
+                                records->archive_error);
+        }
         if (records->working) {
             return program_fail(
                 get->program, WEIR_UNAVAILABLE,
@@ -166,9 +170,10 @@ static int print_records(struct get *get, const struct shard_get *shard)
                            shard->id);
     }
     if (records->lost) {
-        (void)program_fail(get->program, WEIR_UNCERTAIN,
-                           "%s: records are missing here: they were lost in a forced recovery",
-                           shard->id);
+        (void)program_fail(
+            get->program, WEIR_UNCERTAIN,
+            "%s: records are missing here: they were lost in a forced recovery or a restore, or given up in the archive",
+            shard->id);
     }
     int code = EXIT_CODE_OK;
     for (size_t i = 0; code == EXIT_CODE_OK && i < records->count && get->left > 0; i++) {

@@ -97,7 +97,8 @@ static int add_records(struct tail *tail, struct window *window, const struct we
         return program_fail(tail->program, records->damaged ? WEIR_CORRUPT : WEIR_UNAVAILABLE,
                             "%s: %s", window->shard->id,
                             records->damaged ? "records are damaged on every reachable replica"
-                                             : "no broker responded in time");
+                            : records->archive_error != NULL ? records->archive_error
+                                                             : "no broker responded in time");
     }
     for (size_t i = 0; i < records->count && records->records[i].position.offset < window->end;
          i++) {

@@ -220,7 +220,8 @@ static enum weir_processed on_records(struct weir_lease *lease, const struct wei
         say(delivery, "records expired from the stream before they were delivered");
     }
     if (records->lost) {
-        say(delivery, "a forced recovery of the shard has lost records");
+        say(delivery,
+            "records were lost in a forced recovery or a restore, or given up in the archive");
     }
     lane_take(weir_lease_data(lease), records);
     return WEIR_PROCESSED;

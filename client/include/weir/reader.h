@@ -84,8 +84,8 @@ struct weir_records {
     bool over;    /* all that the options' end allows was read, these included; later gets bring
                    * nothing */
     bool skipped; /* records between the last read and this had passed retention */
-    bool lost;    /* a forced recovery of the shard lost records that were acknowledged: those
-                   * between the records of an older recovery generation and of a newer one */
+    bool lost;    /* records that were acknowledged are missing before these: a forced recovery or
+                   * a restore lost them, or a damaged part of the archive was given up */
     uint64_t
         promised_ms; /* with confirm_tip, at the tip: what comes next arrives then or later, Unix
                       * milliseconds, as far as the brokers' clocks agree; 0: not known */
@@ -95,6 +95,9 @@ struct weir_records {
     /* The number of the newest data key with which any of them is encrypted at rest; 0: none is.
      * A stream gets a higher one when its KMS key is changed or rotated. */
     uint32_t data_key;
+    /* count is 0: why the next records cannot be read from the archive now, or else NULL. The
+     * reader keeps trying. */
+    const char *archive_error;
 };
 void weir_records_free(struct weir_records *records);
 
