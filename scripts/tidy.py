@@ -126,7 +126,7 @@ PARTS = {
     "apps/delivery": "lib/aws lib/topics lib/delivery/name lib/delivery/spec lib/http lib/process",
     "apps/console": "apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/process lib/topics proto/net",
-    "apps/cli": "lib/analytics apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition "
+    "apps/cli": "lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec apps/analytics/definition "
                 "apps/analytics/live apps/analytics/plan "
                 "apps/analytics/prepare apps/analytics/tables apps/analytics/task",
 }

@@ -34,7 +34,7 @@ class Typed(typing.NamedTuple):
     ready: str = ""  # a command that succeeds once the cluster is in the state that the page assumes
 
 
-DIRECTORIES = ("/tmp/lake", "/srv/lake")  # the reader may have data there
+DIRECTORIES = ("/tmp/lake", "/srv/lake", "/srv/archive")  # the reader may have data there
 TRADE = """echo '{"ticker": "ACME", "price": 10.5}' | weir put trades"""
 TRADES = f"weirctl stream create trades; {TRADE}; for i in $(seq 600); do {TRADE}; sleep 1; done &"
 # Parts of an output that differ between runs: timestamps, durations with rates, and the placement of replicas.
@@ -115,6 +115,7 @@ TYPED = [
     Typed("docs/using/queues.md", "weir queue create failed", "1 moved"),
     Typed("docs/using/queues.md", "weir queue replay", "1 replayed"),
     Typed("docs/using/sqs.md", "sqs() {", "MD5OfMessageBody"),
+    Typed("docs/operating/archive.md", "weirctl delivery target create cold", "payments .* forever", "mkdir -p /srv/archive"),
     Typed("docs/start.md", "weir-local down"),  # last: it removes the cluster
 ]
 
@@ -137,6 +138,7 @@ OTHERS = {
     ("docs/using/kcl.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
     ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
     ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
+    ("docs/operating/restore.md", ""): "loses a cluster: tests/integration/archive_restore.py",
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
     ("docs/reference/performance.md", "tests/bench/run"): "needs other systems, and minutes",
     ("docs/operating/network.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
