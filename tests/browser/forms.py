@@ -3,6 +3,7 @@
 
 usage: forms.py --bin DIR [--only NAME]"""
 import json
+import os
 import re
 import sys
 
@@ -44,6 +45,30 @@ def streams(page):
     page.tolerate("status of 409|/streams/scratch .* 404")
     page.change("Delete stream", {"Type scratch to confirm": "scratch"})
     expect("scratch" not in page.cluster.run("weirctl", "stream", "list").stdout, "the stream is still there")
+
+
+def archive(page):
+    cluster = page.cluster
+    page.go("/cluster")
+    page.see("weirctl archive set", "region", "Archive")
+    page.go("/streams/orders/settings")
+    page.see("Off", "region", "Archive")
+    store = os.path.join(cluster.dir, "cold")
+    os.mkdir(store)
+    cluster.run("weirctl", "delivery", "target", "create", "cold", "--folder", store)
+    cluster.run("weirctl", "archive", "set", "--target", "cold", "--lag", "1s")
+    cluster.run("weirctl", "stream", "archive", "orders", "--local", "6h", "--allow-clear")
+    page.see("brokers keep 6 h · a restore would lose at most", "region", "Archive")
+    page.change("Change", {"Retention": "forever"})
+    page.see("Forever", "region", "Retention")
+    page.go("/cluster")
+    page.see("at most the last", "region", "Archive")
+    cluster.local("term", "archivist-1")
+    with shop.traffic(cluster, {"orders": (100, lambda n: {"key": str(n)})}, []):
+        page.see("No worker", "region", "Archive", seconds=60)
+        page.see("is full in", "region", "Archive", seconds=60)
+    cluster.local("start", "archivist-1")
+    page.see("1 worker", "region", "Archive")
 
 
 def times_are_the_users(page):
@@ -195,7 +220,7 @@ def main():
     with Cluster(arguments.bin, controllers=1, console=True) as cluster, Browser(cluster) as page:
         shop.build(cluster)
         return run_all(page.cases(streams, times_are_the_users, queues_and_topics, kcl_and_fan_out, sql_application, deliveries, access,
-                                  brokers), arguments.only)
+                                  archive, brokers), arguments.only)
 
 
 if __name__ == "__main__":

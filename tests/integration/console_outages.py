@@ -24,7 +24,7 @@ ALWAYS = [("/health", {}), ("/overview", {}), ("/cluster", {}), ("/cluster/shard
           ("/search", {"q": "n"}), ("/history", {"of": "cluster"}), ("/history", {"of": "stream/night", "range": "3h"}),
           ("/streams/:stream", S), ("/streams/:stream/shards", S), ("/streams/:stream/records", S), ("/streams/:stream/timeline", S)]
 OTHERS = [("/events", {}), ("/apps/:app", {"app": "reader"}), ("/deliveries", {}), ("/sql/apps", {}), ("/queues", {}), ("/topics", {}),
-          ("/identities", {}), ("/denials", {}), ("/processes/:process/log", {"process": "broker-1"})]
+          ("/identities", {}), ("/denials", {}), ("/archive", {}), ("/processes/:process/log", {"process": "broker-1"})]
 
 
 @functools.cache

@@ -256,6 +256,21 @@ def tour_cluster(world, t):
         t(name)
 
 
+def tour_archive(world, t):
+    t("GET /archive", lambda r: (r["target"], r["loss_ms"], r["disks_last_ms"]) == (None, None, None), ann=200)
+    store = os.path.join(world.cluster.dir, "cold")
+    os.mkdir(store)
+    world.weirctl("delivery", "target", "create", "cold", "--folder", store)
+    world.weirctl("archive", "set", "--target", "cold", "--lag", "1s")
+    for stream in ("payroll", "orders"):
+        world.weirctl("stream", "archive", stream, "--local", "5s", "--allow-clear")
+    t("GET /archive", lambda r: r["streams"] == 2 and r["loss_ms"] is not None and r["stream"]["bytes"] > 0, ann=200, **S)
+    hers = t.ann("GET /archive", **S)
+    same((hers["streams"], "stream" in hers), (1, False), "what Ann sees of the archive")
+    same(t.ann("GET /archive", stream="orders")["stream"]["local_ms"], 5000, "her own stream")
+    Browser(world.console.url, world.user("nobody"))("GET /archive", 403)
+
+
 def tour_end(world, t):
     t("DELETE /sql/apps/:name", name="payroll-sql")
     t("DELETE /deliveries/:name", name="payroll-copy")
@@ -273,7 +288,7 @@ def every_route(world):
     with console(world.cluster, "--read-only") as read_only:
         tour = Tour(world, read_only)
         for part in (tour_streams, tour_consumers, tour_deliveries, tour_sql, tour_live, tour_queues, tour_topics, tour_access,
-                     tour_cluster, tour_end):
+                     tour_cluster, tour_archive, tour_end):
             part(world, tour)
     same(set(ROUTES) - tour.visited, set(), "routes without a case")
     return f"{len(ROUTES)} routes"

@@ -22,6 +22,8 @@ export type Broker = Rates & { name: string; zone: string; host: string; port: n
 export type Move = { /** null if the user cannot see it */ stream: string | null; shard: number; from: string | null; to: string | null; started_ms: number; /** the share of its records that is copied, 0 to 1 */ progress: number | null };
 export type Placement = { complete: boolean; shards: PlacedShard[] };
 export type PlacedShard = { stream: string; shard: number; leader: string | null; replicas: string[]; has_majority: boolean };
+export type Archive = { /** null: the cluster has no archive */ target: string | null; /** the age of the oldest thing that a restore would lose; null: it has no state to begin with */ loss_ms: number | null; /** without uploads; null: no limit is known */ disks_last_ms: number | null; fullest_broker: string | null; workers: number; failing_workers: number; streams: number; /** of the archived streams that the user can see */ bytes: number; /** the one that was asked for, if it is among them */ stream?: ArchivedStream };
+export type ArchivedStream = { /** how long brokers keep its records */ local_ms: number; bytes: number; loss_ms: number; problems: number };
 export type History = { from_ms: number; step_ms: number; /** value i covers the step that starts at from_ms + i * step_ms */ series: Series; /** indexes of values that lack a broker's share */ incomplete: number[] };
 export type Series = { in_bytes_per_s?: (number | null)[]; in_records_per_s?: (number | null)[]; out_bytes_per_s?: (number | null)[]; out_records_per_s?: (number | null)[]; throttles_per_s?: (number | null)[]; /** of a stream */ iterator_age_ms?: (number | null)[]; /** of the cluster, for 15m */ commit_p99_ms?: (number | null)[]; /** of an application; of the cluster, for 15m */ lag_ms?: (number | null)[]; /** of an application */ lag_records?: (number | null)[] };
 export type Events = Paged & { /** here, `total` counts only until past this page */ events: ClusterEvent[] };
@@ -122,6 +124,7 @@ export interface Routes {
   "GET /overview": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Overview };
   "GET /cluster": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Cluster };
   "GET /cluster/shards": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Placement };
+  "GET /archive": { path: Record<never, never>; params: { stream?: string }; reply: Envelope & Archive };
   "GET /history": { path: Record<never, never>; params: { of: string; range?: "15m" | "3h" | "24h" }; reply: Envelope & History };
   "GET /events": { path: Record<never, never>; params: { from_ms?: number; to_ms?: number; stream?: string; topic?: string; q?: string; limit?: number; cursor?: string }; reply: Envelope & Events };
   "GET /processes/:process/log": { path: { process: string }; params: Record<never, never>; reply: Envelope & Log };

@@ -8,6 +8,7 @@ import { Card, Empty, Page } from "@/ui/Layout";
 import { Loaded } from "@/ui/Loaded";
 import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
+import { ArchiveCard } from "./ArchiveCard";
 import { BalanceLeaders, Rebalance, StopRebalance } from "./actions";
 import { BrokerFacts, ProcessPanel } from "./ProcessPanel";
 import { ReplicaLegend, Replicas } from "./Replicas";
@@ -64,6 +65,7 @@ function Details({ cluster }: { cluster: Cluster }) {
           </>
         )}
       </Zones>
+      <ArchiveCard />
       <Card title="Replica moves" aside={cluster.waits_for && sentence(cluster.waits_for)} flush>
         <Table
           label="Replica moves"

@@ -1,13 +1,16 @@
 import type { ReactNode } from "react";
 import type { Stream, Tag } from "@/api/types";
+import { SLOW, useApi } from "@/api/useApi";
 import { byteRate, bytes, count, duration, isKnown, plural, UNKNOWN } from "@/lib/format";
 import { navigate } from "@/lib/router";
 import { humanize, list } from "@/lib/text";
 import { HOUR } from "@/lib/time";
+import { lossText } from "@/pages/cluster/ArchiveCard";
 import { Action } from "@/ui/Action";
 import { Copy } from "@/ui/Copy";
 import { Field } from "@/ui/Field";
 import { Card, display, Empty } from "@/ui/Layout";
+import { Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Time } from "@/ui/Time";
 import "./streams.css";
@@ -17,6 +20,8 @@ interface Props {
 }
 
 const CHANGE = { label: "Change", kind: "quiet" } as const;
+/** WEIR_RETENTION_FOREVER */
+const FOREVER_HOURS = 876_000;
 
 function Setting({ label, value, children }: { label: string; value: ReactNode; children?: ReactNode }) {
   return (
@@ -29,24 +34,42 @@ function Setting({ label, value, children }: { label: string; value: ReactNode; 
 }
 
 function Retention({ stream: { name: stream, retention_hours } }: Props) {
+  const isForever = retention_hours === FOREVER_HOURS;
   return (
-    <Setting label="Retention" value={duration(retention_hours * HOUR)}>
+    <Setting label="Retention" value={isForever ? "Forever" : duration(retention_hours * HOUR)}>
       <Action
         {...CHANGE}
         title="Change retention"
         route="PUT /streams/:stream/retention"
-        initial={{ retention: `${retention_hours}h` }}
+        initial={{ retention: isForever ? "forever" : `${retention_hours}h` }}
         args={(values) => ({ stream, ...values })}
       >
         {({ bind }) => (
           <Field
             label="Retention"
             required
-            hint="1h to 365d. Older records are deleted for good."
+            hint="1h to 365d; if archived, up to 10y or forever. Older records are deleted for good."
             {...bind("retention")}
           />
         )}
       </Action>
+    </Setting>
+  );
+}
+
+function Archived({ stream: { name } }: Props) {
+  const { data, error } = useApi("GET /archive", { stream: name }, SLOW);
+  const archived = data?.stream;
+  if (!data || error) return <Setting label="Archive" value={null} />;
+  if (!archived) return <Setting label="Archive" value="Off" />;
+  const figures = [
+    `${bytes(archived.bytes)} archived`,
+    `brokers keep ${duration(archived.local_ms)}`,
+    `a restore would lose ${lossText(archived.loss_ms)}`,
+  ];
+  return (
+    <Setting label="Archive" value={figures.join(" · ")}>
+      {archived.problems > 0 && <Status tone="problem">{plural(archived.problems, "problem")}</Status>}
     </Setting>
   );
 }
@@ -227,6 +250,7 @@ export function SettingsTab({ stream }: Props) {
         </Setting>
         <Setting label="Created" value={<Time ms={stream.created_ms} to="exact" />} />
         <Retention stream={stream} />
+        <Archived stream={stream} />
         <Mode stream={stream} />
         <Limits stream={stream} />
         <RecordSize stream={stream} />
