@@ -104,8 +104,8 @@ void judge_backlog(struct judge *judge, const struct judge_backlog *backlog)
                                : "start its workers, or delete it: weirctl app delete %s",
                    app->name);
     judge_duration(backlog->retention_ms > backlog->age_ms ? backlog->retention_ms - backlog->age_ms
-                                                          : 0,
-                  left);
+                                                           : 0,
+                   left);
     if (backlog->retention_ms > 0 &&
         backlog->age_ms >= backlog->retention_ms / 100 * EXPIRY_PERCENT) {
         judge_add(

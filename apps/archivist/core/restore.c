@@ -97,9 +97,9 @@ static enum status check_log(struct archive_job *job, const struct archive_tip *
 {
     struct archive_log log;
     enum status status = job->io->tell(job->io->context, &job->row, tip, &log, &job->error);
-    return status != STATUS_OK                         ? (job_is_damage(status) ? STATUS_UNAVAILABLE : status)
+    return status != STATUS_OK ? (job_is_damage(status) ? STATUS_UNAVAILABLE : status)
            : log.has_tip || tip->end < log.start.end ? STATUS_OK
-                                                       : STATUS_CORRUPT;
+                                                     : STATUS_CORRUPT;
 }
 
 /* NOT_FOUND, CORRUPT: it is not to be adopted. */
@@ -143,8 +143,8 @@ static enum status try_head(struct archive_job *job, struct archive_object head,
 static enum status choose(struct candidates *all, struct archive_change *best)
 {
     enum status status = STATUS_NOT_FOUND;
-    for (size_t i = 0; i < all->count && all->heads[i].end > best->head.end && job_is_damage(status);
-         i++) {
+    for (size_t i = 0;
+         i < all->count && all->heads[i].end > best->head.end && job_is_damage(status); i++) {
         status = try_head(all->job, all->heads[i], best);
     }
     return job_is_damage(status) ? STATUS_OK : status;
@@ -178,8 +178,8 @@ static enum status adopt(struct archive_job *job)
     enum status status = STATUS_OK;
     /* Lines before the one of the row's head have nothing that continues it. */
     uint64_t line = job->view.line;
-    for (size_t i = 0; i < job->view.old_line_count && line != job->row.head.line && status == STATUS_OK;
-         i++) {
+    for (size_t i = 0;
+         i < job->view.old_line_count && line != job->row.head.line && status == STATUS_OK; i++) {
         line = job->view.old_lines[i];
         status = list_heads(&all, line);
     }
@@ -238,7 +238,8 @@ static enum status resume(struct archive_job *job, const struct archive_packs *p
 {
     enum status status = STATUS_MORE;
     while (status == STATUS_MORE) {
-        status = job->row.chain_ms == 0 || job->row.tip.is_sealed ? STATUS_OK : take_packs(job, packs);
+        status =
+            job->row.chain_ms == 0 || job->row.tip.is_sealed ? STATUS_OK : take_packs(job, packs);
     }
     AUTO(tree_free) struct tree *tree = NULL;
     status = status == STATUS_OK ? tree_open(job, &job->row.head, false, &tree) : status;

@@ -119,7 +119,8 @@ static enum status make_target(const struct options *o, struct target *t, struct
         !copy_text(t->access_key, sizeof(t->access_key), getenv("AWS_ACCESS_KEY_ID")) ||
         !copy_text(t->secret, sizeof(t->secret), getenv("AWS_SECRET_ACCESS_KEY")) ||
         !copy_text(t->session_token, sizeof(t->session_token), getenv("AWS_SESSION_TOKEN"))) {
-        return error_set(error, STATUS_INVALID, "the address, the region or a credential is too long");
+        return error_set(error, STATUS_INVALID,
+                         "the address, the region or a credential is too long");
     }
     if (t->access_key[0] == '\0' || t->secret[0] == '\0' || o->bucket[0] == '\0') {
         return error_set(error, STATUS_INVALID,
@@ -237,8 +238,9 @@ static void describe(FILE *to, const struct search *s, const struct found *state
 static enum status choose_line(struct search *s)
 {
     if (s->lines.count == 0) {
-        return error_set(&s->error, STATUS_NOT_FOUND,
-                         "there is no archived state: check --bucket, --prefix, --cluster and --line");
+        return error_set(
+            &s->error, STATUS_NOT_FOUND,
+            "there is no archived state: check --bucket, --prefix, --cluster and --line");
     }
     array_sort(s->lines.items, s->lines.count, sizeof(*s->lines.items), compare_newest_first);
     for (size_t i = 0; i < s->lines.count && s->lines.count > 1; i++) {
@@ -293,7 +295,8 @@ static enum status write_newest(struct search *s)
     }
     enum status status = STATUS_CORRUPT;
     const struct found *state = s->states.items;
-    for (; state < s->states.items + s->states.count && archive_name_time(state->key) != 0; state++) {
+    for (; state < s->states.items + s->states.count && archive_name_time(state->key) != 0;
+         state++) {
         status = download(s, state, fd);
         if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND) {
             break;
@@ -328,8 +331,8 @@ int fetch_state_main(int argc, char **argv)
     /* The address is the operator's own, so it may be on this machine. */
     status = status == STATUS_OK ? guard_parse("127.0.0.0/8,::1", &guard, &s.error) : status;
     status = status == STATUS_OK ? make_target(&options, &s.target, &s.error) : status;
-    if (status == STATUS_OK &&
-        (curl_global_init(CURL_GLOBAL_DEFAULT) != 0 || (s.sink = sink_new(&guard, &never)) == NULL)) {
+    if (status == STATUS_OK && (curl_global_init(CURL_GLOBAL_DEFAULT) != 0 ||
+                                (s.sink = sink_new(&guard, &never)) == NULL)) {
         status = error_set(&s.error, STATUS_NO_MEMORY, "out of memory");
     }
     status = status == STATUS_OK ? search_all(&s) : status;

@@ -138,9 +138,8 @@ int run_stream_archive(struct program *program, const char *const *words)
     values_exclusive(&values, "--off", "--local");
     values_exclusive(&values, "--off", "--allow-clear");
     values_require(&values, is_off || !program->accept_loss, "--accept-loss needs --off");
-    uint64_t local_ms =
-        period(&values, "--local", HOUR_MS, (uint64_t)ARCHIVE_LOCAL_S_MIN * SECOND_MS,
-               (uint64_t)8760 * HOUR_MS);
+    uint64_t local_ms = period(&values, "--local", HOUR_MS,
+                               (uint64_t)ARCHIVE_LOCAL_S_MIN * SECOND_MS, (uint64_t)8760 * HOUR_MS);
     int code = values_finish(&values);
     if (code != EXIT_CODE_OK) {
         return code;

@@ -114,8 +114,9 @@ static void print_findings(const struct weir_archive *archive)
                      archive->problem_count - PROBLEMS_SHOWN);
     }
     if (archive->needs_adoption) {
-        print_advice("note:", "this cluster was restored, and deletes no objects from before that",
-                     "unless this is a drill, or the original may still run: weirctl archive adopt");
+        print_advice(
+            "note:", "this cluster was restored, and deletes no objects from before that",
+            "unless this is a drill, or the original may still run: weirctl archive adopt");
     }
 }
 

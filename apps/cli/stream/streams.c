@@ -92,8 +92,8 @@ int run_stream_retention(struct program *program, const char *const *words)
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
     struct weir_error error;
-    if (weir_stream_retention(program->client, words[0], hours, program->timeout_ms,
-                              &error) != WEIR_OK) {
+    if (weir_stream_retention(program->client, words[0], hours, program->timeout_ms, &error) !=
+        WEIR_OK) {
         return program_error(program, &error);
     }
     return program_changed(program, words[0], !program->no_wait);

@@ -110,8 +110,8 @@ TEST(lag_says_what_is_at_stake)
 TEST(each_kind_of_problem_has_its_remedy)
 {
     static struct weir_archive_problem problems[] = {
-        {WEIR_ARCHIVE_LOST, "old", 0, 1, 2},         {WEIR_ARCHIVE_DAMAGED, "orders", 3, 100, 200},
-        {WEIR_ARCHIVE_DAMAGED, "orders", 4, 0, 10},  {WEIR_ARCHIVE_GAP, "clicks", 1, 5, 9},
+        {WEIR_ARCHIVE_LOST, "old", 0, 1, 2},        {WEIR_ARCHIVE_DAMAGED, "orders", 3, 100, 200},
+        {WEIR_ARCHIVE_DAMAGED, "orders", 4, 0, 10}, {WEIR_ARCHIVE_GAP, "clicks", 1, 5, 9},
         {WEIR_ARCHIVE_FORK, "trades", 2, 777, 778},
     };
     begin();

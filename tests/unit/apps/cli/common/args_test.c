@@ -140,7 +140,7 @@ TEST(a_retention_may_be_years_or_forever)
     static const struct {
         const char *text;
         uint32_t hours;
-    } good[] = {{"24", 24},     {"30d", 720},        {"1y", 8760},
+    } good[] = {{"24", 24},     {"30d", 720},         {"1y", 8760},
                 {"10y", 87600}, {"1.5 years", 13140}, {"Forever", 876000}};
     static const char *const bad[] = {"", "0", "90m", "11y", "87601", "y", "1.2.3y", "1yy", "-1y"};
     struct error error;
