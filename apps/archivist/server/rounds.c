@@ -65,7 +65,8 @@ static bool pack_shard(struct round *round, uint64_t shard, uint64_t since_ms)
     worker_lock(worker);
     const struct slot *slot = slot_find(worker, shard);
     bool is_wanted = slot != NULL && slot->row.state == ARCHIVE_ACTIVE &&
-                     slot_safe_ms(slot) < since_ms && slot->tenure.pending_bytes < BUSY_BYTES &&
+                     slot_safe_ms(worker, slot) < since_ms &&
+                     slot->tenure.pending_bytes < BUSY_BYTES &&
                      lane_begin(round->lane, slot, &job) && job.view.line == round->job.view.line;
     if (is_wanted) {
         packed.cursor = slot->cursor;

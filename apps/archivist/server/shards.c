@@ -71,16 +71,17 @@ void slot_remove(struct worker *worker, struct slot *slot)
     free(slot);
 }
 
-/* Until the worker has looked, only the row tells. A shard without pieces may be as old as its
- * stream; nobody has promised anything for it before archiving was switched on. */
-uint64_t slot_safe_ms(const struct slot *slot)
+/* Until the worker has looked, only the rows tell. A shard without pieces is younger than its
+ * parents' records. Without those it may be as old as its stream, which only controllers know: 0. */
+uint64_t slot_safe_ms(const struct worker *worker, const struct slot *slot)
 {
     const struct archive_row *row = &slot->row;
-    uint64_t seen_ms = max_u64(slot->tenure.safe_ms, slot->packed_ms);
-    return row->tip.is_sealed     ? UINT64_MAX
-           : seen_ms != 0         ? max_u64(seen_ms, row->tip.last_ms)
-           : row->tip.last_ms != 0 ? row->tip.last_ms
-                                  : max_u64(row->since_ms, row->chain_ms);
+    uint64_t safe_ms = max_u64(max_u64(slot->tenure.safe_ms, slot->packed_ms), row->tip.last_ms);
+    for (uint32_t i = 0; i < row->parent_count && safe_ms == 0; i++) {
+        const struct slot *parent = slot_find(worker, row->shard >> 32 << 32 | row->parents[i]);
+        safe_ms = parent == NULL ? 0 : parent->row.tip.last_ms;
+    }
+    return row->tip.is_sealed ? UINT64_MAX : safe_ms;
 }
 
 uint64_t *slots_own(const struct worker *worker, size_t *out_count)

@@ -85,7 +85,7 @@ static void add_reports(const struct worker *worker, Weir__ArchiveSync *out, str
             report->safe_ms = worker->view.now_ms;
             out->reports[out->n_reports++] = report;
         }
-        report->safe_ms = min_u64(report->safe_ms, slot_safe_ms(slot));
+        report->safe_ms = min_u64(report->safe_ms, slot_safe_ms(worker, slot));
         report->pending_bytes += slot->tenure.pending_bytes;
     }
 }

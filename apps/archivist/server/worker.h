@@ -167,7 +167,7 @@ struct slot *slot_update(struct worker *worker, const struct archive_row *row);
 void slot_assign(struct worker *worker, struct slot *slot, bool is_mine);
 void slot_remove(struct worker *worker, struct slot *slot);
 /* Before when all that was committed is in the store. */
-uint64_t slot_safe_ms(const struct slot *slot);
+uint64_t slot_safe_ms(const struct worker *worker, const struct slot *slot);
 /* Of this worker's shards, for the caller to free. NULL: out of memory. */
 uint64_t *slots_own(const struct worker *worker, size_t *out_count);
 
