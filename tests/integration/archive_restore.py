@@ -40,7 +40,7 @@ def data_of(cluster, name):
 
 
 def lose(cluster):
-    """All processes die at the same moment, and all data directories are deleted."""
+    """Returns a function that kills all processes at the same moment, and deletes all data directories."""
     pids = [int(pid) for pid in re.findall(r"^\S+ +running +(\d+)", cluster.local("status"), re.M)]
     expect(len(pids) >= len(cluster.names()), f"only {len(pids)} processes run")
     return lambda: destroy(cluster, pids)
@@ -437,6 +437,19 @@ def the_state_is_ahead_of_the_records(options):
         no_problems(archive)
 
 
+def older_records_count_as_unsaved(options):
+    """Those from before their stream was archived, too."""
+    with archived(options.bin, options.store) as archive, archive.away():
+        archive.cluster.create("orders", 1)
+        archive.cluster.run("weir", "put", "orders", stdin="old\n")
+        put_by = time.time()
+        archive.cluster.run("weirctl", "stream", "archive", "orders", "--allow-clear")
+        archive.wait("the worker reports the record", lambda: archive.status()["streams"][0]["pending_bytes"])
+        age_ms = int((time.time() - put_by) * 1000)
+        lag_ms = archive.status()["streams"][0]["lag_ms"]
+        expect(lag_ms >= age_ms, f"a restore would lose a record of {age_ms} ms ago, but is said to lose only {lag_ms} ms")
+
+
 # ---- partial losses ----
 
 
@@ -570,8 +583,8 @@ def restores_of_two_sizes(options):
     return "until it takes puts: " + ", ".join(f"{seconds_to_restore(options, size):.1f} s with {size} MiB" for size in (32, 320))
 
 
-MAIN = (the_steps_of_the_page, everything_is_lost_under_load, the_state_is_ahead_of_the_records, a_survivor_is_behind_the_archive,
-        the_controllers_come_back_from_an_old_backup, a_drill_changes_nothing)
+MAIN = (the_steps_of_the_page, everything_is_lost_under_load, the_state_is_ahead_of_the_records, older_records_count_as_unsaved)
+OTHERS = (a_survivor_is_behind_the_archive, the_controllers_come_back_from_an_old_backup, a_drill_changes_nothing)
 
 
 def main():
@@ -579,7 +592,7 @@ def main():
     with_boto3()
     if options.store:
         prepare(KCL, "Libraries.java")
-    cases = MAIN + ((restores_of_two_sizes,) if options.store else ())
+    cases = MAIN + OTHERS + ((restores_of_two_sizes,) if options.store else ())
     return run_all([(case.__name__, lambda case=case: case(options)) for case in cases], options.only)
 
 
