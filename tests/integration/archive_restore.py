@@ -9,7 +9,6 @@ usage: archive_restore.py --bin DIR [--main] [--only WORDS] [--store NAME] [--lo
 import collections
 import contextlib
 import hashlib
-import json
 import os
 import random
 import re
@@ -24,7 +23,7 @@ from archived import PREFIX, Archive, archived
 from cluster import LOCAL, TREE, Cluster, arguments_of, expect, patient, run_all
 from kinesis_api import with_boto3
 from markdown import section
-from maven import Program, prepare
+from maven import SECONDS, Program, prepare
 from tools import run_main
 
 LAG_S = 1
@@ -189,7 +188,7 @@ def wait_read(archive, readers, wanted):
             missing = sorted(wanted - set(reader.lines()))
             expect(not missing, f"{len(missing)} are missing, from {missing[:1]} to {missing[-1:]}")
             return True
-        archive.wait(f"{name} has every line", has_all, seconds=120)
+        archive.wait(f"{name} has every line", has_all, seconds=SECONDS if isinstance(reader, Kcl) else 60)
 
 
 # ---- the page ----
@@ -384,8 +383,8 @@ def everything_is_lost_under_load(options):
         kept, lost_ages = set(), []
 
         for loss in range(losses + 1):
-            # KCL needs a while to start. It is there at every fifth loss, and has those before to catch up on.
-            running = {name: reader for name, reader in readers.items() if not isinstance(reader, Kcl) or loss % 5 == 0 or loss == losses}
+            # Each start of KCL takes minutes of its own waiting. It dies in the first loss, and catches up after the third.
+            running = {name: reader for name, reader in readers.items() if not isinstance(reader, Kcl) or loss in (0, min(3, losses))}
             for reader in running.values():
                 reader.start()
             kept = put_and_check(records, kept)
