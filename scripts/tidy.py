@@ -114,7 +114,7 @@ LAYERS = {
     "client/consumer": "proto/schema client/handle client/reader",
     "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
-    "apps/status": "",
+    "apps/status": "lib/delivery/spec",
     "apps/delivery/enqueue": "client/cluster proto/schema",
     "apps/delivery/topics": "client/consumer client/handle client/reader lib/delivery/spec lib/topics proto/schema",
 }

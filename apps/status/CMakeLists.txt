@@ -1,5 +1,6 @@
 # Health, lag and rates of a cluster, for weirctl and the console. Nothing here prints.
 weir_library(status_text SOURCES prom.c size.c LINK base)
 weir_library(status
-    SOURCES backlog.c description.c finding.c health.c judge.c judge_reports.c lag.c meter.c processes.c series.c
-    LINK status_text weir_client PkgConfig::OPENSSL m)
+    SOURCES backlog.c deliveries.c description.c finding.c health.c judge.c judge_reports.c lag.c meter.c processes.c
+            series.c
+    LINK status_text delivery_spec weir_client PkgConfig::OPENSSL m)

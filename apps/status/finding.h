@@ -10,7 +10,8 @@ struct judge_finding {
     bool stops;      /* a problem because of which records are refused or cannot be read now */
     char what[JUDGE_TEXT_BYTES], todo[JUDGE_TEXT_BYTES];
     const char *code; /* "broker_down": stable, unlike the sentences */
-    const char *kind; /* of its subject: cluster, broker, controller, app, queue or topic */
+    const char
+        *kind; /* of its subject: cluster, broker, controller, app, delivery, queue or topic */
     char name[JUDGE_NAME_BYTES];    /* of its subject; "": no single one */
     char command[JUDGE_TEXT_BYTES]; /* that fixes it or shows more; or "" */
 };

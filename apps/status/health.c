@@ -9,7 +9,9 @@
 #include <openssl/x509.h>
 
 #include "apps/status/backlog.h"
+#include "apps/status/deliveries.h"
 #include "apps/status/prom.h"
+#include "apps/status/rules.h"
 #include "base/address.h"
 #include "base/cleanup.h"
 
@@ -142,6 +144,27 @@ static enum weir_status check_topics(const struct health_options *options, struc
     return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without topics */
 }
 
+/* Applications may use all the time that is left. Failing deliveries are listed last, as in the console. */
+static void check_consumers(const struct health_options *options, const struct budget *budget,
+                            struct health *out)
+{
+    const struct probe probe = {.client = options->client,
+                                .until_ms = budget->begin_ms + budget->total_ms};
+    struct judge_finding failing = {0};
+    if (options->skips_apps) {
+        out->apps = out->deliveries = WEIR_CANCELLED;
+        return;
+    }
+    enum weir_status status = deliveries_find_failing(
+        options->client, time_for_step(budget, PROCESSES_PERCENT), &failing);
+    out->deliveries = status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without them */
+    out->apps = backlogs_judge(&probe, &out->judge);
+    if (failing.code != NULL) {
+        judge_add(&out->judge, ABOUT(failing.code, failing.kind, failing.name, failing.command),
+                  WARNING, failing.todo, "%s", failing.what);
+    }
+}
+
 /* ---- finding the controllers ---- */
 
 enum { BOOTSTRAP_MAX = 16 }; /* the client takes no longer list */
@@ -215,12 +238,10 @@ enum weir_status health_check(const struct health_options *options, struct healt
                               struct weir_error *error)
 {
     const struct budget budget = {.begin_ms = clock_steady_ms(), .total_ms = options->total_ms};
-    const struct probe probe = {.client = options->client,
-                                .until_ms = budget.begin_ms + budget.total_ms};
     struct judge *judge = &out->judge;
     struct weir_cluster *cluster = NULL;
     memset(out, 0, sizeof(*out));
-    out->apps = out->queues = out->topics = WEIR_UNAVAILABLE;
+    out->apps = out->deliveries = out->queues = out->topics = WEIR_UNAVAILABLE;
     if (get_status(options, &budget, judge, &cluster, error) == WEIR_OK) {
         if (processes_ask_of(options->client, cluster, WEIR_PROCESS_METRICS, NULL, NULL,
                              time_for_step(&budget, PROCESSES_PERCENT), &out->processes,
@@ -235,7 +256,7 @@ enum weir_status health_check(const struct health_options *options, struct healt
             out->queues =
                 check_queues(options, cluster, judge, time_for_step(&budget, PROCESSES_PERCENT));
             out->topics = check_topics(options, judge, time_for_step(&budget, PROCESSES_PERCENT));
-            out->apps = options->skips_apps ? WEIR_CANCELLED : backlogs_judge(&probe, judge);
+            check_consumers(options, &budget, out);
         }
     } else if (judge->count == 0) {
         return error->status;

@@ -10,7 +10,7 @@ struct health_options {
     struct weir_client *client;
     const char *bootstrap, *cert_file; /* that the client was opened with; or NULL */
     uint32_t total_ms;
-    bool skips_apps; /* their check reads records */
+    bool skips_apps; /* and deliveries: their checks need more than the right to read status */
 };
 
 /* Too large for the stack. */
@@ -18,7 +18,7 @@ struct health {
     struct judge judge;
     /* With their metrics, for processes_release(). Empty if no controller gave its status. */
     struct processes processes;
-    enum weir_status apps, queues, topics; /* OK, or why they were not checked */
+    enum weir_status apps, deliveries, queues, topics; /* OK, or why they were not checked */
 };
 
 /* OK even if the cluster is down: that is a finding. An error is the caller's, such as DENIED. */

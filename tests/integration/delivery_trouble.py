@@ -77,6 +77,12 @@ class Rig:
         self.cluster.local("kill", "delivery-1")
         self.cluster.local("start", "delivery-1")
 
+    def failing(self):
+        """The commands that weirctl health suggests for deliveries."""
+        report = json.loads(self.cluster.run("weirctl", "health", "--json", "--timeout", "30s", check=False).stdout)
+        expect(report["deliveries_checked"], report)
+        return [finding["command"] for finding in report["findings"] if finding["code"] == "delivery_failing"]
+
     def waiting_seconds(self, name):
         with urllib.request.urlopen(f"http://{self.metrics}/metrics", timeout=10) as page:
             found = re.search(rf'^weir_delivery_waiting_seconds{{delivery="{name}"}} (\S+)', page.read().decode(), re.M)
@@ -159,6 +165,7 @@ def corrected_twice(rig):
     rig.deliver("twice", keyed(20), "--target", "twice", "--bucket", "rwa", "--backup", "lake", "--backup-all", "--backup-prefix", "twice-all/")
     rig.waits("twice", "no bucket rwa")
     wait_until(lambda: rig.waiting_seconds("twice"), 30, "the metric does not show that it waits")
+    expect(rig.failing() == ["weirctl delivery describe twice"], "weirctl health does not name it")
     expect("no bucket rwa" in rig.ctl("test", "twice", check=False).stdout, "the test passes")
     rig.kill_worker()
     rig.ctl("update", "twice", "--bucket", "raw", "--prefix", "denied/")
@@ -168,6 +175,7 @@ def corrected_twice(rig):
     rig.ctl("update", "twice", "--partition", "k=.k", "--prefix", "good/!{partitionKeyFromQuery:k}/")
     rig.wait("twice", lambda: (store.lines(), len(store.objects), rig.lines("twice-all")), (keyed(20), 20, keyed(20)))
     wait_until(lambda: rig.waiting_seconds("twice") == 0, 30, "the metric still shows that it waits")
+    wait_until(lambda: not rig.failing(), 30, "weirctl health still names it")
 
 
 def killed_after_a_move(rig):

@@ -38,6 +38,7 @@ static int print(const struct program *program, const struct health *health)
             json_bool(&json, "takes_records", !judge_stops(judge));
         }
         json_bool(&json, "applications_checked", health->apps == WEIR_OK);
+        json_bool(&json, "deliveries_checked", health->deliveries == WEIR_OK);
         json_bool(&json, "queues_checked", health->queues == WEIR_OK);
         json_bool(&json, "topics_checked", health->topics == WEIR_OK);
         json_array_begin(&json, "findings");
@@ -62,6 +63,7 @@ static int print(const struct program *program, const struct health *health)
     }
     print_unchecked("queues", health->queues, "weir:DescribeCluster");
     print_unchecked("topics", health->topics, "an admin certificate");
+    print_unchecked("deliveries", health->deliveries, "firehose:DescribeDeliveryStream");
     print_unchecked("applications", health->apps, "weir:DescribeApplication on *");
     return EXIT_CODE_OK;
 }

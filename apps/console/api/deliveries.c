@@ -1,61 +1,26 @@
 /* Failing deliveries, and the name of the object that one would write. The other routes are commands. */
-#include <stdio.h>
-
+#include "apps/status/deliveries.h"
 #include "apps/console/api/shared.h"
 #include "apps/console/records/newest.h"
 #include "lib/delivery/name/name.h"
 #include "lib/delivery/spec/path.h"
-#include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/spec.h"
 
 enum { CHECK_EVERY_MS = 10000, CHECK_MS = 600 };
 
-/* Describes the first one, and returns their number. */
-static unsigned find_failing(const struct weir_definitions *list, struct judge_finding *out)
-{
-    unsigned count = 0;
-    for (size_t i = 0; i < list->count; i++) {
-        const struct weir_definition *one = &list->definitions[i];
-        struct report report;
-        bool fails = false;
-        for (size_t k = 0; !one->paused && !fails && k < list->report_count; k++) {
-            const struct weir_report *from = &list->reports[k];
-            fails = from->definition == one->id &&
-                    report_parse(bytes_of(from->body, from->body_size), &report) == STATUS_OK &&
-                    report.trouble[0] != '\0';
-        }
-        if (fails && count++ == 0) {
-            (void)snprintf(out->name, sizeof(out->name), "%s", one->name);
-        }
-    }
-    (void)snprintf(out->what, sizeof(out->what),
-                   count > 1 ? "delivery %.128s and %u more are failing"
-                             : "delivery %.128s is failing",
-                   out->name, count - 1);
-    return count;
-}
-
 struct delivery_trouble deliveries_check(struct call *call)
 {
-    const struct weir_define_options options = {
-        .what = WEIR_DEFINE_LIST, .definition.kind = SPEC_KIND, .want_reports = true};
     struct user_session *session = call->session;
     struct delivery_trouble *trouble = &session->rights.deliveries;
-    struct weir_definitions *list = NULL;
     LOCKED(&session->rights.lock);
     if (!call->collector->has_controller ||
         clock_steady_ms() < session->rights.deliveries_ms + CHECK_EVERY_MS) {
         return *trouble;
     }
     session->rights.deliveries_ms = clock_steady_ms();
-    if (weir_define(call->client, &options, CHECK_MS, &list, NULL) == WEIR_OK) {
+    if (deliveries_find_failing(call->client, CHECK_MS, &trouble->finding) == WEIR_OK) {
         uint64_t since_ms = trouble->since_ms != 0 ? trouble->since_ms : clock_unix_ms();
-        trouble->finding =
-            (struct judge_finding){.code = "delivery_failing",
-                                   .kind = "delivery",
-                                   .todo = "fix the cause of its last error; it retries by itself"};
-        trouble->since_ms = find_failing(list, &trouble->finding) > 0 ? since_ms : 0;
-        weir_definitions_free(list);
+        trouble->since_ms = trouble->finding.code != NULL ? since_ms : 0;
     }
     return *trouble;
 }
