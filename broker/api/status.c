@@ -69,6 +69,17 @@ static void add_metrics(const struct api *api, struct status_row *row, const str
     row->message.metrics = &row->metrics;
 }
 
+/* While the log is being reread, record_ms may be that of an older record. */
+static uint64_t newest_ms(const struct shard *shard)
+{
+    if (!shard->is_last_ms_known) {
+        return 0;
+    }
+    return shard->record_ms != 0 && shard->producers_built && !shard->is_rebuilding
+               ? shard->record_ms
+               : shard->last_ms;
+}
+
 static void fill(const struct api *api, struct status_row *row, const struct shard *shard)
 {
     struct replica_view view;
@@ -85,6 +96,7 @@ static void fill(const struct api *api, struct status_row *row, const struct sha
     row->message.durable_end = view.durable_end;
     row->message.end = view.last.end;
     row->message.uncertain = view.uncertain;
+    row->message.newest_ms = newest_ms(shard);
     row->message.members = row->members;
     add_metrics(api, row, shard);
     if (view.role == REPLICA_LEADING) {

@@ -42,12 +42,23 @@ struct shard_gaps {
 struct described_stream {
     struct weir_stream stream;
     struct shard_gaps *gaps; /* by shard number */
+    uint64_t *newest_ms;     /* by shard number */
     char key[WEIR_RING_KEY_ID_BYTES];
 };
 
 static struct shard_gaps *gaps_of(const struct weir_stream *stream)
 {
     return ((const struct described_stream *)stream)->gaps;
+}
+
+static uint64_t *newest_ms_of(const struct weir_stream *stream)
+{
+    return ((const struct described_stream *)stream)->newest_ms;
+}
+
+uint64_t weir_stream_newest_ms(const struct weir_stream *stream, uint32_t shard)
+{
+    return stream->shards != NULL && shard < stream->shard_count ? newest_ms_of(stream)[shard] : 0;
 }
 
 const char *weir_stream_key(const struct weir_stream *stream)
@@ -65,6 +76,7 @@ void weir_stream_free(struct weir_stream *stream)
         free(gaps[i].values);
     }
     free(gaps);
+    free(newest_ms_of(stream));
     free(stream->shards);
     free(stream);
 }
@@ -173,7 +185,8 @@ static struct weir_stream *make_stream(const struct route *metadata, const struc
     }
     stream->shards = calloc(row->shard_count + (size_t)1, sizeof(*stream->shards));
     described->gaps = calloc(row->shard_count + (size_t)1, sizeof(*described->gaps));
-    if (stream->shards == NULL || described->gaps == NULL) {
+    described->newest_ms = calloc(row->shard_count + (size_t)1, sizeof(*described->newest_ms));
+    if (stream->shards == NULL || described->gaps == NULL || described->newest_ms == NULL) {
         weir_stream_free(stream);
         return NULL;
     }
@@ -277,6 +290,7 @@ static void take_status(struct weir_stream *stream, Weir__ShardStatus *status)
     shard->log_start = status->log_start;
     shard->commit = status->commit;
     shard->end = status->end;
+    newest_ms_of(stream)[number] = status->newest_ms;
     take_metrics(shard, status->metrics);
     for (size_t i = 0; i < status->n_members; i++) {
         take_member(shard, gaps, status->members[i]);

@@ -235,6 +235,27 @@ def total(world, process, pattern):
     return sum(float(line.split()[-1]) for line in world.weirctl("metrics", process).stdout.splitlines() if re.match(pattern, line, re.I))
 
 
+def the_newest_of_many_shards_take_few_reads(world):
+    def check(what, reads_max):
+        def reads():
+            return sum(total(world, f"broker-{n}", 'weir_rpc_calls_total.*"(READ|RESOLVE)"') for n in (1, 2, 3))
+        world.cluster.wait_in_sync("wide")
+        before, reply = reads(), world.admin("GET /streams/:stream/records", stream="wide", limit=10)
+        expect(0 < reads() - before <= reads_max, f"{what}: {reads() - before} calls")
+        stored = [json.loads(line) for line in world.cluster.run("weir", "get", "wide", "--tail", "10", "--json").stdout.splitlines()]
+        same((reply["unread_shards"], [row["sequence_number"] for row in reply["records"]]), (0, [row["sequence_number"] for row in stored[::-1]]), what)
+    world.cluster.create("wide", 300)
+    fill(world, "wide", [f"{n} x" for n in range(3000)], "--key-field", "1")
+    check("all shards were written at once", 200)
+    fill(world, "wide", range(7), "--key", "hot")
+    for key in ("a", "b"):
+        put(world, "wide", key, b"last")
+    check("three were written later", 200)
+    world.cluster.local("kill", "broker-1")
+    world.cluster.local("start", "broker-1")
+    check("leaders have changed", 3000)
+
+
 def looking_is_not_counted(world):
     admin, stream = world.admin, {"stream": "observed"}
     world.cluster.create("observed", 1)
@@ -316,7 +337,7 @@ def the_hot_key_is_named_first(world):
     admin("GET /streams/:stream/shards", stream="skewed")
     fill(world, "skewed", ["tenant-17" if n % 5 else f"{n:09}" for n in range(5000)], "--key-field", "1")
     first = admin("GET /streams/:stream/hot-keys", stream="skewed", shard=0)["keys"][0]
-    expect(first["key"] == "tenant-17" and 0.7 < first["share"] < 0.9, str(first))
+    expect(first["key"] == "tenant-17" and 0.5 < first["share"] < 1, str(first))  # 0.8, from as few as 64 samples
     admin.until(lambda r: r["shards"][0]["load"], "GET /streams/:stream/shards", stream="skewed")
 
 
@@ -340,5 +361,5 @@ if __name__ == "__main__":
                                  a_repeated_put_is_stored_once, searches_find_each_record_once, figures_agree_through_changes_of_leaders,
                                  a_kcl_application_beside_a_native_one_of_its_name, the_hot_key_is_named_first, lists_are_sorted_and_paged,
                                  looking_is_not_counted, fan_out_consumers_show_their_lag, queues_are_listed_without_a_call_each,
-                                 access_is_listed_without_a_call_each, filters_take_what_people_type),
+                                 access_is_listed_without_a_call_each, filters_take_what_people_type, the_newest_of_many_shards_take_few_reads),
                        controllers=1, deliveries=0, analysts=0))

@@ -66,8 +66,10 @@ static bool add_marks(struct tail *tail, const struct weir_stream *stream)
     tail->marks = marks;
     for (; tail->mark_count < stream->shard_count; tail->mark_count++) {
         const struct weir_shard *shard = &stream->shards[tail->mark_count];
+        uint64_t newest_ms = weir_stream_newest_ms(stream, shard->number);
         bool is_at_end = shard_has_offsets(shard) &&
-                         (!has_from || weir_stream_records_from(stream, shard->number, 0) == 0);
+                         (!has_from || weir_stream_records_from(stream, shard->number, 0) == 0 ||
+                          (newest_ms != 0 && newest_ms < tail->scan->reading.from_ms));
         marks[tail->mark_count] = (struct range){.shard = shard->number,
                                                  .next = !is_start   ? 0
                                                          : is_at_end ? shard->commit

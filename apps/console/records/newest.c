@@ -80,8 +80,8 @@ void newest_sort(struct newest *newest)
 
 /* How far back a shard has been read. */
 struct depth {
-    uint64_t offset;
-    struct weir_read_record oldest; /* arrival_ms 0: none yet */
+    uint64_t offset, window;        /* the size of the next one */
+    struct weir_read_record oldest; /* the unread records precede it; arrival_ms 0: unknown */
     bool has_failed;
 };
 
@@ -94,26 +94,38 @@ static bool on_record(const struct weir_read_record *record, void *context)
 {
     struct descent *descent = context;
     struct weir_read_record *oldest = &descent->depths[record->position.shard].oldest;
-    if (oldest->position.arrival_ms == 0 || record->position.offset < oldest->position.offset) {
+    if (record->position.offset < oldest->position.offset) {
         *oldest = *record;
     }
     newest_offer(descent->newest, record);
     return true;
 }
 
+static int by_last_write(const void *left, const void *right, void *context)
+{
+    const struct range *a = left, *b = right;
+    const struct depth *depths = context;
+    return record_compare(&depths[b->shard].oldest, &depths[a->shard].oldest);
+}
+
+/* For the first `most` shards whose unread records may be among the newest, and for all of which that
+ * is unknown. */
 static size_t plan_windows(const struct descent *descent, const struct range *ranges, size_t count,
-                           uint64_t size, struct range *out)
+                           size_t most, struct range *out)
 {
     const struct newest *newest = descent->newest;
     const struct record_row *bar = newest->count == newest->wanted ? oldest_of(newest) : NULL;
     size_t planned = 0;
     for (size_t i = 0; i < count; i++) {
         struct depth *depth = &descent->depths[ranges[i].shard];
-        bool is_too_old = bar != NULL && depth->oldest.position.arrival_ms != 0 &&
-                          record_compare(&depth->oldest, &bar->record) <= 0;
-        if (depth->offset > ranges[i].next && !is_too_old && !depth->has_failed) {
+        bool is_wanted =
+            depth->oldest.position.arrival_ms == 0 ||
+            (planned < most && (bar == NULL || record_compare(&depth->oldest, &bar->record) > 0));
+        if (depth->offset > ranges[i].next && is_wanted && !depth->has_failed) {
             uint64_t end = depth->offset;
-            depth->offset -= min_u64(size, end - ranges[i].next);
+            depth->offset -= min_u64(depth->window, end - ranges[i].next);
+            depth->window =
+                min_u64(depth->window * WINDOW_GROWTH, newest->wanted + FIRST_WINDOW_MAX);
             out[planned++] =
                 (struct range){.shard = ranges[i].shard, .next = depth->offset, .end = end};
         }
@@ -139,16 +151,23 @@ size_t newest_read(struct newest *newest, struct call *call, const struct weir_s
         return count;
     }
     for (size_t i = 0; i < count; i++) {
-        depths[ranges[i].shard].offset = ranges[i].end;
+        uint32_t shard = ranges[i].shard;
+        depths[shard] =
+            (struct depth){.offset = ranges[i].end,
+                           .window = min_u64(FIRST_WINDOW_MAX, newest->wanted / count + 1),
+                           .oldest.position = {.shard = shard,
+                                               .offset = UINT64_MAX,
+                                               .arrival_ms = weir_stream_newest_ms(stream, shard)}};
     }
-    uint64_t size = min_u64(FIRST_WINDOW_MAX, newest->wanted / count + 1);
-    while (call->fault == FAULT_NONE &&
-           (reading.range_count = plan_windows(&descent, ranges, count, size, windows)) > 0) {
+    qsort_r(ranges, count, sizeof(*ranges), by_last_write, depths);
+    for (size_t most = newest->wanted;
+         call->fault == FAULT_NONE &&
+         (reading.range_count = plan_windows(&descent, ranges, count, most, windows)) > 0;
+         most = min_u64(most * WINDOW_GROWTH, count)) {
         reading_run(&reading);
         for (size_t i = 0; i < reading.range_count; i++) {
             depths[windows[i].shard].has_failed = !windows[i].is_done;
         }
-        size = min_u64(size * WINDOW_GROWTH, newest->wanted + FIRST_WINDOW_MAX);
     }
     for (size_t i = 0; i < count; i++) {
         uint32_t shard = ranges[i].shard;

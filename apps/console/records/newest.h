@@ -27,9 +27,9 @@ struct newest {
 void newest_offer(struct newest *newest, const struct weir_read_record *record);
 void newest_sort(struct newest *newest); /* oldest first */
 
-/* Offers the end of each range, and reads further back only where older records could still be among
- * the newest. `stream` has its leaders' offsets. Returns the number of ranges that were not read by the
- * call's deadline; the others are done. */
+/* Reads the ranges backwards, those that were written last first, and only as far as their records
+ * could be among the newest. `stream` has its leaders' offsets. Reorders the ranges. Returns the number
+ * of those that were not read by the call's deadline; the others are done. */
 size_t newest_read(struct newest *newest, struct call *call, const struct weir_stream *stream,
                    struct range *ranges, size_t count);
 /* The same for whole shards: all, or that of the parameter `shard`. */

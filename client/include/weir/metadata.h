@@ -28,6 +28,10 @@ WEIR_NODISCARD enum weir_status weir_stream_describe_cached(struct weir_client *
                                                             struct weir_stream **out,
                                                             struct weir_error *error);
 
+/* For a stream that was described with `ask_leaders`: no record below the shard's `commit` arrived
+ * after this Unix time in milliseconds. 0: unknown. */
+uint64_t weir_stream_newest_ms(const struct weir_stream *stream, uint32_t shard);
+
 struct weir_stream_tag {
     const char *key, *value;
 };

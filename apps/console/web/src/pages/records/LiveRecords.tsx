@@ -77,7 +77,7 @@ export function LiveRecords({ selection }: { selection: Selection }) {
       <Failure error={error} />
       {unreadShards > 0 && (
         <Notice tone="warning">
-          {plural(unreadShards, "shard")} did not respond, so earlier records may be missing here.
+          {plural(unreadShards, "shard")} did not respond in time, so their newest records may be missing here.
         </Notice>
       )}
       {shown.current.length ? (
