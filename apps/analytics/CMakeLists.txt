@@ -8,12 +8,13 @@ weir_library(analytics_text
     LINK analytics_value)
 
 weir_library(analytics_scratch SOURCES scratch/scratch.c LINK base PkgConfig::OPENSSL)
-weir_library(analytics_store SOURCES store/pager.c store/node.c store/btree.c store/hash_table.c LINK analytics_scratch)
+weir_library(analytics_store SOURCES store/pager.c store/node.c store/btree.c store/hash.c store/hash_table.c
+    LINK analytics_scratch)
 weir_require(PCRE2 libpcre2-8>=10.36)
 weir_library(analytics_operator
     SOURCES operator/expression.c operator/logic.c operator/arithmetic.c operator/exact.c operator/functions.c operator/times.c
             operator/strings.c operator/calendar.c operator/nested.c operator/unnest.c operator/zones.c
-            operator/letters.c operator/pattern.c operator/operator.c operator/keyed.c operator/aggregate.c operator/edge.c
+            operator/letters.c operator/pattern.c operator/operator.c operator/stream.c operator/keyed.c operator/aggregate.c operator/edge.c
             operator/groups.c operator/overflow.c operator/session.c operator/slide.c operator/ring.c operator/join.c operator/distinct.c operator/forest.c
             operator/anomaly.c operator/rank.c operator/hotspots.c operator/reference.c operator/align.c
             operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/outlet.c operator/aggregation.c
@@ -21,7 +22,7 @@ weir_library(analytics_operator
     LINK analytics_value analytics_store delivery_name PkgConfig::PCRE2 m)
 
 weir_library(analytics_record
-    SOURCES record/reader.c record/json.c record/csv.c record/writer.c record/discover.c
+    SOURCES record/reader.c record/json.c record/layout.c record/learn.c record/csv.c record/writer.c record/discover.c
     LINK analytics_text)
 
 weir_library(analytics_plan

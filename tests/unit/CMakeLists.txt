@@ -69,6 +69,8 @@ weir_test_needs(controller/pipeline/pipeline ALONE LINK controller_command
 
 weir_test_needs(apps/analytics LINK analytics_plan)
 weir_test_needs(apps/analytics/definition LINK analytics_streams)
+weir_test_needs(apps/analytics/record LINK analytics_plan)
+weir_test_needs(apps/analytics/task/runs SOURCES unit/apps/analytics/live/queries.c)
 weir_test_needs(apps/analytics/live/course LINK analytics_live broker_shard)
 
 weir_test_needs(client/producer LINK client_producer_core)

@@ -265,5 +265,9 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
     t->aggregation.deferred = &t->deferred;
     t->op.kind = &kind;
     t->op.is_open_ended = !t->edge.is_timed;
+    t->op.waits_for_time = true;
+    for (size_t i = 0; i < terms->count; i++) {
+        t->op.waits_for_time &= terms->kinds[i] != TERM_RISING;
+    }
     return &t->op;
 }

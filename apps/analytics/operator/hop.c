@@ -164,6 +164,7 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
     map_init_hashed(&hop->pane, &hop->op);
     map_init(&hop->windows, &hop->op);
     hop->op.kind = &kind;
+    hop->op.waits_for_time = true;
     hop->window = *window;
     hop->next_end = TIME_NEVER;
     hop->states = arena_take(arena, (count + 1) * sizeof(struct state));

@@ -18,6 +18,10 @@ void operator_count(struct op *op, size_t bytes);
 /* All rows of the batch, with the operator's arena and faults. */
 struct rows operator_rows(struct op *op, const struct batch *batch);
 
+/* The two halves of operator_push(): the rows that pass `where`; and some of those, or none. */
+struct rows operator_filter(struct op *op, const struct batch *batch, uint16_t *selection);
+void operator_take(struct op *op, unsigned side, const struct rows *rows);
+
 /* Reports the rows that failed, and forgets them: the places of the others. */
 size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selection);
 
@@ -70,6 +74,8 @@ bool keyed_init(struct keyed *keyed, struct arena *arena, struct expression *con
 void keyed_release(struct keyed *keyed);
 void keyed_clear(struct keyed *keyed);
 
+/* Adds a value to a hash of store/hash.h. */
+uint64_t hash_cell(uint64_t hash, struct type type, union cell cell);
 uint64_t keyed_hash(const struct keyed *keyed, const struct column *const *columns, size_t row);
 
 /* The hashes of all rows, by their places; what will be looked at is asked of memory already. */

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "apps/analytics/operator/internal.h"
+#include "apps/analytics/store/hash.h"
 
 /* An entry: hash, cells of the key, a byte for each NULL, the payload. */
 enum { ENTRIES_FIRST = 64, INDEX_FIRST = 128 };
@@ -79,14 +80,24 @@ void *keyed_payload(const struct keyed *keyed, size_t entry)
            round_up(keyed->key_count);
 }
 
+uint64_t hash_cell(uint64_t hash, struct type type, union cell cell)
+{
+    if (type_has_bytes(type)) {
+        return hash_bytes(hash, cell.text);
+    }
+    bool is_zero = type_is_double(type) && cell.number == 0; /* 0.0 and -0.0 are equal */
+    hash = type.kind == TYPE_NUMBER ? hash_word(hash, (uint64_t)cell.exact.rest) : hash;
+    return hash_word(hash, is_zero ? 0 : (uint64_t)cell.integer);
+}
+
 uint64_t keyed_hash(const struct keyed *keyed, const struct column *const *columns, size_t row)
 {
-    uint64_t hash = 0x2545F4914F6CDD1D;
+    uint64_t hash = hash_begin();
     for (size_t i = 0; i < keyed->key_count; i++) {
-        hash = columns[i]->nulls[row] ? hash * 31 + 7
-                                      : cell_hash(keyed->types[i], columns[i]->cells[row], hash);
+        hash = columns[i]->nulls[row] ? hash_word(hash, hash_secret.factor)
+                                      : hash_cell(hash, keyed->types[i], columns[i]->cells[row]);
     }
-    return hash;
+    return hash_end(hash);
 }
 
 static bool is_same(const struct keyed *keyed, size_t entry, const struct column *const *columns,

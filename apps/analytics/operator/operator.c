@@ -90,30 +90,41 @@ size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selecti
     return count;
 }
 
-void operator_push(struct op *op, unsigned side, const struct batch *batch)
+struct rows operator_filter(struct op *op, const struct batch *batch, uint16_t *selection)
 {
-    if (batch->count == 0 || op->flow->failed) {
-        return;
-    }
-    uint16_t chosen[BATCH_ROWS], good[BATCH_ROWS];
     struct rows rows = operator_rows(op, batch);
     op->rows_in += batch->count;
     if (op->where) {
-        size_t count = expression_choose(op->where, &rows, chosen);
+        size_t count = expression_choose(op->where, &rows, selection);
         if (op->faults.count > 0) {
+            uint16_t good[BATCH_ROWS];
             (void)operator_settle(op, &rows, good);
         }
-        rows.selection = chosen;
+        rows.selection = selection;
         rows.count = count;
     }
-    if (rows.count > 0) {
-        op->kind->rows(op, side, &rows);
+    return rows;
+}
+
+void operator_take(struct op *op, unsigned side, const struct rows *rows)
+{
+    if (rows->count > 0) {
+        op->kind->rows(op, side, rows);
     }
     if (op->texts.failed) {
         flow_fail(op->flow, "out of memory");
     }
     if (op->texts.chunks) {
         arena_reuse(&op->texts);
+    }
+}
+
+void operator_push(struct op *op, unsigned side, const struct batch *batch)
+{
+    uint16_t chosen[BATCH_ROWS];
+    if (batch->count > 0 && !op->flow->failed) {
+        const struct rows rows = operator_filter(op, batch, chosen);
+        operator_take(op, side, &rows);
     }
 }
 
@@ -308,6 +319,7 @@ struct op *project_new(struct arena *arena, struct expression *const *columns, s
 {
     static const struct operator_kind kind = {.name = "projection",
                                               .takes_any_order = true,
+                                              .is_row_by_row = true,
                                               .rows = project_rows,
                                               .partition = project_partition};
     static const struct operator_kind in_order = {.name = "projection with AS ROWTIME",
@@ -333,98 +345,7 @@ struct op *project_new(struct arena *arena, struct expression *const *columns, s
     return project->out->columns ? &project->op : NULL;
 }
 
-/* ---- streams ---- */
-
-struct subscriber {
-    struct subscriber *next;
-    struct op *reader;
-    unsigned side;
-};
-
-struct stream {
-    struct op op;
-    size_t index;
-    int64_t latest; /* time of the rows that were exported */
-    struct subscriber *first, **end;
-};
-
-static void stream_rows(struct op *op, unsigned side, const struct rows *rows)
-{
-    (void)side;
-    struct stream *stream = CONTAINER_OF(op, struct stream, op);
-    if (stream->index != SIZE_MAX) {
-        for (size_t r = 0; op->has_state && r < rows->batch->count; r++) {
-            int64_t time = batch_time(rows->batch, r);
-            stream->latest = time > stream->latest ? time : stream->latest;
-        }
-        op->flow->output(op->flow->context, stream->index, rows->batch);
-    }
-    for (struct subscriber *s = stream->first; s; s = s->next) {
-        operator_push(s->reader, s->side, rows->batch);
-    }
-}
-
-/* Exported rows are known by their time and their number among the rows of that time. */
-static int64_t stream_since(struct op *op, struct progress *progress)
-{
-    const struct stream *stream = CONTAINER_OF(op, struct stream, op);
-    if (stream->index == SIZE_MAX) {
-        return TIME_NEVER;
-    }
-    return stream->latest > progress->low ? stream->latest : progress->low;
-}
-
-static void stream_readers(struct op *op, reader_fn *visit, void *context)
-{
-    for (struct subscriber *s = CONTAINER_OF(op, struct stream, op)->first; s; s = s->next) {
-        visit(s->reader, s->side, context);
-    }
-}
-
-static bool stream_partition(const struct op *op, const bool *const in[2], bool *out)
-{
-    (void)op;
-    memcpy(out, in[0], PARTITION_COLUMNS * sizeof(*out));
-    return true;
-}
-
-struct op *stream_op_new(struct arena *arena, size_t index)
-{
-    static const struct operator_kind kind = {.name = "stream",
-                                              .takes_any_order = true,
-                                              .rows = stream_rows,
-                                              .since = stream_since,
-                                              .readers = stream_readers,
-                                              .partition = stream_partition};
-    struct stream *stream = arena_take(arena, sizeof(*stream));
-    if (!stream) {
-        return NULL;
-    }
-    stream->op.kind = &kind;
-    stream->index = index;
-    stream->latest = INT64_MIN;
-    stream->end = &stream->first;
-    return &stream->op;
-}
-
-void stream_op_export(struct op *op, size_t index)
-{
-    CONTAINER_OF(op, struct stream, op)->index = index;
-}
-
-bool stream_op_subscribe(struct arena *arena, struct op *op, struct op *reader, unsigned side)
-{
-    struct stream *stream = CONTAINER_OF(op, struct stream, op);
-    struct subscriber *subscriber = arena_take(arena, sizeof(*subscriber));
-    if (!subscriber) {
-        return false;
-    }
-    subscriber->reader = reader;
-    subscriber->side = side;
-    *stream->end = subscriber;
-    stream->end = &subscriber->next;
-    return true;
-}
+/* ---- the graph ---- */
 
 void operator_each_edge(struct op *op, reader_fn *visit, void *context)
 {

@@ -42,6 +42,7 @@ struct flow {
     bool failed;             /* it cannot go on, because of `reason` */
     char reason[256];
     bool is_complete; /* a LIMIT was reached: no further row will be emitted */
+    bool has_runs;    /* see operator_takes_runs() */
     int64_t now;      /* where rows come one by one: the time of arrival that is being handled */
     void (*fault)(void *context, const struct flow_fault *fault);
     /* Rows that arrive at a stream which somebody outside wants. */
@@ -69,6 +70,7 @@ typedef void reader_fn(struct op *reader, unsigned side, void *context);
 struct operator_kind {
     const char *name;     /* part of the layout of snapshots */
     bool takes_any_order; /* what a row gives depends on no other row */
+    bool is_row_by_row;   /* and is at most one row, of the same time */
     void (*rows)(struct op *op, unsigned side, const struct rows *rows);
     void (*time)(struct op *op, int64_t now); /* NULL: it holds nothing back */
     int64_t (*next_time)(struct op *op);      /* when `time` would give rows by itself */
@@ -111,6 +113,7 @@ struct op {
     bool sets_time;           /* the rows that it gives have times of their own */
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
     bool keeps_history;       /* and no window ever ends it: input that has expired still counts */
+    bool waits_for_time;      /* once it was told a time, rows of that time make it give none */
     /* The planner's, of a stream: */
     bool has_row_times;     /* not all of its rows have the end of a window as their time */
     const struct op *clock; /* who set the times of its rows; NULL: they are times of arrival */
@@ -156,6 +159,10 @@ void operator_each_edge(struct op *op, reader_fn *visit, void *context);
 void operator_persist(struct op *op, struct archive *archive);
 /* Extends a checksum that is equal for plans whose states are encoded alike. */
 uint32_t operator_layout(const struct op *op, uint32_t checksum);
+/* Where ways meet, the order of rows must not depend on where batches end. True: the rows of an input
+ * that have the same time may still come together, as a run, since the ways part only where each row
+ * stands for one record. If that holds for all inputs, set flow.has_runs. `watermark` may be NULL. */
+bool operator_takes_runs(struct op *input, const struct op *watermark);
 /* Sets has_state, and passes it on to all that get its rows. */
 void operator_find_state(struct op *op);
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "apps/analytics/operator/internal.h"
+#include "apps/analytics/store/hash.h"
 
 /* A row is its cells without time and key. A cell begins with a number of 7 bits a byte, which is 0
  * for NULL. Else it is 1 more than a whole number with its sign in the lowest bit, or than the size
@@ -173,14 +174,14 @@ static void run_keys(struct reference_index *index, const struct column **out)
 static bool hash_key(const struct reference_index *index, const struct column *const *keys,
                      size_t row, uint32_t *out)
 {
-    uint64_t hash = 0;
+    uint64_t hash = hash_begin();
     for (size_t i = 0; i < index->key_count; i++) {
         if (keys[i]->nulls[row]) {
             return false;
         }
-        hash = cell_hash(index->keys[i]->type, keys[i]->cells[row], hash);
+        hash = hash_cell(hash, index->keys[i]->type, keys[i]->cells[row]);
     }
-    *out = (uint32_t)(hash * UINT64_C(0x9E3779B97F4A7C15) >> 32);
+    *out = (uint32_t)hash_end(hash);
     return true;
 }
 

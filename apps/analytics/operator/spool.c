@@ -87,9 +87,18 @@ static void append(struct spool *spool, struct bytes entry)
 {
     uint8_t size[SIZE_BYTES];
     CHECK(entry.size <= UINT32_MAX);
-    put_u32(size, (uint32_t)entry.size);
-    write_at(spool, spool->end, bytes_of(size, sizeof(size)));
-    write_at(spool, spool->end + SIZE_BYTES, entry);
+    size_t room = 0;
+    uint8_t *to = page_index(spool, spool->end) < spool->page_count
+                      ? locate(spool, spool->end, true, &room)
+                      : NULL;
+    if (to && entry.size > 0 && SIZE_BYTES + entry.size <= room) {
+        put_u32(to, (uint32_t)entry.size);
+        memcpy(to + SIZE_BYTES, entry.data, entry.size);
+    } else {
+        put_u32(size, (uint32_t)entry.size);
+        write_at(spool, spool->end, bytes_of(size, sizeof(size)));
+        write_at(spool, spool->end + SIZE_BYTES, entry);
+    }
     spool->end += SIZE_BYTES + (int64_t)entry.size;
 }
 
@@ -106,17 +115,22 @@ bool spool_read(struct spool *spool, int64_t position)
     struct buf *copy = &spool->copy;
     uint8_t head[SIZE_BYTES] = {0};
     spool->found = (struct reader){0};
-    if (position < spool->first || position >= spool->end ||
-        !read_at(spool, position, head, sizeof(head))) {
+    size_t room = 0;
+    const uint8_t *from = position >= spool->first && position < spool->end
+                              ? locate(spool, position, false, &room)
+                              : NULL;
+    if (!from || (room < SIZE_BYTES && !read_at(spool, position, head, sizeof(head)))) {
         return false;
     }
-    size_t size = get_u32(head);
+    size_t size = get_u32(room < SIZE_BYTES ? head : from);
     copy->size = 0;
     if (size > copy->capacity && buf_reserve(copy, size) != STATUS_OK) {
         operator_fail_storage(spool->op);
         return false;
     }
-    if (!read_at(spool, position + SIZE_BYTES, copy->data, size)) {
+    if (size > 0 && SIZE_BYTES + size <= room) {
+        memcpy(copy->data, from + SIZE_BYTES, size);
+    } else if (!read_at(spool, position + SIZE_BYTES, copy->data, size)) {
         return false;
     }
     copy->size = size;

@@ -21,7 +21,9 @@ struct watermark {
     int64_t raised_since;   /* arrival of the oldest row on which the watermark rests */
     struct op **followers;  /* that time alone can make emit, in the order of the plan */
     size_t follower_count;
-    int64_t told; /* event time, to them */
+    int64_t told;       /* event time, to them */
+    struct source *run; /* whose `out` has rows, all of one time; or NULL */
+    struct arena texts; /* of those */
 };
 
 static int64_t earlier(int64_t a, int64_t b)
@@ -97,6 +99,34 @@ static void advance_followers(struct watermark *w, int64_t time)
     }
 }
 
+static void push_run(struct watermark *w)
+{
+    if (w->run) {
+        w->op.rows_out += w->run->out->count;
+        operator_push(w->run->side.next, 0, w->run->out);
+        w->run->out->count = 0;
+        w->run = NULL;
+        arena_reuse(&w->texts);
+    }
+}
+
+static void add_to_run(struct watermark *w, struct source *source, struct bytes row, int64_t time)
+{
+    struct batch *out = source->out;
+    struct reader in = reader_of(arena_copy(&w->texts, row));
+    if (w->texts.failed) {
+        flow_fail(w->op.flow, "out of memory");
+        return;
+    }
+    row_decode(&in, source->side.types, source->side.width, out->columns, out->count);
+    out->columns[COLUMN_TIME].cells[out->count].integer = time;
+    out->columns[COLUMN_TIME].nulls[out->count] = false;
+    w->run = source;
+    if (++out->count == BATCH_ROWS || !w->op.flow->has_runs) {
+        push_run(w);
+    }
+}
+
 static void release_rows(struct watermark *w, int64_t watermark)
 {
     struct reader *in = &w->reorder.taken;
@@ -106,14 +136,13 @@ static void release_rows(struct watermark *w, int64_t watermark)
     }
     for (int64_t time; (time = reorder_take(&w->reorder)) != TIME_NEVER;) {
         struct source *source = &w->sources[(size_t)integer_decode(in) % w->count];
-        advance_followers(w, time);
-        row_decode(in, source->side.types, source->side.width, source->out->columns, 0);
-        source->out->columns[COLUMN_TIME].cells[0].integer = time;
-        source->out->columns[COLUMN_TIME].nulls[0] = false;
-        source->out->count = 1;
-        w->op.rows_out++;
-        operator_push(source->side.next, 0, source->out);
+        if (source != w->run || time != batch_time(source->out, 0)) {
+            push_run(w);
+            advance_followers(w, time);
+        }
+        add_to_run(w, source, in->rest, time);
     }
+    push_run(w);
     advance_followers(w, w->reorder.watermark);
 }
 
@@ -248,6 +277,11 @@ static void watermark_persist(struct op *op, struct archive *archive)
     }
 }
 
+static void watermark_release(struct op *op)
+{
+    arena_release(&CONTAINER_OF(op, struct watermark, op)->texts);
+}
+
 static const struct operator_kind kind = {.name = "watermark",
                                           .rows = watermark_rows,
                                           .time = watermark_time,
@@ -256,7 +290,8 @@ static const struct operator_kind kind = {.name = "watermark",
                                           .reach = watermark_reach,
                                           .since = watermark_since,
                                           .readers = watermark_readers,
-                                          .persist = watermark_persist};
+                                          .persist = watermark_persist,
+                                          .release = watermark_release};
 
 struct op *watermark_new(struct arena *arena)
 {

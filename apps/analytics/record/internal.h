@@ -28,6 +28,7 @@ struct record_reader {
     size_t *unfolded; /* columns within the list: NULL when it is empty */
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
+    struct layouts *layouts; /* of JSON */
     /* Of CSV with a header: */
     bool has_read_header;
     size_t *places;     /* the field of each column */
@@ -36,6 +37,12 @@ struct record_reader {
 
 void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
 void csv_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
+
+/* The first whose name differs at most in case; or NULL. */
+const struct member *json_find_member(const struct member *members, struct bytes name);
+/* The next value into that column of the sink's row. False: it has an error, which is not reported. */
+bool json_read_column(struct record_reader *reader, size_t column, struct json_reader *json,
+                      const struct record_sink *sink);
 
 /* The fields of a CSV text, one after another. */
 struct csv {

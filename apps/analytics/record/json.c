@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "apps/analytics/record/internal.h"
+#include "apps/analytics/record/layout.h"
 
 struct scan {
     struct record_reader *reader;
@@ -162,6 +162,20 @@ static bool take_value(struct scan *scan, size_t i)
     return take_other(scan, column, first, &to->cells[row]);
 }
 
+bool json_read_column(struct record_reader *reader, size_t column, struct json_reader *json,
+                      const struct record_sink *sink)
+{
+    struct scan scan; /* not zeroed: the text of its error is long */
+    scan.reader = reader;
+    scan.sink = sink;
+    scan.json = *json;
+    scan.record = bytes_of(json->at, (size_t)(json->end - json->at));
+    scan.error.name = NULL;
+    bool is_read = take_value(&scan, column);
+    json->at = scan.json.at;
+    return is_read;
+}
+
 /* For all columns that are mapped to it. */
 static bool take_values(struct scan *scan, size_t column)
 {
@@ -178,7 +192,6 @@ static bool take_values(struct scan *scan, size_t column)
 
 static bool take_object(struct scan *scan, const struct member *members);
 static bool take_member(struct scan *scan, const struct member *member);
-static const struct member *find_member(const struct member *members, struct bytes name);
 
 /* Passes over a value. If it is an array, the elements with these indexes are read. */
 static bool take_indexed(struct scan *scan, const struct member *elements)
@@ -190,7 +203,7 @@ static bool take_indexed(struct scan *scan, const struct member *elements)
     for (union cell index = {.integer = 0}; has_more; index.integer++) {
         char room[CELL_TEXT_BYTES];
         const struct member *element =
-            find_member(elements, cell_text(type_of(TYPE_BIGINT), index, room));
+            json_find_member(elements, cell_text(type_of(TYPE_BIGINT), index, room));
         if (element ? !take_member(scan, element) : json_skip(&scan->json) != STATUS_OK) {
             return false;
         }
@@ -263,8 +276,7 @@ static bool take_guess(struct json_reader *json, const struct member *guess, str
     return is_there;
 }
 
-/* The first whose name differs at most in case. */
-static const struct member *find_member(const struct member *members, struct bytes name)
+const struct member *json_find_member(const struct member *members, struct bytes name)
 {
     const struct member *member = members;
     while (member && (member->name.size != name.size || !is_same_in_any_case(member->name, name))) {
@@ -332,7 +344,7 @@ static bool take_object(struct scan *scan, const struct member *members)
             malformed(scan);
             return false;
         }
-        const struct member *member = is_guessed ? guess : find_member(members, name);
+        const struct member *member = is_guessed ? guess : json_find_member(members, name);
         guess = member ? member->next : guess;
         if (is_guessed ? !take_guessed(scan, member, name) : !take_named(scan, member, name)) {
             malformed(scan);
@@ -471,7 +483,8 @@ static bool take_elements(struct scan *scan)
 }
 
 /* Several objects one after another are several rows. */
-void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
+static void take_record(struct record_reader *reader, struct bytes record,
+                        const struct record_sink *sink)
 {
     struct scan scan = {
         .reader = reader,
@@ -489,4 +502,13 @@ void json_record(struct record_reader *reader, struct bytes record, const struct
         goes_on =
             wants_objects && json_peek(&scan.json) == '[' ? take_elements(&scan) : take_rows(&scan);
     } while (goes_on && json_peek(&scan.json) != 0);
+}
+
+void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
+{
+    if (layouts_read(reader, record, sink)) {
+        sink->row(sink->context);
+    } else {
+        take_record(reader, record, sink);
+    }
 }

@@ -1,6 +1,6 @@
 #include <stdio.h>
 
-#include "apps/analytics/record/internal.h"
+#include "apps/analytics/record/layout.h"
 #include "base/text.h"
 
 const char *encoding_by_beginning(struct bytes text)
@@ -335,6 +335,9 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
     reader->root.column = reader->root.whole = SIZE_MAX;
     reader->unfolded = arena_take(arena, (count + 1) * sizeof(size_t));
     reader->twins = arena_take(arena, (count + 1) * sizeof(size_t));
+    if (format->kind != RECORD_CSV && !(reader->layouts = layouts_new(arena, count))) {
+        return NULL;
+    }
     struct path path = {.place = place, .errors = errors};
     for (size_t i = 0;
          reader->unfolded && reader->twins && format->kind == RECORD_JSON && i < count; i++) {

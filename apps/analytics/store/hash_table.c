@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 
 #include "apps/analytics/store/btree.h"
+#include "apps/analytics/store/hash.h"
 #include "apps/analytics/store/node.h"
 #include "base/minmax.h"
 
@@ -65,25 +66,9 @@ struct hash_entry hash_table_next(const struct hash_table *table, size_t *cursor
 
 /* ---- slots ---- */
 
-static uint64_t mix(uint64_t word)
-{
-    word *= UINT64_C(0x9E3779B97F4A7C15);
-    return word ^ word >> 32;
-}
-
 static inline uint32_t hash_of(struct bytes key)
 {
-    uint64_t hash = mix(key.size), last = 0;
-    for (size_t at = 0; at + 8 < key.size; at += 8) {
-        hash = mix(hash ^ get_u64(key.data + at));
-    }
-    if (key.size >= 8) {
-        last = get_u64(key.data + key.size - 8);
-    }
-    for (size_t at = 0; key.size < 8 && at < key.size; at++) {
-        last = last << 8 | key.data[at];
-    }
-    return (uint32_t)mix(mix(hash ^ last));
+    return (uint32_t)hash_end(hash_bytes(hash_begin(), key));
 }
 
 static uint64_t slot_for(uint32_t hash, size_t offset)

@@ -25,7 +25,8 @@ struct task {
     struct op *watermark; /* NULL: none */
     int64_t now;
     bool is_by_shard;
-    bool is_one_by_one; /* rows do not come in batches */
+    bool is_one_by_one; /* rows do not come in batches, or only in runs */
+    struct feed *last;  /* that has read the last record */
     struct task_counts counts;
     void (*output)(void *context, size_t stream, const struct batch *rows);
     void *context;
@@ -63,6 +64,16 @@ bool task_wants_errors(const struct task *task)
     return is_wanted;
 }
 
+static bool takes_runs(const struct task *task)
+{
+    const struct plan *plan = task->plan;
+    bool takes = !task_wants_errors(task);
+    for (size_t i = 0; takes && i < plan->input_count; i++) {
+        takes = operator_takes_runs(plan->streams[plan->inputs[i].stream].op, task->watermark);
+    }
+    return takes;
+}
+
 struct task *task_new(struct plan *plan, const struct task_limits *limits,
                       void (*output)(void *context, size_t stream, const struct batch *rows),
                       void *context)
@@ -84,6 +95,7 @@ struct task *task_new(struct plan *plan, const struct task_limits *limits,
         task->feeds[i] = (struct feed){task, i, batch_new(&task->arena, stream->width), {0}, {0}};
     }
     task->watermark = watermark_connect(&task->arena, plan->operators, plan->operator_count);
+    plan->flow.has_runs = task->is_one_by_one && takes_runs(task);
     if (limits->scratch) {
         plan->flow.scratch = scratch_new(limits->scratch, limits->scratch_max);
     }
@@ -189,7 +201,8 @@ static void on_row(void *context)
 {
     struct feed *feed = context;
     task_record_stamp(&feed->record, feed->batch);
-    if (++feed->batch->count == BATCH_ROWS || feed->task->is_one_by_one) {
+    if (++feed->batch->count == BATCH_ROWS ||
+        (feed->task->is_one_by_one && !feed->task->plan->flow.has_runs)) {
         flush(feed);
     }
 }
@@ -217,6 +230,10 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
     if (task->plan->flow.failed) {
         return;
     }
+    if (task->is_one_by_one && task->last && (task->last != feed || record->time_ms != task->now)) {
+        flush(task->last);
+    }
+    task->last = feed;
     if (task->is_one_by_one && record->time_ms > task->now) {
         advance(task, record->time_ms);
     }

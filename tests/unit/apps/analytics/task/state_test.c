@@ -1,10 +1,11 @@
 /* The rows of every stateful operator depend on the records alone: not on where batches end, on the
- * memory limit, or on snapshots. STATE_TEST_ROUNDS=N runs further seeds. */
+ * memory limit, on snapshots, or on the secret of hashes. STATE_TEST_ROUNDS=N runs further seeds. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 
+#include "apps/analytics/store/hash.h"
 #include "apps/analytics/store/pager.h"
 #include "apps/analytics/task/task.h"
 #include "base/crc32c.h"
@@ -122,9 +123,17 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
     }
 }
 
+static bool hashes_collide;
+
+/* With a new secret, as in another process. */
 static void start(struct run *run, size_t memory)
 {
+    static uint64_t starts;
     struct sql_errors errors = {0};
+    struct rng rng;
+    rng_init(&rng, starts++);
+    hash_secret.start = rng_next(&rng);
+    hash_secret.factor = hashes_collide ? 0 : rng_next(&rng) | 1;
     run->plan = plan_new(bytes_of_string(run->sql), NULL, &errors);
     if (!run->plan) {
         fail_msg("%s\n%s", run->sql, errors.list[0].text);
@@ -258,6 +267,17 @@ TEST(batches_memory_and_snapshots_do_not_change_the_rows)
     }
 }
 
+TEST(keys_that_all_collide_do_not_change_the_rows)
+{
+    for (uint64_t seed = 0; seed < QUERIES; seed++) {
+        uint32_t usual = run_query(queries[seed].sql, seed, 0, 0, 0).checksum;
+        hashes_collide = true;
+        uint32_t colliding = run_query(queries[seed].sql, seed, 0, 0, 0).checksum;
+        hashes_collide = false;
+        assert_int_equal(colliding, usual);
+    }
+}
+
 TEST(a_snapshot_has_the_distinct_values_that_were_deferred)
 {
     const char *sql = BY_ARRIVAL
@@ -350,6 +370,7 @@ TEST(a_row_meets_many_batches_of_partners_in_their_order)
         task_put(run.task, 1,
                  &(struct task_record){.time_ms = 20000 + EXPIRED,
                                        .data = bytes_of_string("{\"g\":1}")});
+        task_settle(run.task, INT64_MIN);
         assert_int_equal(next, EXPIRED + count);
         stop(&run);
     }
