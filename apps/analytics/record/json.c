@@ -452,7 +452,7 @@ static bool take_rows(struct scan *scan)
                        root->is_list ? "array" : "object");
     }
     const uint8_t *behind = scan->json.at;
-    if (scan->list) {
+    if (scan->list && !scan->error.name) { /* an error outside the list is one of all its rows */
         unfold(scan);
     } else {
         end_row(scan);

@@ -112,6 +112,13 @@ TEST(an_array_of_objects_is_a_row_for_each)
     assert_has(replayed(JSON(""), "[{\"n\":1} {"), "invalid JSON at byte 10");
 }
 
+TEST(a_bad_value_outside_a_list_is_one_error_and_no_row)
+{
+    assert_rows(ALL_OF("n INT, x INT MAPPING '$.l[0:].x'", "JSON"),
+                "{\"n\":{},\"l\":[{\"x\":1},{\"x\":2}]}{\"n\":3}",
+                "3,NULL\nCOERCION: column \"N\" is INTEGER, which cannot hold {}");
+}
+
 /* ---- columns that are found in records ---- */
 
 /* `context`: the one record of the sample. */
