@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "apps/analytics/plan/plan.h"
+#include "base/check.h"
 #include "base/rng.h"
 #include "tests/support/test.h"
 
@@ -234,9 +235,8 @@ static struct reading reading_of(const char *sql)
 {
     struct sql_errors errors = {0};
     struct plan *plan = plan_new(bytes_of_string(sql), NULL, &errors);
-    if (!plan) {
-        fail_msg("%s\n%s", sql, errors.list[0].text);
-    }
+    assert_string_equal(errors.list[0].text, "");
+    CHECK(plan);
     struct record_reader *reader = plan->inputs[0].reader;
     return (struct reading){plan, reader, batch_new(&plan->arena, reader->count), {0}};
 }
