@@ -40,7 +40,7 @@ def script(name):
 class Browser:
     """with Browser(cluster) as page: page.sign_in(); page.click("link", "Streams")"""
 
-    def __init__(self, cluster, trace=False):
+    def __init__(self, cluster):
         self.cluster = cluster
         self.url = cluster.env["WEIR_CONSOLE_URL"].rstrip("/")
         self.keys_only = False
@@ -51,9 +51,7 @@ class Browser:
         options.ignore_local_proxy_environment_variables()
         for flag in FLAGS:
             options.add_argument(flag)
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL" if trace else "OFF"})
-        if trace:
-            options.add_experimental_option("perfLoggingPrefs", {"enableNetwork": False, "traceCategories": "disabled-by-default-devtools.timeline"})
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         env = dict(os.environ, HOME=self.home.name, TMPDIR=self.home.name)
         self.driver = webdriver.Chrome(service=Service(need_program("chromedriver", "--tests"), env=env), options=options)
         self.driver.set_script_timeout(patient(60))

@@ -4,7 +4,6 @@ uses these measures on a large cluster, and runs hour_of_tailing().
 
 usage: budgets.py --bin DIR [--only NAME] [--seconds N (of tailing, 20)] [--rate N (records per second, 50000)]"""
 import contextlib
-import json
 import pathlib
 import re
 import statistics
@@ -27,11 +26,25 @@ def elements(page):
     return f"{count} elements"
 
 
-def tasks(page):
-    """Milliseconds of CPU time of each task of the page's thread since the last call."""
-    events = [json.loads(entry["message"])["message"]["params"] for entry in page.driver.get_log("performance")]
-    threads = {event["tid"] for event in events if event.get("name") == "UpdateCounters"}
-    return [event.get("tdur", 0) / 1000 for event in events if event.get("name") == "RunTask" and event["tid"] in threads]
+def cpu_ms(page, action):
+    """The CPU time of the page's thread during action()."""
+    def seconds():
+        return next(metric["value"] for metric in page.devtools("Performance.getMetrics")["metrics"] if metric["name"] == "ThreadTime")
+    page.devtools("Performance.enable")
+    before = seconds()
+    action()
+    used = seconds() - before
+    expect(used > 0, "the browser reports no CPU time")
+    return used * 1000
+
+
+def long_tasks(page, action):
+    """The page's tasks during action() that took more than 50 ms by the clock. The browser reports no shorter ones."""
+    page.driver.execute_script("""const tasks = window.longTasks = [];
+        new PerformanceObserver(list => tasks.push(...list.getEntries())).observe({type: 'longtask'})""")
+    action()
+    durations = page.js("longTasks.map(task => task.duration)")
+    return f"{len(durations)} tasks over 50 ms" + (f", the longest {max(durations):.0f} ms" if durations else "")
 
 
 @contextlib.contextmanager
@@ -102,37 +115,35 @@ def large_cluster(page):
     page.go("/streams")
     page.see("50 of 1,000 streams")
     listed = elements(page)
-    tasks(page)
-    page.go("/streams/load/shards?sort=-load")
-    drawn = sorted(tasks(page))
+    drawn = cpu_ms(page, lambda: page.go("/streams/load/shards?sort=-load"))
     expect(page.rows("Shards")[0]["Shard"] == "12000", "the hot shard is not first")
     page.drag(page.find("image", "Lineage*"), 0.69, 0.71)
     page.find("button", "Zoom out")
     page.js("scrollTo(0, 1e9)")
     page.wait(lambda: page.rows("Shards")[-1]["Shard"] == "4999", "scrolling does not reach the last shard")
-    return f"list: {listed}; 15,000 shards: {elements(page)}, {sum(drawn):.0f} ms of CPU, longest task {drawn[-1]:.0f} ms"
+    return f"list: {listed}; 15,000 shards: {elements(page)}, {drawn:.0f} ms of CPU"
 
 
 def tail_for(seconds, rate):
+    def put(cluster):
+        for _ in range(0, seconds, 20):
+            cluster.run("weir", "bench", "load", "--consumers", "0", "--record-bytes", "24", "--rate", rate, "--duration", f"{min(seconds, 20)}s")
+
     def tail(page):
         page.go("/streams/load")
-        tasks(page)
-        longest = 0
-        for _ in range(0, seconds, 20):
-            page.cluster.run("weir", "bench", "load", "--consumers", "0", "--record-bytes", "24", "--rate", rate, "--duration", f"{min(seconds, 20)}s")
-            longest = max(longest, *tasks(page))
+        tasks = long_tasks(page, lambda: put(page.cluster))
         page.see("not shown")
         heap = page.devtools("Runtime.getHeapUsage")
         megabytes = (heap["totalSize"] + heap["embedderHeapUsedSize"]) / 1e6
         expect(megabytes <= 150, f"the heaps have {megabytes} MB")
-        return f"{elements(page)}, longest task {longest:.0f} ms, heaps {megabytes:.0f} MB after {seconds} s"
+        return f"{elements(page)}, {tasks}, heaps {megabytes:.0f} MB after {seconds} s"
     return tail
 
 
 def main():
     arguments = arguments_of(__doc__, "--only", "--seconds", "--rate")
     alone()
-    with Cluster(arguments.bin, controllers=1, deliveries=0, analysts=0, console=True) as cluster, Browser(cluster, trace=True) as page:
+    with Cluster(arguments.bin, controllers=1, deliveries=0, analysts=0, console=True) as cluster, Browser(cluster) as page:
         cluster.create("load", 1)
         return run_all(page.cases(downloads, tail_for(int(arguments.seconds or 20), arguments.rate or "50000"), large_cluster), arguments.only)
 
