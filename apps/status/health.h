@@ -18,7 +18,8 @@ struct health {
     struct judge judge;
     /* With their metrics, for processes_release(). Empty if no controller gave its status. */
     struct processes processes;
-    enum weir_status apps, deliveries, queues, topics, archive; /* OK, or why they were not checked */
+    enum weir_status apps, deliveries, queues, topics,
+        archive; /* OK, or why they were not checked */
 };
 
 /* OK even if the cluster is down: that is a finding. An error is the caller's, such as DENIED. */

@@ -65,7 +65,8 @@ void check_row(const struct archive_row *before, const struct archive_row *after
     }
     world.highest_first[shard] = max_u64(world.highest_first[shard], after->first.offset);
     world.was_seal_archived |= after->tip.is_sealed;
-    seen[SEEN_DEEP_TREE] += after->tip.pieces - after->first.pieces > UINT64_C(1) * ARCHIVE_NODE_ENTRIES * (ARCHIVE_NODE_ENTRIES + 1);
+    seen[SEEN_DEEP_TREE] += after->tip.pieces - after->first.pieces >
+                            UINT64_C(1) * ARCHIVE_NODE_ENTRIES * (ARCHIVE_NODE_ENTRIES + 1);
 }
 
 /* ---- restores ---- */

@@ -228,8 +228,8 @@ static bool print_situations(void)
 {
     static const char *const names[SITUATIONS] = {
         "pieces",        "trees of three levels", "fenced changes", "expiries",
-        "new chains",    "late requests",        "reads",          "recoveries at the tip",
-        "adopted heads", "restored packs",       "repairs",        "skipped ranges"};
+        "new chains",    "late requests",         "reads",          "recoveries at the tip",
+        "adopted heads", "restored packs",        "repairs",        "skipped ranges"};
     bool has_all = true;
     for (size_t i = 0; i < SITUATIONS; i++) {
         printf("%s %llu%s", names[i], (unsigned long long)seen[i],
