@@ -273,6 +273,7 @@ def a_missing_object_is_an_error(world):
     name, body = middle_piece(world, records)
     world.store.delete(name)
     damaged = stops_at_the_damage(world, records)
+    expect(name.split("/", 2)[2] in world.cluster.log("archivist-1"), "the worker's log does not name the object")
     world.store.write(name, body)
     world.archive.wait("the alarm ends", lambda: not problems_of(world, records, "damaged"))
     records.check()
