@@ -88,7 +88,8 @@ LAYERS = {
     "controller/row": "controller/db controller/election controller/moves controller/placement",
     "controller/ring": "proto/schema controller/db",
     "controller/gateway/kms": "lib/aws lib/iam/rights controller/ring",
-    "controller/command": "lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/db controller/lease controller/moves controller/placement "
+    "controller/command": "lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/db controller/lease "
+                          "controller/moves controller/placement "
                           "controller/reshard controller/ring controller/row",
     "controller/watch": "proto/schema controller/db controller/moves",
     "controller/raft": "proto/rpc proto/net proto/schema",
@@ -96,7 +97,8 @@ LAYERS = {
     "controller/pipeline": "proto/net proto/schema controller/command controller/raft",
     "controller/context": "lib/iam lib/iam/rights proto/net proto/route proto/schema controller/command controller/db controller/liveness controller/pipeline "
                           "controller/raft controller/scaling controller/watch",
-    "controller/active": "lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance controller/context controller/election "
+    "controller/active": "lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema controller/balance "
+                         "controller/context controller/election "
                          "controller/fitness controller/lag controller/layout controller/lease controller/moves controller/rejoin controller/ring "
                          "controller/row controller/scaling controller/secret controller/zone",
     "controller/gateway": "lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
@@ -131,7 +133,8 @@ PARTS = {
                 "apps/analytics/prepare apps/analytics/tables apps/analytics/task",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("apps/archivist/core", "lib/analytics", "lib/archive", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam", "lib/iam/rights", "lib/process", "lib/dynamodb",
+OPEN = ("apps/archivist/core", "lib/analytics", "lib/archive", "apps/status", "lib/aws", "lib/topics", "base", "lib/iam",
+        "lib/iam/rights", "lib/process", "lib/dynamodb",
         "broker/crypt", "broker/health", "broker/keys",
         "broker/peers", "broker/repair", "lib/delivery/name", "apps/delivery/parquet", "apps/delivery/record", "apps/delivery/sink", "lib/delivery/spec",
         "apps/analytics/definition", "apps/analytics/live", "apps/analytics/operator", "apps/analytics/store", "broker/gateway",
@@ -139,7 +142,8 @@ OPEN = ("apps/archivist/core", "lib/analytics", "lib/archive", "apps/status", "l
         "controller/context", "controller/moves", "controller/pipeline", "proto/wire", "proto/rpc", "proto/net", "proto/route", "proto/schema")
 # Further public headers of other folders.
 PUBLIC = ("apps/analytics/plan/partition.h", "apps/analytics/schedule/coordinator.h", "broker/shard/archive.h")
-PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "lib/archive/", "lib/iam/", "lib/dynamodb/", "apps/delivery/fanout/", "apps/delivery/window/",
+PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "lib/archive/", "lib/iam/", "lib/dynamodb/",
+        "apps/delivery/fanout/", "apps/delivery/window/",
         "broker/health/", "broker/history/", "broker/kept/", "broker/queue/", "broker/replica/", "broker/tip/",
         "proto/wire/", "proto/rpc/", "controller/balance/", "controller/election/", "controller/fitness/", "controller/lease/", "controller/liveness/",
         "controller/moves/",

@@ -268,7 +268,10 @@ enum status archive_read(struct archive_job *job, struct archive_reading *readin
     }
     AUTO(tree_free) struct tree *tree = NULL;
     enum status status = tree_open(job, &row->head, true, &tree);
-    reading->damage = tree != NULL ? tree->damage : reading->damage;
+    if (tree == NULL) {
+        return status;
+    }
+    reading->damage = tree->damage;
     status = status == STATUS_OK ? read_tree(tree, reading, out) : status;
     if (!job_is_damage(status)) {
         return status;

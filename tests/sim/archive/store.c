@@ -81,8 +81,9 @@ static enum status put(void *context, const char *name, struct bytes body, struc
 
 static enum status remove_object(void *context, const char *name, struct error *error)
 {
-    CHECK(find(name) != NULL);
-    return send_request(context, (struct late_request){find(name), false}, error);
+    struct object *object = find(name);
+    CHECK(object != NULL);
+    return send_request(context, (struct late_request){object, false}, error);
 }
 
 /* ---- reading ---- */
