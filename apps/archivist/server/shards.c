@@ -148,27 +148,27 @@ static void log_result(struct slot *slot, enum status status, const struct archi
 }
 
 /* With the lock, which it gives up while the job runs. */
-static void advance(struct lane *lane, struct slot *slot, struct archive_job *job)
+static void advance(struct lane *lane, struct slot *slot, struct archive_job job)
 {
     struct worker *worker = lane->worker;
     struct archive_tenure tenure = slot->tenure;
     uint64_t shard = slot->row.shard;
-    bool restores = job->row.state == ARCHIVE_BEHIND || job->row.state == ARCHIVE_RESTORING;
+    bool restores = job.row.state == ARCHIVE_BEHIND || job.row.state == ARCHIVE_RESTORING;
     tenure.swept = slot->swept;
-    job->tenure = &tenure;
+    job.tenure = &tenure;
     slot->is_busy = true;
     heap_remove(&worker->due, &slot->due);
     worker_unlock(worker);
-    enum status status = restores ? restore(worker, job) : archive_advance(job);
+    enum status status = restores ? restore(worker, &job) : archive_advance(&job);
     worker_lock(worker);
     slot = slot_find(worker, shard);
-    if (slot == NULL || !slot->is_busy || worker->view.line != job->view.line) {
+    if (slot == NULL || !slot->is_busy || worker->view.line != job.view.line) {
         return; /* it was removed meanwhile, and its lease goes with it (A3) */
     }
     slot->is_busy = false;
     slot->tenure = tenure;
-    log_result(slot, status, job);
-    uint64_t look_ms = min_u64(job->view.lag_ms / 4, LOOK_MS_MAX);
+    log_result(slot, status, &job);
+    uint64_t look_ms = min_u64(job.view.lag_ms / 4, LOOK_MS_MAX);
     schedule(worker, slot,
              status == STATUS_MORE || (restores && status == STATUS_OK) ? 0
              : status == STATUS_OK                                      ? look_ms
@@ -188,7 +188,7 @@ void shards_upload(struct lane *lane)
             (void)clock_wait(&worker->has_work, &worker->lock,
                              clock_after_ms(min_u64(next_ms - now_ms, LOOK_MS_MAX)));
         } else if (lane_begin(lane, slot, &job)) {
-            advance(lane, slot, &job);
+            advance(lane, slot, job);
         } else {
             worker_wait(worker);
         }
