@@ -337,7 +337,7 @@ def the_hot_key_is_named_first(world):
     admin("GET /streams/:stream/shards", stream="skewed")
     fill(world, "skewed", ["tenant-17" if n % 5 else f"{n:09}" for n in range(5000)], "--key-field", "1")
     first = admin("GET /streams/:stream/hot-keys", stream="skewed", shard=0)["keys"][0]
-    expect(first["key"] == "tenant-17" and 0.5 < first["share"] < 1, str(first))  # 0.8, from as few as 64 samples
+    expect(first["key"] == "tenant-17" and 0.7 < first["share"] < 0.9, str(first))
     admin.until(lambda r: r["shards"][0]["load"], "GET /streams/:stream/shards", stream="skewed")
 
 
