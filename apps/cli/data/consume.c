@@ -74,14 +74,7 @@ static enum weir_processed on_records(struct weir_lease *lease,
                                       const struct weir_delivery *delivery, void *context)
 {
     struct consume *consume = context;
-    if (delivery->skipped) {
-        worker_say(lease, "records before these had passed their retention and were skipped");
-    }
-    if (delivery->lost) {
-        worker_say(
-            lease,
-            "records are missing here: they were lost in a forced recovery or a restore, or given up in the archive");
-    }
+    worker_say_gaps(lease, delivery);
     (void)pthread_mutex_lock(&consume->lock);
     size_t printed = print(consume, lease, delivery);
     bool over = consume->over;

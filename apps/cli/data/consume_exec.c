@@ -238,14 +238,7 @@ static enum weir_processed on_records(struct weir_lease *lease,
 {
     struct processor *p = weir_lease_data(lease);
     (void)context;
-    if (delivery->skipped) {
-        worker_say(lease, "records before these had passed their retention and were skipped");
-    }
-    if (delivery->lost) {
-        worker_say(
-            lease,
-            "records are missing here: they were lost in a forced recovery or a restore, or given up in the archive");
-    }
+    worker_say_gaps(lease, delivery);
     p->json.out.size = 0;
     multilang_process_records(&p->json, delivery->records, delivery->count, behind_ms(delivery));
     return ask(p, "processRecords");

@@ -165,15 +165,10 @@ static int print_records(struct get *get, const struct shard_get *shard)
             shard->id, (double)get->program->timeout_ms / 1000);
     }
     if (records->skipped) {
-        (void)program_fail(get->program, WEIR_EXPIRED,
-                           "%s: records before these had passed their retention and were skipped",
-                           shard->id);
+        (void)program_fail(get->program, WEIR_EXPIRED, "%s: " SKIPPED_TEXT, shard->id);
     }
     if (records->lost) {
-        (void)program_fail(
-            get->program, WEIR_UNCERTAIN,
-            "%s: records are missing here: they were lost in a forced recovery or a restore, or given up in the archive",
-            shard->id);
+        (void)program_fail(get->program, WEIR_UNCERTAIN, "%s: " LOST_TEXT, shard->id);
     }
     int code = EXIT_CODE_OK;
     for (size_t i = 0; code == EXIT_CODE_OK && i < records->count && get->left > 0; i++) {

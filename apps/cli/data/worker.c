@@ -49,6 +49,16 @@ void worker_say(const struct weir_lease *lease, const char *format, ...)
     }
 }
 
+void worker_say_gaps(const struct weir_lease *lease, const struct weir_delivery *delivery)
+{
+    if (delivery->skipped) {
+        worker_say(lease, SKIPPED_TEXT);
+    }
+    if (delivery->lost) {
+        worker_say(lease, LOST_TEXT);
+    }
+}
+
 void worker_trouble(const struct weir_lease *lease, const struct weir_error *error, void *context)
 {
     (void)context;

@@ -8,6 +8,11 @@
 
 enum { WORKER_STREAMS_MAX = 64 };
 
+#define SKIPPED_TEXT "records before these had passed their retention and were skipped"
+#define LOST_TEXT                                                                                 \
+    "records are missing here: they were lost in a forced recovery or a restore, or given up in " \
+    "the archive"
+
 struct worker_names {
     char text[WEIR_STREAM_NAME_BYTES * WORKER_STREAMS_MAX];
     const char *streams[WORKER_STREAMS_MAX];
@@ -22,6 +27,8 @@ NODISCARD enum status worker_options(const struct program *program, const char *
 /* "weir: shardId-000000000003: TEXT" to standard error. Any thread. */
 void worker_say(const struct weir_lease *lease, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Says which records are missing before these, if any. */
+void worker_say_gaps(const struct weir_lease *lease, const struct weir_delivery *delivery);
 /* weir_processor.trouble */
 void worker_trouble(const struct weir_lease *lease, const struct weir_error *error, void *context);
 
