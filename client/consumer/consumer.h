@@ -38,6 +38,12 @@ struct fetched {
     bool skipped, lost; /* to be told with the first of them */
 };
 
+/* Of a lease or of the syncs. Written on the loop, under consumer.lock. */
+struct consumer_trouble {
+    struct list node;        /* on consumer.troubles ... */
+    struct weir_error error; /* ... unless this is OK */
+};
+
 struct weir_lease {
     struct core_lease core;
     struct weir_consumer *consumer;
@@ -49,9 +55,9 @@ struct weir_lease {
     bool skipped, lost; /* to be told with what is read next */
     /* How far the last thing read was behind the newest, then. */
     uint64_t tip_records, tip_bytes, tip_ms;
-    uint64_t newest_ms;        /* arrival of the last record read */
-    struct weir_error trouble; /* told last */
-    struct list checkpoint;    /* on consumer.checkpoints */
+    uint64_t newest_ms; /* arrival of the last record read */
+    struct consumer_trouble trouble;
+    struct list checkpoint; /* on consumer.checkpoints */
 
     /* The callback under way; the processing thread's from consumer_run() to `processed`. */
     struct list job; /* on consumer.jobs */
@@ -91,7 +97,8 @@ struct weir_consumer {
     struct net_mail stop_mail;
     uint64_t stop_within_ms;
     char failed_text[WEIR_ERROR_TEXT_BYTES];
-    struct weir_error sync_trouble;
+    struct consumer_trouble sync_trouble;
+    struct list troubles; /* that last, the oldest first; under the lock */
 
     /* sync.c */
     struct cluster_call sync;
@@ -122,9 +129,12 @@ struct weir_consumer {
 
 /* shell.c */
 void consumer_pump(struct weir_consumer *consumer); /* after every input to the core */
+void consumer_on_stop(struct net_mail *mail);
+
+/* trouble.c; `lease` is NULL for the syncs */
 void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, enum status status,
                       const char *text);
-void consumer_on_stop(struct net_mail *mail);
+void consumer_end_trouble(struct weir_consumer *consumer, struct weir_lease *lease);
 
 /* sync.c */
 NODISCARD enum status consumer_sync_init(struct weir_consumer *consumer);

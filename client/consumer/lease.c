@@ -47,7 +47,6 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
         core_open_failed(&consumer->core, &lease->core, now);
     } else if (reader != NULL) {
         lease->reader = reader;
-        lease->trouble.status = WEIR_OK;
         struct mark from = lease->core.from;
         lease->skipped |=
             from.kind == MARK_AT && reader->offset > from.offset && !reader->is_gapless;
@@ -162,6 +161,9 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
 {
     struct weir_lease *lease = context;
     struct weir_consumer *consumer = lease->consumer;
+    if (records != NULL) {
+        consumer_end_trouble(consumer, lease);
+    }
     if (records == NULL) {
         if (error->status != WEIR_CANCELLED) {
             report_read_error(lease, error);

@@ -125,7 +125,7 @@ static void on_patience(struct net_timer *timer)
 {
     struct weir_consumer *consumer = CONTAINER_OF(timer, struct weir_consumer, opening.patience);
     if (consumer->opening.opened != NULL) {
-        const struct weir_error *why = &consumer->sync_trouble;
+        const struct weir_error *why = &consumer->sync_trouble.error;
         (void)snprintf(consumer->failed_text, sizeof(consumer->failed_text), "%s",
                        why->status != WEIR_OK ? why->text : "no controller answered in time");
         core_fail(&consumer->core, STATUS_UNAVAILABLE, consumer->failed_text);
@@ -159,6 +159,7 @@ NODISCARD static enum status make(struct weir_client *client,
     consumer->client = client;
     consumer->processor = *processor;
     list_init(&consumer->checkpoints);
+    list_init(&consumer->troubles);
     enum status status = take_options(consumer, options, error);
     if (status == STATUS_OK) {
         status = consumer_sync_init(consumer);

@@ -10,21 +10,6 @@ static struct weir_lease *lease_of(struct core_lease *core)
     return CONTAINER_OF(core, struct weir_lease, core);
 }
 
-void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, enum status status,
-                      const char *text)
-{
-    struct weir_error *told = lease != NULL ? &lease->trouble : &consumer->sync_trouble;
-    struct weir_error error;
-    (void)handle_error(&error, status, "%s", text);
-    if (told->status == error.status && strcmp(told->text, error.text) == 0) {
-        return; /* once is enough while it lasts */
-    }
-    *told = error;
-    if (consumer->processor.trouble != NULL) {
-        consumer->processor.trouble(lease, &error, consumer->processor.context);
-    }
-}
-
 static void on_timer(struct net_timer *timer)
 {
     struct weir_consumer *consumer = CONTAINER_OF(timer, struct weir_consumer, timer);
@@ -104,6 +89,7 @@ static bool act(struct weir_consumer *consumer, const struct core_effect *effect
         break;
     case EFFECT_FREE:
         CHECK(lease != NULL);
+        consumer_end_trouble(consumer, lease);
         (void)pthread_mutex_lock(&consumer->lock);
         consumer->counters.leases--;
         consumer->counters.leases_lost += lease->core.phase == CORE_LOST;

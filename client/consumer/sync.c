@@ -125,7 +125,7 @@ static void take_reply(struct weir_consumer *consumer, const Weir__LeaseSyncRepl
         (void)snprintf(text, sizeof(text), "there is no stream '%s' any more", reply->missing[0]);
         consumer_trouble(consumer, NULL, STATUS_NOT_FOUND, text);
     } else {
-        consumer->sync_trouble = (struct weir_error){.status = WEIR_OK};
+        consumer_end_trouble(consumer, NULL);
     }
     uint64_t next_ms = reply->next_sync_ms > 0 ? reply->next_sync_ms : 1;
     core_synced(&consumer->core, now, reply->term_ms, next_ms);

@@ -180,6 +180,11 @@ struct weir_consumer_counters {
 };
 void weir_consumer_counters(struct weir_consumer *consumer, struct weir_consumer_counters *out);
 
+/* The oldest error that `trouble` was called with and that still lasts; out->status is OK when
+ * there is none. A shard's error ends with its next successful read, or with its lease. Any thread.
+ */
+void weir_consumer_trouble(struct weir_consumer *consumer, struct weir_error *out);
+
 /* Stops it if need be, waits for the last callback, and frees it. Not from callbacks. On a caller's
  * loop it must have stopped before. NULL is fine. */
 void weir_consumer_close(struct weir_consumer *consumer);
