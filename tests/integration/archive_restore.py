@@ -286,7 +286,7 @@ def the_steps_of_the_page(options):
         cluster.local("start", "controller-1")
         archive.wait("the old cluster's objects of a deleted stream go", lambda: not doomed.objects())
         archive.wait("its states go", lambda: not any("/state/" in name for name in line_objects(archive, old_line)))
-        archive.wait("the cluster is healthy", lambda: not archive.findings())
+        archive.wait_healthy()
         metrics_are_documented(archive)
 
 
@@ -432,8 +432,9 @@ def the_state_is_ahead_of_the_records(options):
         wait_read(archive, readers, put_and_check(records, range(300)))
         expect(len(consumer.lines()) == records.count, f"the consumer has read {len(consumer.lines())} of {records.count} lines")
         expect("lost" in consumer.errors(), f"the consumer is not told of the loss: {consumer.errors()}")
+        archive.wait("the delivery counts the loss", lambda: cluster.json("weirctl", "delivery", "describe", "raw")["gaps"])
         wait_safe(archive)
-        no_problems(archive)
+        archive.wait_healthy()
 
 
 def older_records_count_as_unsaved(options):

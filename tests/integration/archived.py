@@ -30,16 +30,16 @@ Row = collections.namedtuple("Row", "shard sequence_number data")  # a record as
 
 
 @contextlib.contextmanager
-def archived(bin_dir, kind="", lag="1s", keep="2s", settings=(), **options):
+def archived(bin_dir, kind="", lag="1s", keep="2s", settings=(), direct=False, **options):
     """An Archive in a store of this kind: folder (the default), minio or garage. `options` are those of Cluster. An S3 store has
-    fixed ports, so the program calls with_boto3() first, and has one at a time."""
+    fixed ports, so the program calls with_boto3() first, and has one at a time. With `direct`, workers bypass the proxy."""
     options = {"controllers": 1, "deliveries": 0, "analysts": 0, **options}
     with contextlib.ExitStack() as stack:
         store = None if kind in ("", "folder") else stack.enter_context(contextlib.closing(start_store(kind)))
         way = stack.enter_context(Way(store.port)) if store else None
         cluster = stack.enter_context(Cluster(bin_dir, settings=(*NO_LIMITS, *settings), **options))
         if store:
-            store.define(cluster, port=way.port)
+            store.define(cluster, port=store.port if direct else way.port)
         archive = Archive(cluster, store or Folder(cluster), way)
         cluster.run("weirctl", "archive", "set", "--target", "lake", *archive.store.bucket, "--prefix", PREFIX, "--lag", lag, "--keep", keep)
         yield archive
@@ -80,6 +80,13 @@ class Archive:
                 return None
         return wait_until(attempt, seconds, lambda: f"not in time: {what}{problems[-1]}\n" +
                           self.cluster.run("weirctl", "archive", "status", check=False).stdout, every=0.25)
+
+    def wait_healthy(self):
+        def is_healthy():
+            findings = self.findings()
+            expect(not findings, f"weirctl health finds {findings}")
+            return True
+        self.wait("the cluster is healthy", is_healthy)
 
     def location(self):
         """For weir-archivist fetch-state: its options, and its environment."""

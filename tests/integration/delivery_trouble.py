@@ -194,6 +194,24 @@ def killed_after_a_move(rig):
     rig.wait("moved", lambda: (store.lines("raw/second/"), store.lines("raw/third/"), store.lines("raw/first/")), (keyed(3), ["later"], []))
 
 
+def the_cluster_comes_back(rig):
+    """An error of its source is shown while it lasts, and no longer."""
+    def state():
+        return rig.cluster.json("weirctl", "delivery", "describe", "back")["state"]
+    rig.deliver("back", ["before"], "--target", "lake", "--prefix", "back/")
+    rig.wait("back", lambda: rig.lines("back"), ["before"])
+    rig.cluster.local("kill", "controller-1")
+    log = pathlib.Path(rig.cluster.dir, "delivery-1", "log")
+    wait_until(lambda: "warning delivery: back: " in log.read_text(), 30, "the worker does not miss the controller")
+    rig.cluster.local("start", "controller-1")
+    rig.put("back", ["later"])
+    rig.wait("back", lambda: rig.lines("back"), ["before", "later"])
+    wait_until(lambda: state() == "idle" and "weirctl delivery describe back" not in rig.failing(), 30, lambda: rig.ctl("list").stdout)
+    rig.cluster.run("weirctl", "stream", "delete", "back")
+    rig.waits("back", "'back'")
+    rig.ctl("delete", "back")
+
+
 def released(rig):
     """What the old place may have, or has in part, moves only on request."""
     store = Store(rig, "kept")
@@ -486,6 +504,7 @@ def main():
     with Cluster(arguments.bin, controllers=1, deliveries=1) as cluster:
         rig = Rig(cluster)
         cases = [("a definition is corrected twice", corrected_twice), ("a worker is killed after a move", killed_after_a_move),
+                 ("the cluster comes back", the_cluster_comes_back),
                  ("what the old place may have waits for a release", released), ("errors follow a correction", corrected_errors),
                  ("a function and a target are corrected", corrected_function),
                  ("a store rejects names", rejected_names), ("corrections while workers are killed", corrected_under_kills),

@@ -31,6 +31,7 @@ static void add_report(const struct weir_report *from, struct view *to)
     to->sum.bytes += one.bytes;
     to->sum.objects += one.objects;
     to->sum.object_bytes += one.object_bytes;
+    to->sum.gaps += one.gaps;
     to->sum.behind_records += one.behind_records;
     to->sum.behind_bytes += one.behind_bytes;
     to->sum.behind_ms = one.behind_ms > to->sum.behind_ms ? one.behind_ms : to->sum.behind_ms;
@@ -132,6 +133,7 @@ static void write_view(const struct weir_definition *row, const struct view *vie
     spec_write(&view->spec, json);
     json_key(json, bytes_of_string("report"));
     report_write(&view->sum, json);
+    json_number(json, "gaps", view->sum.gaps);
     unmatched_write(&view->unmatched, "unmatched", json);
     json_object_end(json);
 }
@@ -254,6 +256,11 @@ static void print_view(const struct weir_definition *row, const struct view *vie
         (void)printf("  behind      ?\n");
     }
     print_unmatched(&view->unmatched);
+    if (sum->gaps > 0) {
+        (void)printf(
+            "  gaps        %llu: records had expired or were lost; see the workers' logs\n",
+            (unsigned long long)sum->gaps);
+    }
     if (sum->trouble[0] != '\0') {
         (void)printf("  problem     %s\n", sum->trouble);
     }

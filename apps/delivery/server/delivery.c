@@ -156,27 +156,17 @@ struct plan *plan_fetch(struct worker *worker, const char *name, uint32_t versio
 
 /* ---- callbacks ---- */
 
-static void say(struct delivery *delivery, const char *text)
-{
-    (void)pthread_mutex_lock(&delivery->lock);
-    if (text[0] != '\0' && strcmp(delivery->trouble, text) != 0) {
-        trace(TRACE_WARNING, "delivery", "%s: %s", delivery->name, text);
-    }
-    (void)snprintf(delivery->trouble, sizeof(delivery->trouble), "%s", text);
-    (void)pthread_mutex_unlock(&delivery->lock);
-}
-
 void delivery_block(struct delivery *delivery, const char *trouble)
 {
     (void)pthread_mutex_lock(&delivery->lock);
-    bool was_blocked = delivery->blocked_ms != 0;
-    if (trouble[0] == '\0' || !was_blocked) {
+    if (trouble[0] == '\0' || delivery->blocked_ms == 0) {
         delivery->blocked_ms = trouble[0] == '\0' ? 0 : clock_steady_ms();
     }
-    (void)pthread_mutex_unlock(&delivery->lock);
-    if (trouble[0] != '\0' || was_blocked) {
-        say(delivery, trouble);
+    if (trouble[0] != '\0' && strcmp(delivery->trouble, trouble) != 0) {
+        trace(TRACE_WARNING, "delivery", "%s: %s", delivery->name, trouble);
     }
+    (void)snprintf(delivery->trouble, sizeof(delivery->trouble), "%s", trouble);
+    (void)pthread_mutex_unlock(&delivery->lock);
 }
 
 /* The definition is read anew: whoever was told to begin again names its objects by the new run. */
@@ -216,12 +206,13 @@ static enum weir_processed on_records(struct weir_lease *lease, const struct wei
                                       void *context)
 {
     struct delivery *delivery = context;
-    if (records->skipped) {
-        say(delivery, "records expired from the stream before they were delivered");
-    }
-    if (records->lost) {
-        say(delivery,
-            "records were lost in a forced recovery or a restore, or given up in the archive");
+    if (records->skipped || records->lost) {
+        atomic_fetch_add(&delivery->gaps, 1);
+        trace(
+            TRACE_WARNING, "delivery", "%s: %s: %s", delivery->name, weir_lease_shard(lease),
+            records->lost
+                ? "records were lost in a forced recovery or a restore, or given up in the archive"
+                : "records expired from the stream before they were delivered");
     }
     lane_take(weir_lease_data(lease), records);
     return WEIR_PROCESSED;
@@ -262,8 +253,9 @@ static void on_closed(struct weir_lease *lease, void *context)
 static void on_trouble(const struct weir_lease *lease, const struct weir_error *error,
                        void *context)
 {
+    const struct delivery *delivery = context;
     (void)lease;
-    say(context, error->text);
+    trace(TRACE_WARNING, "delivery", "%s: %s", delivery->name, error->text);
 }
 
 /* ---- the delivery ---- */
@@ -406,11 +398,17 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     struct report sum = {.records = atomic_load(&delivery->records),
                          .bytes = atomic_load(&delivery->bytes),
                          .objects = atomic_load(&delivery->objects),
-                         .object_bytes = atomic_load(&delivery->object_bytes)};
+                         .object_bytes = atomic_load(&delivery->object_bytes),
+                         .gaps = atomic_load(&delivery->gaps)};
+    struct weir_error source = {.status = WEIR_OK};
+    if (delivery->consumer != NULL) {
+        weir_consumer_trouble(delivery->consumer, &source);
+    }
     (void)pthread_mutex_lock(&delivery->lock);
     sum.behind_records = delivery->behind_records;
     sum.behind_bytes = delivery->behind_bytes;
-    memcpy(sum.trouble, delivery->trouble, sizeof(sum.trouble));
+    (void)snprintf(sum.trouble, sizeof(sum.trouble), "%.*s", REPORT_TROUBLE_BYTES - 1,
+                   delivery->trouble[0] != '\0' ? delivery->trouble : source.text);
     LIST_FOR_EACH (node, &delivery->lanes) {
         add_lane(CONTAINER_OF(node, struct lane, node), &sum);
     }
@@ -423,7 +421,7 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     }
     delivery->told = sum;
     delivery->told_ms = now_ms;
-    report_write(&sum, out);
+    report_write_whole(&sum, out);
     (void)pthread_mutex_lock(&delivery->worker->lock);
     unmatched_append_to_report(&delivery->unmatched, out);
     (void)pthread_mutex_unlock(&delivery->worker->lock);

@@ -125,9 +125,9 @@ struct delivery {
     uint64_t refused_ms;
     struct list lanes;
     atomic_ullong gathered; /* its part of worker.gathered */
-    atomic_ullong records, bytes, objects, object_bytes;
-    char trouble[TROUBLE_BYTES]; /* what is wrong with the definition, or its source; "" */
-    uint64_t blocked_ms; /* steady: since when that keeps it from delivering; 0: it does not */
+    atomic_ullong records, bytes, objects, object_bytes, gaps;
+    char trouble[TROUBLE_BYTES];           /* what keeps it from delivering; "" */
+    uint64_t blocked_ms;                   /* steady: since when; 0: nothing does */
     uint64_t behind_records, behind_bytes; /* of a queue */
 };
 

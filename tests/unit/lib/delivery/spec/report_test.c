@@ -3,6 +3,22 @@
 
 #include "tests/support/test.h"
 
+TEST(the_count_of_gaps_is_behind_what_older_releases_read)
+{
+    struct json old = {.compact = true}, whole = {.compact = true};
+    struct report report = {.records = 3, .gaps = 2};
+    report_write(&report, &old);
+    report_write_whole(&report, &whole);
+    assert_memory_equal(whole.out.data, old.out.data, old.out.size);
+    assert_int_equal(report_parse(buf_bytes(&whole.out), &report), STATUS_OK);
+    assert_int_equal(report.gaps, 2);
+    assert_int_equal(report_parse(buf_bytes(&old.out), &report), STATUS_OK);
+    assert_int_equal(report.records, 3);
+    assert_int_equal(report.gaps, 0);
+    json_release(&old);
+    json_release(&whole);
+}
+
 TEST(the_count_of_new_errors_is_behind_what_older_releases_read)
 {
     static const char old[] = "{\"objects\":1,\"records\":3,\"done\":true}";
