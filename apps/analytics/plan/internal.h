@@ -167,9 +167,10 @@ const struct node *member_access(const struct binder *binder, const struct node 
 /* An expression reads this column, so an input must not skip it. */
 void column_note_read(struct planner *planner, const struct visible *column);
 bool node_same(const struct binder *binder, const struct node *a, const struct node *b);
-/* A stream of the cluster that a SELECT names; NULL: there is none. */
-const struct plan_stream *plan_discover(struct planner *planner, struct bytes name,
-                                        struct place place);
+/* A stream of the cluster that a SELECT names. NOT_FOUND: there is none. Any other failure is an
+ * error of the plan already. */
+enum status plan_discover(struct planner *planner, struct bytes name, struct place place,
+                          const struct plan_stream **out);
 struct plan_stream *plan_stream_find(const struct plan *plan, struct bytes name);
 struct plan_table *plan_table_find(const struct plan *plan, struct bytes name);
 

@@ -225,6 +225,22 @@ static struct record_reader *new_reader(struct planner *planner, const struct st
     return reader;
 }
 
+/* Anything but OK and NOT_FOUND is an error of the plan. */
+static enum status infer_columns(struct planner *planner, struct statement *input)
+{
+    const struct plan_given *given = planner->given;
+    struct error why = {0};
+    enum status status = given && given->describe
+                             ? given->describe(given->context, input, &planner->plan->arena, &why)
+                             : STATUS_NOT_FOUND;
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
+        plan_error(planner, input->name_place, "declare its columns, or try again",
+                   "cannot infer the columns of \"%.*s\": %s", NAME_ARGUMENTS(input->target),
+                   why.text);
+    }
+    return status;
+}
+
 /* `is_found`: its columns come from records. */
 static void add_input(struct planner *planner, const struct statement *given, bool is_found)
 {
@@ -234,8 +250,13 @@ static void add_input(struct planner *planner, const struct statement *given, bo
         plan_error(planner, s->place, NULL, "at most %d inputs", PLAN_INPUTS_MAX);
         return;
     }
-    is_found |= !s->columns && planner->given && planner->given->describe &&
-                planner->given->describe(planner->given->context, s, &plan->arena);
+    if (!s->columns) {
+        enum status status = infer_columns(planner, s);
+        if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
+            return;
+        }
+        is_found = true;
+    }
     if (!s->columns) {
         plan_error(planner, s->name_place, "weir sql discover STREAM prints them",
                    "input \"%.*s\" has no columns", NAME_ARGUMENTS(s->name));
@@ -266,8 +287,8 @@ static void add_input(struct planner *planner, const struct statement *given, bo
     input_declare(planner, s);
 }
 
-const struct plan_stream *plan_discover(struct planner *planner, struct bytes name,
-                                        struct place place)
+enum status plan_discover(struct planner *planner, struct bytes name, struct place place,
+                          const struct plan_stream **out)
 {
     struct statement input = {.kind = STATEMENT_INPUT,
                               .place = place,
@@ -275,13 +296,19 @@ const struct plan_stream *plan_discover(struct planner *planner, struct bytes na
                               .target_place = place,
                               .name = name,
                               .target = name};
-    if (!planner->given || !planner->given->describe ||
-        !planner->given->describe(planner->given->context, &input, &planner->plan->arena) ||
-        !input.columns) {
-        return NULL;
+    enum status status = infer_columns(planner, &input);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (!input.columns) {
+        plan_error(planner, place, "declare its columns, or put a record first",
+                   "cannot infer the columns of \"%.*s\": it has no records in JSON or CSV",
+                   NAME_ARGUMENTS(input.target));
+        return STATUS_INVALID;
     }
     add_input(planner, &input, true);
-    return plan_stream_find(planner->plan, name);
+    *out = plan_stream_find(planner->plan, name);
+    return *out ? STATUS_OK : STATUS_INVALID;
 }
 
 static void add_table(struct planner *planner, const struct statement *s)

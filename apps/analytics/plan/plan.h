@@ -86,8 +86,10 @@ struct plan {
 /* Whoever knows the streams of a cluster. */
 struct plan_given {
     /* Fills columns and format of an input whose text has none, or that a SELECT names without there
-     * being one: then `target` is that name, to be corrected. False: there is no such stream. */
-    bool (*describe)(void *context, struct statement *input, struct arena *arena); /* may be NULL */
+     * being one: then `target` is that name, to be corrected. NOT_FOUND: there is no such stream;
+     * any other failure sets *error. May be NULL. */
+    enum status (*describe)(void *context, struct statement *input, struct arena *arena,
+                            struct error *error);
     void *context;
     /* The text was stored by a release that checked less, and must go on running: formats of times
      * are not checked before the rows come, and CSV may have more fields and other encodings. */

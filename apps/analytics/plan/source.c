@@ -139,9 +139,10 @@ static bool from_name(struct planner *planner, const struct source *source, stru
         out->width = COLUMN_FIRST + out->table->count;
         return from_columns(planner, out->table->columns, out->table->count, out);
     }
-    stream = stream ? stream : plan_discover(planner, source->name, source->place);
-    if (!stream) {
-        return unknown_source(planner, source);
+    enum status status =
+        stream ? STATUS_OK : plan_discover(planner, source->name, source->place, &stream);
+    if (status != STATUS_OK) {
+        return status == STATUS_NOT_FOUND && unknown_source(planner, source);
     }
     return stream->kind == STREAM_INPUT ? relation_of_input(planner, stream, out)
                                         : relation_of_stream(planner, stream, out);

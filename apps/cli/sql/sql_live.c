@@ -32,22 +32,25 @@ static void take_signals(void)
 
 /* ---- what the streams are ---- */
 
-static bool sample_into(struct program *program, const char *name, struct statement *input,
-                        struct arena *arena)
+static enum status sample_into(struct program *program, const char *name, struct statement *input,
+                               struct arena *arena, struct error *error)
 {
-    struct weir_error error;
+    struct weir_error why;
     struct sample *sample = sample_new(arena);
     struct record_column *columns;
-    if (!sample || live_sample(program->client, name, SAMPLE_RECORDS, program->timeout_ms, sample,
-                               &error) != WEIR_OK) {
-        return false;
+    if (!sample || !name) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    if (live_sample(program->client, name, SAMPLE_RECORDS, program->timeout_ms, sample, &why) !=
+        WEIR_OK) {
+        return error_set(error, (enum status)why.status, "%s", why.text);
     }
     size_t count = sample_columns(sample, &input->format, &columns);
     struct definition **end = &input->columns;
     for (size_t i = 0; i < count; i++) {
         *end = arena_take(arena, sizeof(**end));
         if (!*end) {
-            return false;
+            return error_set(error, STATUS_NO_MEMORY, "out of memory");
         }
         **end = (struct definition){.place = input->name_place,
                                     .name = columns[i].name,
@@ -55,17 +58,18 @@ static bool sample_into(struct program *program, const char *name, struct statem
                                     .mapping = columns[i].path};
         end = &(*end)->next;
     }
-    return true;
+    return STATUS_OK;
 }
 
 /* FROM orders means the stream 'orders', though the name has become upper case. */
-static bool describe(void *context, struct statement *input, struct arena *arena)
+static enum status describe(void *context, struct statement *input, struct arena *arena,
+                            struct error *error)
 {
     struct program *program = context;
     struct weir_stream_list *list = NULL;
-    struct weir_error error;
-    if (weir_stream_list(program->client, program->timeout_ms, &list, &error) != WEIR_OK) {
-        return false;
+    struct weir_error why;
+    if (weir_stream_list(program->client, program->timeout_ms, &list, &why) != WEIR_OK) {
+        return error_set(error, (enum status)why.status, "%s", why.text);
     }
     const char *found = NULL;
     for (size_t i = 0; i < list->count; i++) {
@@ -75,14 +79,13 @@ static bool describe(void *context, struct statement *input, struct arena *arena
         bool is_same = is_like && memcmp(name, input->target.data, input->target.size) == 0;
         found = is_same || (is_like && !found) ? name : found;
     }
-    bool is_described = false;
+    enum status status = STATUS_NOT_FOUND;
     if (found) {
         input->target = arena_copy(arena, bytes_of_string(found));
-        is_described = input->target.data &&
-                       sample_into(program, (const char *)input->target.data, input, arena);
+        status = sample_into(program, (const char *)input->target.data, input, arena, error);
     }
     weir_stream_list_free(list);
-    return is_described;
+    return status;
 }
 
 struct plan_given sql_given(struct program *program)

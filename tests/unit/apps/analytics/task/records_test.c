@@ -122,8 +122,12 @@ TEST(a_bad_value_outside_a_list_is_one_error_and_no_row)
 /* ---- columns that are found in records ---- */
 
 /* `context`: the one record of the sample. */
-static bool describe(void *context, struct statement *input, struct arena *arena)
+static enum status describe(void *context, struct statement *input, struct arena *arena,
+                            struct error *error)
 {
+    if (bytes_equal(*(const struct bytes *)context, bytes_of_string("unreadable"))) {
+        return error_set(error, STATUS_UNAVAILABLE, "the archive has no worker");
+    }
     struct sample *sample = sample_new(arena);
     struct record_column *columns;
     struct definition **end = &input->columns;
@@ -134,7 +138,7 @@ static bool describe(void *context, struct statement *input, struct arena *arena
         **end = (struct definition){
             .name = columns[i].name, .type = columns[i].type, .mapping = columns[i].path};
     }
-    return true;
+    return STATUS_OK;
 }
 
 static const char *found(const char *sample, const char *sql, const char *record)
@@ -153,6 +157,16 @@ TEST(a_nested_member_has_its_path_as_name)
         "1,3,3,3,Ulm,Ulm");
     assert_has(found("{\"a\":{\"x\":1},\"b\":{\"x\":2}}", "SELECT x FROM e", ""),
                "specify \"a.x\" or \"b.x\"");
+}
+
+TEST(a_stream_whose_columns_cannot_be_inferred_is_not_called_missing)
+{
+    assert_has(found("unreadable", "SELECT x FROM e", ""),
+               "cannot infer the columns of \"E\": the archive has no worker");
+    assert_has(
+        found("unreadable", "CREATE INPUT e FROM STREAM 'e' FORMAT JSON; SELECT STREAM x FROM e", ""),
+        "the archive has no worker");
+    assert_has(found("", "SELECT x FROM e", ""), "it has no records in JSON or CSV");
 }
 
 TEST(later_texts_and_numbers_may_be_larger_than_the_sample)
