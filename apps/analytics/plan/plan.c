@@ -300,12 +300,6 @@ enum status plan_discover(struct planner *planner, struct bytes name, struct pla
     if (status != STATUS_OK) {
         return status;
     }
-    if (!input.columns) {
-        plan_error(planner, place, "declare its columns, or put a record first",
-                   "cannot infer the columns of \"%.*s\": it has no records in JSON or CSV",
-                   NAME_ARGUMENTS(input.target));
-        return STATUS_INVALID;
-    }
     add_input(planner, &input, true);
     *out = plan_stream_find(planner->plan, name);
     return *out ? STATUS_OK : STATUS_INVALID;

@@ -163,10 +163,9 @@ TEST(a_stream_whose_columns_cannot_be_inferred_is_not_called_missing)
 {
     assert_has(found("unreadable", "SELECT x FROM e", ""),
                "cannot infer the columns of \"E\": the archive has no worker");
-    assert_has(
-        found("unreadable", "CREATE INPUT e FROM STREAM 'e' FORMAT JSON; SELECT STREAM x FROM e", ""),
-        "the archive has no worker");
-    assert_has(found("", "SELECT x FROM e", ""), "it has no records in JSON or CSV");
+    assert_has(found("unreadable",
+                     "CREATE INPUT e FROM STREAM 'e' FORMAT JSON; SELECT STREAM x FROM e", ""),
+               "the archive has no worker");
 }
 
 TEST(later_texts_and_numbers_may_be_larger_than_the_sample)
