@@ -17,6 +17,7 @@ static const Weir__ArchiveControl__Action actions[] = {
     [WEIR_ARCHIVE_SKIP] = WEIR__ARCHIVE_CONTROL__ACTION__SKIP,
     [WEIR_ARCHIVE_ADOPT] = WEIR__ARCHIVE_CONTROL__ACTION__ADOPT,
     [WEIR_ARCHIVE_ALLOW_FEWER_ZONES] = WEIR__ARCHIVE_CONTROL__ACTION__ALLOW_FEWER_ZONES,
+    [WEIR_ARCHIVE_REINITIALIZE] = WEIR__ARCHIVE_CONTROL__ACTION__REINITIALIZE,
 };
 
 static const struct admin_wait until_known = {
@@ -29,7 +30,7 @@ enum weir_status weir_archive_control(struct weir_client *client,
                                       const struct weir_archive_change *change, uint32_t timeout_ms,
                                       struct weir_error *error)
 {
-    if (change->action < WEIR_ARCHIVE_SET || change->action > WEIR_ARCHIVE_ALLOW_FEWER_ZONES) {
+    if (change->action < WEIR_ARCHIVE_SET || change->action > WEIR_ARCHIVE_REINITIALIZE) {
         return handle_error(error, STATUS_INVALID, "unknown action %d", (int)change->action);
     }
     Weir__ArchiveSettings settings = WEIR__ARCHIVE_SETTINGS__INIT;

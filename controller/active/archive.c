@@ -138,6 +138,13 @@ static void take_state(struct archive *a, const Weir__ArchivedState *in)
     a->state.bytes = in->bytes;
 }
 
+/* The settings do not say yet that the store has objects. */
+static bool has_first_state(const struct controller *c)
+{
+    return own(c)->state.line != 0 && archive_settings(c) != NULL &&
+           !archive_settings(c)->has_objects;
+}
+
 /* False: there is no room for this worker. */
 static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
 {
@@ -153,6 +160,9 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
         take_reports(c, worker, in);
     }
     take_state(own(c), in->state);
+    if (has_first_state(c)) {
+        duty_by(c, DUTY_ARCHIVE, controller_now(c));
+    }
     return true;
 }
 
@@ -312,11 +322,12 @@ static bool lacks_line(const struct controller *c)
 
 static uint64_t tick(struct controller *c)
 {
-    if (!lacks_line(c)) {
+    if (!lacks_line(c) && !has_first_state(c)) {
         return 0;
     }
     Weir__CmdArchive archive = WEIR__CMD_ARCHIVE__INIT;
-    if (secret_random(&archive.line, sizeof(archive.line)) == STATUS_OK) {
+    archive.saved_line = own(c)->state.line;
+    if (!lacks_line(c) || secret_random(&archive.line, sizeof(archive.line)) == STATUS_OK) {
         command_of_ours(c, &COMMAND(ARCHIVE, archive, &archive), 1);
     }
     return controller_now(c) + LINE_AGAIN_MS;

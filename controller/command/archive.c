@@ -146,5 +146,9 @@ void command_archive(struct db *db, const Weir__Command *command, struct db_resu
     } else if (in->line != 0 && settings->archive != NULL && settings->archive->line == 0) {
         settings->archive->line = in->line;
         db_settings_put(db, settings);
+    } else if (in->saved_line != 0 && settings->archive != NULL &&
+               settings->archive->line == in->saved_line && !settings->archive->has_objects) {
+        settings->archive->has_objects = true;
+        db_settings_put(db, settings);
     }
 }

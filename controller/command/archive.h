@@ -19,6 +19,8 @@ struct archive_row archive_new_row(const struct db_shard *shard);
 void archive_start_shard(struct db *db, const struct db_shard *shard, uint64_t since_ms);
 /* The stream's archive_since_ms; 0: it is not archived. */
 uint64_t archive_stream_since_ms(struct db *db, uint32_t stream);
+/* A9, A21: a replica of the shard may begin at the archived end. */
+void archive_note_new_replica(struct db *db, uint64_t shard);
 /* A17: the shard's objects are to be deleted. */
 void archive_drop_shard(struct db *db, uint64_t shard);
 /* Drops the row, or removes it if it only served a restore. `row` is the row afterwards; its

@@ -124,8 +124,8 @@ static void set(struct request *r)
     char prefix[ARCHIVE_PREFIX_MAX + 1];
     if (!read_prefix(in->prefix[0] != '\0' ? in->prefix : old->prefix, prefix)) {
         command_refuse(r->result, STATUS_INVALID,
-                       "a prefix has up to %d printable characters, and no part that is empty, . "
-                       "or ..",
+                       "a prefix has up to %d printable ASCII characters, and no part that is "
+                       "empty, . or ..",
                        ARCHIVE_PREFIX_MAX);
         return;
     }
@@ -144,7 +144,7 @@ static void set(struct request *r)
     if (moves) { /* nothing of its lines is at the new place */
         next.line = 0;
         next.n_old_lines = 0;
-        next.owns_old_lines = false;
+        next.owns_old_lines = next.has_objects = false;
     }
     Weir__ClusterSettings settings = *r->settings;
     settings.archive = &next;
@@ -163,6 +163,27 @@ static void unset(struct request *r)
         db_settings_put(r->db, &settings);
         db_event(r->db, DB_TOPIC_SETTING, "", "the archive was removed");
     }
+}
+
+/* A27. With a new line, workers upload the state and the packs again. */
+static void reinitialize(struct request *r)
+{
+    Weir__ArchiveSettings *archive = r->settings->archive;
+    if (!r->in->accept_loss) {
+        command_refuse(r->result, STATUS_INVALID,
+                       "this lets workers use a store that lacks the archive's objects: confirm "
+                       "with --accept-loss");
+        return;
+    }
+    archive->owns_old_lines = archive->owns_old_lines || archive->n_old_lines == 0;
+    if (archive->line != 0 && !archive_add_old_line(archive, archive->line)) {
+        r->result->status = STATUS_NO_MEMORY;
+        return;
+    }
+    archive->line = 0;
+    archive->has_objects = false;
+    db_settings_put(r->db, r->settings);
+    db_event(r->db, DB_TOPIC_SETTING, "", "archive: reinitialized, so its store may be empty");
 }
 
 /* ---- streams ---- */
@@ -197,6 +218,11 @@ static void start_shard(const struct db_shard *shard, void *context)
     }
 }
 
+static uint64_t time_before(struct db *db, uint64_t seconds)
+{
+    return db_meta(db)->time_ms - min_u64(db_meta(db)->time_ms, seconds * 1000);
+}
+
 static void stream_on(struct request *r)
 {
     Weir__StreamAttributes *a = r->attributes;
@@ -220,6 +246,9 @@ static void stream_on(struct request *r)
         (is_new && archive_holds_stream(r->db, r->stream.id, r->result))) {
         return;
     }
+    if (!is_new) {
+        a->archive_held_ms = max_u64(a->archive_held_ms, time_before(r->db, a->archive_local_s));
+    }
     a->archive_local_s = local_s;
     if (is_new) {
         a->archive_since_ms =
@@ -237,21 +266,36 @@ static void drop_shard(const struct db_shard *shard, void *context)
     archive_drop_shard(context, shard->id);
 }
 
-static void stream_off(struct request *r)
+/* A11. False, and refused: some records within the retention may be only in the store. */
+static bool brokers_hold_all(struct request *r)
 {
-    Weir__StreamAttributes *a = r->attributes;
-    if (a->archive_local_s == 0 || archive_holds_stream(r->db, r->stream.id, r->result)) {
-        return;
-    }
-    if ((uint64_t)r->stream.retention_hours * 3600 > a->archive_local_s && !r->in->accept_loss) {
+    uint64_t retention_s = (uint64_t)r->stream.retention_hours * 3600;
+    uint64_t held_ms = max_u64(r->attributes->archive_held_ms, r->settings->archive->restored_ms);
+    uint64_t needed_ms = time_before(r->db, retention_s);
+    if (retention_s > r->attributes->archive_local_s) {
         command_refuse(r->result, STATUS_INVALID,
                        "brokers keep less than the stream's retention, so older records would be "
                        "lost. Lower the retention; or raise --local to it and wait until brokers "
                        "have held that much; or pass --accept-loss");
+    } else if (held_ms > max_u64(needed_ms, r->stream.created_ms)) {
+        command_refuse(r->result, STATUS_INVALID,
+                       "some records may be only in the archive, since --local was raised, a "
+                       "replica was moved or the cluster was restored. They expire in %" PRIu64
+                       " min: wait, or pass --accept-loss",
+                       (held_ms - needed_ms + 59999) / 60000);
+    }
+    return r->result->status == STATUS_OK;
+}
+
+static void stream_off(struct request *r)
+{
+    Weir__StreamAttributes *a = r->attributes;
+    if (a->archive_local_s == 0 || archive_holds_stream(r->db, r->stream.id, r->result) ||
+        (!r->in->accept_loss && !brokers_hold_all(r))) {
         return;
     }
     a->archive_local_s = 0;
-    a->archive_since_ms = 0;
+    a->archive_since_ms = a->archive_held_ms = 0;
     db_attributes_put(r->db, r->stream.id, a);
     db_shard_each(r->db, r->stream.id, drop_shard, r->db);
     db_event(r->db, DB_TOPIC_STREAM, r->stream.name,
@@ -333,6 +377,7 @@ void archive_control(struct db *db, const Weir__ArchiveControl *in, struct db_re
         [WEIR__ARCHIVE_CONTROL__ACTION__SKIP] = {skip, true},
         [WEIR__ARCHIVE_CONTROL__ACTION__ADOPT] = {adopt, false},
         [WEIR__ARCHIVE_CONTROL__ACTION__ALLOW_FEWER_ZONES] = {allow_fewer_zones, false},
+        [WEIR__ARCHIVE_CONTROL__ACTION__REINITIALIZE] = {reinitialize, false},
     };
     AUTO(request_release)
     struct request r = {.db = db, .in = in, .result = result, .settings = db_settings_get(db)};

@@ -33,6 +33,22 @@ uint64_t archive_stream_since_ms(struct db *db, uint32_t stream)
     return attributes == NULL ? 0 : attributes->archive_since_ms;
 }
 
+void archive_note_new_replica(struct db *db, uint64_t shard)
+{
+    struct archive_row row;
+    if (!db_archive_get(db, shard, &row) || row.state == ARCHIVE_DROPPED || row.tip.pieces == 0) {
+        return;
+    }
+    uint32_t stream = (uint32_t)(shard >> 32);
+    AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream);
+    if (attributes == NULL) {
+        db_abort(db, STATUS_NO_MEMORY, "out of memory");
+    } else if (attributes->archive_held_ms <= row.tip.last_ms) {
+        attributes->archive_held_ms = row.tip.last_ms + 1;
+        db_attributes_put(db, stream, attributes);
+    }
+}
+
 void archive_retire_row(struct db *db, struct archive_row *row)
 {
     if (row->since_ms == 0 && !db_archive_has_garbage(db, row->shard)) {

@@ -2,6 +2,7 @@
  * replica owes its deletion (docs/operating/moves.md, R14 … R16). Whatever does not fit the rows
  * any more changes nothing: the active controller plans anew. */
 #include "base/check.h"
+#include "controller/command/archive.h"
 #include "controller/command/internal.h"
 #include "controller/moves/plan.h"
 #include "controller/row/row.h"
@@ -122,6 +123,7 @@ static void join(struct db *db, const Weir__CmdMoveJoin__Item *in)
     db_shard_put(db, &shard);
     db_shard_configs_put(db, &shard);
     db_shard_move_put(db, &shard);
+    archive_note_new_replica(db, shard.id);
 }
 
 void command_move_join(struct db *db, const Weir__Command *command, struct db_result *result)

@@ -59,7 +59,7 @@ void handle_archive_control(struct controller *c, struct session_call *call,
                             Weir__ArchiveControl *in)
 {
     struct error error;
-    if ((unsigned)in->action > WEIR__ARCHIVE_CONTROL__ACTION__ALLOW_FEWER_ZONES) {
+    if ((unsigned)in->action > WEIR__ARCHIVE_CONTROL__ACTION__REINITIALIZE) {
         session_reply_error(call, STATUS_UNSUPPORTED, NULL,
                             "the controllers do not know this change of the archive");
         return;

@@ -183,14 +183,18 @@ def sql_reads_across(world):
 def the_client_library_reads_across(world):
     prepare("3.5.1", "Libraries.java")
     records, modes = world.border, ("polling", "fan-out")
-    program = Program(world.cluster, "3.5.1", "Libraries", "border", 0, *modes, settings=["-Dclient=3.5.1"])
+    program = Program(world.cluster, "3.5.1", "Libraries", "border", 0, *modes, settings=["-Dclient=3.5.1", f"-Dfailover={int(patient(10000))}"])
+
+    def lines_by(mode):
+        return [json.loads(" ".join(said[2:]))["n"] for said in program.of(mode, "record")]
     try:
         for mode in modes:
-            program.wait(f"every record has come by {mode}", lambda mode=mode: len(program.of(mode, "record")) >= records.count)
+            program.wait(f"every record has come by {mode}", lambda mode=mode: len(set(lines_by(mode))) >= records.count)
     finally:
         program.end()
     for mode in modes:
-        expect_lines([json.loads(" ".join(said[2:]))["n"] for said in program.of(mode, "record")], set(range(records.count)), mode)
+        expect(not program.of(mode, "lost"), f"{mode}: leases were lost, so records may come twice: {program.of(mode, 'lost')}")
+        expect_lines(lines_by(mode), set(range(records.count)), mode)
     return f"{records.count} records by polling and by fan-out"
 
 
@@ -353,6 +357,21 @@ def the_store_is_away(world):
     return f"0 of {segments} segments dropped, {records.count - first} records put meanwhile"
 
 
+def a_store_that_takes_only_small_objects_is_failing(world):
+    """As one that is nearly full. States and packs succeed all the while."""
+    archive, records = world.archive, world.archive.create("large", size=10000)
+    archive.way.refuses = lambda method, path: method == "PUT" and path.endswith(".piece")
+    try:
+        with records.feed(100):
+            archive.wait("weirctl health tells", lambda: "archive_store_failing" in archive.findings(), 30)
+    finally:
+        archive.way.refuses = lambda method, path: False
+    archive.wait("the alarm ends", lambda: "archive_store_failing" not in archive.findings())
+    records.wait_dropped()
+    records.check()
+    world.ctl("stream", "delete", "large")
+
+
 # ---- what it costs ----
 
 def a_new_disk_copies_little(world):
@@ -467,6 +486,7 @@ def busy_shards_need_few_requests(world):
 
 MAIN = (weir_get_reads_across, get_records_reads_across, subscriptions_read_across, nothing_encrypted_is_in_clear, deliveries_read_across,
         sql_reads_across, a_flipped_byte_is_an_error, a_deleted_stream_leaves_nothing, the_store_is_away)
+OF_AN_OBJECT_STORE = (a_store_that_takes_only_small_objects_is_failing,)
 OTHERS = (the_client_library_reads_across, a_missing_object_is_an_error, a_missing_head_is_made_again, a_missing_piece_is_uploaded_again,
           a_new_disk_copies_little, disks_and_store_hold_no_more_than_needed, quiet_shards_share_requests, busy_shards_need_few_requests)
 
@@ -476,7 +496,8 @@ def main():
     with_boto3()
     with archived(options.bin, options.store, deliveries=1, settings=(f"segment-bytes={SEGMENT}",)) as archive:
         world = World(archive)
-        return run_all([(case.__name__, lambda case=case: case(world)) for case in MAIN + OTHERS], options.only)
+        cases = MAIN + (OF_AN_OBJECT_STORE if archive.way else ()) + OTHERS
+        return run_all([(case.__name__, lambda case=case: case(world)) for case in cases], options.only)
 
 
 if __name__ == "__main__":

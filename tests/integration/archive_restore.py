@@ -450,6 +450,100 @@ def older_records_count_as_unsaved(options):
         expect(lag_ms >= age_ms, f"a restore would lose a record of {age_ms} ms ago, but is said to lose only {lag_ms} ms")
 
 
+# ---- a store that lacks objects ----
+
+
+def empty_the_store(archive, aside):
+    """As a directory that is not mounted."""
+    os.rename(archive.store.path, aside)
+    os.mkdir(archive.store.path)
+    archive.wait("the worker finds the store empty", lambda: "none of this cluster's objects" in archive.status()["workers"][0]["error"])
+
+
+def an_empty_store_is_not_believed(options):
+    """Nothing is written to it or called damaged, also by a cluster that starts anew. Later a restore has all records."""
+    with archived(options.bin) as archive:
+        cluster, quiet, old = archive.cluster, archive.create("quiet", local="24h"), archive.create("old")
+        for records in (quiet, old):
+            records.put(100)
+        old.wait_dropped()
+        wait_safe(archive)
+        aside = os.path.join(cluster.dir, "aside")
+        empty_the_store(archive, aside)
+        cluster.local("down")
+        cluster.local("up")
+        for records in (quiet, old):
+            records.put(100)
+        got = cluster.run("weir", "get", "old", "--timeout", "3s", check=False)
+        expect(got.returncode != 0 and not got.stdout, f"weir get exited {got.returncode}: {got.stderr}")
+        archive.wait("the status does not count them as safe", lambda: quiet.status()["lag_ms"] > 5000)
+        no_problems(archive)
+        os.rmdir(archive.store.path)
+        os.rename(aside, archive.store.path)
+        quiet.put(100)
+        wait_safe(archive)
+        lose(cluster)()
+        fetch_state(archive)
+        restore(archive)
+        for records in (quiet, old):
+            records.compare(records.by_get(), "weir get")
+
+
+def a_missing_pack_is_uploaded_again(options):
+    """A restore could use none of the later ones."""
+    with archived(options.bin, options.store) as archive:
+        records = archive.create("quiet", local="24h")
+        for _ in range(3):
+            records.put(100)
+            wait_safe(archive)
+        expect("uploaded again" not in archive.cluster.log("archivist-1"), "sound packs are uploaded again")
+        archive.store.delete(min(name for name in archive.store.sizes(PREFIX) if "/packs/" in name))
+        archive.wait("the worker misses it", lambda: "uploaded again" in archive.cluster.log("archivist-1"))
+        wait_safe(archive)
+        lose(archive.cluster)()
+        fetch_state(archive)
+        restore(archive)
+        records.compare(records.by_get(), "weir get")
+
+
+def a_lost_store_is_filled_again(options):
+    with archived(options.bin) as archive:
+        cluster, records = archive.cluster, archive.create("quiet", local="24h")
+        records.put(100)
+        wait_safe(archive)
+        empty_the_store(archive, os.path.join(cluster.dir, "aside"))
+        expect(cluster.run("weirctl", "archive", "reinitialize", check=False).returncode != 0, "it needs no --accept-loss")
+        cluster.run("weirctl", "archive", "reinitialize", "--accept-loss")
+        records.put(100)
+        wait_safe(archive)
+        archive.wait_healthy()
+        lose(cluster)()
+        fetch_state(archive)
+        restore(archive)
+        records.compare(records.by_get(), "weir get")
+
+
+def a_copy_of_the_store_gets_the_newest_records(options):
+    """Those that went into packs between the copying and the change of the target."""
+    with archived(options.bin) as archive:
+        cluster, records = archive.cluster, archive.create("quiet", local="24h")
+        records.put(100)
+        wait_safe(archive)
+        cluster.local("kill", "archivist-1")
+        copy = shutil.copytree(archive.store.path, os.path.join(cluster.dir, "copy"))
+        cluster.local("start", "archivist-1")
+        records.put(100)
+        wait_safe(archive)
+        cluster.run("weirctl", "delivery", "target", "update", "lake", "--folder", copy)
+        archive.store.path = copy
+        records.put(100)
+        wait_safe(archive)
+        lose(cluster)()
+        fetch_state(archive)
+        restore(archive)
+        records.compare(records.by_get(), "weir get")
+
+
 # ---- partial losses ----
 
 
@@ -584,7 +678,9 @@ def restores_of_two_sizes(options):
 
 
 MAIN = (the_steps_of_the_page, everything_is_lost_under_load, the_state_is_ahead_of_the_records, older_records_count_as_unsaved)
-OTHERS = (a_survivor_is_behind_the_archive, the_controllers_come_back_from_an_old_backup, a_drill_changes_nothing)
+OTHERS = (a_survivor_is_behind_the_archive, the_controllers_come_back_from_an_old_backup, a_drill_changes_nothing,
+          a_missing_pack_is_uploaded_again)
+OF_A_FOLDER = (an_empty_store_is_not_believed, a_lost_store_is_filled_again, a_copy_of_the_store_gets_the_newest_records)
 
 
 def main():
@@ -592,7 +688,7 @@ def main():
     with_boto3()
     if options.store:
         prepare(KCL, "Libraries.java")
-    cases = MAIN + OTHERS + ((restores_of_two_sizes,) if options.store else ())
+    cases = MAIN + OTHERS + (OF_A_FOLDER if options.store in ("", "folder") else ()) + ((restores_of_two_sizes,) if options.store else ())
     return run_all([(case.__name__, lambda case=case: case(options)) for case in cases], options.only)
 
 

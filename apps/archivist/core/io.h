@@ -54,6 +54,9 @@ struct archive_io {
     /* What is cached of the object is damaged. */
     void (*forget)(void *context, const char *name);
 
+    /* An alarm is about to be raised; `why` names the object. May be NULL. */
+    void (*on_damage)(void *context, const struct error *why);
+
     /* ---- brokers ---- */
 
     /* Appends committed batches as they are stored, from the one that holds `offset`; none at the

@@ -56,6 +56,9 @@ void archive_report(struct archive_job *job, struct archive_range range)
         (lost != NULL && lost->end >= range.end)) {
         return;
     }
+    if (range.kind == ARCHIVE_DAMAGED && job->io->on_damage != NULL) {
+        job->io->on_damage(job->io->context, &job->error);
+    }
     const struct archive_change change = {.kind = ARCHIVE_DAMAGE,
                                           .shard = job->row.shard,
                                           .line = job->view.line,

@@ -95,9 +95,21 @@ void archive_pack_release(struct archive_pack *pack);
  * BUSY   it is for a piece: there is much, or a SEAL or a LINEAGE, or the parents are not archived */
 NODISCARD enum status archive_pack_add(struct archive_job *job, struct archive_pack *pack,
                                        struct archive_pack_cursor *cursor);
+/* Of its object; 0: it is empty. */
+uint64_t archive_pack_bytes(const struct archive_pack *pack);
 /* Uploads and empties it, whatever the result. `worker` and `attempt` make its name unique. */
 NODISCARD enum status archive_pack_write(struct archive_job *job, struct archive_pack *pack,
                                          uint64_t worker, uint64_t attempt);
+
+/* A pack that a worker has written in the view's line. */
+struct archive_pack_receipt {
+    uint64_t attempt, time_ms, bytes;
+};
+/* Whether the store has all of these, which are sorted by attempt. NOT_FOUND: one is missing or has
+ * another size, so a restore would lose the batches of all later packs too. */
+NODISCARD enum status archive_packs_check(struct archive_job *job, uint64_t worker,
+                                          const struct archive_pack_receipt *receipts,
+                                          size_t count);
 
 /* ---- deleting and scrubbing: no tenure ---- */
 

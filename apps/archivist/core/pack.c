@@ -20,6 +20,12 @@ static size_t fragment_count(const struct archive_pack *pack)
     return pack->fragments.size / sizeof(struct archive_fragment);
 }
 
+uint64_t archive_pack_bytes(const struct archive_pack *pack)
+{
+    size_t count = fragment_count(pack);
+    return count == 0 ? 0 : archive_directory_bytes(count) + pack->batches.size;
+}
+
 static enum status add_fragment(struct archive_job *job, struct archive_pack *pack, uint64_t begin,
                                 const struct chain *chain)
 {
@@ -100,6 +106,44 @@ enum status archive_pack_write(struct archive_job *job, struct archive_pack *pac
     }
     status = job->io->await_state(job->io->context, &job->error);
     return status == STATUS_OK ? archive_put(job, name.text, buf_bytes(&body)) : status;
+}
+
+/* ---- checking ---- */
+
+struct census {
+    uint64_t line, worker;
+    const struct archive_pack_receipt *receipts;
+    size_t count, found;
+};
+
+static enum status count_pack(void *context, const char *name, uint64_t bytes)
+{
+    struct census *census = context;
+    const char *dash = strrchr(name, '-');
+    uint64_t attempt = dash == NULL ? 0 : strtoull(dash + 1, NULL, 16);
+    ARRAY_SEARCH(size_t, at, census->count, census->receipts[at].attempt < attempt);
+    if (at < census->count && census->receipts[at].bytes == bytes) {
+        const struct archive_pack_receipt *receipt = &census->receipts[at];
+        const struct archive_name wanted =
+            archive_pack_name(census->line, receipt->time_ms, census->worker, receipt->attempt);
+        census->found += strcmp(name, wanted.text) == 0;
+    }
+    return STATUS_OK;
+}
+
+enum status archive_packs_check(struct archive_job *job, uint64_t worker,
+                                const struct archive_pack_receipt *receipts, size_t count)
+{
+    struct census census = {
+        .line = job->view.line, .worker = worker, .receipts = receipts, .count = count};
+    const struct archive_name prefix = archive_line_prefix(job->view.line, "packs", "");
+    enum status status =
+        job->io->list(job->io->context, prefix.text, count_pack, &census, &job->error);
+    return status == STATUS_OK && census.found < count
+               ? error_set(&job->error, STATUS_NOT_FOUND,
+                           "%zu of %zu packs in %s are missing or damaged", count - census.found,
+                           count, prefix.text)
+               : status;
 }
 
 /* ---- reading ---- */

@@ -15,6 +15,7 @@
 #include "base/config.h"
 #include "base/hex.h"
 #include "base/sha256.h"
+#include "lib/archive/location.h"
 
 enum {
     KEY_BYTES = 1024,
@@ -68,6 +69,7 @@ struct founds {
 
 struct search {
     const struct options *options;
+    struct archive_location location;
     struct target target;
     struct sink *sink;
     struct founds lines;  /* the newest state of each */
@@ -152,7 +154,7 @@ static int compare_newest_first(const void *a, const void *b)
 
 static enum status list(struct search *s, const char *prefix, bool only_folders, struct founds *out)
 {
-    const struct sink_listing listing = {.bucket = s->options->bucket,
+    const struct sink_listing listing = {.bucket = s->location.bucket,
                                          .prefix = prefix,
                                          .only_folders = only_folders,
                                          .visit = add_found,
@@ -202,12 +204,8 @@ static enum status search_cluster(struct search *s, const char *cluster)
 static enum status search_all(struct search *s)
 {
     char prefix[KEY_BYTES];
-    const char *given = s->options->prefix + strspn(s->options->prefix, "/");
-    size_t length = strlen(given);
-    while (length > 0 && given[length - 1] == '/') {
-        length--;
-    }
-    (void)snprintf(prefix, sizeof(prefix), "%.*s%s", (int)length, given, length > 0 ? "/" : "");
+    const char *given = s->location.prefix;
+    (void)snprintf(prefix, sizeof(prefix), "%s%s", given, given[0] != '\0' ? "/" : "");
     s->prefix_bytes = strlen(prefix);
     AUTO(founds_release) struct founds clusters = {0};
     enum status status = list(s, prefix, true, &clusters);
@@ -258,7 +256,7 @@ static enum status choose_line(struct search *s)
 /* CORRUPT, NOT_FOUND: an older one may do. */
 static enum status download(struct search *s, const struct found *state, int fd)
 {
-    const struct object object = {.bucket = s->options->bucket, .key = bytes_of_string(state->key)};
+    const struct object object = {.bucket = s->location.bucket, .key = bytes_of_string(state->key)};
     AUTO(buf_release) struct buf part = {0};
     struct sha256 digest = sha256_begin();
     uint8_t hash[SHA256_BYTES];
@@ -330,6 +328,11 @@ int fetch_state_main(int argc, char **argv)
     }
     /* The address is the operator's own, so it may be on this machine. */
     status = status == STATUS_OK ? guard_parse("127.0.0.0/8,::1", &guard, &s.error) : status;
+    if (status == STATUS_OK) {
+        status = archive_location_read(options.bucket[0] != '\0' ? options.bucket : NULL,
+                                       options.prefix[0] != '\0' ? options.prefix : NULL,
+                                       &s.location, &s.error);
+    }
     status = status == STATUS_OK ? make_target(&options, &s.target, &s.error) : status;
     if (status == STATUS_OK && (curl_global_init(CURL_GLOBAL_DEFAULT) != 0 ||
                                 (s.sink = sink_new(&guard, &never)) == NULL)) {

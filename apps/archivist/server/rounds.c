@@ -5,6 +5,7 @@
 #include <weir/controllers.h>
 
 #include "apps/archivist/server/worker.h"
+#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/minmax.h"
@@ -12,7 +13,8 @@
 
 enum {
     BUSY_BYTES = 4 * 1024 * 1024, /* a shard with so much is left to its next piece */
-    STATE_CALL_MS = 60000,        /* the first call waits for a copy of the whole state */
+    ROUNDS_PER_CHECK = 5,
+    STATE_CALL_MS = 60000, /* the first call waits for a copy of the whole state */
     STATE_PAUSE_MS = 200,
     STATE_RETRY_MS = 1000,
 };
@@ -32,21 +34,52 @@ struct round {
     struct packed *packed;
     size_t count;
     uint64_t attempt;
+    uint64_t packs_forgotten;              /* the worker's, when the round began */
+    struct archive_pack_receipt *receipts; /* of the packs that a restore may need */
+    size_t receipt_count, receipt_capacity;
 };
+
+void rounds_forget_packs(struct worker *worker)
+{
+    worker->packs_forgotten++;
+    IDMAP_FOR_EACH (node, &worker->slots) {
+        struct slot *slot = CONTAINER_OF(node, struct slot, by_shard);
+        slot->cursor = (struct archive_pack_cursor){0};
+        slot->packed_ms = 0;
+    }
+}
+
+static bool needs_packs(const struct slot *slot)
+{
+    return slot->row.state == ARCHIVE_ACTIVE && slot->cursor.chain_ms == slot->row.chain_ms &&
+           slot->cursor.end > slot->row.tip.end;
+}
 
 /* Without the lock. */
 static bool write_pack(struct round *round)
 {
     struct worker *worker = round->lane->worker;
+    const struct archive_pack_receipt receipt = {.attempt = ++round->attempt,
+                                                 .time_ms = round->job.view.now_ms,
+                                                 .bytes = archive_pack_bytes(&round->pack)};
     enum status status =
-        archive_pack_write(&round->job, &round->pack, worker->nonce, ++round->attempt);
+        archive_pack_write(&round->job, &round->pack, worker->nonce, receipt.attempt);
+    if (status == STATUS_OK && receipt.bytes > 0) {
+        if (ARRAY_ROOM(round->receipts, round->receipt_count, round->receipt_capacity)) {
+            round->receipts[round->receipt_count++] = receipt;
+        } else {
+            status = error_set(&round->job.error, STATUS_NO_MEMORY, "out of memory");
+        }
+    }
     if (status != STATUS_OK) {
         trace(TRACE_INFO, "archive", "a pack: %s", round->job.error.text);
     }
     worker_lock(worker);
     for (size_t i = 0; status == STATUS_OK && i < round->count; i++) {
         struct slot *slot = slot_find(worker, round->packed[i].shard);
-        if (slot != NULL && worker->view.line == round->job.view.line) {
+        if (slot != NULL && worker->view.line == round->job.view.line &&
+            worker->packs_forgotten == round->packs_forgotten) {
+            slot->first_pack = needs_packs(slot) ? slot->first_pack : receipt.attempt;
             slot->cursor = round->packed[i].cursor;
             slot->packed_ms = round->packed[i].time_ms;
         }
@@ -98,6 +131,7 @@ static void run_round(struct round *round, uint64_t since_ms)
         return;
     }
     round->packed = packed;
+    round->packs_forgotten = worker->packs_forgotten;
     worker_unlock(worker);
     for (size_t i = 0; i < count && pack_shard(round, shards[i], since_ms); i++) {
     }
@@ -106,12 +140,47 @@ static void run_round(struct round *round, uint64_t since_ms)
     worker_lock(worker);
 }
 
+/* With the lock. */
+static void drop_old_receipts(struct round *round)
+{
+    uint64_t oldest = UINT64_MAX;
+    IDMAP_FOR_EACH (node, &round->lane->worker->slots) {
+        const struct slot *slot = CONTAINER_OF(node, struct slot, by_shard);
+        oldest = slot->is_mine && needs_packs(slot) ? min_u64(oldest, slot->first_pack) : oldest;
+    }
+    ARRAY_SEARCH(size_t, old, round->receipt_count, round->receipts[old].attempt < oldest);
+    if (old > 0) {
+        round->receipt_count -= old;
+        memmove(round->receipts, round->receipts + old,
+                round->receipt_count * sizeof(*round->receipts));
+    }
+}
+
+/* With the lock, which it gives up. Brokers still have what is only in packs (A19). */
+static void check_packs(struct round *round)
+{
+    struct worker *worker = round->lane->worker;
+    drop_old_receipts(round);
+    if (round->receipt_count == 0) {
+        return;
+    }
+    worker_unlock(worker);
+    enum status status =
+        archive_packs_check(&round->job, worker->nonce, round->receipts, round->receipt_count);
+    worker_lock(worker);
+    if (status == STATUS_NOT_FOUND) {
+        trace(TRACE_WARNING, "archive", "%s: their records are uploaded again",
+              round->job.error.text);
+        rounds_forget_packs(worker);
+    }
+}
+
 /* A round every `lag`. Shards that it had to leave out get three more chances before the next. */
 void rounds_pack(struct lane *lane)
 {
     struct worker *worker = lane->worker;
     struct round round = {.lane = lane};
-    uint64_t round_ms = 0, tried_ms = 0;
+    uint64_t round_ms = 0, tried_ms = 0, rounds = 0;
     worker_lock(worker);
     for (; !worker_is_stopping(worker); worker_wait(worker)) {
         uint64_t now_ms = worker->view.now_ms, lag_ms = worker->view.lag_ms;
@@ -120,9 +189,13 @@ void rounds_pack(struct lane *lane)
             round_ms = is_due ? now_ms : round_ms;
             tried_ms = now_ms;
             run_round(&round, round_ms);
+            if (is_due && ++rounds % ROUNDS_PER_CHECK == 0) {
+                check_packs(&round);
+            }
         }
     }
     worker_unlock(worker);
+    free(round.receipts);
 }
 
 /* ---- the state ---- */

@@ -8,7 +8,6 @@
 #include "apps/archivist/server/worker.h"
 #include "base/gaps.h"
 #include "base/minmax.h"
-#include "base/trace.h"
 
 enum {
     READS_MAX = 256, /* that wait or run */
@@ -63,16 +62,6 @@ static enum status try_read(struct lane *lane, struct read *read, struct archive
     return status;
 }
 
-/* Readers retry, so a thread does not repeat itself. */
-static void log_damage(const struct error *error)
-{
-    static _Thread_local struct error last;
-    if (strcmp(last.text, error->text) != 0) {
-        last = *error;
-        trace(TRACE_ERROR, "archive", "%s", error->text);
-    }
-}
-
 /* A row that is out of date lacks the newest pieces, and may name objects that are deleted. */
 static void answer(struct lane *lane, struct read *read)
 {
@@ -85,7 +74,7 @@ static void answer(struct lane *lane, struct read *read)
         worker_unlock(lane->worker);
         status = is_current ? try_read(lane, read, &job, &reading) : status;
         if (is_current && status == STATUS_CORRUPT) {
-            log_damage(&job.error);
+            lane->io.on_damage(lane, &job.error); /* also if the alarm is an old one */
             archive_report(&job, reading.damage);
         }
     }

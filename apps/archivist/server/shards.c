@@ -59,6 +59,7 @@ void slot_assign(struct worker *worker, struct slot *slot, bool is_mine)
         return;
     }
     slot->is_mine = is_mine;
+    slot->cursor = (struct archive_pack_cursor){0}; /* only the packs of own shards are checked */
     worker->own_shards = is_mine ? worker->own_shards + 1 : worker->own_shards - 1;
     heap_remove(&worker->due, &slot->due);
     schedule(worker, slot, 0);

@@ -3,14 +3,24 @@
 
 #include "apps/archivist/server/worker.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 
-enum { KEY_BYTES = ROOT_BYTES + ARCHIVE_NAME_BYTES };
+enum { KEY_BYTES = ROOT_BYTES + ARCHIVE_NAME_BYTES, RETRIED_WITHIN_MS = 30000 };
 
-/* A read that succeeds says nothing of a store that is full, or that may only be read. So a failure
- * ends with a request of the same kind, or with a write. */
-void store_note(struct worker *worker, enum store_method method, enum status status,
-                const struct error *error)
+/* With the lock. A read that succeeds says nothing of a store that may only be read, and a small
+ * write nothing of one that is nearly full, unless the large one is no longer tried. */
+static bool ends_failure(const struct worker *worker, enum store_method method, uint64_t put_bytes)
+{
+    if (method != STORE_PUT) {
+        return method == worker->failing_method && worker->failed_bytes == 0;
+    }
+    return put_bytes >= worker->failed_bytes ||
+           clock_steady_ms() > worker->failed_ms + RETRIED_WITHIN_MS;
+}
+
+void store_note(struct worker *worker, enum store_method method, uint64_t put_bytes,
+                enum status status, const struct error *error)
 {
     bool has_failed = status != STATUS_OK && status != STATUS_CANCELLED;
     atomic_fetch_add(&worker->failures, has_failed);
@@ -20,8 +30,10 @@ void store_note(struct worker *worker, enum store_method method, enum status sta
         (void)snprintf(worker->store_error, sizeof(worker->store_error), "%s", error->text);
         worker->failing_since_ms = was_failing ? worker->failing_since_ms : clock_steady_ms();
         worker->failing_method = method;
-    } else if (method == worker->failing_method || method == STORE_PUT) {
-        worker->failing_since_ms = 0;
+        worker->failed_ms = clock_steady_ms();
+        worker->failed_bytes = max_u64(worker->failed_bytes, put_bytes);
+    } else if (status == STATUS_OK && ends_failure(worker, method, put_bytes)) {
+        worker->failing_since_ms = worker->failed_bytes = 0;
     }
     bool is_failing = worker->failing_since_ms != 0;
     worker_unlock(worker);
@@ -37,12 +49,12 @@ static struct object object_of(const struct lane *lane, const char *name, char k
     return (struct object){.bucket = lane->location.bucket, .key = bytes_of_string(key)};
 }
 
-static enum status count(struct lane *lane, enum store_method method, enum status status,
-                         struct error *error)
+static enum status count(struct lane *lane, enum store_method method, uint64_t put_bytes,
+                         enum status status, struct error *error)
 {
     bool is_absent = method == STORE_GET && status == STATUS_NOT_FOUND;
     atomic_fetch_add(&lane->worker->requests[method], 1);
-    store_note(lane->worker, method, is_absent ? STATUS_OK : status, error);
+    store_note(lane->worker, method, put_bytes, is_absent ? STATUS_OK : status, error);
     return status == STATUS_NOT_FOUND && !is_absent ? (error->status = STATUS_UNAVAILABLE) : status;
 }
 
@@ -52,9 +64,11 @@ static enum status put(void *context, const char *name, struct bytes body, struc
     char key[KEY_BYTES];
     struct object object = object_of(lane, name, key);
     object.body = body;
-    enum status status = sink_put(lane->sink, &lane->location.target, &object, error);
+    enum status status = presence_confirm(lane, false, error);
+    status =
+        status == STATUS_OK ? sink_put(lane->sink, &lane->location.target, &object, error) : status;
     atomic_fetch_add(&lane->worker->uploaded_bytes, status == STATUS_OK ? body.size : 0);
-    return count(lane, STORE_PUT, status, error);
+    return count(lane, STORE_PUT, body.size, status, error);
 }
 
 static enum status get(void *context, const char *name, uint64_t from, uint64_t size,
@@ -64,11 +78,16 @@ static enum status get(void *context, const char *name, uint64_t from, uint64_t 
     char key[KEY_BYTES];
     const struct object object = object_of(lane, name, key);
     size_t before = out->size;
+    struct error why;
     enum status status = size == 0 ? STATUS_OK
                                    : sink_get_range(lane->sink, &lane->location.target, &object,
                                                     (struct sink_range){from, size}, out, error);
     atomic_fetch_add(&lane->worker->fetched_bytes, out->size - before);
-    return count(lane, STORE_GET, status, error);
+    if (status == STATUS_NOT_FOUND && presence_confirm(lane, true, &why) != STATUS_OK) {
+        *error = why;
+        status = why.status;
+    }
+    return count(lane, STORE_GET, 0, status, error);
 }
 
 static enum status remove_object(void *context, const char *name, struct error *error)
@@ -79,7 +98,7 @@ static enum status remove_object(void *context, const char *name, struct error *
     if (worker_is_stopping(lane->worker)) {
         return error_set(error, STATUS_CANCELLED, "the worker is stopping");
     }
-    return count(lane, STORE_DELETE,
+    return count(lane, STORE_DELETE, 0,
                  sink_delete(lane->sink, &lane->location.target, &object, error), error);
 }
 
@@ -112,8 +131,11 @@ static enum status walk(struct lane *lane, const char *prefix, bool only_folders
                                          .visit = visit_key,
                                          .context = visitor};
     visitor->root_bytes = strlen(lane->location.root);
-    enum status status = sink_each(lane->sink, &lane->location.target, &listing, error);
-    return visitor->status != STATUS_OK ? visitor->status : count(lane, STORE_LIST, status, error);
+    enum status status = presence_confirm(lane, false, error);
+    status = status == STATUS_OK ? sink_each(lane->sink, &lane->location.target, &listing, error)
+                                 : status;
+    return visitor->status != STATUS_OK ? visitor->status
+                                        : count(lane, STORE_LIST, 0, status, error);
 }
 
 static enum status list(void *context, const char *prefix, archive_visit *visit, void *visitor,
@@ -149,6 +171,17 @@ static void forget(void *context, const char *name)
     cache_forget(((struct lane *)context)->worker->cache, name);
 }
 
+/* Readers retry, so a thread does not repeat itself. */
+static void on_damage(void *context, const struct error *why)
+{
+    static _Thread_local struct error last;
+    (void)context;
+    if (strcmp(last.text, why->text) != 0) {
+        last = *why;
+        trace(TRACE_ERROR, "archive", "%s", why->text);
+    }
+}
+
 void store_connect(struct archive_io *io)
 {
     io->put = put;
@@ -159,4 +192,5 @@ void store_connect(struct archive_io *io)
     io->read = read_block;
     io->prefetch = prefetch;
     io->forget = forget;
+    io->on_damage = on_damage;
 }

@@ -206,6 +206,10 @@ static void learn_location(struct syncing *s, const Weir__ArchiveSyncReply *repl
                                           : fetch_location(worker, settings, location, &error);
     worker_lock(worker);
     if (status == STATUS_OK) {
+        if (strcmp(worker->location.target.url, location->target.url) != 0 ||
+            strcmp(worker->location.target.path, location->target.path) != 0) {
+            rounds_forget_packs(worker); /* a copy of the store may lack the newest */
+        }
         worker->location = *location;
         worker->location_version = worker->syncs_begun;
         s->settings_hash = hash;
@@ -216,7 +220,7 @@ static void learn_location(struct syncing *s, const Weir__ArchiveSyncReply *repl
     }
     worker_unlock(worker);
     if (status != STATUS_OK) {
-        store_note(worker, STORE_GET, status, &error);
+        store_note(worker, STORE_GET, 0, status, &error);
     }
 }
 
@@ -235,6 +239,7 @@ static void take_settings(struct worker *worker, const Weir__ArchiveSyncReply *r
     }
     view->now_ms = reply->time_ms;
     view->line = in->line;
+    worker->has_objects = in->has_objects;
     view->lag_ms = in->lag_ms;
     view->keep_ms = in->keep_ms;
     view->owns_old_lines = in->owns_old_lines;

@@ -20,6 +20,7 @@
 #include "base/heap.h"
 #include "base/idmap.h"
 #include "client/handle/handle.h"
+#include "lib/archive/location.h"
 #include "proto/schema/archive.pb-c.h"
 
 enum {
@@ -30,13 +31,12 @@ enum {
     UPLOADERS_MAX = 16,
     LANES_MAX = 4 + READERS + PREFETCHERS + UPLOADERS_MAX,
     ROOT_BYTES = ARCHIVE_PREFIX_MAX + CLUSTER_ID_TEXT_BYTES + 2,
-    BUCKET_BYTES = 256,
 };
 
 /* Where the objects are. */
 struct location {
     struct target target;
-    char bucket[BUCKET_BYTES];
+    char bucket[ARCHIVE_BUCKET_BYTES];
     char root[ROOT_BYTES]; /* "PREFIX/CLUSTER-UUID/" */
 };
 
@@ -51,7 +51,8 @@ struct slot {
     struct archive_tenure tenure;
     struct archive_swept swept; /* for the tenure */
     struct archive_pack_cursor cursor;
-    uint64_t packed_ms; /* all that was committed before is in pieces or packs */
+    uint64_t first_pack; /* the attempt of the oldest pack with batches between tip and cursor */
+    uint64_t packed_ms;  /* all that was committed before is in pieces or packs */
     enum status failure;
 };
 
@@ -79,8 +80,11 @@ struct worker {
     struct archive_view view;         /* line 0: there is no archive to work on */
     uint64_t old_lines[OLD_LINES_MAX];
     struct location location;
-    uint64_t location_version;       /* 0: it is not known */
-    Weir__ArchiveSyncReply *streams; /* the last reply that had them, sorted by id */
+    uint64_t location_version;                /* 0: it is not known */
+    bool has_objects;                         /* the store must have some */
+    uint64_t confirmed_version, confirmed_ms; /* the location that had them, and when (steady) */
+    uint64_t packs_forgotten;                 /* counts rounds_forget_packs() */
+    Weir__ArchiveSyncReply *streams;          /* the last reply that had them, sorted by id */
     struct idmap slots;
     struct heap due;
     uint32_t own_shards;
@@ -90,6 +94,7 @@ struct worker {
     char store_error[ERROR_TEXT_BYTES];
     uint64_t failing_since_ms; /* steady; 0: the last request has succeeded */
     enum store_method failing_method;
+    uint64_t failed_ms, failed_bytes; /* of the last failure (steady); the largest PUT among them */
     struct list reads;
     uint32_t read_count;
 
@@ -151,8 +156,14 @@ void worker_wait(struct worker *worker);
 void store_connect(struct archive_io *io);
 void brokers_connect(struct archive_io *io);
 /* Its requests count as failed or not, for `weirctl archive status`. */
-void store_note(struct worker *worker, enum store_method method, enum status status,
-                const struct error *error);
+void store_note(struct worker *worker, enum store_method method, uint64_t put_bytes,
+                enum status status, const struct error *error);
+
+/* ---- presence.c ---- */
+
+/* Without the lock. UNAVAILABLE: the lane's location has none of the cluster's objects. Unless
+ * `is_in_doubt`, an object store is asked only once in each `lag`. */
+NODISCARD enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *error);
 
 /* ---- sync.c ---- */
 
@@ -177,6 +188,8 @@ void shards_sweep(struct lane *lane);
 
 /* ---- rounds.c ---- */
 
+/* With the lock: the store may lack the packs so far, so the next one has their batches again. */
+void rounds_forget_packs(struct worker *worker);
 void rounds_pack(struct lane *lane);
 void rounds_save_state(struct lane *lane);
 

@@ -1,11 +1,8 @@
 /* The commands that change the archive, and what is archived. */
-#include <stdio.h>
-#include <string.h>
-
 #include "apps/cli/common/values.h"
-#include "lib/archive/row.h"
+#include "lib/archive/location.h"
 
-enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000, BUCKET_BYTES = 256 };
+enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
 
 /* `done` is the field that tells programs so. */
 static int control(struct program *program, const struct weir_archive_change *change,
@@ -38,45 +35,15 @@ static uint64_t period(struct values *values, const char *option, uint64_t bare_
     return ms;
 }
 
-struct location {
-    char bucket[BUCKET_BYTES], prefix[ARCHIVE_PREFIX_MAX + 1];
-};
-
-/* From "weir" and "/prod/eu/", or from "s3://weir/prod/eu". */
-static void take_location(struct values *values, struct location *out)
-{
-    const char *bucket = values_text(values, "--bucket"), *prefix = values_text(values, "--prefix");
-    values_require(values, prefix == NULL || strstr(prefix, "://") == NULL,
-                   "--prefix is a path within the bucket; give a whole URL as --bucket");
-    if (bucket != NULL) {
-        bucket += strncmp(bucket, "s3://", 5) == 0 ? 5 : 0;
-        size_t length = strcspn(bucket, "/");
-        values_require(values, length > 0 && length < BUCKET_BYTES && bucket[length - 1] != ':',
-                       "--bucket must be a bucket's name, or s3://BUCKET/PREFIX");
-        (void)snprintf(out->bucket, sizeof(out->bucket), "%.*s", (int)length, bucket);
-        const char *rest = bucket + length + strspn(bucket + length, "/");
-        values_require(values, *rest == '\0' || prefix == NULL,
-                       "--bucket has a prefix already; leave out one of them");
-        prefix = *rest == '\0' ? prefix : rest;
-    }
-    if (prefix != NULL) {
-        prefix += strspn(prefix, "/");
-        size_t length = strlen(prefix);
-        while (length > 0 && prefix[length - 1] == '/') {
-            length--;
-        }
-        values_require(values, length <= ARCHIVE_PREFIX_MAX, "the prefix is longer than %d bytes",
-                       ARCHIVE_PREFIX_MAX);
-        (void)snprintf(out->prefix, sizeof(out->prefix), "%.*s", (int)length, prefix);
-    }
-}
-
 int run_archive_set(struct program *program, const char *const *words)
 {
     (void)words;
     struct values values = {.program = program};
-    struct location location = {0};
-    take_location(&values, &location);
+    struct archive_location location;
+    struct error bad = {0};
+    enum status status = archive_location_read(values_text(&values, "--bucket"),
+                                               values_text(&values, "--prefix"), &location, &bad);
+    values_require(&values, status == STATUS_OK, "%s", bad.text);
     struct weir_archive_change change = {.action = WEIR_ARCHIVE_SET,
                                          .target = values_text(&values, "--target"),
                                          .bucket = location.bucket,
@@ -112,6 +79,14 @@ int run_archive_skip(struct program *program, const char *const *words)
                             "which): confirm with --accept-loss");
     }
     return control(program, &change, "skipped");
+}
+
+int run_archive_reinitialize(struct program *program, const char *const *words)
+{
+    (void)words;
+    const struct weir_archive_change change = {.action = WEIR_ARCHIVE_REINITIALIZE,
+                                               .accept_loss = program->accept_loss};
+    return control(program, &change, "reinitialized");
 }
 
 int run_archive_adopt(struct program *program, const char *const *words)

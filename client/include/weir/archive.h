@@ -27,6 +27,7 @@ enum weir_archive_action {
     WEIR_ARCHIVE_SKIP,              /* stream, shard, accept_loss: gives up what is damaged */
     WEIR_ARCHIVE_ADOPT,             /* a restored cluster may delete its predecessors' objects */
     WEIR_ARCHIVE_ALLOW_FEWER_ZONES, /* for the shards that are being restored */
+    WEIR_ARCHIVE_REINITIALIZE,      /* accept_loss: workers go on although the store is empty */
 };
 
 struct weir_archive_change {

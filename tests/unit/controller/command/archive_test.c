@@ -170,6 +170,65 @@ TEST_IN(archived_set_up, rows_tear_down, only_an_archived_stream_keeps_records_b
     assert_int_equal(archived_control(&off), STATUS_OK);
 }
 
+static enum status keep_locally(uint32_t seconds)
+{
+    Weir__ArchiveControl on = archived_action(ACTION(STREAM_ON));
+    on.allow_clear = true;
+    on.local_s = seconds;
+    return archived_control(&on);
+}
+
+/* For a day, which is the stream's retention. */
+static void assert_off_must_wait(void)
+{
+    Weir__ArchiveControl off = archived_action(ACTION(STREAM_OFF));
+    assert_int_equal(archived_control(&off), STATUS_INVALID);
+    rows.clock_ms += 23 * hour_ms;
+    assert_int_equal(archived_control(&off), STATUS_INVALID);
+    assert_non_null(strstr(rows_said(), "only in the archive"));
+    rows.clock_ms += hour_ms + 1;
+    assert_int_equal(archived_control(&off), STATUS_OK);
+}
+
+TEST_IN(archived_set_up, rows_tear_down, raising_local_brings_no_records_back)
+{
+    assert_int_equal(keep_locally(5), STATUS_OK);
+    rows.clock_ms += hour_ms;
+    assert_int_equal(keep_locally(24 * 3600), STATUS_OK);
+    assert_off_must_wait();
+}
+
+TEST_IN(archived_set_up, rows_tear_down, a_moved_replica_lacks_what_is_archived)
+{
+    assert_int_equal(keep_locally(24 * 3600), STATUS_OK);
+    rows.clock_ms += hour_ms;
+    archived_upload(
+        0, (struct archive_tip){
+               .end = 50, .epoch = 1, .last_ms = rows.clock_ms, .bytes = 700, .pieces = 1});
+    assert_int_equal(rows_add_broker(4, "a", 4), STATUS_OK);
+    rows_move_begin(1, rows_broker(1).disk_gen, 4);
+    rows_move_join(rows_shard(0).epoch);
+    assert_true(rows_votes(4));
+    assert_off_must_wait();
+}
+
+TEST_IN(archived_set_up, rows_tear_down, an_empty_store_needs_consent_and_gets_a_new_line)
+{
+    Weir__CmdArchive saved = WEIR__CMD_ARCHIVE__INIT;
+    saved.saved_line = ARCHIVED_LINE;
+    assert_int_equal(archived_apply(&saved), STATUS_OK);
+    assert_true(archived_settings()->has_objects);
+    Weir__ArchiveControl anew = archived_action(ACTION(REINITIALIZE));
+    assert_int_equal(archived_control(&anew), STATUS_INVALID);
+    assert_int_equal(archived_do(ACTION(REINITIALIZE)), STATUS_OK);
+    archived_line(ARCHIVED_LINE + 1);
+    assert_int_equal(archived_apply(&saved), STATUS_OK); /* a late report */
+    assert_false(archived_settings()->has_objects);
+    assert_int_equal(archived_settings()->line, ARCHIVED_LINE + 1);
+    assert_int_equal(archived_settings()->old_lines[0], ARCHIVED_LINE);
+    assert_true(archived_settings()->owns_old_lines);
+}
+
 TEST_IN(archived_set_up, rows_tear_down, kinesis_shortens_a_retention_of_forever)
 {
     Weir__StreamControl__Retention change = WEIR__STREAM_CONTROL__RETENTION__INIT;
