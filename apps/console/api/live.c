@@ -50,7 +50,7 @@ static void send_tick(struct live *live)
     struct json event;
     const struct delivery_trouble deliveries = deliveries_check(call);
     call_renew(call);
-    if (response_backlog(&call->response) > 0 || !view_open(&view, call)) {
+    if (!view_open(&view, call)) {
         return;
     }
     event_begin(&event, "tick");
@@ -88,7 +88,9 @@ void handle_live(struct call *call)
     event_send(&event, &live);
     for (uint64_t round = 0; !call_is_cancelled(call) && user_session_verify(call->session);
          clock_sleep_ms(POLL_MS)) {
-        if (round != call->collector->rounds) {
+        /* A tick waits for a slow reader, but the first does not wait behind the hello. */
+        if (round != call->collector->rounds &&
+            (round == 0 || response_backlog(&call->response) == 0)) {
             round = call->collector->rounds;
             send_tick(&live);
         }
