@@ -264,7 +264,7 @@ enum weir_status health_check(const struct health_options *options, struct healt
     memset(out, 0, sizeof(*out));
     out->apps = out->deliveries = out->queues = out->topics = out->archive = WEIR_UNAVAILABLE;
     if (get_status(options, &budget, judge, &cluster, error) == WEIR_OK) {
-        if (processes_ask_of(options->client, cluster, WEIR_PROCESS_METRICS, NULL, NULL,
+        if (processes_ask_of(options->client, cluster, WEIR_PROCESS_SUMMARY, NULL, NULL,
                              time_for_step(&budget, PROCESSES_PERCENT), &out->processes,
                              error) != WEIR_OK) {
             weir_cluster_free(cluster);

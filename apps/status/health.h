@@ -16,7 +16,7 @@ struct health_options {
 /* Too large for the stack. */
 struct health {
     struct judge judge;
-    /* With their metrics, for processes_release(). Empty if no controller gave its status. */
+    /* With their summaries, for processes_release(). Empty if no controller gave its status. */
     struct processes processes;
     enum weir_status apps, deliveries, queues, topics,
         archive; /* OK, or why they were not checked */

@@ -142,13 +142,20 @@ static void write_links(const struct measured *of, struct metrics *m)
     }
 }
 
+void measured_write_commits(const struct api *api, struct metrics *m)
+{
+    struct api_stats stats;
+    api_stats(api, &stats);
+    metrics_family(m, "weir_commit_seconds", METRIC_HISTOGRAM,
+                   "From a put's coming to its being on a majority of disks.");
+    metrics_put_histogram(m, &stats.committed, NULL);
+}
+
 static void write_api(const struct measured *of, struct metrics *m)
 {
     struct api_stats stats;
     api_stats(of->api, &stats);
-    metrics_family(m, "weir_commit_seconds", METRIC_HISTOGRAM,
-                   "From a put's coming to its being on a majority of disks.");
-    metrics_put_histogram(m, &stats.committed, NULL);
+    measured_write_commits(of->api, m);
     metrics_one(m, "weir_segment_reads", METRIC_GAUGE, "Segment reads in progress.", stats.reading);
     metrics_one(m, "weir_segment_reads_queued", METRIC_GAUGE, "Segment reads waiting to start.",
                 stats.reads_queued);

@@ -25,3 +25,5 @@ struct measured {
 };
 
 void measured_write(const struct measured *of, struct metrics *m);
+/* Only the commit times, which take no walk over the shards. */
+void measured_write_commits(const struct api *api, struct metrics *m);

@@ -130,6 +130,15 @@ static void write_loop_metrics(struct server_loop *l, void *pages)
     }
 }
 
+static void write_loop_summary(struct server_loop *l, void *pages)
+{
+    struct metrics *m = (struct metrics *)pages + l->index;
+    FOR_EACH_GROUP (l) {
+        measured_write_commits(g->api, m);
+        ledgers_write_metrics(g->ledgers, m);
+    }
+}
+
 /* Gauges add up over loops and groups. Of those with these endings the worst counts. */
 static enum metrics_rule rule_of(struct bytes family)
 {
@@ -154,23 +163,34 @@ static enum metrics_rule rule_of(struct bytes family)
     return METRICS_SUM;
 }
 
-static void write_metrics(void *context, struct metrics *m)
+static void write_loops(struct server *s, void (*write_loop)(struct server_loop *l, void *pages),
+                        struct metrics *m)
 {
-    struct server *s = context;
     struct metrics pages[SERVER_LOOPS_MAX] = {0};
-    metrics_one(m, "weir_loops", METRIC_GAUGE, "Event loops that serve clients.", s->loop_count);
-    metrics_one(m, "weir_lock_waits_total", METRIC_COUNTER,
-                "Times that an event loop found a shared lock taken.", (double)lock_waits());
-    net_pool_metrics(s->control->net, m);
     if (s->loop_count == 1 && s->group_count == 1) {
-        write_loop_metrics(s->control, m);
+        write_loop(s->control, m);
         return;
     }
-    control_visit(s, write_loop_metrics, pages);
+    control_visit(s, write_loop, pages);
     metrics_merge(m, pages, s->loop_count, rule_of);
     for (uint32_t i = 0; i < s->loop_count; i++) {
         metrics_release(&pages[i]);
     }
+}
+
+static void write_metrics(void *context, struct metrics *m)
+{
+    struct server *s = context;
+    metrics_one(m, "weir_loops", METRIC_GAUGE, "Event loops that serve clients.", s->loop_count);
+    metrics_one(m, "weir_lock_waits_total", METRIC_COUNTER,
+                "Times that an event loop found a shared lock taken.", (double)lock_waits());
+    net_pool_metrics(s->control->net, m);
+    write_loops(s, write_loop_metrics, m);
+}
+
+static void write_summary(void *context, struct metrics *m)
+{
+    write_loops(context, write_loop_summary, m);
 }
 
 /* ---- life ---- */
@@ -230,6 +250,7 @@ enum status server_open_pages(struct server *s, struct error *error)
         .config = s->config,
         .context = s,
         .metrics = write_metrics,
+        .summary = write_summary,
         .shows = shows_label,
         .page = answer_page,
         .ready = is_ready,

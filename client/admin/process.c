@@ -9,14 +9,31 @@
 #include "client/handle/handle.h"
 #include "proto/schema/process.pb-c.h"
 
+/* A TLS handshake costs both sides far more than a summary does. But only a new connection shows that
+ * the process still accepts one. */
+enum { LINE_LIFE_MS = 30 * 1000 };
+
+/* A connection to a process. It is freed when its session has closed. */
+struct line {
+    struct weir_client *client;
+    struct session *session;
+    struct weir_process_ask to;
+    struct ask *ask;  /* NULL: it is idle or closing */
+    struct list node; /* in client->idle_lines */
+    bool is_reused;
+    uint64_t until_ms; /* clock_steady_ms() */
+    struct net_timer expiry;
+};
+
 struct ask {
     struct processes *all;
     const struct weir_process_ask *from;
     struct weir_process_answer *answer;
     enum rpc_role role;
     uint32_t id;
-    struct session *session; /* until it is closed */
+    struct line *line; /* until it is closed or idle */
     struct session_request request;
+    Weir__GetProcessMetrics metrics;
     Weir__SetLogLevel level;
     Weir__AuditQuery audit;
     bool answered;
@@ -49,9 +66,8 @@ static void fail(struct ask *ask, enum status status, const char *text)
     }
 }
 
-static void over(struct ask *ask)
+static void over(struct processes *all)
 {
-    struct processes *all = ask->all;
     all->left--;
     if (all->left == 0) {
         net_timer_stop(all->client->loop, &all->timer);
@@ -125,53 +141,148 @@ static bool take_level(struct weir_process_answer *out, const struct session_rep
     return level != NULL;
 }
 
+static bool take_answer(struct ask *ask, const struct session_reply *reply)
+{
+    switch (ask->from->question) {
+    case WEIR_PROCESS_METRICS:
+    case WEIR_PROCESS_SUMMARY:
+        return take_state(ask->answer, reply);
+    case WEIR_PROCESS_LOG_LEVEL:
+        return take_level(ask->answer, reply);
+    case WEIR_PROCESS_LOG:
+    case WEIR_PROCESS_AUDIT:
+    case WEIR_PROCESS_REFUSALS:
+        break;
+    }
+    return take_log(ask->answer, reply);
+}
+
+/* ---- idle lines ---- */
+
+static void wake_line(struct line *line)
+{
+    list_remove(&line->node);
+    net_timer_stop(line->client->loop, &line->expiry);
+}
+
+static void end_idle_line(struct line *line)
+{
+    wake_line(line);
+    session_close(line->session, STATUS_CLOSING, "answered");
+}
+
+static void on_line_expired(struct net_timer *timer)
+{
+    end_idle_line(CONTAINER_OF(timer, struct line, expiry));
+}
+
+void process_lines_close(struct weir_client *client)
+{
+    while (!list_empty(&client->idle_lines)) {
+        end_idle_line(CONTAINER_OF(client->idle_lines.next, struct line, node));
+    }
+}
+
+static void keep_line(struct line *line)
+{
+    line->ask->line = NULL;
+    line->ask = NULL;
+    line->is_reused = true;
+    list_push(&line->client->idle_lines, &line->node);
+    handle_timer(line->client, &line->expiry, line->until_ms, on_line_expired);
+}
+
+/* NULL: there is none. */
+static struct line *take_idle_line(struct weir_client *client, const struct weir_process_ask *to)
+{
+    LIST_FOR_EACH (node, &client->idle_lines) {
+        struct line *line = CONTAINER_OF(node, struct line, node);
+        if (line->to.question == to->question && line->to.port == to->port &&
+            strcmp(line->to.name, to->name) == 0 && strcmp(line->to.host, to->host) == 0) {
+            wake_line(line);
+            return line;
+        }
+    }
+    return NULL;
+}
+
+/* ---- asking ---- */
+
+/* A reused line may have broken unnoticed: the next one tells what is wrong, if anything is. */
+static void give_up_line(struct ask *ask, enum status status, const char *text)
+{
+    if (!ask->line->is_reused) {
+        fail(ask, status, text);
+    }
+    session_close(ask->line->session, STATUS_CLOSING, "it cannot be asked");
+}
+
 static void replied(struct session_request *request, const struct session_reply *reply)
 {
     struct ask *ask = CONTAINER_OF(request, struct ask, request);
     if (reply->status != STATUS_OK) {
-        fail(ask, reply->status, reply->error.text);
-    } else {
-        bool good = ask->from->question == WEIR_PROCESS_METRICS     ? take_state(ask->answer, reply)
-                    : ask->from->question == WEIR_PROCESS_LOG_LEVEL ? take_level(ask->answer, reply)
-                                                                    : take_log(ask->answer, reply);
-        if (good) {
-            ask->answered = true;
-        } else {
-            fail(ask, STATUS_INTERNAL, "its answer is malformed, or memory ran out");
-        }
+        give_up_line(ask, reply->status, reply->error.text);
+        return;
     }
-    if (ask->session != NULL) {
-        session_close(ask->session, STATUS_CLOSING, "answered");
+    if (take_answer(ask, reply)) {
+        ask->answered = true;
+    } else {
+        fail(ask, STATUS_INTERNAL, "its answer is malformed, or memory ran out");
+    }
+    if (ask->metrics.summary && ask->answer->ready && ask->answer->error.status == WEIR_OK &&
+        !ask->line->client->closing) {
+        keep_line(ask->line);
+        over(ask->all);
+    } else {
+        session_close(ask->line->session, STATUS_CLOSING, "answered");
+    }
+}
+
+static void send_question(struct ask *ask)
+{
+    const struct {
+        enum rpc_method method;
+        const ProtobufCMessage *body;
+    } calls[] = {[WEIR_PROCESS_METRICS] = {RPC_PROCESS_METRICS, NULL},
+                 [WEIR_PROCESS_LOG] = {RPC_PROCESS_LOG, NULL},
+                 [WEIR_PROCESS_LOG_LEVEL] = {RPC_LOG_LEVEL, &ask->level.base},
+                 [WEIR_PROCESS_AUDIT] = {RPC_AUDIT_LOG, &ask->audit.base},
+                 [WEIR_PROCESS_REFUSALS] = {RPC_AUDIT_LOG, &ask->audit.base},
+                 [WEIR_PROCESS_SUMMARY] = {RPC_PROCESS_METRICS, &ask->metrics.base}};
+    uint64_t now = clock_steady_ms(), deadline = ask->all->deadline_ms;
+    const struct session_payload payload = {.body = calls[ask->from->question].body};
+    enum status status =
+        session_call(ask->line->session, calls[ask->from->question].method, payload,
+                     deadline > now ? (uint32_t)(deadline - now) : 1, &ask->request, replied);
+    if (status != STATUS_OK) {
+        give_up_line(ask, status, status_text(status));
     }
 }
 
 static void opened(struct session *session)
 {
-    struct ask *ask = session_data(session);
-    static const enum rpc_method methods[] = {RPC_PROCESS_METRICS, RPC_PROCESS_LOG, RPC_LOG_LEVEL,
-                                              RPC_AUDIT_LOG, RPC_AUDIT_LOG};
-    uint64_t now = clock_steady_ms(), deadline = ask->all->deadline_ms;
-    struct session_payload payload = {0};
-    if (ask->from->question == WEIR_PROCESS_LOG_LEVEL) {
-        payload.body = &ask->level.base;
-    } else if (ask->from->question >= WEIR_PROCESS_AUDIT) {
-        payload.body = &ask->audit.base;
-    }
-    enum status status =
-        session_call(session, methods[ask->from->question], payload,
-                     deadline > now ? (uint32_t)(deadline - now) : 1, &ask->request, replied);
-    if (status != STATUS_OK) {
-        fail(ask, status, status_text(status));
-        session_close(session, status, "it cannot be asked");
-    }
+    send_question(((struct line *)session_data(session))->ask);
 }
+
+static void dial(struct ask *ask);
 
 static void closed(struct session *session, const struct error *why)
 {
-    struct ask *ask = session_data(session);
-    ask->session = NULL;
-    fail(ask, why->status == STATUS_CLOSING ? STATUS_UNAVAILABLE : why->status, why->text);
-    over(ask);
+    struct line *line = session_data(session);
+    struct ask *ask = line->ask;
+    bool tries_again = line->is_reused && !line->client->closing;
+    wake_line(line);
+    free(line);
+    if (ask == NULL) {
+        return;
+    }
+    ask->line = NULL;
+    if (tries_again && !ask->answered) {
+        dial(ask);
+    } else {
+        fail(ask, why->status == STATUS_CLOSING ? STATUS_UNAVAILABLE : why->status, why->text);
+        over(ask->all);
+    }
 }
 
 static void called(struct session *session, struct session_call *call)
@@ -184,13 +295,37 @@ static const struct session_handlers handlers = {.opened = opened,
                                                  .called = called,
                                                  .closed = closed};
 
+static void dial(struct ask *ask)
+{
+    struct weir_client *client = ask->all->client;
+    struct line *line = malloc(sizeof(*line));
+    if (line != NULL) {
+        const struct session_options options = {
+            .loop = client->loop, .tls = client->tls, .handlers = &handlers, .data = line};
+        *line = (struct line){.client = client,
+                              .to = *ask->from,
+                              .ask = ask,
+                              .until_ms = clock_steady_ms() + LINE_LIFE_MS};
+        list_init(&line->node);
+        line->session =
+            session_dial(&options, ask->from->host, ask->from->port, ask->role, ask->id);
+    }
+    if (line != NULL && line->session != NULL) {
+        ask->line = line;
+    } else {
+        free(line);
+        fail(ask, STATUS_NO_MEMORY, "out of memory");
+        over(ask->all);
+    }
+}
+
 static void too_late(struct net_timer *timer)
 {
     struct processes *all = CONTAINER_OF(timer, struct processes, timer);
     for (size_t i = 0; i < all->count; i++) {
-        if (all->asks[i].session != NULL) {
+        if (all->asks[i].line != NULL) {
             fail(&all->asks[i], STATUS_UNAVAILABLE, "no answer in time");
-            session_close(all->asks[i].session, STATUS_TIMEOUT, "no answer in time");
+            session_close(all->asks[i].line->session, STATUS_TIMEOUT, "no answer in time");
         }
     }
 }
@@ -198,25 +333,19 @@ static void too_late(struct net_timer *timer)
 static void begin(struct net_mail *mail)
 {
     struct processes *all = CONTAINER_OF(mail, struct processes, mail);
-    struct weir_client *client = all->client;
-    size_t count = all->count;
-    all->left = count + 1; /* until all are begun */
-    handle_timer(client, &all->timer, all->deadline_ms, too_late);
-    for (size_t i = 0; i < count; i++) {
+    all->left = all->count + 1; /* until all are begun */
+    handle_timer(all->client, &all->timer, all->deadline_ms, too_late);
+    for (size_t i = 0; i < all->count; i++) {
         struct ask *ask = &all->asks[i];
-        const struct session_options options = {
-            .loop = client->loop, .tls = client->tls, .handlers = &handlers, .data = ask};
-        ask->session = session_dial(&options, ask->from->host, ask->from->port, ask->role, ask->id);
-        if (ask->session == NULL) {
-            fail(ask, STATUS_NO_MEMORY, "out of memory");
-            all->left--;
+        ask->line = take_idle_line(all->client, ask->from);
+        if (ask->line == NULL) {
+            dial(ask);
+        } else {
+            ask->line->ask = ask;
+            send_question(ask);
         }
     }
-    all->left--;
-    if (all->left == 0) {
-        net_timer_stop(client->loop, &all->timer);
-        waiter_wake(&all->waiter, NULL, NULL);
-    }
+    over(all);
 }
 
 /* Roles and ids by the names. */
@@ -231,11 +360,17 @@ static enum status prepare(struct processes *all, const struct weir_process_ask 
         ask->id = cluster_node_id(asks[i].name, "broker");
         ask->role = ask->id != 0 ? RPC_ROLE_BROKER : RPC_ROLE_CONTROLLER;
         ask->id = ask->id != 0 ? ask->id : cluster_node_id(asks[i].name, "controller");
+        weir__get_process_metrics__init(&ask->metrics);
+        ask->metrics.summary = asks[i].question == WEIR_PROCESS_SUMMARY;
         weir__set_log_level__init(&ask->level);
         ask->level.level = (char *)(uintptr_t)asks[i].level; /* protobuf-c has no const */
         weir__audit_query__init(&ask->audit);
         ask->audit.about = (char *)(uintptr_t)asks[i].about;
         ask->audit.refusals = asks[i].question == WEIR_PROCESS_REFUSALS;
+        if ((unsigned)asks[i].question > WEIR_PROCESS_SUMMARY) {
+            return error_set(error, STATUS_INVALID, "there is no question %d",
+                             (int)asks[i].question);
+        }
         if (ask->id == 0 && strcmp(asks[i].name, "controller") != 0) {
             return error_set(error, STATUS_INVALID,
                              "'%.60s' is no process: they are named like broker-3, controller-1",

@@ -215,6 +215,7 @@ static void release(struct weir_client *client)
     if (client->mailbox != NULL) {
         net_mailbox_close(client->mailbox);
     }
+    process_lines_close(client);
     if (client->cluster != NULL) {
         cluster_close(client->cluster);
     }
@@ -307,6 +308,7 @@ NODISCARD static enum weir_status open_client(const struct weir_options *options
     if (client == NULL) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }
+    list_init(&client->idle_lines);
     enum weir_status status = start(client, options, credentials, error);
     if (status != WEIR_OK) {
         release(client);

@@ -22,6 +22,7 @@ struct weir_client {
     pthread_t thread;
     uint64_t next_producer, producers_left; /* of the block that the controllers gave us */
     uint32_t queue_fronts[QUEUE_FRONTS];    /* the broker to call, by the hash of a queue's name */
+    struct list idle_lines;                 /* connections kept by admin/process.c */
     bool closing; /* its last callbacks are running, and the mailbox takes no more mail */
 };
 
@@ -31,6 +32,9 @@ struct weir_client {
  * stopped. */
 void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t at_ms,
                   void (*fire)(struct net_timer *timer));
+
+/* admin/process.c: ends the connections of client->idle_lines. */
+void process_lines_close(struct weir_client *client);
 
 void handle_random(void *out, size_t size);
 

@@ -63,20 +63,24 @@ static void write_certificates(const struct process *p, struct metrics *m)
     }
 }
 
-static void write_metrics(const struct process *p, struct metrics *m)
+static void write_metrics(const struct process *p, bool is_ready, bool is_summary,
+                          struct metrics *m)
 {
-    char why[PROCESS_WHY_BYTES] = "";
     metrics_family(m, "weir_build_info", METRIC_GAUGE, "Identity and version of the process.");
     metrics_put(m, 1, "process", p->options.name, "version", WEIR_SOFTWARE, NULL);
     metrics_one(m, "weir_ready", METRIC_GAUGE,
                 "1: a rolling restart can safely continue with the next process.",
-                p->options.ready(p->options.context, why) ? 1 : 0);
+                is_ready ? 1 : 0);
     metrics_one(m, "weir_boot", METRIC_GAUGE, "Boot ID, which increases with every start.",
                 (double)p->options.boot);
     write_usage(p, m);
     write_certificates(p, m);
-    net_metrics(p->options.loop, m);
-    p->options.metrics(p->options.context, m);
+    if (is_summary && p->options.summary != NULL) {
+        p->options.summary(p->options.context, m);
+    } else {
+        net_metrics(p->options.loop, m);
+        p->options.metrics(p->options.context, m);
+    }
     metrics_finish(m);
 }
 
@@ -84,8 +88,9 @@ static void write_metrics(const struct process *p, struct metrics *m)
 
 static void answer_metrics(const struct process *p, struct page *out)
 {
+    char why[PROCESS_WHY_BYTES] = "";
     struct metrics m = {0};
-    write_metrics(p, &m);
+    write_metrics(p, p->options.ready(p->options.context, why), false, &m);
     out->status = m.failed ? 500 : 200;
     out->type = "text/plain; version=0.0.4; charset=utf-8";
     if (m.failed) {
@@ -242,6 +247,13 @@ static void tell_metrics(const struct process *p, struct session_call *call)
     char why[PROCESS_WHY_BYTES] = "";
     struct metrics m = {0};
     struct format_messages all;
+    Weir__GetProcessMetrics *request =
+        weir__get_process_metrics__unpack(NULL, call->body.size, call->body.data);
+    if (request == NULL) {
+        session_reply_error(call, STATUS_INVALID, NULL,
+                            "PROCESS_METRICS: the message cannot be decoded");
+        return;
+    }
     Weir__ProcessState state;
     weir__process_state__init(&state);
     state.name = text_of(p->options.name);
@@ -250,7 +262,8 @@ static void tell_metrics(const struct process *p, struct session_call *call)
     state.ready = p->options.ready(p->options.context, why);
     state.why = why;
     fill_formats(p, &all, &state);
-    write_metrics(p, &m);
+    write_metrics(p, state.ready, request->summary, &m);
+    weir__get_process_metrics__free_unpacked(request, NULL);
     if (!m.failed && call->caller.role == RPC_ROLE_USER && p->options.shows != NULL) {
         m.failed = samples_filter(&m.out, is_shown, &(struct viewer){p, call}) != STATUS_OK;
     }

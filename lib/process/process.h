@@ -26,6 +26,9 @@ struct process_options {
     void *context;
     /* Everything but what process_write_metrics() adds. */
     void (*metrics)(void *context, struct metrics *m);
+    /* In their place for a caller that asks every few seconds: those that apps/status and the
+     * console read. NULL: it gets all. */
+    void (*summary)(void *context, struct metrics *m);
     /* Whether a caller of the role `user` is shown samples with this label. NULL: all of them. */
     bool (*shows)(void *context, const struct session_call *call, const char *label,
                   const char *value);

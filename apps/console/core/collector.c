@@ -91,7 +91,7 @@ static void collect_health(struct collector *c, uint64_t since)
                   "the console cannot read the cluster's status: %s", error.text);
     }
     if (health->processes.cluster == NULL && c->processes.cluster != NULL &&
-        processes_ask_of(c->options.client, c->processes.cluster, WEIR_PROCESS_METRICS, NULL, NULL,
+        processes_ask_of(c->options.client, c->processes.cluster, WEIR_PROCESS_SUMMARY, NULL, NULL,
                          COLLECT_MS, &health->processes, &error) != WEIR_OK) {
         return;
     }

@@ -22,6 +22,10 @@ enum weir_process_question {
     WEIR_PROCESS_LOG_LEVEL, /* from now on it logs at .level; .before is what it did */
     WEIR_PROCESS_AUDIT,     /* .text: lines of its audit log that have .about; all where it is "" */
     WEIR_PROCESS_REFUSALS,  /* ditto, only what was refused */
+    /* For checks that are repeated every few seconds. As METRICS, but .text may lack all but the
+     * certificates, limits, commit times and counts of queues and topics. The handle reuses the
+     * connection for up to 30 s, as long as the process is ready. */
+    WEIR_PROCESS_SUMMARY,
 };
 
 struct weir_process_ask {
@@ -54,7 +58,7 @@ struct weir_process_answer {
 };
 
 /* Asks `count` processes and waits for all; `answers` has room for as many. OK though some, or all,
- * did not answer: each answer has its own error. INVALID (a name), NO_MEMORY, and when the caller
+ * did not answer: each answer has its own error. INVALID (a name or a question), NO_MEMORY, and when the caller
  * may not wait: nothing is filled in. */
 WEIR_NODISCARD enum weir_status weir_processes_ask(struct weir_client *client,
                                                    const struct weir_process_ask *asks,
