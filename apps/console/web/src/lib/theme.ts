@@ -9,7 +9,12 @@ function applyTheme() {
   const system = systemIsDark.matches ? "dark" : "light";
   document.documentElement.dataset.theme = themeChoice.get() === "system" ? system : themeChoice.get();
   const style = getComputedStyle(document.documentElement);
-  return (token: string) => style.getPropertyValue(`--${token}`).trim();
+  const known = new Map<string, string>();
+  return (token: string) => {
+    const color = known.get(token) || style.getPropertyValue(`--${token}`).trim();
+    known.set(token, color);
+    return color;
+  };
 }
 
 export type Palette = ReturnType<typeof applyTheme>;

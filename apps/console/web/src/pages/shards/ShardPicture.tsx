@@ -68,7 +68,7 @@ function PinLabel({ pin, view: [left, right] }: { pin: Pin; view: View }) {
 
 function describe(shard: ShardRow, measure: Measure): string {
   const facts = shard.open
-    ? [measure.read(shard).label, `${byteRate(shard.in_bytes_per_s)} in`, shard.leader]
+    ? [measure.read(shard).label(), `${byteRate(shard.in_bytes_per_s)} in`, shard.leader]
     : ["closed"];
   return [`Shard ${shard.shard}`, ...new Set(facts.filter(Boolean))].join(" · ");
 }

@@ -64,14 +64,16 @@ const COLUMNS: Column<ShardRow>[] = [
   { title: "Lag", width: 104, kind: "number", sort: "lag_ms", cell: (row) => duration(row.lag_ms) },
 ];
 
+/** Compares the digits, which is exact and faster than parsing them. */
+const byHashKey = ({ hash_first: a }: ShardRow, { hash_first: b }: ShardRow) =>
+  a.length - b.length || (a < b ? -1 : Number(a > b));
+
 /** Open shards come first in any order. */
 function sorted(shards: ShardRow[], order: string): ShardRow[] {
   const member = order.replace("-", "") as keyof ShardRow;
   const sign = order.startsWith("-") ? -1 : 1;
-  return shards
-    .map((shard) => ({ shard, value: sign * Number(shard[member]) }))
-    .sort((a, b) => Number(b.shard.open) - Number(a.shard.open) || a.value - b.value)
-    .map(({ shard }) => shard);
+  const compare = member === "hash_first" ? byHashKey : (a: ShardRow, b: ShardRow) => Number(a[member]) - Number(b[member]);
+  return [...shards].sort((a, b) => Number(b.open) - Number(a.open) || sign * compare(a, b));
 }
 
 export function ShardTable({ shards, selected }: { shards: ShardRow[]; selected: string }) {

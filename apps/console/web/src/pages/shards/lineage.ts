@@ -31,12 +31,15 @@ export function layOut(shards: ShardRow[]): Lineage {
   let stepRow = 0;
   let lastCreated = 0;
   for (const shard of [...shards].sort((a, b) => a.shard - b.shard)) {
-    const parents = shard.parents.flatMap((parent) => boxes.get(parent) ?? []);
     if (shard.created_ms - lastCreated > STEP_GAP_MS) stepRow = rows.length;
     lastCreated = shard.created_ms;
-    const firstRow = Math.max(stepRow, ...parents.map((parent) => parent.firstRow + 1));
+    let firstRow = stepRow;
+    for (const parent of shard.parents) firstRow = Math.max(firstRow, (boxes.get(parent)?.firstRow ?? -1) + 1);
     rows[firstRow] ??= shard.created_ms;
-    for (const parent of parents) parent.endRow = firstRow;
+    for (const parent of shard.parents) {
+      const box = boxes.get(parent);
+      if (box) box.endRow = firstRow;
+    }
     boxes.set(shard.shard, {
       shard,
       left: shareOf(shard.hash_first),

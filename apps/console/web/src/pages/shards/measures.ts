@@ -7,7 +7,8 @@ export interface Reading {
   level: number;
   /** The name of a colour in tokens.css. */
   color: string;
-  label: string;
+  /** Made on demand: few of many shards have room for it. */
+  label(): string;
 }
 
 export interface Measure {
@@ -28,7 +29,7 @@ export function heat(load: Maybe<number>): "warning" | "problem" | undefined {
 }
 
 const LOAD: Measure = {
-  read: ({ load }) => ({ level: Math.min(load ?? 0, 1), color: heat(load) ?? "accent", label: percent(load) }),
+  read: ({ load }) => ({ level: Math.min(load ?? 0, 1), color: heat(load) ?? "accent", label: () => percent(load) }),
   full: "Limit",
   legend: [
     ["Up to 70% of the write limit", "accent"],
@@ -40,7 +41,7 @@ const LOAD: Measure = {
 function byLag(open: ShardRow[]): Measure {
   const greatest = Math.max(1000, ...open.map(({ lag_ms }) => lag_ms ?? 0));
   return {
-    read: ({ lag_ms }) => ({ level: (lag_ms ?? 0) / greatest, color: "blue", label: duration(lag_ms) }),
+    read: ({ lag_ms }) => ({ level: (lag_ms ?? 0) / greatest, color: "blue", label: () => duration(lag_ms) }),
     full: duration(greatest),
     legend: [["Iterator age of the latest read", "blue"]],
   };
@@ -52,7 +53,7 @@ function byLeader(open: ShardRow[]): Measure {
   const brokers = [...new Set(open.map(({ leader }) => leader).filter(isKnown))].sort();
   const colors = new Map(brokers.map((broker, i) => [broker, LEADER_COLORS[i % LEADER_COLORS.length] ?? "accent"]));
   return {
-    read: ({ leader }) => ({ level: 1, color: colors.get(leader ?? "") ?? "problem", label: leader ?? "" }),
+    read: ({ leader }) => ({ level: 1, color: colors.get(leader ?? "") ?? "problem", label: () => leader ?? "" }),
     full: "",
     legend: [...colors],
   };
@@ -62,6 +63,6 @@ function byLeader(open: ShardRow[]): Measure {
 export function measureOf(name: string, shards: ShardRow[]): Measure {
   const open = shards.filter((shard) => shard.open);
   const measure = (name === "lag" && byLag(open)) || (name === "leader" && byLeader(open)) || LOAD;
-  const leaderless = { level: 0, color: "problem", label: "No leader" };
+  const leaderless = { level: 0, color: "problem", label: () => "No leader" };
   return { ...measure, read: (shard) => (shard.leader ? measure.read(shard) : leaderless) };
 }

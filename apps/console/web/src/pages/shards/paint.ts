@@ -28,34 +28,30 @@ interface Cell {
   marked: boolean;
 }
 
-const urgency = (cell?: Cell) => (cell?.reading ? cell.reading.level + Number(cell.reading.color === "problem") : -1);
+const urgency = (reading?: Reading) => (reading ? reading.level + Number(reading.color === "problem") : -1);
 
 /** In the order of painting: what matters most comes last. */
 function cellsOf({ lineage, view: [left, right], width, measure, marked }: Scene): Cell[] {
   const pixel = (share: number) => Math.round(Math.min(Math.max((share - left) / (right - left), 0), 1) * width);
-  const cells = new Map<string | number, Cell>();
+  const cells = new Map<number, Cell>();
   for (const box of lineage.boxes) {
     if (box.right <= left || box.left >= right) continue;
     const { shard } = box;
-    const span = pixel(box.right) - pixel(box.left);
+    const start = pixel(box.left);
+    const span = pixel(box.right) - start;
     const narrow = span < NARROWEST;
     const gap = Number(span > 4) + Number(span > 24);
-    const x = narrow ? Math.min(pixel(box.left) - (pixel(box.left) % NARROWEST), width - NARROWEST) : pixel(box.left);
+    const x = narrow ? Math.min(start - (start % NARROWEST), width - NARROWEST) : start;
     const y = rowTop(lineage, box.firstRow);
+    const reading = shard.open ? measure.read(shard) : undefined;
+    const isMarked = marked.includes(shard.shard);
+    const place = narrow && !isMarked ? y * width + x : -1 - shard.shard;
+    const other = cells.get(place);
+    if (other && urgency(reading) <= urgency(other.reading)) continue;
     const height = Math.max(bottomOf(lineage, box) - y - (shard.open ? 0 : 2), 1);
-    const cell = {
-      shard,
-      x,
-      y,
-      height,
-      width: Math.max(span - gap, NARROWEST),
-      reading: shard.open ? measure.read(shard) : undefined,
-      marked: marked.includes(shard.shard),
-    };
-    const place = narrow && !cell.marked ? `${x} ${y}` : shard.shard;
-    if (urgency(cell) >= urgency(cells.get(place))) cells.set(place, cell);
+    cells.set(place, { shard, x, y, height, width: Math.max(span - gap, NARROWEST), reading, marked: isMarked });
   }
-  return [...cells.values()].sort((a, b) => urgency(a) - urgency(b));
+  return [...cells.values()].sort((a, b) => urgency(a.reading) - urgency(b.reading));
 }
 
 type Context = CanvasRenderingContext2D;
@@ -93,11 +89,12 @@ function paintLabels(ctx: Context, { shard, x, y, width, height, reading }: Cell
   };
   const names = [`Shard ${shard.shard}`, `${shard.shard}`];
   if (reading) {
+    const label = reading.label();
     const gaugeTop = y + height - GAUGE_HEIGHT;
     firstThatFits(names, "12px", "muted", gaugeTop - 32);
     firstThatFits(
-      [reading.label],
-      width > 60 && reading.label.length * 10 < width - margin ? "600 16px" : "600 12px",
+      [label],
+      width > 60 && label.length * 10 < width - margin ? "600 16px" : "600 12px",
       troubleOf(reading) ?? "text",
       gaugeTop - 12,
     );
@@ -111,13 +108,18 @@ const troubleOf = ({ color }: Reading) => (color === "warning" || color === "pro
 
 function paintCell(ctx: Context, cell: Cell, scene: Scene) {
   const roomy = cell.width > 24;
-  ctx.save();
-  outline(ctx, cell);
   ctx.fillStyle = scene.color(cell.reading ? `${troubleOf(cell.reading) ?? "accent"}-tint` : "raised");
-  ctx.fill();
-  if (roomy) ctx.clip();
+  if (roomy) {
+    ctx.save();
+    outline(ctx, cell);
+    ctx.fill();
+    ctx.clip();
+  } else {
+    ctx.fillRect(cell.x, cell.y, cell.width, cell.height);
+  }
   if (cell.reading) paintGauge(ctx, cell, cell.reading, scene.color);
-  if (roomy) paintLabels(ctx, cell, scene);
+  if (!roomy) return;
+  paintLabels(ctx, cell, scene);
   ctx.restore();
 }
 
