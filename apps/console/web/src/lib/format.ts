@@ -9,13 +9,22 @@ const known =
   (value) =>
     typeof value === "number" && Number.isFinite(value) ? format(value) : UNKNOWN;
 
-const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
-const significant = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
+// Without Intl.NumberFormat, whose first use loads locale data and so delays the first page.
+function whole(value: number): string {
+  const digits = String(BigInt(Math.round(Math.abs(value))));
+  return `${value <= -0.5 ? "-" : ""}${digits.replace(/\B(?=(\d{3})+$)/g, ",")}`;
+}
 
-export const count = known(whole.format);
+function significant(value: number): string {
+  const exponent = Number(value.toExponential(2).split("e")[1]);
+  const text = value.toFixed(Math.min(Math.max(2 - exponent, 0), 20));
+  return text.includes(".") ? text.replace(/\.?0+$/, "") : text;
+}
+
+export const count = known(whole);
 
 /** Three significant digits, but every digit before the point. */
-export const decimal = known((value) => (Math.abs(value) >= 100 ? whole : significant).format(value));
+export const decimal = known((value) => (Math.abs(value) >= 100 ? whole : significant)(value));
 
 export const bytes = known((value) => {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];

@@ -57,9 +57,9 @@ phone.addEventListener("change", () => isPhone.set(phone.matches));
 /** Enough for the viewport and for a few steps above and below it. */
 const windowRows = () => Math.ceil(Math.max(innerHeight, screen.height) / ROW_HEIGHT) + 5 * WINDOW_STEP;
 
-/** The first of the rows that a long table renders: those around the viewport. */
-function useFirstRow(body: RefObject<HTMLElement>, length: number): number {
-  const [first, setFirst] = useState(0);
+/** The rows that a long table renders: those around the viewport. Before any scrolling, a screenful and a step. */
+function useWindow(body: RefObject<HTMLElement>, length: number): [first: number, end: number] {
+  const [first, setFirst] = useState(-4 * WINDOW_STEP);
   useEffect(() => {
     const onScroll = () => {
       const above = -(body.current?.getBoundingClientRect().top ?? 0) / ROW_HEIGHT;
@@ -68,7 +68,10 @@ function useFirstRow(body: RefObject<HTMLElement>, length: number): number {
     addEventListener("scroll", onScroll, { passive: true, capture: true });
     return () => removeEventListener("scroll", onScroll, { capture: true });
   }, [body]);
-  return Math.max(Math.min(first, length - windowRows()), 0);
+  const size = windowRows();
+  if (length <= size) return [0, length];
+  const start = Math.min(first, length - size);
+  return [Math.max(start, 0), Math.max(start + size, WINDOW_STEP)];
 }
 
 /** Keeps rows in their places while the pointer is over them. */
@@ -125,8 +128,8 @@ export function Table<Row>({ label, columns: all, rows, id, to, selected, order,
 
   const minWidth = columns.reduce((total, column) => total + (column.width ?? FLEXIBLE_WIDTH_MIN), 0);
   const wrapped = narrow && !dense && minWidth > PHONE_WIDTH && rows.length <= WRAPPED_ROWS_MAX;
-  const first = useFirstRow(body, wrapped ? 0 : rows.length);
-  const shown = wrapped ? ordered : ordered.slice(first, first + windowRows());
+  const [first, end] = useWindow(body, wrapped ? 0 : rows.length);
+  const shown = wrapped ? ordered : ordered.slice(first, end);
   if (!rows.length && empty) return <>{empty}</>;
 
   const cell = (row: Row, column: Column<Row>) => {
