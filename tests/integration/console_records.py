@@ -335,10 +335,34 @@ def the_hot_key_is_named_first(world):
     world.cluster.create("skewed", 1)
     admin("GET /streams/:stream/hot-keys", stream="skewed", shard=0)
     admin("GET /streams/:stream/shards", stream="skewed")
-    fill(world, "skewed", ["tenant-17" if n % 5 else f"{n:09}" for n in range(5000)], "--key-field", "1")
+    for start in range(0, 1000, 50):  # a leader samples about 64 records of a batch, so all of these count
+        fill(world, "skewed", ["tenant-17" if n % 5 else f"{n:09}" for n in range(start, start + 50)], "--key-field", "1")
     first = admin("GET /streams/:stream/hot-keys", stream="skewed", shard=0)["keys"][0]
     expect(first["key"] == "tenant-17" and 0.7 < first["share"] < 0.9, str(first))
     admin.until(lambda r: r["shards"][0]["load"], "GET /streams/:stream/shards", stream="skewed")
+
+
+def a_new_tab_does_not_wait_for_the_next_round(world):
+    """A round may happen to end between the two first events, but not for tab after tab."""
+    newer = 0
+    for _ in range(10):
+        with Live(world.admin) as live:
+            greeted_ms = time.time() * 1000
+            live.wait("tick")
+            newer += live.events("tick")[0]["as_of_ms"] > greeted_ms
+    expect(newer <= 2, f"{newer} of 10 tabs began with a later round")
+
+
+def rounds_reuse_their_connections(world):
+    def counts():
+        text = world.weirctl("metrics", "broker-1").stdout
+        return [sum(float(value) for value in re.findall(rf"^{name}\S* (\S+)$", text, re.I | re.M))
+                for name in ("weir_connections_accepted_total", r"weir_rpc_calls_total\S*PROCESS_METRICS")]
+    before = counts()
+    with Live(world.admin) as live:
+        wait_for("six rounds", 40, lambda: len(live.events("tick")) > 6)
+    connections, calls = (now - then for now, then in zip(counts(), before, strict=True))
+    expect(calls >= 6 and connections <= calls - 3, f"{connections} connections for {calls} calls")
 
 
 def lists_are_sorted_and_paged(world):
@@ -357,7 +381,8 @@ def lists_are_sorted_and_paged(world):
 
 
 if __name__ == "__main__":
-    sys.exit(run_cases(__doc__, (hostile_records, large_records, hostile_names_and_sql, queries_report_progress_and_skip_floods,
+    sys.exit(run_cases(__doc__, (rounds_reuse_their_connections, a_new_tab_does_not_wait_for_the_next_round,
+                                 hostile_records, large_records, hostile_names_and_sql, queries_report_progress_and_skip_floods,
                                  a_repeated_put_is_stored_once, searches_find_each_record_once, figures_agree_through_changes_of_leaders,
                                  a_kcl_application_beside_a_native_one_of_its_name, the_hot_key_is_named_first, lists_are_sorted_and_paged,
                                  looking_is_not_counted, fan_out_consumers_show_their_lag, queues_are_listed_without_a_call_each,
