@@ -72,7 +72,8 @@ const byHashKey = ({ hash_first: a }: ShardRow, { hash_first: b }: ShardRow) =>
 function sorted(shards: ShardRow[], order: string): ShardRow[] {
   const member = order.replace("-", "") as keyof ShardRow;
   const sign = order.startsWith("-") ? -1 : 1;
-  const compare = member === "hash_first" ? byHashKey : (a: ShardRow, b: ShardRow) => Number(a[member]) - Number(b[member]);
+  const compare =
+    member === "hash_first" ? byHashKey : (a: ShardRow, b: ShardRow) => Number(a[member]) - Number(b[member]);
   return [...shards].sort((a, b) => Number(b.open) - Number(a.open) || sign * compare(a, b));
 }
 
