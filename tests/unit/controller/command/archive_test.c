@@ -205,8 +205,9 @@ TEST_IN(archived_set_up, rows_tear_down, a_moved_replica_lacks_what_is_archived)
     archived_upload(
         0, (struct archive_tip){
                .end = 50, .epoch = 1, .last_ms = rows.clock_ms, .bytes = 700, .pieces = 1});
-    assert_int_equal(rows_add_broker(4, "a", 4), STATUS_OK);
-    rows_move_begin(1, rows_broker(1).disk_gen, 4);
+    const struct db_replica follower = rows_shard(0).cfg.voter[1];
+    assert_int_equal(rows_add_broker(4, "d", 4), STATUS_OK);
+    rows_move_begin(follower.broker, follower.disk_gen, 4);
     rows_move_join(rows_shard(0).epoch);
     assert_true(rows_votes(4));
     assert_off_must_wait();
