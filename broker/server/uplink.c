@@ -175,6 +175,12 @@ static void on_message(struct session *pipe, enum rpc_method method, struct byte
     }
 }
 
+/* The control thread takes these at its next poll, and the loop their replies with its housekeeping. */
+static bool is_periodic_report(enum rpc_method method)
+{
+    return method == RPC_BROKER_LOAD || method == RPC_SHARD_LOADS;
+}
+
 static void open_pipe(struct server_loop *l);
 
 /* Like any session, it is closed if its replies pile up. */
@@ -198,6 +204,9 @@ static void open_pipe(struct server_loop *l)
     l->control_pipe = session_pipe(
         &(struct session_options){.loop = l->net, .handlers = &near, .data = l},
         &(struct session_options){.loop = control->net, .handlers = &far, .data = control}, NULL);
+    if (l->control_pipe != NULL) {
+        session_pipe_defer(l->control_pipe, is_periodic_report);
+    }
 }
 
 enum status uplink_open(struct server_loop *l)

@@ -185,6 +185,7 @@ static void on_written(uv_write_t *write, int rc)
     struct conn *conn = CONTAINER_OF(write, struct conn, write);
     size_t bytes = conn->writing_bytes;
     conn->writing_bytes = 0;
+    pool_note_awake(conn->loop);
     if (conn->is_closing) {
         return;
     }

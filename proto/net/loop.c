@@ -67,6 +67,9 @@ static void on_timer(uv_timer_t *timer)
 {
     struct net_loop *loop = timer->data;
     loop->armed_at_ms = UINT64_MAX;
+    if (loop->member != NULL) {
+        pool_receive(loop->member); /* a deferred reply comes before its timeout */
+    }
     timer_fire_due(loop);
 }
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/net/pool.h"
+#include "proto/net/pool_member.h"
 #include "proto/net/session.h"
 
 struct pipe_end {
@@ -19,6 +19,7 @@ struct pipe {
     struct pipe_end near, far;
     struct net_mail open;
     atomic_uint hang_ups;
+    bool (*can_wait)(enum rpc_method method); /* or NULL */
 };
 
 struct pipe_frame {
@@ -57,8 +58,17 @@ enum status pipe_put_frame(struct session *session, const struct frame_header *h
     session_payload_write(payload, frame->bytes);
     end->queued += frame_bytes(h);
     session->conn.taken++; /* so calls that end with the pipe are UNCERTAIN */
-    net_post(end->loop, end->other->loop, &frame->mail);
+    if (end->pipe->can_wait != NULL && end->pipe->can_wait((enum rpc_method)h->method)) {
+        pool_post_deferred(end->loop, end->other->loop, &frame->mail);
+    } else {
+        net_post(end->loop, end->other->loop, &frame->mail);
+    }
     return STATUS_OK;
+}
+
+void session_pipe_defer(struct session *near, bool (*can_wait)(enum rpc_method method))
+{
+    near->pipe->pipe->can_wait = can_wait;
 }
 
 size_t pipe_queued(const struct session *session)

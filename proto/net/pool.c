@@ -15,8 +15,9 @@ static void deliver(struct pool_member *from, struct pool_member *to)
     do {
         outbox->oldest->next = before;
     } while (!atomic_compare_exchange_weak(&to->inbox, &before, outbox->newest));
+    bool is_urgent = outbox->is_urgent;
     *outbox = (struct outbox){0};
-    if (atomic_exchange(&to->needs_wakeup, false)) {
+    if (is_urgent && atomic_exchange(&to->needs_wakeup, false)) {
         from->wakeups++;
         CHECK(uv_async_send(&to->wake) == 0);
     }
@@ -32,7 +33,7 @@ static void on_flush(struct net_turn *turn)
     }
 }
 
-void net_post(struct net_loop *from, struct net_loop *to, struct net_mail *mail)
+void pool_post_deferred(struct net_loop *from, struct net_loop *to, struct net_mail *mail)
 {
     CHECK(from != to && from->member->pool == to->member->pool);
     struct outbox *outbox = &from->member->outbox[to->member->index];
@@ -45,6 +46,12 @@ void net_post(struct net_loop *from, struct net_loop *to, struct net_mail *mail)
     from->member->sent++;
     from->member->sent_control +=
         from == from->member->pool->owner || to == from->member->pool->owner;
+}
+
+void net_post(struct net_loop *from, struct net_loop *to, struct net_mail *mail)
+{
+    pool_post_deferred(from, to, mail);
+    from->member->outbox[to->member->index].is_urgent = true;
 }
 
 static void run_mails(struct pool_member *member)
@@ -88,7 +95,7 @@ static void wait_for(sem_t *semaphore)
 void pool_catch_up(struct pool_member *member)
 {
     struct net_pool *pool = member->pool;
-    atomic_store_explicit(&member->needs_wakeup, false, memory_order_relaxed);
+    pool_note_awake(member->loop);
     atomic_store_explicit(&member->due_ms, uv_now(member->loop->uv), memory_order_relaxed);
     if (member->visits == atomic_load(&pool->visits)) {
         return;

@@ -75,6 +75,9 @@ void session_mark_light(struct session *session);
  * session, unless that is NULL. NULL when out of memory. */
 struct session *session_pipe(const struct session_options *near, const struct session_options *far,
                              const struct session *like);
+/* In the turn that opened the pipe: frames of methods that can wait, and replies to them, wake no
+ * loop. They arrive with its next turn, so both loops need a periodic timer. */
+void session_pipe_defer(struct session *near, bool (*can_wait)(enum rpc_method method));
 /* Gives one end the peer of another session, whose loop must be this one or be waiting. */
 void session_pipe_set_peer(struct session *end, const struct session *like);
 

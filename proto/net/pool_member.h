@@ -12,6 +12,7 @@
 /* Mails are chained by node.next, the newest first. */
 struct outbox {
     struct list *newest, *oldest;
+    bool is_urgent; /* any of them: the receiver is woken */
 };
 
 struct pool_member {
@@ -44,12 +45,23 @@ struct net_pool {
     sem_t visited, may_end;
 };
 
+/* As net_post(), but a sleeping loop gets it only when something else wakes it. */
+void pool_post_deferred(struct net_loop *from, struct net_loop *to, struct net_mail *mail);
+
 /* Before input is handled: runs a visit that is due. Mail needs no wake-up until the turn ends. */
 void pool_catch_up(struct pool_member *member);
 /* The same, and runs the mail. */
 void pool_receive(struct pool_member *member);
 /* At the very end of a turn. False: mail has come, so the loop must not sleep. */
 bool pool_may_sleep(struct pool_member *member);
+
+/* Mail needs no wake-up until this turn ends. */
+static inline void pool_note_awake(struct net_loop *loop)
+{
+    if (loop->member != NULL) {
+        atomic_store_explicit(&loop->member->needs_wakeup, false, memory_order_relaxed);
+    }
+}
 
 static inline void pool_count_connection(struct net_loop *loop, int change)
 {

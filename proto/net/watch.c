@@ -6,7 +6,7 @@
 #include <pthread.h>
 
 #include "base/check.h"
-#include "proto/net/loop.h"
+#include "proto/net/pool_member.h"
 
 struct net_watch {
     uv_poll_t poll;
@@ -21,6 +21,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     /* An error shows when the owner reads. */
     (void)status;
     (void)events;
+    pool_note_awake(watch->loop);
     watch->ready(watch, watch->data);
 }
 

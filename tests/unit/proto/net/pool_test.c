@@ -273,6 +273,50 @@ TEST_IN(set_up, tear_down, a_pipe_carries_the_caller_the_reply_and_a_cancellatio
     run_until(&w.cancelled);
 }
 
+static bool is_resolve(enum rpc_method method)
+{
+    return method == RPC_RESOLVE;
+}
+
+static void on_far_opened(struct session *session)
+{
+    (void)session;
+    w.waiting++;
+}
+
+static void on_far_call(struct session *session, struct session_call *call)
+{
+    (void)session;
+    w.mails++;
+    session_reply_error(call, STATUS_BUSY, NULL, "not now");
+}
+
+TEST_IN(set_up, tear_down, a_deferred_call_and_its_reply_wake_no_loop_and_come_with_its_next_turn)
+{
+    static const struct session_handlers near = {0},
+                                         far = {.opened = on_far_opened, .called = on_far_call};
+    struct session *pipe = session_pipe(
+        &(struct session_options){.loop = w.bench->loop, .handlers = &near},
+        &(struct session_options){.loop = net_pool_loop(w.pool, 1), .handlers = &far}, NULL);
+    session_pipe_defer(pipe, is_resolve);
+    run_until(&w.waiting);
+    while (!w.pool->members[1].needs_wakeup) {
+        uv_sleep(1);
+    }
+    struct outcome outcome = {0};
+    unsigned calls = 0;
+    uint64_t wakeups = w.bench->loop->member->wakeups;
+    assert_int_equal(bench_call(pipe, &outcome, 0, 0, 0), STATUS_OK);
+    bench_turn(w.bench->loop);
+    net_pool_visit(w.pool, read_mails, &calls);
+    bench_until_done(w.bench, &outcome);
+    session_close(pipe, STATUS_CLOSING, "the test is over");
+    assert_int_equal(calls, 1);
+    assert_int_equal(outcome.status, STATUS_BUSY);
+    assert_int_equal(w.bench->loop->member->wakeups, wakeups);
+    assert_int_equal(w.pool->members[1].wakeups, 0);
+}
+
 TEST_IN(set_up, tear_down, all_loops_share_the_places_and_evict_each_others_strangers)
 {
     struct sockaddr_in address;
