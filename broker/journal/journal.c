@@ -75,6 +75,7 @@ static void submit_next(struct journal *j)
     journal_writer_submit(j->writer, j->file[j->flight.file].fd,
                           journal_ring_at(&j->ring, j->flight.position), j->flight.bytes,
                           j->flight.offset);
+    journal_ring_prepare(&j->ring, j->next_position);
 }
 
 /* A header with the new `oldest` must be durable before a released file is overwritten; where no

@@ -6,6 +6,10 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 
+#ifndef MADV_COLLAPSE
+#    define MADV_COLLAPSE 25 /* Linux 6.1, glibc 2.37 */
+#endif
+
 enum { LARGE_PAGE_BYTES = 2 * 1024 * 1024 };
 
 enum status journal_ring_init(struct journal_ring *ring, uint64_t size)
@@ -39,6 +43,20 @@ enum status journal_ring_init(struct journal_ring *ring, uint64_t size)
     }
     *ring = (struct journal_ring){.memory = memory, .size = size};
     return STATUS_OK;
+}
+
+void journal_ring_prepare(struct journal_ring *ring, uint64_t position)
+{
+    /* An idle ring stays in its first small pages. */
+    while (position >= ring->prepared + LARGE_PAGE_BYTES / 2 &&
+           ring->prepared + LARGE_PAGE_BYTES < ring->size) {
+        ring->prepared += LARGE_PAGE_BYTES;
+        uint8_t *page = ring->memory + ring->prepared;
+        /* A range without any page is refused. */
+        if (madvise(page, 1, MADV_POPULATE_WRITE) == 0) {
+            (void)madvise(page, LARGE_PAGE_BYTES, MADV_COLLAPSE); /* or small ones */
+        }
+    }
 }
 
 void journal_ring_release(struct journal_ring *ring)
