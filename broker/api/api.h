@@ -18,9 +18,10 @@ enum {
     API_TIP_MS = 1000,            /* "at the tip" is said for so long after it was made sure of */
     API_READS_MAX = 64,           /* segment reads at a time; further ones queue */
     API_READ_BYTES = 1024 * 1024, /* of a READ that names no size */
-    API_READ_BYTES_MAX = 8 * 1024 * 1024, /* of one reply, unless one batch alone is larger */
-    API_WAIT_MS_MAX = 60 * 1000,          /* a longer wait is cut to this */
-    API_STATUS_SHARDS_MAX = 16384,        /* in one SHARD_STATUS */
+    /* Of one reply, unless one batch alone is larger. It fills a response of GetRecords. */
+    API_READ_BYTES_MAX = 10 * 1024 * 1024,
+    API_WAIT_MS_MAX = 60 * 1000,   /* a longer wait is cut to this */
+    API_STATUS_SHARDS_MAX = 16384, /* in one SHARD_STATUS */
 };
 
 /* Of each shard, a second; 0: no limit. They hold for calls that ask for it

@@ -50,30 +50,45 @@ static uint64_t end_of(const struct shard *shard, const struct wish *wish)
     return wish->is_fetch ? archive_fetch_end(shard->commit, shard->end) : shard->commit;
 }
 
+/* Continues a result that is empty or has one piece. A reply that ends early costs GetRecords another
+ * READ, perhaps from another loop or broker. */
+static void add_from_memory(struct api *api, struct shard *shard, const struct wish *wish,
+                            struct read_result *result)
+{
+    uint64_t end = end_of(shard, wish);
+    size_t bytes = result->piece_count == 0 ? 0 : api->pieces[0].size;
+    for (uint32_t count = 1; count > 0 && bytes < wish->max_bytes;) {
+        uint32_t room = API_TAIL_BATCHES - result->piece_count;
+        size_t rest = wish->max_bytes - bytes;
+        count = shard_log_tail(shard->log, result->next_offset, end, rest, api->batches, room);
+        if (count == 0) {
+            count =
+                shard_log_cached(shard->log, result->next_offset, end, rest, api->batches, room);
+        }
+        for (const struct log_batch *batch = api->batches; batch < api->batches + count; batch++) {
+            bytes += batch->bytes.size;
+            bool is_wanted =
+                bytes <= wish->max_bytes &&
+                (wish->max_records == 0 || batch->base < wish->offset + wish->max_records);
+            if (result->piece_count > 0 && !is_wanted) {
+                return;
+            }
+            api->pieces[result->piece_count++] = batch->bytes;
+            result->next_offset = batch->base + batch->count;
+            result->last_ms = batch->append_ms;
+        }
+    }
+}
+
 /* False: neither the tail nor the cache has the offset. */
 static bool reply_from_memory(struct api *api, struct session_call *call, struct shard *shard,
                               const struct wish *wish)
 {
-    uint32_t count = shard_log_tail(shard->log, wish->offset, end_of(shard, wish), wish->max_bytes,
-                                    api->batches, API_TAIL_BATCHES);
-    if (count == 0) {
-        count = shard_log_cached(shard->log, wish->offset, end_of(shard, wish), wish->max_bytes,
-                                 api->batches, API_TAIL_BATCHES);
-    }
-    if (count == 0) {
+    struct read_result result = {.pieces = api->pieces, .next_offset = wish->offset};
+    add_from_memory(api, shard, wish, &result);
+    if (result.piece_count == 0) {
         return false;
     }
-    uint32_t used = 0;
-    uint64_t end = wish->max_records == 0 ? UINT64_MAX : wish->offset + wish->max_records;
-    while (used < count && (used == 0 || api->batches[used].base < end)) {
-        api->pieces[used] = api->batches[used].bytes;
-        used++;
-    }
-    const struct log_batch *last = &api->batches[used - 1];
-    const struct read_result result = {.pieces = api->pieces,
-                                       .piece_count = used,
-                                       .next_offset = last->base + last->count,
-                                       .last_ms = last->append_ms};
     api_reply_batches(api, call, shard, wish, &result);
     return true;
 }
@@ -144,6 +159,7 @@ static void start_read(struct pending_read *p, struct shard *shard)
     read->offset = p->wish.offset;
     read->end = end_of(shard, &p->wish);
     read->max_bytes = p->wish.max_bytes;
+    read->max_records = p->wish.max_records;
     read->done = read_done;
     read->owner = p;
     read->data.size = 0;
@@ -190,11 +206,13 @@ static void reply_from_segments(struct pending_read *p, struct shard *shard)
 {
     struct bytes data = buf_bytes(&p->read.data);
     p->call->cancelled = NULL;
-    const struct read_result result = {.pieces = &data,
-                                       .piece_count = 1,
-                                       .next_offset = p->read.next,
-                                       .last_ms = last_append_ms(data),
-                                       .read = &p->read};
+    p->api->pieces[0] = data;
+    struct read_result result = {.pieces = p->api->pieces,
+                                 .piece_count = 1,
+                                 .next_offset = p->read.next,
+                                 .last_ms = last_append_ms(data),
+                                 .read = &p->read};
+    add_from_memory(p->api, shard, &p->wish, &result);
     api_reply_batches(p->api, p->call, shard, &p->wish, &result);
     recycle(p);
 }

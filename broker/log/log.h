@@ -321,9 +321,10 @@ uint64_t shard_log_bytes_between(const struct shard_log *log, uint64_t from, uin
  * part. */
 struct log_read {
     struct shard_log *log;
-    uint64_t offset;  /* where to begin: the batch that holds it */
-    uint64_t end;     /* batches wholly below this only */
-    size_t max_bytes; /* but one batch at least */
+    uint64_t offset;      /* where to begin: the batch that holds it */
+    uint64_t end;         /* batches wholly below this only */
+    size_t max_bytes;     /* but one batch at least */
+    uint32_t max_records; /* it ends with the batch that reaches so many offsets; 0: no limit */
     void (*done)(struct log_read *read);
     void *owner;
     bool no_wait; /* damage is told at once: the owner can do without, or is repairing */

@@ -24,6 +24,7 @@ struct read_job {
     char path[STORE_PATH_BYTES], index_path[STORE_PATH_BYTES];
     uint64_t shard, segment_base, segment_bytes, start, limit, offset, end, time_ms;
     size_t max_bytes;
+    uint64_t enough;        /* no batch is wanted that begins here or later */
     bool has_start;         /* else the index file says where to begin */
     bool whole;             /* the segment ends where the next begins: nothing may be missing */
     struct log_point point; /* before `start`; end 0: unknown */
@@ -113,7 +114,8 @@ static enum status load_batch(struct read_job *job, const struct segment_scan *s
         return status == STATUS_MORE ? STATUS_CORRUPT : status;
     }
     size_t end = used + batch_bytes(h), want = end + BATCH_HEADER_BYTES;
-    if (batch_end(h) > job->end || (used > 0 && end > job->max_bytes)) {
+    if (batch_end(h) > job->end ||
+        (used > 0 && (end > job->max_bytes || h->base_offset >= job->enough))) {
         return STATUS_MORE;
     }
     if (want > job->data.size) {
@@ -274,6 +276,7 @@ static enum status read_aim(struct read_job *job)
         index + 1 < log->segment_count);
     job->offset = read->offset;
     job->end = end;
+    job->enough = read->max_records == 0 ? UINT64_MAX : read->offset + read->max_records;
     job->max_bytes = read->max_bytes > BATCH_HEADER_BYTES ? read->max_bytes : BATCH_HEADER_BYTES;
     const struct log_read_hint *hint = &read->hint;
     if (hint->point.end == read->offset && hint->offset == read->offset && read->offset > 0 &&

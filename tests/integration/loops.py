@@ -90,6 +90,25 @@ def test_get_records_takes_two_mails_at_most(cluster):
     return f"{risen[MAILS] / calls:.2f} mails per call"
 
 
+def test_the_largest_get_records_takes_two_mails_at_most(other):
+    """A change of leader repeats the read, so this cluster's controller is patient: under ThreadSanitizer one response takes its loop
+    a second, 25 times as long as without."""
+    with Cluster(other.bin, controllers=1, settings=other.settings, controller_settings=["broker-timeout=60s"], deliveries=0, analysts=0) as cluster:
+        Api(cluster)
+        cluster.create("large", 1)
+        expect(cluster.shards("large")[0]["leader"] == "broker-1", "broker-1 does not lead the first shard")
+        many = clients(cluster, "kinesis")[:LOOPS]
+        for _ in range(10):
+            many[0].put_record(StreamName="large", PartitionKey="k", Data=bytes(1_000_000))
+        iterator = many[0].get_shard_iterator(StreamName="large", ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+        mails = []
+        for one in many:
+            with counting(cluster) as risen:
+                expect(len(one.get_records(ShardIterator=iterator)["Records"]) == 10, "records are missing")
+            mails.append(risen[MAILS] - risen["weir_control_mails_total"])
+        expect(max(mails) == 2, f"mails for each call: {mails}")
+
+
 def next_batch(wire, call):
     while not (reply := wire.read_frame())[5]:
         expect(reply[3] == 0, f"an error: {reply}")
@@ -192,7 +211,7 @@ def main():
     arguments = arguments_of(__doc__, "--only", main=[case for case in cases if case is not test_a_broker_with_a_hung_loop_loses_its_leaderships])
     with_boto3()
     os.environ.pop("WEIR_LOOPS", None)
-    settings = [f"loops={LOOPS}", f"groups-per-dir={GROUPS}", "limit-read-calls=0", "limit-write-records=0",
+    settings = [f"loops={LOOPS}", f"groups-per-dir={GROUPS}", "limit-read-calls=0", "limit-read-bytes=0", "limit-write-records=0", "limit-write-bytes=0",
                 "limit-operations=AddTagsToStream=0,ListTagsForStream=0"]
     with Cluster(arguments.bin, controllers=1, settings=settings, deliveries=0, analysts=0) as cluster:
         Api(cluster)  # waits until every broker serves

@@ -4,8 +4,7 @@
 #include "broker/gateway/kinesis/internal.h"
 
 enum {
-    READS_MAX = 10, /* of the leader, for one answer */
-    READ_BYTES = 8 * 1024 * 1024,
+    READS_MAX = 10,               /* of the leader, for one answer */
     READ_BYTES_FEW = 1024 * 1024, /* when few records are wanted */
     FEW_RECORDS = 100,
     ANSWER_BYTES = 10 * 1024 * 1024,
@@ -218,7 +217,7 @@ static void read_more(struct gateway_request *r, struct get *get)
     }
     uint32_t wanted = get->records.count_max - get->records.count;
     size_t room = get->records.bytes < ANSWER_BYTES ? ANSWER_BYTES - get->records.bytes : 1;
-    uint32_t most = wanted <= FEW_RECORDS ? READ_BYTES_FEW : READ_BYTES;
+    uint32_t most = wanted <= FEW_RECORDS ? READ_BYTES_FEW : ANSWER_BYTES;
     weir__read__init(message);
     message->tip = true;
     message->shard = get->records.shard;

@@ -428,6 +428,43 @@ TEST(old_records_are_read_from_segments_until_they_are_trimmed)
     bench_close(&b);
 }
 
+/* Where a read of so many records ends, which may begin in segments. */
+static uint64_t read_until(struct bench *b, uint64_t offset, uint32_t max_records)
+{
+    struct fake_call call;
+    Weir__Read message = WEIR__READ__INIT;
+    message.shard = SHARD_ID;
+    message.offset = offset;
+    message.max_records = max_records;
+    fake_call_init(&call, RPC_READ, &message.base, (struct bytes){0});
+    assert_true(api_called(b->api[1], &call.call));
+    settle_until_answered(b, &call);
+    struct batch_header h;
+    for (struct bytes rest = buf_bytes(&call.attachment); rest.size > 0;
+         rest = bytes_of(rest.data + batch_bytes(&h), rest.size - batch_bytes(&h))) {
+        assert_int_equal(batch_decode(rest, &h), STATUS_OK);
+        assert_int_equal(h.base_offset, offset);
+        offset = batch_end(&h);
+    }
+    assert_int_equal(read_reply(&call).next_offset, offset);
+    fake_call_release(&call);
+    return offset;
+}
+
+TEST(a_read_from_segments_goes_on_in_memory_and_has_no_more_than_is_asked_for)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_segments(&b, 60); /* a record of 100 KiB in each batch, and few in a segment */
+    uint64_t last = shard_log_tail_start(world_shard(&b.world, 1)->log) - 1;
+    assert_int_equal(read_until(&b, last, 0), last + 10); /* API_READ_BYTES */
+    assert_int_equal(read_until(&b, last, 7), last + 7);
+    for (uint64_t offset = 1; offset <= last; offset++) {
+        assert_int_equal(read_until(&b, offset, 1), offset + 1);
+    }
+    bench_close(&b);
+}
+
 TEST(positions_are_resolved)
 {
     struct bench b;
