@@ -14,6 +14,7 @@ struct api *api_new(const struct api_options *options)
     }
     api->options = *options;
     list_init(&api->reads_queued);
+    list_init(&api->reads_paced);
     list_init(&api->subscriptions);
     workers_init(&api->workers, options->loop);
     api->limits = limits_new();

@@ -37,6 +37,7 @@ struct api {
 
     uint32_t reading;         /* reads that the store has */
     struct list reads_queued; /* pending_read.queued */
+    struct list reads_paced;  /* pending_read.paced */
     struct list subscriptions;
     uint32_t subscription_count;
     struct workers workers;

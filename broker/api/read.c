@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "broker/api/reply.h"
 #include "lib/archive/local.h"
+#include "proto/net/pace.h"
 
 /* A READ that could not be answered at once. */
 struct pending_read {
@@ -17,6 +18,9 @@ struct pending_read {
     uint64_t asked_ms;
     struct log_read read; /* while it is read from segments */
     struct list queued;   /* on api->reads_queued */
+    struct net_turn pace; /* while it waits for a turn with room for its reply */
+    struct list paced;    /* on api->reads_paced */
+    void (*resume)(struct pending_read *p);
     uint64_t shard;
     struct wish wish;
     uint32_t retries;
@@ -108,6 +112,7 @@ static struct pending_read *pending_read(struct api *api, struct session_call *c
             return NULL;
         }
         list_init(&p->queued);
+        list_init(&p->paced);
     }
     p->api = api;
     p->call = call;
@@ -147,10 +152,42 @@ static void refuse(struct pending_read *p, enum status status, const char *text)
     recycle(p);
 }
 
+/* ---- waiting for a turn with room ---- */
+
+static void serve(struct pending_read *p);
+
+static bool must_wait_for_room(const struct api *api, const struct shard *shard,
+                               const struct wish *wish)
+{
+    return !pace_has_room(api->options.loop) &&
+           shard_log_bytes_between(shard->log, wish->offset, shard->commit, NULL) >=
+               PACE_SMALL_BYTES;
+}
+
+static void on_room(struct net_turn *pace)
+{
+    struct pending_read *p = CONTAINER_OF(pace, struct pending_read, pace);
+    list_remove(&p->paced);
+    p->resume(p);
+}
+
+static void resume_with_room(struct pending_read *p, void (*resume)(struct pending_read *p))
+{
+    const struct shard *shard =
+        p->api->closing ? NULL : shards_find(p->api->options.shards, p->shard);
+    if (shard == NULL || !must_wait_for_room(p->api, shard, &p->wish)) {
+        resume(p);
+        return;
+    }
+    p->resume = resume;
+    list_push(&p->api->reads_paced, &p->paced);
+    net_turn_init(&p->pace, on_room);
+    pace_wait(p->api->options.loop, &p->pace);
+}
+
 /* ---- segments ---- */
 
 static void read_done(struct log_read *read);
-static void serve(struct pending_read *p);
 
 static void start_read(struct pending_read *p, struct shard *shard)
 {
@@ -189,6 +226,11 @@ void api_refuse_queued(struct api *api)
             CONTAINER_OF(list_pop(&api->reads_queued), struct pending_read, queued);
         refuse(p, STATUS_CLOSING, status_text(STATUS_CLOSING));
     }
+    while (!list_empty(&api->reads_paced)) {
+        struct pending_read *p = CONTAINER_OF(api->reads_paced.next, struct pending_read, paced);
+        net_turn_cancel(&p->pace);
+        on_room(&p->pace); /* it finds the api closing */
+    }
 }
 
 /* The last header of a run of whole, checked batches. */
@@ -217,9 +259,9 @@ static void reply_from_segments(struct pending_read *p, struct shard *shard)
     recycle(p);
 }
 
-static void read_done(struct log_read *read)
+static void finish_read(struct pending_read *p)
 {
-    struct pending_read *p = read->owner;
+    const struct log_read *read = &p->read;
     struct api *api = p->api;
     CHECK(api->reading > 0 && p->call != NULL);
     api->reading--;
@@ -244,6 +286,11 @@ static void read_done(struct log_read *read)
     }
 }
 
+static void read_done(struct log_read *read)
+{
+    resume_with_room(read->owner, finish_read);
+}
+
 static void queue_read(struct pending_read *p, struct shard *shard)
 {
     if (p->api->reading >= API_READS_MAX) {
@@ -262,6 +309,8 @@ static void serve(struct pending_read *p)
     struct shard *shard = api->closing ? NULL : shards_find(api->options.shards, p->shard);
     if (shard == NULL) {
         refuse(p, api->closing ? STATUS_CLOSING : STATUS_NOT_FOUND, "the shard is gone");
+    } else if (call->gone) {
+        refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
     } else if (p->wish.offset < shard->log_start) {
         call->cancelled = NULL;
         const struct wish wish = p->wish;
@@ -285,7 +334,7 @@ static void woken(struct shard_reader *reader)
     struct pending_read *p = CONTAINER_OF(reader, struct pending_read, reader);
     net_timer_stop(p->api->options.loop, &p->timer);
     if (reader->status == STATUS_OK) {
-        serve(p);
+        resume_with_room(p, serve);
     } else {
         refuse(p, reader->status, status_text(reader->status));
     }
@@ -303,7 +352,7 @@ static void cancelled(struct session_call *call)
     struct pending_read *p = call->data;
     if (p->reader.pending || !list_empty(&p->queued)) {
         refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
-    } /* else read_done() or on_confirmed() answers */
+    } /* else finish_read() or serve() answers */
 }
 
 static struct wish wish_of(const Weir__Read *request)
@@ -362,18 +411,15 @@ static void on_confirmed(struct api_tip *tip, bool leads)
     if (shard != NULL) {
         shard_confirmed(shard, p->asked_ms);
     }
-    if (p->call->gone) {
-        refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
-    } else {
-        serve(p);
-    }
+    resume_with_room(p, serve);
 }
 
 static void read_records(struct api *api, struct session_call *call, struct shard *shard,
                          const struct wish *wish)
 {
     bool confirms = should_confirm_first(api, shard, wish);
-    if (!confirms && reply_from_memory(api, call, shard, wish)) {
+    if (!confirms && !must_wait_for_room(api, shard, wish) &&
+        reply_from_memory(api, call, shard, wish)) {
         return;
     }
     struct pending_read *p = pending_read(api, call, shard->id);
@@ -387,7 +433,7 @@ static void read_records(struct api *api, struct session_call *call, struct shar
         p->asked_ms = net_now_ms(api->options.loop);
         api->options.confirm(api->options.context, &p->tip);
     } else {
-        queue_read(p, shard);
+        resume_with_room(p, serve);
     }
 }
 

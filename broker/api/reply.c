@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "broker/api/expiry.h"
 #include "broker/shard/archive.h"
+#include "proto/net/pace.h"
 
 /* What a reader takes of some batches: of the last one its share. */
 struct taken {
@@ -96,6 +97,9 @@ void api_reply_read(const struct api *api, struct session_call *call, const stru
         message.ended = true; /* behind the SEAL there are control batches only */
         message.behind_ms = message.behind_bytes = 0;
         message.tip = true;
+    }
+    for (uint32_t i = 0; i < result->piece_count; i++) {
+        pace_spend(api->options.loop, result->pieces[i].size);
     }
     session_reply(call, (struct session_payload){.body = &message.base,
                                                  .pieces = result->pieces,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/net/pace.h"
 #include "proto/net/pool.h"
 
 struct hop {
@@ -12,7 +13,8 @@ struct hop {
     struct net_mail mail, cancellation;
     atomic_uint holders; /* of these two */
     atomic_bool has_arrived;
-    bool is_cancelled; /* the sender's */
+    bool is_cancelled;    /* the sender's */
+    struct net_turn pace; /* ditto */
 
     /* The exit's, until the reply leaves. */
     struct session_request remote;
@@ -132,11 +134,23 @@ static void on_cancellation(struct net_mail *mail)
 
 /* ---- on the sender's loop ---- */
 
+static void deliver(struct net_turn *pace)
+{
+    struct hop *hop = CONTAINER_OF(pace, struct hop, pace);
+    pace_spend(hop->from, hop->reply.attachment.size);
+    hop->request.on_reply(hop->request.context, &hop->reply);
+    drop(hop);
+}
+
 static void on_return(struct net_mail *mail)
 {
     struct hop *hop = CONTAINER_OF(mail, struct hop, mail);
-    hop->request.on_reply(hop->request.context, &hop->reply);
-    drop(hop);
+    if (hop->reply.attachment.size < PACE_SMALL_BYTES || pace_has_room(hop->from)) {
+        deliver(&hop->pace);
+    } else {
+        net_turn_init(&hop->pace, deliver);
+        pace_wait(hop->from, &hop->pace);
+    }
 }
 
 struct hop *hop_send(struct net_loop *from, const struct hop_request *request)

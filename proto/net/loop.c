@@ -99,10 +99,11 @@ static void on_prepare(uv_prepare_t *prepare)
     if (loop->member != NULL) {
         pool_receive(loop->member);
     }
+    pace_end_turn(loop);
     run_turns(loop);
     arm_timer(loop);
-    keep_awake(loop, !list_empty(&loop->turns) ||
-                         (loop->member != NULL && !pool_may_sleep(loop->member)));
+    keep_awake(loop,
+               loop_has_work(loop) || (loop->member != NULL && !pool_may_sleep(loop->member)));
 }
 
 static void on_async(uv_async_t *async)
@@ -142,6 +143,7 @@ struct net_loop *net_loop_new(struct uv_loop_s *borrowed)
         goto fail;
     }
     list_init(&loop->turns);
+    list_init(&loop->paced);
     list_init(&loop->chunks);
     loop->read_buffer = read_buffer;
     loop->armed_at_ms = UINT64_MAX;

@@ -53,7 +53,9 @@ struct net_loop {
     struct heap timers;
     uint64_t armed_at_ms; /* UINT64_MAX: the uv timer is not running */
 
-    struct list turns; /* of net_turn */
+    struct list turns;  /* of net_turn */
+    struct list paced;  /* of net_turn: large replies that wait for a turn with room */
+    size_t paced_bytes; /* of replies in this turn */
 
     struct list chunks; /* spare ones of CHUNK_BYTES */
     uint32_t chunk_count;
@@ -66,6 +68,11 @@ struct net_loop {
     uint32_t traced, untraced; /* in that second */
 };
 
+static inline bool loop_has_work(const struct net_loop *loop)
+{
+    return !list_empty(&loop->turns) || !list_empty(&loop->paced);
+}
+
 /* An empty chunk of at least `capacity` bytes; NULL when out of memory. */
 struct chunk *chunk_new(struct net_loop *loop, size_t capacity);
 void chunk_free(struct net_loop *loop, struct chunk *chunk);
@@ -73,6 +80,9 @@ void chunk_free(struct net_loop *loop, struct chunk *chunk);
 /* handshakes.c; harmless before handshakes_open() */
 void handshakes_free(struct net_loop *loop);
 void handshakes_new_turn(struct net_loop *loop);
+
+/* pace.c */
+void pace_end_turn(struct net_loop *loop);
 
 /* timer.c */
 void timer_fire_due(struct net_loop *loop);

@@ -278,7 +278,7 @@ static void count_member(void *context, uint32_t index)
     struct census *census = context;
     CHECK(census->pool->members != NULL);
     const struct pool_member *member = &census->pool->members[index];
-    census->objects += member->loop->objects + !list_empty(&member->loop->turns);
+    census->objects += member->loop->objects + loop_has_work(member->loop);
     census->sent += member->sent;
     census->received += member->received;
 }

@@ -465,6 +465,42 @@ TEST(a_read_from_segments_goes_on_in_memory_and_has_no_more_than_is_asked_for)
     bench_close(&b);
 }
 
+TEST(in_a_full_turn_large_reads_wait_for_the_next_and_small_ones_do_not)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_segments(&b, 60);
+    fill(&b, 1, 1);
+    uint64_t commit = world_shard(&b.world, 1)->commit;
+    struct fake_call stored, large, gone, small;
+    read_at(&b, 1, 1, 0, &stored);
+    fake_turn_fill();
+    read_at(&b, 1, commit - 2, 0, &large);
+    read_at(&b, 1, commit - 2, 0, &gone);
+    read_at(&b, 1, commit - 1, 0, &small);
+    gone.call.gone = true;
+    gone.call.cancelled(&gone.call);
+    world_settle(&b.world);
+    assert_int_equal(read_reply(&small).next_offset, commit);
+    assert_int_equal(stored.replies + large.replies, 0);
+
+    fake_timers_fire(net_now_ms(NULL));
+    settle_until_answered(&b, &stored);
+    assert_true(read_reply(&stored).next_offset > 1);
+    assert_int_equal(read_reply(&large).next_offset, commit);
+    assert_int_equal(gone.status, STATUS_CANCELLED);
+    fake_call_release(&stored);
+    fake_call_release(&large);
+    fake_call_release(&small);
+
+    fake_turn_fill();
+    read_at(&b, 1, commit - 2, 0, &large);
+    bench_close(&b);
+    assert_int_equal(large.status, STATUS_CLOSING);
+    fake_timers_fire(net_now_ms(NULL));
+    assert_int_equal(large.replies, 1);
+}
+
 TEST(positions_are_resolved)
 {
     struct bench b;

@@ -1,4 +1,5 @@
 #include "tests/unit/broker/api/fake_net.h"
+#include "proto/net/pace.h"
 #include "proto/net/pool.h"
 #include "tests/support/test.h"
 
@@ -72,8 +73,33 @@ void net_turn_schedule(struct net_loop *loop, struct net_turn *turn)
     list_push(&turns, &turn->node);
 }
 
+static bool is_turn_full;
+
+void fake_turn_fill(void)
+{
+    is_turn_full = true;
+}
+
+bool pace_has_room(const struct net_loop *loop)
+{
+    (void)loop;
+    return !is_turn_full;
+}
+
+void pace_spend(struct net_loop *loop, size_t bytes)
+{
+    (void)loop;
+    (void)bytes;
+}
+
+void pace_wait(struct net_loop *loop, struct net_turn *work)
+{
+    net_turn_schedule(loop, work);
+}
+
 void fake_timers_fire(uint64_t now_ms)
 {
+    is_turn_full = false;
     while (!list_empty(&turns)) {
         struct net_turn *turn = CONTAINER_OF(turns.next, struct net_turn, node);
         net_turn_cancel(turn);

@@ -21,3 +21,6 @@ void fake_call_release(struct fake_call *call);
 /* Fires the timers that are due at `now_ms`. */
 void fake_timers_fire(uint64_t now_ms);
 unsigned fake_timers_count(void);
+
+/* There is no room for large replies until fake_timers_fire() ends the turn. */
+void fake_turn_fill(void);

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "base/rng.h"
+#include "proto/net/pace.h"
 #include "tests/support/test.h"
 
 /* ---- timers ---- */
@@ -68,6 +69,41 @@ TEST(timers_fire_in_order_and_stopped_ones_never)
 }
 
 /* ---- turns ---- */
+
+struct large_reply {
+    struct net_turn work;
+    struct net_loop *loop;
+    bool is_sent;
+};
+
+static void send_large_reply(struct net_turn *work)
+{
+    struct large_reply *reply = CONTAINER_OF(work, struct large_reply, work);
+    pace_spend(reply->loop, PACE_TURN_BYTES / 2);
+    reply->is_sent = true;
+}
+
+TEST(each_turn_sends_its_share_of_large_replies_in_order_and_the_loop_stays_awake)
+{
+    struct net_loop *loop = net_loop_new(NULL);
+    struct large_reply replies[6];
+    assert_true(pace_has_room(loop));
+    pace_spend(loop, PACE_TURN_BYTES);
+    assert_false(pace_has_room(loop));
+    for (size_t i = 0; i < 6; i++) {
+        replies[i] = (struct large_reply){.loop = loop};
+        net_turn_init(&replies[i].work, send_large_reply);
+        pace_wait(loop, &replies[i].work);
+    }
+    for (size_t sent = 0; sent <= 6; sent += 2) {
+        (void)uv_run(net_loop_uv(loop), sent < 6 ? UV_RUN_ONCE : UV_RUN_NOWAIT);
+        for (size_t i = 0; i < 6; i++) {
+            assert_int_equal(replies[i].is_sent, i < sent);
+        }
+        assert_int_equal(pace_has_room(loop), sent == 6);
+    }
+    net_loop_free(loop);
+}
 
 struct turns {
     struct net_loop *loop;
