@@ -10,6 +10,7 @@
 #include "tests/bench/load/load.h"
 
 enum { RECONNECT_US = 5000, READ_BYTES = 256 * 1024, READS_PER_EVENT = 16, EVENTS_MAX = 256 };
+enum { TLS_BUFFER_BYTES = 128 * 1024 };
 
 uint32_t node_count, disk_gens[NODES_MAX];
 static uint16_t ports[NODES_MAX];
@@ -29,8 +30,6 @@ void connections_init(void)
     if (options.tls) {
         tls = SSL_CTX_new(TLS_client_method());
         SSL_CTX_set_mode(tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-        SSL_CTX_set_read_ahead(tls, 1);
-        SSL_CTX_set_default_read_buffer_len(tls, READ_BYTES);
     }
     if (options.tls && options.cert[0] != '\0') {
         CHECK(SSL_CTX_use_certificate_chain_file(tls, options.cert) == 1);
@@ -90,6 +89,27 @@ static void watch(struct connection *c, int operation, bool is_blocked)
     CHECK(epoll_ctl(epoll_fd, operation, c->fd, &event) == 0);
 }
 
+/* One system call moves many records, as in libweir. OpenSSL's own read-ahead would move the rest of
+ * its buffer for each record. */
+static void open_tls(struct connection *c)
+{
+    BIO *buffer = BIO_new(BIO_f_buffer());
+    c->ssl = SSL_new(tls);
+    CHECK(c->ssl != NULL && buffer != NULL && BIO_set_buffer_size(buffer, TLS_BUFFER_BYTES) == 1);
+    SSL_set_bio(c->ssl, buffer, BIO_push(buffer, BIO_new_socket(c->fd, BIO_NOCLOSE)));
+}
+
+static bool has_buffered_input(const struct connection *c)
+{
+    return c->ssl != NULL &&
+           (SSL_has_pending(c->ssl) == 1 || BIO_pending(SSL_get_rbio(c->ssl)) > 0);
+}
+
+static bool has_output(const struct connection *c)
+{
+    return c->out.size > 0 || (c->ssl != NULL && BIO_wpending(SSL_get_wbio(c->ssl)) > 0);
+}
+
 static void dial(struct connection *c)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET,
@@ -102,8 +122,7 @@ static void dial(struct connection *c)
     c->in.size = c->out.size = c->out_sent = 0;
     memset(c->session, 0, driver->session_bytes);
     if (tls != NULL) {
-        c->ssl = SSL_new(tls);
-        SSL_set_fd(c->ssl, c->fd);
+        open_tls(c);
     }
     watch(c, EPOLL_CTL_ADD, true);
     if (connect(c->fd, (const struct sockaddr *)&address, sizeof(address)) < 0 &&
@@ -140,7 +159,10 @@ static void flush(struct connection *c)
         buf_consume(&c->out, c->out_sent);
         c->out_sent = 0;
     }
-    if (c->state != CLOSED && c->out.size > 0) {
+    if (c->ssl != NULL) {
+        (void)BIO_flush(SSL_get_wbio(c->ssl)); /* epoll reports a broken socket */
+    }
+    if (c->state != CLOSED && has_output(c)) {
         watch(c, EPOLL_CTL_MOD, true);
     }
 }
@@ -148,9 +170,7 @@ static void flush(struct connection *c)
 static void on_readable(struct connection *c)
 {
     size_t got = 1;
-    for (int i = 0;
-         got > 0 && (i < READS_PER_EVENT || (c->ssl != NULL && SSL_has_pending(c->ssl) == 1));
-         i++) {
+    for (int i = 0; got > 0 && (i < READS_PER_EVENT || has_buffered_input(c)); i++) {
         CHECK(buf_reserve(&c->in, READ_BYTES) == STATUS_OK);
         uint8_t *to = c->in.data + c->in.size;
         got = transferred(c, c->ssl != NULL ? SSL_read(c->ssl, to, READ_BYTES)
@@ -187,7 +207,7 @@ void connections_poll(uint64_t timeout_us)
         struct connection *c = connections[i];
         if (c->state == CLOSED && clock_steady_us() >= c->reconnect_us) {
             dial(c);
-        } else if (c->state >= HANDSHAKING && c->out.size > 0 && !c->is_blocked) {
+        } else if (c->state >= HANDSHAKING && has_output(c) && !c->is_blocked) {
             flush(c);
         }
     }

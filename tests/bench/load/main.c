@@ -27,7 +27,7 @@ static const struct config_key keys[] = {
     KEY("window", U32, window, "1", "maximum number of requests in flight for a shard"),
     KEY("connections", U32, connections, "1", "producer connections to each node"),
     KEY("rate", U32, rate, "0", "records per second; 0: keep all windows full"),
-    KEY("records", U64, records, "0", "stop after this many; 0: only after the duration"),
+    KEY("records", U64, records, "0", "stop after measuring this many; 0: only after the duration"),
     KEY("warm-up", DURATION, warm_up_ms, "1s", "time before the measurement"),
     KEY("duration", DURATION, duration_ms, "5s", "time of the measurement"),
     KEY("timeout", DURATION, timeout_ms, "20s", "time after which a request is sent again"),
@@ -38,7 +38,8 @@ static const struct config_key keys[] = {
     KEY("stream-id", U32, stream_id, "0", "weir: the stream's id"),
     KEY("limit", U32, limit, "10000", "kinesis: Limit of GetRecords"),
     KEY("rereaders", U32, rereaders, "0",
-        "kinesis: consumers of each shard that start again at its end; every record read counts"),
+        "kinesis, weir (only 1): consumers of each shard that start again at its end; every record "
+        "read counts"),
     KEY("access-key", STRING, access_key, "test", "kinesis: access key id"),
     KEY("secret-key", STRING, secret_key, "test", "kinesis: secret access key"),
 };
@@ -78,8 +79,8 @@ uint32_t initial_leader(uint32_t shard)
 
 static bool has_all_records(void)
 {
-    uint64_t total = options.produce ? acknowledged.total : received.total;
-    return options.records > 0 && total >= options.records;
+    const struct progress *progress = options.produce ? &acknowledged : &received;
+    return options.records > 0 && progress->latency.count >= options.records;
 }
 
 static bool is_drained(void)
@@ -118,12 +119,16 @@ static int measure(void)
     }
     if (options.produce) {
         producer_init();
+    }
+    if (options.produce || options.rereaders > 0) {
         if (!run_until(connections_are_ready, CONNECT_MS)) {
             fprintf(stderr, "cannot connect to the ports %s\n", options.ports);
             return 1;
         }
-        (void)run_until(NULL, options.consume ? SUBSCRIBE_MS : 0);
-        producer_start();
+        if (options.produce) {
+            (void)run_until(NULL, options.consume ? SUBSCRIBE_MS : 0);
+            producer_start();
+        }
         (void)run_until(NULL, options.warm_up_ms);
     }
     puts("begin");

@@ -101,7 +101,8 @@ static void on_read_response(struct connection *c, struct bytes body, struct byt
     }
     Weir__ReadReply *response = weir__read_reply__unpack(NULL, body.size, body.data);
     CHECK(response != NULL);
-    next_offset[c->shard] = response->next_offset;
+    bool is_done = options.rereaders > 0 && response->next_offset >= response->commit;
+    next_offset[c->shard] = is_done ? 0 : response->next_offset;
     weir__read_reply__free_unpacked(response, NULL);
     send_read(c);
 }
