@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "broker/api/reply.h"
 #include "lib/archive/local.h"
+#include "proto/net/pace.h"
 
 /* A READ that could not be answered at once. */
 struct pending_read {
@@ -17,6 +18,9 @@ struct pending_read {
     uint64_t asked_ms;
     struct log_read read; /* while it is read from segments */
     struct list queued;   /* on api->reads_queued */
+    struct net_turn pace; /* while it waits for a turn with room for its reply */
+    struct list paced;    /* on api->reads_paced */
+    void (*resume)(struct pending_read *p);
     uint64_t shard;
     struct wish wish;
     uint32_t retries;
@@ -50,30 +54,45 @@ static uint64_t end_of(const struct shard *shard, const struct wish *wish)
     return wish->is_fetch ? archive_fetch_end(shard->commit, shard->end) : shard->commit;
 }
 
+/* Continues a result that is empty or has one piece. A reply that ends early costs GetRecords another
+ * READ, perhaps from another loop or broker. */
+static void add_from_memory(struct api *api, struct shard *shard, const struct wish *wish,
+                            struct read_result *result)
+{
+    uint64_t end = end_of(shard, wish);
+    size_t bytes = result->piece_count == 0 ? 0 : api->pieces[0].size;
+    for (uint32_t count = 1; count > 0 && bytes < wish->max_bytes;) {
+        uint32_t room = API_TAIL_BATCHES - result->piece_count;
+        size_t rest = wish->max_bytes - bytes;
+        count = shard_log_tail(shard->log, result->next_offset, end, rest, api->batches, room);
+        if (count == 0) {
+            count =
+                shard_log_cached(shard->log, result->next_offset, end, rest, api->batches, room);
+        }
+        for (const struct log_batch *batch = api->batches; batch < api->batches + count; batch++) {
+            bytes += batch->bytes.size;
+            bool is_wanted =
+                bytes <= wish->max_bytes &&
+                (wish->max_records == 0 || batch->base < wish->offset + wish->max_records);
+            if (result->piece_count > 0 && !is_wanted) {
+                return;
+            }
+            api->pieces[result->piece_count++] = batch->bytes;
+            result->next_offset = batch->base + batch->count;
+            result->last_ms = batch->append_ms;
+        }
+    }
+}
+
 /* False: neither the tail nor the cache has the offset. */
 static bool reply_from_memory(struct api *api, struct session_call *call, struct shard *shard,
                               const struct wish *wish)
 {
-    uint32_t count = shard_log_tail(shard->log, wish->offset, end_of(shard, wish), wish->max_bytes,
-                                    api->batches, API_TAIL_BATCHES);
-    if (count == 0) {
-        count = shard_log_cached(shard->log, wish->offset, end_of(shard, wish), wish->max_bytes,
-                                 api->batches, API_TAIL_BATCHES);
-    }
-    if (count == 0) {
+    struct read_result result = {.pieces = api->pieces, .next_offset = wish->offset};
+    add_from_memory(api, shard, wish, &result);
+    if (result.piece_count == 0) {
         return false;
     }
-    uint32_t used = 0;
-    uint64_t end = wish->max_records == 0 ? UINT64_MAX : wish->offset + wish->max_records;
-    while (used < count && (used == 0 || api->batches[used].base < end)) {
-        api->pieces[used] = api->batches[used].bytes;
-        used++;
-    }
-    const struct log_batch *last = &api->batches[used - 1];
-    const struct read_result result = {.pieces = api->pieces,
-                                       .piece_count = used,
-                                       .next_offset = last->base + last->count,
-                                       .last_ms = last->append_ms};
     api_reply_batches(api, call, shard, wish, &result);
     return true;
 }
@@ -93,6 +112,7 @@ static struct pending_read *pending_read(struct api *api, struct session_call *c
             return NULL;
         }
         list_init(&p->queued);
+        list_init(&p->paced);
     }
     p->api = api;
     p->call = call;
@@ -132,10 +152,42 @@ static void refuse(struct pending_read *p, enum status status, const char *text)
     recycle(p);
 }
 
+/* ---- waiting for a turn with room ---- */
+
+static void serve(struct pending_read *p);
+
+static bool must_wait_for_room(const struct api *api, const struct shard *shard,
+                               const struct wish *wish)
+{
+    return !pace_has_room(api->options.loop) &&
+           shard_log_bytes_between(shard->log, wish->offset, shard->commit, NULL) >=
+               PACE_SMALL_BYTES;
+}
+
+static void on_room(struct net_turn *pace)
+{
+    struct pending_read *p = CONTAINER_OF(pace, struct pending_read, pace);
+    list_remove(&p->paced);
+    p->resume(p);
+}
+
+static void resume_with_room(struct pending_read *p, void (*resume)(struct pending_read *p))
+{
+    const struct shard *shard =
+        p->api->closing ? NULL : shards_find(p->api->options.shards, p->shard);
+    if (shard == NULL || !must_wait_for_room(p->api, shard, &p->wish)) {
+        resume(p);
+        return;
+    }
+    p->resume = resume;
+    list_push(&p->api->reads_paced, &p->paced);
+    net_turn_init(&p->pace, on_room);
+    pace_wait(p->api->options.loop, &p->pace);
+}
+
 /* ---- segments ---- */
 
 static void read_done(struct log_read *read);
-static void serve(struct pending_read *p);
 
 static void start_read(struct pending_read *p, struct shard *shard)
 {
@@ -144,6 +196,7 @@ static void start_read(struct pending_read *p, struct shard *shard)
     read->offset = p->wish.offset;
     read->end = end_of(shard, &p->wish);
     read->max_bytes = p->wish.max_bytes;
+    read->max_records = p->wish.max_records;
     read->done = read_done;
     read->owner = p;
     read->data.size = 0;
@@ -173,6 +226,11 @@ void api_refuse_queued(struct api *api)
             CONTAINER_OF(list_pop(&api->reads_queued), struct pending_read, queued);
         refuse(p, STATUS_CLOSING, status_text(STATUS_CLOSING));
     }
+    while (!list_empty(&api->reads_paced)) {
+        struct pending_read *p = CONTAINER_OF(api->reads_paced.next, struct pending_read, paced);
+        net_turn_cancel(&p->pace);
+        on_room(&p->pace); /* it finds the api closing */
+    }
 }
 
 /* The last header of a run of whole, checked batches. */
@@ -190,18 +248,20 @@ static void reply_from_segments(struct pending_read *p, struct shard *shard)
 {
     struct bytes data = buf_bytes(&p->read.data);
     p->call->cancelled = NULL;
-    const struct read_result result = {.pieces = &data,
-                                       .piece_count = 1,
-                                       .next_offset = p->read.next,
-                                       .last_ms = last_append_ms(data),
-                                       .read = &p->read};
+    p->api->pieces[0] = data;
+    struct read_result result = {.pieces = p->api->pieces,
+                                 .piece_count = 1,
+                                 .next_offset = p->read.next,
+                                 .last_ms = last_append_ms(data),
+                                 .read = &p->read};
+    add_from_memory(p->api, shard, &p->wish, &result);
     api_reply_batches(p->api, p->call, shard, &p->wish, &result);
     recycle(p);
 }
 
-static void read_done(struct log_read *read)
+static void finish_read(struct pending_read *p)
 {
-    struct pending_read *p = read->owner;
+    const struct log_read *read = &p->read;
     struct api *api = p->api;
     CHECK(api->reading > 0 && p->call != NULL);
     api->reading--;
@@ -226,6 +286,11 @@ static void read_done(struct log_read *read)
     }
 }
 
+static void read_done(struct log_read *read)
+{
+    resume_with_room(read->owner, finish_read);
+}
+
 static void queue_read(struct pending_read *p, struct shard *shard)
 {
     if (p->api->reading >= API_READS_MAX) {
@@ -244,6 +309,8 @@ static void serve(struct pending_read *p)
     struct shard *shard = api->closing ? NULL : shards_find(api->options.shards, p->shard);
     if (shard == NULL) {
         refuse(p, api->closing ? STATUS_CLOSING : STATUS_NOT_FOUND, "the shard is gone");
+    } else if (call->gone) {
+        refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
     } else if (p->wish.offset < shard->log_start) {
         call->cancelled = NULL;
         const struct wish wish = p->wish;
@@ -267,7 +334,7 @@ static void woken(struct shard_reader *reader)
     struct pending_read *p = CONTAINER_OF(reader, struct pending_read, reader);
     net_timer_stop(p->api->options.loop, &p->timer);
     if (reader->status == STATUS_OK) {
-        serve(p);
+        resume_with_room(p, serve);
     } else {
         refuse(p, reader->status, status_text(reader->status));
     }
@@ -285,7 +352,7 @@ static void cancelled(struct session_call *call)
     struct pending_read *p = call->data;
     if (p->reader.pending || !list_empty(&p->queued)) {
         refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
-    } /* else read_done() or on_confirmed() answers */
+    } /* else finish_read() or serve() answers */
 }
 
 static struct wish wish_of(const Weir__Read *request)
@@ -344,18 +411,15 @@ static void on_confirmed(struct api_tip *tip, bool leads)
     if (shard != NULL) {
         shard_confirmed(shard, p->asked_ms);
     }
-    if (p->call->gone) {
-        refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
-    } else {
-        serve(p);
-    }
+    resume_with_room(p, serve);
 }
 
 static void read_records(struct api *api, struct session_call *call, struct shard *shard,
                          const struct wish *wish)
 {
     bool confirms = should_confirm_first(api, shard, wish);
-    if (!confirms && reply_from_memory(api, call, shard, wish)) {
+    if (!confirms && !must_wait_for_room(api, shard, wish) &&
+        reply_from_memory(api, call, shard, wish)) {
         return;
     }
     struct pending_read *p = pending_read(api, call, shard->id);
@@ -369,7 +433,7 @@ static void read_records(struct api *api, struct session_call *call, struct shar
         p->asked_ms = net_now_ms(api->options.loop);
         api->options.confirm(api->options.context, &p->tip);
     } else {
-        queue_read(p, shard);
+        resume_with_room(p, serve);
     }
 }
 

@@ -2,94 +2,9 @@
 #include "broker/api/api.h"
 #include "proto/schema/data.pb-c.h"
 #include "tests/support/test.h"
+#include "tests/unit/broker/api/bench.h"
 #include "tests/unit/broker/api/fake_net.h"
 #include "tests/unit/broker/shard/world.h"
-
-/* Three brokers, of which 1 leads, each with its operations. */
-struct bench {
-    struct world world;
-    struct route *route;
-    struct api *api[WORLD_BROKERS + 1];
-    bool heard;
-};
-
-static void confirm(void *context, struct api_tip *tip)
-{
-    tip->done(tip, ((struct bench *)context)->heard);
-}
-
-static void fill_route(struct route *route)
-{
-    static char names[WORLD_BROKERS][16] = {"broker-1", "broker-2", "broker-3"}, stream[] = "s";
-    Weir__BrokerInfo info[WORLD_BROKERS], *infos[WORLD_BROKERS];
-    for (uint32_t i = 0; i < WORLD_BROKERS; i++) {
-        weir__broker_info__init(&info[i]);
-        info[i].id = i + 1;
-        info[i].name = names[i];
-        info[i].alive = true;
-        info[i].disk_gen = 1;
-        infos[i] = &info[i];
-    }
-    Weir__StreamInfo streams, *streams_at = &streams;
-    weir__stream_info__init(&streams);
-    streams.id = 7;
-    streams.name = stream;
-    streams.shard_count = 4;
-    uint8_t key[HASH_KEY_BYTES] = {0};
-    Weir__ShardInfo shard = WEIR__SHARD_INFO__INIT, *shard_at = &shard;
-    Weir__ReplicaId leader = WEIR__REPLICA_ID__INIT;
-    leader.broker = 3;
-    shard.stream = 7;
-    shard.number = 3; /* known to the metadata, on no broker of the test */
-    shard.hash_first = shard.hash_last = (ProtobufCBinaryData){HASH_KEY_BYTES, key};
-    shard.leader = &leader;
-    Weir__MetadataUpdate update = WEIR__METADATA_UPDATE__INIT;
-    update.full = true;
-    update.version = 1;
-    update.n_brokers = WORLD_BROKERS;
-    update.brokers = infos;
-    update.n_streams = update.n_shards = 1;
-    update.streams = &streams_at;
-    update.shards = &shard_at;
-    assert_int_equal(route_apply(route, &update, NULL), STATUS_OK);
-}
-
-static void open_api(struct bench *b, uint32_t id)
-{
-    const struct api_options options = {.shards = b->world.broker[id].shards,
-                                        .route = b->route,
-                                        .broker = id,
-                                        .confirm = confirm,
-                                        .context = b};
-    b->api[id] = api_new(&options);
-    assert_non_null(b->api[id]);
-}
-
-static void bench_open(struct bench *b)
-{
-    static const uint8_t cluster[CLUSTER_ID_BYTES];
-    *b = (struct bench){.heard = true};
-    world_open(&b->world);
-    b->route = route_new(cluster);
-    fill_route(b->route);
-    for (uint32_t id = 1; id <= WORLD_BROKERS; id++) {
-        open_api(b, id);
-    }
-    world_elect(&b->world, 1, 1);
-}
-
-static void bench_close(struct bench *b)
-{
-    for (uint32_t id = 1; id <= WORLD_BROKERS; id++) {
-        api_close(b->api[id]);
-    }
-    world_close(&b->world);
-    for (uint32_t id = 1; id <= WORLD_BROKERS; id++) {
-        api_free(b->api[id]);
-    }
-    assert_int_equal(fake_timers_count(), 0);
-    route_free(b->route);
-}
 
 /* Segments are read by a thread, which a busy machine may leave waiting. */
 static void settle_until_answered(struct bench *b, const struct fake_call *call)
@@ -426,6 +341,79 @@ TEST(old_records_are_read_from_segments_until_they_are_trimmed)
     read_at(&b, 1, 1, 0, &call);
     assert_int_equal(call.status, STATUS_EXPIRED);
     bench_close(&b);
+}
+
+/* Where a read of so many records ends, which may begin in segments. */
+static uint64_t read_until(struct bench *b, uint64_t offset, uint32_t max_records)
+{
+    struct fake_call call;
+    Weir__Read message = WEIR__READ__INIT;
+    message.shard = SHARD_ID;
+    message.offset = offset;
+    message.max_records = max_records;
+    fake_call_init(&call, RPC_READ, &message.base, (struct bytes){0});
+    assert_true(api_called(b->api[1], &call.call));
+    settle_until_answered(b, &call);
+    struct batch_header h;
+    for (struct bytes rest = buf_bytes(&call.attachment); rest.size > 0;
+         rest = bytes_of(rest.data + batch_bytes(&h), rest.size - batch_bytes(&h))) {
+        assert_int_equal(batch_decode(rest, &h), STATUS_OK);
+        assert_int_equal(h.base_offset, offset);
+        offset = batch_end(&h);
+    }
+    assert_int_equal(read_reply(&call).next_offset, offset);
+    fake_call_release(&call);
+    return offset;
+}
+
+TEST(a_read_from_segments_goes_on_in_memory_and_has_no_more_than_is_asked_for)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_segments(&b, 60); /* a record of 100 KiB in each batch, and few in a segment */
+    uint64_t last = shard_log_tail_start(world_shard(&b.world, 1)->log) - 1;
+    assert_int_equal(read_until(&b, last, 0), last + 10); /* API_READ_BYTES */
+    assert_int_equal(read_until(&b, last, 7), last + 7);
+    for (uint64_t offset = 1; offset <= last; offset++) {
+        assert_int_equal(read_until(&b, offset, 1), offset + 1);
+    }
+    bench_close(&b);
+}
+
+TEST(in_a_full_turn_large_reads_wait_for_the_next_and_small_ones_do_not)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_segments(&b, 60);
+    fill(&b, 1, 1);
+    uint64_t commit = world_shard(&b.world, 1)->commit;
+    struct fake_call stored, large, gone, small;
+    read_at(&b, 1, 1, 0, &stored);
+    fake_turn_fill();
+    read_at(&b, 1, commit - 2, 0, &large);
+    read_at(&b, 1, commit - 2, 0, &gone);
+    read_at(&b, 1, commit - 1, 0, &small);
+    gone.call.gone = true;
+    gone.call.cancelled(&gone.call);
+    world_settle(&b.world);
+    assert_int_equal(read_reply(&small).next_offset, commit);
+    assert_int_equal(stored.replies + large.replies, 0);
+
+    fake_timers_fire(net_now_ms(NULL));
+    settle_until_answered(&b, &stored);
+    assert_true(read_reply(&stored).next_offset > 1);
+    assert_int_equal(read_reply(&large).next_offset, commit);
+    assert_int_equal(gone.status, STATUS_CANCELLED);
+    fake_call_release(&stored);
+    fake_call_release(&large);
+    fake_call_release(&small);
+
+    fake_turn_fill();
+    read_at(&b, 1, commit - 2, 0, &large);
+    bench_close(&b);
+    assert_int_equal(large.status, STATUS_CLOSING);
+    fake_timers_fire(net_now_ms(NULL));
+    assert_int_equal(large.replies, 1);
 }
 
 TEST(positions_are_resolved)
