@@ -264,7 +264,7 @@ def reserve_larger_than_the_disk(bin_dir):
         expect(re.search(r"\d [A-Za-z]+ are free, disk-reserve is 976.6 TiB", finding["what"]) and
                "lower disk-reserve" in finding["what_to_do"], f"health: {finding}")
         wait_event(cluster, r"broker-1 refuses records: its disk is full \(\d+ MiB are free, disk-reserve is 1024000000 MiB")
-        expect("are free, disk-reserve is" in cluster.log("broker-1"), "the broker's log does not name the reserve")
+        wait_until(lambda: "are free, disk-reserve is" in cluster.log("broker-1"), 30, "the broker's log does not name the reserve")
         cluster.create("full", 1)
         put = cluster.run("weir", "put", "full", "--give-up", "10s", stdin="x\n", check=False)
         expect(put.returncode != 0 and "disk-reserve is" in put.stderr.splitlines()[0], f"weir put: {put.stderr}")
