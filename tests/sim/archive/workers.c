@@ -3,7 +3,7 @@
 
 void io_connect(struct archive_io *io, struct task *task)
 {
-    io->context = task;
+    *io = (struct archive_io){.context = task};
     store_connect(io);
     brokers_connect(io);
     controllers_connect(io);
