@@ -183,7 +183,7 @@ def sql_reads_across(world):
 def the_client_library_reads_across(world):
     prepare("3.5.1", "Libraries.java")
     records, modes = world.border, ("polling", "fan-out")
-    program = Program(world.cluster, "3.5.1", "Libraries", "border", 0, *modes, settings=["-Dclient=3.5.1", f"-Dfailover={int(patient(10000))}"])
+    program = Program(world.cluster, "3.5.1", "Libraries", "border", 0, *modes, settings=["-Dclient=3.5.1", "-Dfailover=10000"])
 
     def lines_by(mode):
         return [json.loads(" ".join(said[2:]))["n"] for said in program.of(mode, "record")]
@@ -193,7 +193,8 @@ def the_client_library_reads_across(world):
     finally:
         program.end()
     for mode in modes:
-        expect(not program.of(mode, "lost"), f"{mode}: leases were lost, so records may come twice: {program.of(mode, 'lost')}")
+        begun = [shard for shard, *_ in program.of(mode, "begin")]
+        expect(len(begun) == len(set(begun)), f"{mode}: a lease was lost and taken again, so records may come twice: {begun}")
         expect_lines(lines_by(mode), set(range(records.count)), mode)
     return f"{records.count} records by polling and by fan-out"
 
