@@ -410,6 +410,7 @@ static void on_confirmed(struct api_tip *tip, bool leads)
     struct shard *shard = leads ? shards_find(p->api->options.shards, p->shard) : NULL;
     if (shard != NULL) {
         shard_confirmed(shard, p->asked_ms);
+        p->wish.is_confirmed = true;
     }
     resume_with_room(p, serve);
 }
@@ -427,6 +428,7 @@ static void read_records(struct api *api, struct session_call *call, struct shar
         return;
     }
     p->wish = *wish;
+    p->wish.is_confirmed = api_knows_tip(api, shard);
     call->cancelled = cancelled;
     if (confirms) {
         p->tip = (struct api_tip){.shard = shard->id, .done = on_confirmed};

@@ -91,7 +91,7 @@ void api_reply_read(const struct api *api, struct session_call *call, const stru
         message.behind_ms = behind_ms == 0 ? 1 : behind_ms;
         measure_rest(shard, result, &message);
     } else {
-        message.tip = api_knows_tip(api, shard);
+        message.tip = (result->is_confirmed && shard->open) || api_knows_tip(api, shard);
     }
     if (shard->sealed && result->next_offset >= shard->seal_end) {
         message.ended = true; /* behind the SEAL there are control batches only */
@@ -117,6 +117,7 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
         return;
     }
     struct read_result plain = *result;
+    plain.is_confirmed = wish->is_confirmed;
     struct bytes opened;
     enum status status = api->options.vault == NULL
                              ? STATUS_UNSUPPORTED

@@ -10,6 +10,9 @@ struct wish {
     bool limited, tip, uncounted;
     bool is_native; /* not for GetRecords or SubscribeToShard */
     bool is_fetch;  /* ARCHIVE_FETCH */
+    /* The leadership was confirmed when the read began. Waiting for the disk or for a turn does not
+     * undo that: the reply still has all that was committed then. */
+    bool is_confirmed;
 };
 
 struct read_result {
@@ -17,6 +20,7 @@ struct read_result {
     uint32_t piece_count;
     uint64_t next_offset, last_ms; /* append time of the last batch */
     const struct log_read *read;   /* that brought it; NULL: not from segments */
+    bool is_confirmed;             /* as in struct wish */
     struct {
         uint64_t end, bytes; /* the archive has so many bytes from next_offset to its end */
         uint64_t gaps;       /* offsets without records from next_offset to the log start */

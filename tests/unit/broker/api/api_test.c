@@ -416,6 +416,40 @@ TEST(in_a_full_turn_large_reads_wait_for_the_next_and_small_ones_do_not)
     assert_int_equal(large.replies, 1);
 }
 
+/* A GetRecords of the last two records, whose reply has to wait for room. */
+static bool reaches_tip_late(struct bench *b)
+{
+    struct fake_call call;
+    Weir__Read message = WEIR__READ__INIT;
+    message.shard = SHARD_ID;
+    message.offset = world_shard(&b->world, 1)->commit - 2;
+    message.tip = true;
+    message.limit = WEIR__READ__LIMIT__CALL;
+    fake_turn_fill();
+    fake_call_init(&call, RPC_READ, &message.base, (struct bytes){0});
+    assert_true(api_called(b->api[1], &call.call));
+    assert_int_equal(call.replies, 0);
+    fake_timers_fire(net_now_ms(NULL) + API_TIP_MS + 1);
+    bool tip = read_reply(&call).tip;
+    fake_call_release(&call);
+    return tip;
+}
+
+TEST(a_confirmation_lasts_until_the_reply_of_its_read)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_segments(&b, 3);
+    struct shard *shard = world_shard(&b.world, 1);
+    shard->confirmed_ms = 0;
+    assert_true(reaches_tip_late(&b));
+    b.heard = false;
+    assert_false(reaches_tip_late(&b));
+    shard->confirmed_ms = net_now_ms(NULL);
+    assert_true(reaches_tip_late(&b));
+    bench_close(&b);
+}
+
 TEST(positions_are_resolved)
 {
     struct bench b;
