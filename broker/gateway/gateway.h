@@ -50,6 +50,8 @@ struct gateway_options {
     struct session *(*controller_session)(void *context);
     /* There are other brokers that the controllers suppose alive, and none of them is heard. */
     bool (*cut_off)(void *context);
+    /* Nothing has come from that other broker for about a second. */
+    bool (*is_silent)(void *context, uint32_t broker);
     /* Keys of shard iterators and pagination tokens; NULL while there are none. */
     const struct token_keys *(*token_keys)(void *context);
     void *context;

@@ -78,5 +78,6 @@ void leader_calls_open(struct gateway *g)
                                                      .broker = g->options.broker,
                                                      .find_exit = g->options.find_exit,
                                                      .cut_off = g->options.cut_off,
+                                                     .is_silent = g->options.is_silent,
                                                      .context = g->options.context});
 }

@@ -1,5 +1,15 @@
 #include "broker/route/attempt.h"
 
+#include "base/minmax.h"
+
+uint32_t attempt_timeout_ms(const struct attempt *attempt)
+{
+    /* A broker may answer pings while its disk hangs, so a read keeps time for another replica. */
+    uint64_t limit_ms = attempt->any_replica ? max_u64(attempt->left_ms / 2, ATTEMPT_SILENT_MS)
+                                             : ATTEMPT_TIMEOUT_MS;
+    return (uint32_t)max_u64(min_u64(limit_ms, attempt->left_ms), max_u64(attempt->patience_ms, 1));
+}
+
 bool attempt_is_vain(const struct attempt *attempt)
 {
     return attempt->cut_off && attempt->since_ms >= ATTEMPT_CUT_OFF_MS &&
@@ -13,5 +23,9 @@ enum attempt_next attempt_judge(const struct attempt *attempt)
         attempt->epoch > attempt->asked_epoch) {
         return ATTEMPT_AGAIN;
     }
-    return attempt_is_vain(attempt) ? ATTEMPT_OVER : ATTEMPT_WAIT;
+    if (attempt_is_vain(attempt)) {
+        return ATTEMPT_OVER;
+    }
+    bool has_waited = attempt->age_ms >= max_u64(attempt->patience_ms, ATTEMPT_SILENT_MS);
+    return attempt->any_replica && attempt->is_silent && has_waited ? ATTEMPT_AGAIN : ATTEMPT_WAIT;
 }

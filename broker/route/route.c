@@ -7,11 +7,7 @@
 #include "broker/route/hop.h"
 #include "proto/schema/in_arena.h"
 
-enum {
-    RETRY_MS_MAX = 200,
-    REMOTE_MS = 2000,    /* one attempt at another broker */
-    IMPATIENCE_MS = 700, /* with a leader, when a replica would do */
-};
+enum { RETRY_MS_MAX = 200 };
 
 static const char cut_off_text[] =
     "this broker hears no other one, and so cannot serve the shard: ask another broker";
@@ -77,6 +73,7 @@ static void on_retry_timer(struct net_timer *timer)
 static void note_asked(struct routed_call *call, uint32_t broker, const struct route_shard *shard)
 {
     call->asked = broker;
+    call->asked_ms = net_now_ms(loop_of(call));
     call->asked_epoch = shard == NULL ? 0 : shard->epoch;
 }
 
@@ -84,13 +81,18 @@ static struct attempt attempt_of(const struct routed_call *call)
 {
     const struct router_options *options = &call->router->options;
     const struct route_shard *shard = route_shard(options->route, call->shard);
+    uint64_t now_ms = net_now_ms(loop_of(call));
     return (struct attempt){
         .asked = call->asked,
         .asked_epoch = call->asked_epoch,
         .leader = shard == NULL ? 0 : shard->leader_broker,
         .epoch = shard == NULL ? 0 : shard->epoch,
         .attempts = call->attempts,
-        .since_ms = net_now_ms(loop_of(call)) - call->began_ms,
+        .since_ms = now_ms - call->began_ms,
+        .age_ms = now_ms - call->asked_ms,
+        .left_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 0,
+        .patience_ms = call->patience_ms,
+        .is_silent = call->is_remote && options->is_silent(options->context, call->asked),
         .any_replica = call->any_replica,
         .cut_off = options->cut_off(options->context),
     };
@@ -218,13 +220,8 @@ static void on_remote_reply(struct session_request *request, const struct sessio
 
 static uint32_t remote_timeout_ms(const struct routed_call *call)
 {
-    uint64_t now_ms = net_now_ms(loop_of(call));
-    uint64_t left_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 1;
-    uint32_t timeout_ms = left_ms < REMOTE_MS ? (uint32_t)left_ms : (uint32_t)REMOTE_MS;
-    if (call->any_replica && timeout_ms > IMPATIENCE_MS) {
-        timeout_ms = IMPATIENCE_MS;
-    }
-    return call->patience_ms > timeout_ms ? call->patience_ms : timeout_ms;
+    const struct attempt attempt = attempt_of(call);
+    return attempt_timeout_ms(&attempt);
 }
 
 static void send_remote(struct routed_call *call, const struct route_exit *exit)

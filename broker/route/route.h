@@ -34,6 +34,8 @@ struct router_options {
     const struct route_exit *(*find_exit)(void *context, uint64_t shard, uint32_t broker);
     /* There are other brokers that the controllers suppose alive, and none of them is heard. */
     bool (*cut_off)(void *context);
+    /* Nothing has come from that other broker for about a second. */
+    bool (*is_silent)(void *context, uint32_t broker);
     void *context;
 };
 
@@ -95,8 +97,8 @@ struct routed_call {
     uint32_t leader;  /* from a hint; 0: as the metadata say */
     uint32_t attempts;
     uint32_t asked, asked_epoch; /* as struct attempt has them */
-    uint64_t began_ms;
-    enum attempt_next next; /* of a remote attempt that was cancelled: not WAIT */
+    uint64_t began_ms, asked_ms; /* the first attempt, and the latest */
+    enum attempt_next next;      /* of a remote attempt that was cancelled: not WAIT */
     bool is_local, is_remote, is_pausing;
     bool is_last; /* no attempt follows this one */
 };

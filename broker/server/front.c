@@ -82,6 +82,7 @@ NODISCARD static enum status open_gateway(struct server_loop *l, struct error *e
         .find_exit = routing_find_exit,
         .controller_session = controller_session,
         .cut_off = routing_is_cut_off,
+        .is_silent = routing_is_silent,
         .token_keys = token_keys,
         .context = l,
         .deduplicate = c->kinesis_deduplicate,

@@ -47,6 +47,12 @@ struct session *routing_link(void *context, uint64_t shard, uint32_t broker)
     return g->loop->closing ? NULL : peers_link(g->peers, replica_on(g->loop, shard, broker));
 }
 
+bool routing_is_silent(void *context, uint32_t broker)
+{
+    const struct server_loop *l = context;
+    return presence_is_silent(l->server->presence, broker);
+}
+
 bool routing_is_cut_off(void *context)
 {
     const struct server_loop *l = context;
@@ -93,6 +99,7 @@ enum status routing_open(struct server_loop *l, struct error *error)
                                                      .broker = l->server->config->id,
                                                      .find_exit = routing_find_exit,
                                                      .cut_off = routing_is_cut_off,
+                                                     .is_silent = routing_is_silent,
                                                      .context = l});
     struct front_options options = {
         .router = &l->router, .find_row = find_row, .context = l->view.catalog};

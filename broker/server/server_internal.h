@@ -247,6 +247,7 @@ NODISCARD enum status routing_open(struct server_loop *l, struct error *error);
 struct group *routing_group_of(const struct server_loop *l, uint64_t shard);
 /* As struct router_options has them. */
 const struct route_exit *routing_find_exit(void *context, uint64_t shard, uint32_t broker);
+bool routing_is_silent(void *context, uint32_t broker);
 bool routing_is_cut_off(void *context);
 /* As struct route_exit has it, of a group. */
 struct session *routing_link(void *context, uint64_t shard, uint32_t broker);

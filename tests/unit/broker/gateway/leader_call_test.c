@@ -1,4 +1,4 @@
-/* Puts of Kinesis and of Firehose take the same way to a shard's leader. */
+/* Reads, and puts of Kinesis and of Firehose, take the same way to a shard's leader. */
 #include "broker/gateway/leader_call.h"
 
 #include "tests/support/test.h"
@@ -76,6 +76,37 @@ TEST_IN(rig_setup, rig_teardown, a_broker_that_is_cut_off_says_so_long_before_th
         rig_advance(2 * ATTEMPT_LOOK_MS);
         assert_int_equal(rig.status, 503);
     }
+}
+
+TEST_IN(rig_setup, rig_teardown, a_read_waits_for_a_busy_leader_and_leaves_a_silent_one)
+{
+    char body[sizeof(rig.body)];
+    struct rig_request request = {
+        .service = "kinesis",
+        .content_type = JSON,
+        .target = "Kinesis_20131202.GetShardIterator",
+        .body =
+            "{\"StreamName\": \"s\", \"ShardId\": \"shardId-0\", \"ShardIteratorType\": \"LATEST\"}"};
+    rig_send(&request);
+    rig_reply(STATUS_OK, "", &((Weir__Position)WEIR__POSITION__INIT).base);
+    memcpy(body, rig.body, sizeof(body)); /* {"ShardIterator": ...} */
+    request.target = "Kinesis_20131202.GetRecords";
+    request.body = body;
+    request.authorization[0] = '\0'; /* to be signed again */
+    rig.calls = 0;
+    rig_send(&request);
+    assert_int_equal(rig.timeout_ms, 4000);
+    rig_advance(3000);
+    assert_int_equal(rig.calls, 1);
+
+    rig.silent_broker = 2;
+    rig_advance(ATTEMPT_LOOK_MS);
+    assert_int_equal(rig.calls, 2);
+    assert_int_equal(rig.called_broker, 3);
+    Weir__ReadReply reply = WEIR__READ_REPLY__INIT;
+    reply.tip = true;
+    rig_reply(STATUS_OK, "", &reply.base);
+    assert_int_equal(rig.status, 200);
 }
 
 TEST_IN(rig_setup, rig_teardown, attempts_at_a_busy_leader_back_off)

@@ -85,7 +85,7 @@ enum status session_call(struct session *session, enum rpc_method method,
                          void (*done)(struct session_request *request,
                                       const struct session_reply *reply))
 {
-    (void)timeout_ms;
+    rig.timeout_ms = timeout_ms;
     assert_null(rig.call);
     if (method == RPC_SERVICE_REQUEST) {
         const Weir__ServiceRequest *in = (const Weir__ServiceRequest *)payload.body;
@@ -161,6 +161,12 @@ static struct session *controller_session(void *context)
     return rig.has_controller ? (struct session *)(void *)&sessions[0] : NULL;
 }
 
+static bool is_silent(void *context, uint32_t broker)
+{
+    (void)context;
+    return broker == rig.silent_broker;
+}
+
 static bool cut_off(void *context)
 {
     (void)context;
@@ -216,12 +222,18 @@ static bool ask_keys(void *context)
 static void add_stream(uint32_t id, const char *name, Weir__StreamAttributes *attributes)
 {
     uint8_t first[HASH_KEY_BYTES] = {0}, last[HASH_KEY_BYTES];
-    Weir__ReplicaId leader = WEIR__REPLICA_ID__INIT;
+    Weir__ReplicaId leader = WEIR__REPLICA_ID__INIT, follower = WEIR__REPLICA_ID__INIT;
+    Weir__ReplicaId *voters[] = {&leader, &follower};
+    Weir__ReplicaConfig config = WEIR__REPLICA_CONFIG__INIT;
     Weir__ShardInfo shard = WEIR__SHARD_INFO__INIT, *shards = &shard;
     Weir__StreamInfo stream = WEIR__STREAM_INFO__INIT, *streams = &stream;
     Weir__MetadataUpdate update = WEIR__METADATA_UPDATE__INIT;
     memset(last, 0xff, sizeof(last));
     leader.broker = 2;
+    follower.broker = 3;
+    config.n_voters = 2;
+    config.voters = voters;
+    shard.config = &config;
     shard.stream = stream.id = id;
     shard.phase = WEIR__SHARD_PHASE__SHARD_ACTIVE;
     shard.hash_first = (ProtobufCBinaryData){HASH_KEY_BYTES, first};
@@ -293,6 +305,7 @@ int rig_setup(void **state)
                                  .find_exit = find_exit,
                                  .controller_session = controller_session,
                                  .cut_off = cut_off,
+                                 .is_silent = is_silent,
                                  .token_keys = token_keys,
                                  .deduplicate = true,
                                  .operation_limits = "off",

@@ -1,6 +1,6 @@
 /* A gateway with the real services, of broker 1. The test plays the HTTP server, the clock, the
  * controllers and the other brokers. The user joe may do everything. The stream "s" and the delivery
- * stream "d" have one shard each, which broker 2 leads. */
+ * stream "d" have one shard each, which broker 2 leads and broker 3 follows. */
 #pragma once
 
 #include "broker/gateway/service.h"
@@ -14,6 +14,7 @@ struct rig {
     struct route *route;
     bool knows_metadata, has_keys, has_controller, is_cut_off, has_too_many_connections;
     unsigned asked_for_keys;
+    uint32_t silent_broker; /* 0: none */
 
     /* The last response. */
     uint16_t status; /* 0: none yet */
@@ -23,6 +24,7 @@ struct rig {
     unsigned calls;
     uint32_t called_broker; /* 0: a controller */
     enum rpc_method method;
+    uint32_t timeout_ms;
     char forwarded[256];          /* method, path and body of a ServiceRequest */
     uint8_t dedup_token[16];      /* the beginning of a put's */
     struct session_request *call; /* NULL: it has had its reply */

@@ -73,3 +73,34 @@ TEST(readers_ask_every_replica_first)
     a.attempts = ATTEMPT_ROUND;
     assert_int_equal(attempt_judge(&a), ATTEMPT_OVER);
 }
+
+TEST(only_a_read_that_has_waited_leaves_a_silent_broker)
+{
+    struct attempt a = quiet;
+    a.is_silent = true;
+    a.age_ms = 700;
+    assert_int_equal(attempt_judge(&a), ATTEMPT_WAIT);
+    a.any_replica = true;
+    assert_int_equal(attempt_judge(&a), ATTEMPT_AGAIN);
+    a.age_ms = 699;
+    assert_int_equal(attempt_judge(&a), ATTEMPT_WAIT);
+    a.age_ms = 5000;
+    a.patience_ms = 20000; /* a long poll */
+    assert_int_equal(attempt_judge(&a), ATTEMPT_WAIT);
+}
+
+TEST(a_read_keeps_half_of_its_time_for_other_replicas)
+{
+    static const struct {
+        uint32_t left_ms, patience_ms, of_read_ms, of_put_ms;
+    } cases[] = {
+        {8000, 0, 4000, 2000}, {1000, 0, 700, 1000},        {300, 0, 300, 300},
+        {0, 0, 1, 1},          {4000, 21000, 21000, 21000},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct attempt a = {.left_ms = cases[i].left_ms, .patience_ms = cases[i].patience_ms};
+        assert_int_equal(attempt_timeout_ms(&a), cases[i].of_put_ms);
+        a.any_replica = true;
+        assert_int_equal(attempt_timeout_ms(&a), cases[i].of_read_ms);
+    }
+}

@@ -178,6 +178,13 @@ static struct session *controller(void *context)
     return any_session();
 }
 
+static bool is_silent(void *context, uint32_t id)
+{
+    (void)context;
+    (void)id;
+    return false;
+}
+
 static bool cut_off(void *context)
 {
     (void)context;
@@ -295,6 +302,7 @@ void testbed_open_limited(struct testbed *f, struct api_limits limits)
                                             .broker = LEADER,
                                             .find_exit = find_exit,
                                             .cut_off = cut_off,
+                                            .is_silent = is_silent,
                                             .controller_session = controller,
                                             .signatures = {.wall_ms = wall_ms, .context = f},
                                             .token_keys = token_keys,
