@@ -1,11 +1,11 @@
 /* The least that a durable log with three replicas can do: a ceiling for the machine, not a product.
  *
- *     weir_bench_reference NODE FIRST_PORT FILE
+ *     weir_bench_reference NODE FIRST_PORT FILE overwrite|grow
  *
  * A node sends each batch to both other nodes, which verify its checksum, and acknowledges it when
- * it and one of them have synced. All shards share one prewritten file that is overwritten in a
- * circle, by one direct write at a time. Subscribers get only new records. There is no TLS, election,
- * recovery or retention. */
+ * it and one of them have synced. All shards share one file, with one direct write at a time. It is
+ * prewritten and overwritten in a circle, or it grows, as in a log that keeps its records.
+ * Subscribers get only new records. There is no TLS, election, recovery or retention. */
 #include <errno.h>
 #include <fcntl.h>
 #include <liburing.h>
@@ -55,6 +55,7 @@ static struct entries led, followed;
 static uint8_t *tail;
 static uint64_t appended, submitted, synced, replicated;
 static struct io_uring uring;
+static bool grows;
 
 static void watch(int fd, int operation, bool is_blocked)
 {
@@ -164,8 +165,11 @@ static void write_tail(void)
         uint64_t from = synced - synced % BLOCK_BYTES;
         submitted = min_u64(appended, from - from % TAIL_BYTES + TAIL_BYTES);
         unsigned blocks = (unsigned)(submitted - from + BLOCK_BYTES - 1) / BLOCK_BYTES;
+        if (grows && from % TAIL_BYTES == 0) {
+            CHECK(fallocate(file_fd, 0, (off_t)from, TAIL_BYTES) == 0);
+        }
         io_uring_prep_write(io_uring_get_sqe(&uring), file_fd, tail + from % TAIL_BYTES,
-                            blocks * BLOCK_BYTES, from % FILE_BYTES);
+                            blocks * BLOCK_BYTES, grows ? from : from % FILE_BYTES);
         CHECK(io_uring_submit(&uring) == 1);
     }
 }
@@ -219,7 +223,7 @@ static void open_file(const char *path)
     file_fd = open(path, O_WRONLY | O_CREAT | O_DIRECT | O_DSYNC, 0600);
     CHECK(tail != NULL && file_fd >= 0 && io_uring_queue_init(8, &uring, 0) == 0);
     memset(tail, 1, TAIL_BYTES);
-    for (off_t at = 0; at < FILE_BYTES; at += TAIL_BYTES) {
+    for (off_t at = 0; !grows && at < FILE_BYTES; at += TAIL_BYTES) {
         CHECK(pwrite(file_fd, tail, TAIL_BYTES, at) == TAIL_BYTES);
     }
     watch(uring.ring_fd, EPOLL_CTL_ADD, false);
@@ -227,7 +231,8 @@ static void open_file(const char *path)
 
 int main(int argc, char **argv)
 {
-    CHECK(argc == 4);
+    CHECK(argc == 5);
+    grows = strcmp(argv[4], "grow") == 0;
     long node = strtol(argv[1], NULL, 10), first_port = strtol(argv[2], NULL, 10);
     epoll_fd = epoll_create1(0);
     open_file(argv[3]);

@@ -26,13 +26,21 @@ class System:
 
 class Reference(System, peers.Peer):
     name, protocol, port = "reference log", "reference", 15000
+    mode = "overwrite"
     unsupported = ("backlog", "cold", "shards", "failover")
 
     def __init__(self, program):
         self.program = program
 
     def start_node(self, node):
-        self.spawn(node, [self.program, str(node), str(self.port), self.dir / str(node)])
+        self.spawn(node, [self.program, str(node), str(self.port), self.dir / str(node), self.mode])
+
+
+class GrowingReference(Reference):
+    """Shows what a disk takes when each block is written for the first time. It deletes nothing before the benchmark ends."""
+
+    name, port, mode = "reference log, growing", 15010, "grow"
+    unsupported = (*Reference.unsupported, "ramp")
 
 
 class KinesisApi(System):
