@@ -429,7 +429,8 @@ static bool reaches_tip_late(struct bench *b)
     fake_call_init(&call, RPC_READ, &message.base, (struct bytes){0});
     assert_true(api_called(b->api[1], &call.call));
     assert_int_equal(call.replies, 0);
-    fake_timers_fire(net_now_ms(NULL) + API_TIP_MS + 1);
+    fake_turn_last(API_TIP_MS + 1);
+    fake_timers_fire(net_now_ms(NULL));
     bool tip = read_reply(&call).tip;
     fake_call_release(&call);
     return tip;
@@ -442,6 +443,7 @@ TEST(a_confirmation_lasts_until_the_reply_of_its_read)
     fill_segments(&b, 3);
     struct shard *shard = world_shard(&b.world, 1);
     shard->confirmed_ms = 0;
+    fake_turn_last(1); /* 0 means never */
     assert_true(reaches_tip_late(&b));
     b.heard = false;
     assert_false(reaches_tip_late(&b));

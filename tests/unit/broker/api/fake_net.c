@@ -97,6 +97,11 @@ void pace_wait(struct net_loop *loop, struct net_turn *work)
     net_turn_schedule(loop, work);
 }
 
+void fake_turn_last(uint64_t ms)
+{
+    clock_ms += ms;
+}
+
 void fake_timers_fire(uint64_t now_ms)
 {
     is_turn_full = false;

@@ -24,3 +24,5 @@ unsigned fake_timers_count(void);
 
 /* There is no room for large replies until fake_timers_fire() ends the turn. */
 void fake_turn_fill(void);
+/* Time passes within the turn: nothing fires. */
+void fake_turn_last(uint64_t ms);

@@ -85,6 +85,9 @@ TEST(only_a_read_that_has_waited_leaves_a_silent_broker)
     a.age_ms = 699;
     assert_int_equal(attempt_judge(&a), ATTEMPT_WAIT);
     a.age_ms = 5000;
+    a.is_silent = false;
+    assert_int_equal(attempt_judge(&a), ATTEMPT_WAIT);
+    a.is_silent = true;
     a.patience_ms = 20000; /* a long poll */
     assert_int_equal(attempt_judge(&a), ATTEMPT_WAIT);
 }
