@@ -221,7 +221,7 @@ assert client.get_records(ShardIterator=it)["Records"]
 
         def rates():
             top = self.cluster.json("weirctl", "top", "--once", "--interval", "2s")
-            return [sum(row["in_records_per_s"] for row in top[rows]) for rows in ("brokers", "streams")]
+            return [sum(row["in_records_per_s"] or 0 for row in top[rows]) for rows in ("brokers", "streams")]  # null: it responded too late
         with Feeder(self.cluster, STREAM, 300, str):
             wait_until(lambda: all(100 < rate < 600 for rate in rates()), 30, lambda: f"300 records per second, and top says {rates()}")
         refused = self.cluster.run("weirctl", "top", check=False)

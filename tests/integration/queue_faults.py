@@ -223,12 +223,18 @@ class Campaign:
                 return any(s.queue == queue for s in load.sends[sent:]) and any(r.queue == queue for r in load.receipts[received:])
             wait_until(goes_on, 60, f"{queue} stands still after {after}", every=0.5)
 
+    def has_carried(self):
+        """Remembers it, because a restart resets a broker's counter."""
+        self.seen["carried bytes"] = self.seen["carried bytes"] or int(sum(metric(self.cluster, "weir_ledger_carried_bytes_total")))
+        return self.seen["carried bytes"]
+
     def run(self, count):
         with self.load as load:
             self.start_clients()
             for fault in self.faults.inflict(count, LAYOUTS_EACH * len(CHANGING), self.change_layout):
                 self.wait_for_progress(fault)
-            wait_for("messages are carried", 60, lambda: sum(metric(self.cluster, "weir_ledger_carried_bytes_total")))
+                self.has_carried()
+            wait_for("messages are carried", 60, self.has_carried)
             load.repeat("consume", 0, load.consume, "parked")
             load.finish(QUEUES)
         return self.verdict()
