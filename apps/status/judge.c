@@ -100,9 +100,11 @@ static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cl
         }
     }
     if (lacking[0] != '\0') {
-        judge_add(judge, ABOUT("disks_missing", "cluster", "", "weirctl disk list"), OUTAGE,
-                  "check that every data-dir is mounted and works, and restart those brokers",
-                  "%s records: disks with their replicas are missing on %s", which, lacking);
+        judge_add(
+            judge, ABOUT("disks_missing", "cluster", "", "weirctl disk list"), OUTAGE,
+            "check that every data-dir is mounted and works, and restart those brokers; if they "
+            "ran without a mount, it may now hide their replicas",
+            "%s records: disks with their replicas are missing on %s", which, lacking);
         return;
     }
     if (away->count == 0) {
@@ -230,9 +232,11 @@ static void judge_disk(struct judge *judge, const struct weir_cluster *cluster,
         return; /* nothing is written to it any more */
     }
     if (differs && is_full) {
-        judge_add(judge, ABOUT("disk_full", "broker", broker->name, "weirctl disk list"),
-                  severity_of_full_group(cluster, broker->id), make_room,
-                  "%s rejects records for %s: that disk is full", broker->name, disk->path);
+        enum severity severity = severity_of_full_group(cluster, broker->id);
+        judge_add(judge, ABOUT("disk_full", "broker", broker->name, "weirctl disk list"), severity,
+                  make_room, "%s rejects records for %s: that disk is full%s", broker->name,
+                  disk->path,
+                  severity == OUTAGE ? ", and shards on two full disks take no records" : "");
     } else if (differs) {
         judge_add(judge, ABOUT("disk_lost", "broker", broker->name, "weirctl disk list"), WARNING,
                   "its replicas are rebuilt elsewhere; fix the cause or replace the disk, and "

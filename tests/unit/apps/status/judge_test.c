@@ -362,7 +362,7 @@ TEST(one_of_several_disks_is_named)
     expect(false, "broker-1 runs without /b: a read or write failed");
     assert_int_equal(judge.count, 2);
     cluster.disk_count = 5;
-    expect(true, "broker-2 rejects records for /b");
+    expect(true, "broker-2 rejects records for /b: that disk is full, and shards on two full");
 }
 
 TEST(disks_that_were_not_mounted_are_not_taken_for_a_network_fault)
