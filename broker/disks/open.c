@@ -28,6 +28,28 @@ static int note_group(void *context, const char *name)
     return 0;
 }
 
+static bool is_inside(const char *path, const char *dir)
+{
+    return strncmp(path, dir, strlen(dir)) == 0 && path[strlen(dir)] == '/';
+}
+
+/* The inner one could be taken for a group of the outer, and would be emptied with it. */
+NODISCARD static enum status check_separate(const struct disks *disks, const char *dir,
+                                            struct error *error)
+{
+    for (uint32_t i = 0; i < disks->total; i++) {
+        const char *other = disks->disk[i].path;
+        if (strcmp(other, dir) == 0) {
+            return error_set(error, STATUS_INVALID, "data-dir names %s twice", dir);
+        }
+        if (is_inside(dir, other) || is_inside(other, dir)) {
+            return error_set(error, STATUS_INVALID,
+                             "data-dir: %s and %s must not be inside one another", other, dir);
+        }
+    }
+    return STATUS_OK;
+}
+
 NODISCARD static enum status add_group(struct disks *disks, const char *dir, uint32_t number,
                                        struct error *error)
 {
@@ -38,11 +60,6 @@ NODISCARD static enum status add_group(struct disks *disks, const char *dir, uin
     char *path = disks->disk[disks->total].path;
     (void)(number == 1 ? snprintf(path, DISK_PATH_BYTES, "%s", dir)
                        : snprintf(path, DISK_PATH_BYTES, "%s/group-%u", dir, number));
-    for (uint32_t i = 0; i < disks->total; i++) {
-        if (strcmp(disks->disk[i].path, path) == 0) {
-            return error_set(error, STATUS_INVALID, "data-dir names %s twice", path);
-        }
-    }
     disks->total++;
     return STATUS_OK;
 }
@@ -63,7 +80,7 @@ NODISCARD static enum status add_directory(struct disks *disks, const char *name
     }
     bool exists[DISKS_MAX + 1] = {false};
     (void)disks->files->list(disks->files->context, dir, note_group, exists);
-    enum status status = STATUS_OK;
+    enum status status = check_separate(disks, dir, error);
     for (uint32_t n = 1; status == STATUS_OK && (n <= groups || n <= DISKS_MAX); n++) {
         if (n <= groups || exists[n]) {
             status = add_group(disks, dir, n, error);
@@ -138,6 +155,25 @@ NODISCARD static enum status sync_parent(const struct disks *disks, struct group
                : error_set(&disk->error, status, "cannot sync the directory above %s", disk->path);
 }
 
+/* The journal of a new group must not take the reserve of its directory's first group, which would
+ * then reject records. */
+static bool lacks_space(const struct disks *disks, const struct group_disk *disk,
+                        uint64_t journal_bytes)
+{
+    for (uint32_t i = 0; i < disks->count; i++) {
+        const struct group_disk *first = &disks->disk[i];
+        struct disk_space space;
+        if (is_inside(disk->path, first->path) && disk->previous_boot == 0 &&
+            access(disk->path, F_OK) != 0 &&
+            disks->files->space(disks->files->context, first->path, &space) >= 0) {
+            struct store_status status;
+            store_status(first->store, &status);
+            return space.free_bytes < status.reserve_bytes + journal_bytes;
+        }
+    }
+    return false;
+}
+
 /* With the cause in disk->error. */
 NODISCARD static enum status open_group(const struct disks *disks, struct group_disk *disk,
                                         struct store_options options, const struct roster *roster)
@@ -147,6 +183,11 @@ NODISCARD static enum status open_group(const struct disks *disks, struct group_
         return error_set(&disk->error, STATUS_STALE,
                          "%s was restored from a copy: empty it, and restart the broker",
                          disk->path);
+    }
+    if (lacks_space(disks, disk, JOURNAL_FILES_MIN * options.journal_file_bytes)) {
+        return error_set(
+            &disk->error, STATUS_DISK_FULL,
+            "a new journal would leave less than disk-reserve: free space, or lower groups-per-dir");
     }
     options.dir = disk->path;
     options.boot_min = disks->boot;
@@ -214,8 +255,9 @@ NODISCARD static enum status open_groups(struct disks *disks, const struct store
     return STATUS_OK;
 }
 
-/* A disk that is not mounted looks like one that was replaced. */
-static void warn_of_empty_disks(const struct disks *disks, const struct roster *roster)
+/* A disk that is not mounted looks like one that was replaced. Mounting it later hides the replicas
+ * that were rebuilt in its place. */
+static void warn_of_missing_disks(const struct disks *disks, const struct roster *roster)
 {
     uint32_t expected = 0, found = 0;
     for (uint32_t i = 0; i < roster->count; i++) {
@@ -228,7 +270,12 @@ static void warn_of_empty_disks(const struct disks *disks, const struct roster *
         if (disks->disk[i].previous_boot == 0) {
             trace(TRACE_WARNING, "disks",
                   "%s is empty, and a disk of the last start is missing: unless it was replaced, "
-                  "mount it and restart the broker",
+                  "mount it and restart the broker, one broker at a time",
+                  disks->disk[i].path);
+        } else if (disks->disk[i].previous_boot < disks->boot - 1) {
+            trace(TRACE_WARNING, "disks",
+                  "%s has returned, and a disk of the last start is missing: if shards stop, "
+                  "their replicas may be hidden below its mount",
                   disks->disk[i].path);
         }
     }
@@ -267,7 +314,7 @@ enum status disks_open(const struct disks_options *options, struct disks **out, 
         free(disks);
         return status;
     }
-    warn_of_empty_disks(disks, &roster);
+    warn_of_missing_disks(disks, &roster);
     write_rosters(disks, &roster);
     *out = disks;
     return STATUS_OK;

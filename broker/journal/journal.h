@@ -27,6 +27,8 @@
 #include "broker/disk/disk.h"
 #include "broker/replica/replica.h"
 
+enum { JOURNAL_FILES_MIN = 3 /* a new journal creates them at once */ };
+
 enum { JOURNAL_ID_BYTES = 16, JOURNAL_HISTORY_MAX = 1024, JOURNAL_CONTROL_BELOW_MAX = 0xffffff };
 
 /* What a record says. `a`, `b`, `c` of struct journal_record by type: */

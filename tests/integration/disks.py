@@ -215,6 +215,18 @@ class TwoDisks:
         expect(self.disk(self.second)["disk_gen"] == disk_gen, "it became another disk")
         self.expect_all_on(self.first)  # its outdated replicas are deleted, and only those
 
+    def a_late_mount_hides_rebuilt_replicas(self):
+        rebalance(self.cluster)
+        with self.stopped():
+            self.second.rename(self.home / "unmounted")
+        rebalance(self.cluster)
+        with self.stopped():
+            shutil.rmtree(self.second)
+            (self.home / "unmounted").rename(self.second)
+        expect((self.home / "log").read_text().count(f"{self.second} has returned, and a disk") == 1, "the log does not warn once")
+        wait_whole(self.cluster)
+        self.expect_progress()
+
     def a_disk_fails(self):
         with self.bad_disk(self.first) as control:
             self.lead_from(self.first)
@@ -344,7 +356,8 @@ def main():
         two = TwoDisks(cluster)
         cases = [two.new_shards_are_on_matching_disks, two.a_disk_is_drained, two.a_directory_is_emptied,
                  two.a_directory_is_restored_from_a_copy, two.both_directories_are_restored_from_copies, two.a_missing_disk_returns,
-                 two.a_disk_fails, two.a_directory_disappears, two.a_disk_hangs, two.a_disk_is_full, two.nothing_is_lost]
+                 two.a_late_mount_hides_rebuilt_replicas, two.a_disk_fails, two.a_directory_disappears, two.a_disk_hangs, two.a_disk_is_full,
+                 two.nothing_is_lost]
         upgrade = ("an earlier release is spread over four groups", lambda: an_earlier_release_is_spread_over_four_groups(cluster.bin))
         return run_all([*((case.__name__.replace("_", " "), case) for case in cases), upgrade], arguments.only)
 

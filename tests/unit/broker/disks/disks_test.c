@@ -105,6 +105,9 @@ TEST_IN(set_up, tear_down, mistakes_in_the_configuration_stop_the_start)
     expect_start("a", 1, 1);
     assert_int_equal(start("a, a/", 1), STATUS_INVALID);
     assert_int_equal(start("a, ./a", 1), STATUS_INVALID);
+    assert_int_equal(start("a, a/group-2", 1), STATUS_INVALID);
+    assert_int_equal(start("a/shards, a/", 2), STATUS_INVALID);
+    assert_int_equal(start("a, ab", 1), STATUS_OK);
     assert_int_equal(start("a,,b", 1), STATUS_INVALID);
     assert_int_equal(start("a,b", 33), STATUS_INVALID);
     f.options.broker = 2;
@@ -118,6 +121,29 @@ TEST_IN(set_up, tear_down, existing_directories_open_whatever_their_name_and_gro
     shell("rm -r a,b/group-2");
     expect_start("a,b", 2, 2);
     assert_string_equal(disks->disk[1].path, "a,b/group-3");
+}
+
+static int ten_mib_are_free(void *context, const char *path, struct disk_space *out)
+{
+    (void)context;
+    (void)path;
+    *out = (struct disk_space){.free_bytes = 10 << 20, .total_bytes = 100 << 20};
+    return 0;
+}
+
+TEST_IN(set_up, tear_down, a_group_is_created_only_if_its_journal_leaves_the_reserve)
+{
+    static struct disk small;
+    small = *disk_os();
+    small.space = ten_mib_are_free;
+    f.options.disk = &small;
+    f.options.reserve_bytes = 7 << 20; /* and three journal files of 1 MiB */
+    assert_int_equal(start("a", 2), STATUS_OK);
+    f.options.reserve_bytes++;
+    assert_int_equal(start("a", 3), STATUS_OK);
+    assert_int_equal(disks->count, 2);
+    assert_int_equal(disks->disk[2].error.status, STATUS_DISK_FULL);
+    assert_int_not_equal(access("a/group-3", F_OK), 0);
 }
 
 TEST_IN(set_up, tear_down, a_broker_is_as_well_as_its_best_disk)
