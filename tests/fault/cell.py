@@ -151,14 +151,20 @@ class Cell:
                 for op in self.history():
                     file.write(json.dumps(op) + "\n")
 
+    def create_stream(self):
+        """False: too few brokers are alive. Under a sanitizer, those that have just started together can miss their first heartbeats."""
+        result = self.world.run("weirctl", "stream", "create", self.stream, "--shards", str(self.shard_count),
+                                *(["--retention", "2"] if "retention" in self.more else []), check=False)
+        expect(result.returncode == 0 or "3 replicas need" in result.stderr, f"cannot create {self.stream}: {result.stderr}")
+        return result.returncode == 0
+
     def during(self):
         self.world.wait_serving()
         if self.fault.name in PREPARE:
             PREPARE[self.fault.name](self.world, self)
         elif "retention" in self.more:
             clocks(self.world, self, back=False)
-        self.world.run("weirctl", "stream", "create", self.stream, "--shards", str(self.shard_count),
-                       *(["--retention", "2"] if "retention" in self.more else []))
+        wait_until(self.create_stream, 20, "too few brokers are alive for a new stream", every=0.5)
         self.world.wait_leaders(self.stream)
         self.open = [s["id"] for s in self.world.shards(self.stream)]
         self.leader()
