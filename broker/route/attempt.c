@@ -2,12 +2,11 @@
 
 #include "base/minmax.h"
 
-uint32_t attempt_timeout_ms(const struct attempt *attempt)
+uint32_t attempt_timeout_ms(uint64_t left_ms, uint32_t patience_ms, bool any_replica)
 {
     /* A broker may answer pings while its disk hangs, so a read keeps time for another replica. */
-    uint64_t limit_ms = attempt->any_replica ? max_u64(attempt->left_ms / 2, ATTEMPT_SILENT_MS)
-                                             : ATTEMPT_TIMEOUT_MS;
-    return (uint32_t)max_u64(min_u64(limit_ms, attempt->left_ms), max_u64(attempt->patience_ms, 1));
+    uint64_t limit_ms = any_replica ? max_u64(left_ms / 2, ATTEMPT_SILENT_MS) : ATTEMPT_TIMEOUT_MS;
+    return (uint32_t)max_u64(min_u64(limit_ms, left_ms), max_u64(patience_ms, 1));
 }
 
 bool attempt_is_vain(const struct attempt *attempt)

@@ -27,7 +27,6 @@ struct attempt {
     uint32_t attempts;           /* this one included */
     uint64_t since_ms;           /* the first of them began so long ago */
     uint64_t age_ms;             /* this one began so long ago */
-    uint64_t left_ms;            /* until the call's deadline */
     uint32_t patience_ms;        /* it may take at least so long */
     bool is_silent;              /* the broker that was asked */
     bool any_replica;            /* others may answer, too */
@@ -36,8 +35,8 @@ struct attempt {
 
 enum attempt_next { ATTEMPT_WAIT, ATTEMPT_AGAIN, ATTEMPT_OVER };
 
-/* How long an attempt at another broker may take. Never 0. */
-uint32_t attempt_timeout_ms(const struct attempt *attempt);
+/* How long an attempt at another broker may take, `left_ms` before the call's deadline. Never 0. */
+uint32_t attempt_timeout_ms(uint64_t left_ms, uint32_t patience_ms, bool any_replica);
 
 /* What to do with an attempt that has not been answered yet. */
 enum attempt_next attempt_judge(const struct attempt *attempt);

@@ -90,7 +90,6 @@ static struct attempt attempt_of(const struct routed_call *call)
         .attempts = call->attempts,
         .since_ms = now_ms - call->began_ms,
         .age_ms = now_ms - call->asked_ms,
-        .left_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 0,
         .patience_ms = call->patience_ms,
         .is_silent = call->is_remote && options->is_silent(options->context, call->asked),
         .any_replica = call->any_replica,
@@ -220,8 +219,9 @@ static void on_remote_reply(struct session_request *request, const struct sessio
 
 static uint32_t remote_timeout_ms(const struct routed_call *call)
 {
-    const struct attempt attempt = attempt_of(call);
-    return attempt_timeout_ms(&attempt);
+    uint64_t now_ms = net_now_ms(loop_of(call));
+    uint64_t left_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 0;
+    return attempt_timeout_ms(left_ms, call->patience_ms, call->any_replica);
 }
 
 static void send_remote(struct routed_call *call, const struct route_exit *exit)

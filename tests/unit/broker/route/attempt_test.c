@@ -101,9 +101,8 @@ TEST(a_read_keeps_half_of_its_time_for_other_replicas)
         {0, 0, 1, 1},          {4000, 21000, 21000, 21000},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        struct attempt a = {.left_ms = cases[i].left_ms, .patience_ms = cases[i].patience_ms};
-        assert_int_equal(attempt_timeout_ms(&a), cases[i].of_put_ms);
-        a.any_replica = true;
-        assert_int_equal(attempt_timeout_ms(&a), cases[i].of_read_ms);
+        uint32_t left_ms = cases[i].left_ms, patience_ms = cases[i].patience_ms;
+        assert_int_equal(attempt_timeout_ms(left_ms, patience_ms, false), cases[i].of_put_ms);
+        assert_int_equal(attempt_timeout_ms(left_ms, patience_ms, true), cases[i].of_read_ms);
     }
 }
