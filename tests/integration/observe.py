@@ -221,9 +221,10 @@ assert client.get_records(ShardIterator=it)["Records"]
 
         def rates():
             top = self.cluster.json("weirctl", "top", "--once", "--interval", "2s")
-            return [sum(row["in_records_per_s"] or 0 for row in top[rows]) for rows in ("brokers", "streams")]  # null: it responded too late
+            return [[row["in_records_per_s"] for row in top[rows]] for rows in ("brokers", "streams")]  # None: it responded too late
         with Feeder(self.cluster, STREAM, 300, str):
-            wait_until(lambda: all(100 < rate < 600 for rate in rates()), 30, lambda: f"300 records per second, and top says {rates()}")
+            wait_until(lambda: all(None not in rows and 100 < sum(rows) < 600 for rows in rates()), 30,
+                       lambda: f"300 records per second, and top says {rates()}")
         refused = self.cluster.run("weirctl", "top", check=False)
         expect(refused.returncode == 2 and "--once" in refused.stderr, f"without a terminal: {refused.stderr}")
 
