@@ -95,12 +95,12 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
                                     uint32_t version, uint32_t oldest);
 
 /* What SQL workers store in internal streams. Brokers and controllers do not read it, so it is not
- * in their list. Both are new in the next release. */
+ * in their list. Applications under SQL_RULES_1 still write version 1, for older workers. */
 /* Snapshots (lib/sql/operator/archive.h), and rows as bytes (codec.h there). */
-#define FORMAT_SQL_STATE 1
+#define FORMAT_SQL_STATE 2
 #define OLDEST_SQL_STATE 1
 /* The log of tasks, and the blocks of rows that they exchange. */
-#define FORMAT_SQL_TASKS 1
+#define FORMAT_SQL_TASKS 2
 #define OLDEST_SQL_TASKS 1
 
 /* The objects of the archive, which only weir-archivist reads (apps/archivist/core/object.h). */

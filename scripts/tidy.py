@@ -140,7 +140,8 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
         "lib/access", "lib/delivery/name", "lib/delivery/spec", "lib/dynamodb", "lib/iam", "lib/iam/rights", "lib/objects", "lib/process",
         "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
-PUBLIC = ("apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
+PUBLIC = ("lib/sql/value/rules.h",
+          "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/state/db/restored.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h",

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/status.h"
+#include "lib/sql/value/rules.h"
 
 #define DEFINITION_KIND "sql"
 /* Its shards are the slots, by which workers up to 557dabd share applications (server/slots.c). */
@@ -21,8 +22,8 @@ enum {
 enum definition_from { DEFINITION_FROM_TEXT, DEFINITION_FROM_NOW, DEFINITION_FROM_TRIM_HORIZON };
 
 /* Of bodies that are written now. The text of a body with revision 0 was checked less when it was
- * stored, and runs leniently (plan/plan.h). */
-enum { DEFINITION_REVISION = 1 };
+ * stored, and runs leniently (plan/plan.h). Later revisions are the version of its rules. */
+enum { DEFINITION_REVISION = SQL_RULES_NEWEST };
 
 /* A reference table that is too large for the definition: see tables/tables.h. */
 enum { TABLE_BYTES_MAX = 1 << 30, TABLE_STREAM_NAME_BYTES = 48 };
@@ -65,6 +66,12 @@ struct definition_body {
     struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
     struct bytes reads, writes; /* names of streams, between commas: see streams.h */
 };
+
+static inline enum sql_rules definition_rules(const struct definition_body *body)
+{
+    return body->revision == 0 ? SQL_RULES_1 : (enum sql_rules)body->revision;
+}
+
 void definition_write(const struct definition_body *body, struct json *out);
 /* CORRUPT: no such body. Texts are borrowed, or in the arena. */
 NODISCARD enum status definition_read(struct bytes text, struct arena *arena,

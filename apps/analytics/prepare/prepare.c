@@ -47,8 +47,9 @@ static enum weir_status continue_old(const struct preparation *p, struct definit
                                      struct sql_errors *warnings, struct weir_error *error)
 {
     struct sql_errors errors = {0};
-    struct plan *before =
-        plan_new(p->old->sql, &(struct plan_given){.is_lenient = true, .is_stored = true}, &errors);
+    const struct plan_given given = {
+        .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
+    struct plan *before = plan_new(p->old->sql, &given, &errors);
     const struct handover_update update = {.before = before,
                                            .after = p->plan,
                                            .now_ms = p->now_ms,

@@ -60,7 +60,7 @@ static enum status code_head(struct codec *c, const char *magic)
     } else if (!bytes_equal(reader_take(&c->in, MAGIC_BYTES), bytes_of(magic, MAGIC_BYTES))) {
         return STATUS_CORRUPT;
     }
-    return code_number(c, FORMAT_SQL_TASKS) > FORMAT_SQL_TASKS ? STATUS_UNSUPPORTED : STATUS_OK;
+    return code_number(c, OLDEST_SQL_TASKS) > FORMAT_SQL_TASKS ? STATUS_UNSUPPORTED : STATUS_OK;
 }
 
 /* ---- structs ---- */

@@ -18,7 +18,9 @@ static enum weir_status make_plan(struct app_text *text, struct bytes body,
 {
     struct sql_errors wrong = {0};
     struct bytes stream;
-    if (definition_read(body, &text->arena, &text->body) == STATUS_OK) {
+    if (definition_read(body, &text->arena, &text->body) == STATUS_OK &&
+        text->body.revision <= DEFINITION_REVISION) {
+        text->given.rules = definition_rules(&text->body);
         text->given.is_lenient = text->body.revision == 0;
         text->given.is_stored = true;
         text->plan = plan_new(text->body.sql, &text->given, &wrong);

@@ -46,7 +46,8 @@ static const struct plan_stream *find_stream(const struct plan *plan, const char
 static struct plan *plan_selecting(const char *name, const struct definition_body *body,
                                    const char *stream, struct arena *arena)
 {
-    const struct plan_given given = {.is_lenient = body->revision == 0, .is_stored = true};
+    const struct plan_given given = {
+        .is_lenient = body->revision == 0, .is_stored = true, .rules = definition_rules(body)};
     struct sql_errors errors = {0};
     struct plan *plan = plan_new(body->sql, &given, &errors);
     const struct plan_stream *found = plan != NULL ? find_stream(plan, stream) : NULL;

@@ -35,7 +35,7 @@ static bool has_query(struct bytes text)
 {
     struct arena arena = {0};
     struct sql_errors ignored = {0};
-    const struct script *script = sql_parse(text, &arena, &ignored);
+    const struct script *script = sql_parse(text, SQL_RULES_NEWEST, &arena, &ignored);
     bool selects = false;
     for (const struct statement *s = script ? script->statements : NULL; s; s = s->next) {
         selects |= s->kind == STATEMENT_SELECT ||

@@ -16,7 +16,7 @@ struct archive {
     bool (*read)(void *context, void *out, size_t size);
     void *context;
     enum status status; /* the first error */
-    uint32_t version;
+    uint32_t version;   /* that was read, or is to be written; 0: the newest */
     uint32_t checksum;
     struct encoder frame;
     struct reader rest; /* of the frame */

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "lib/sql/operator/expression.h"
+#include "lib/sql/value/rules.h"
 
 #define TIME_NEVER INT64_MAX
 
@@ -44,6 +45,7 @@ struct flow_host {
 
 /* What the operators of an application share. */
 struct flow {
+    enum sql_rules rules;         /* of its plan */
     const struct flow_host *host; /* NULL: none */
     uint64_t steps;               /* since host.on_work */
     size_t texts;                 /* bytes that operators hold while the next ones run */

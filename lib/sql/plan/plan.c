@@ -493,6 +493,8 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
     }
     struct planner planner = {.plan = plan, .given = given, .errors = errors, .pump = ""};
     struct bytes kept = arena_copy(&plan->arena, code); /* names and literals lie in it */
+    plan->rules = given && given->rules ? given->rules : SQL_RULES_NEWEST;
+    plan->flow.rules = plan->rules;
     plan->select = SIZE_MAX;
     plan->streams = plan_take(&planner, PLAN_STREAMS_MAX * sizeof(struct plan_stream));
     plan->inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_input));
@@ -500,7 +502,8 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
     plan->tables = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_table));
     plan->operators = plan_take(&planner, PLAN_OPERATORS_MAX * sizeof(struct op *));
     planner.inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct input_rows));
-    planner.script = !planner.failed && kept.data ? sql_parse(kept, &plan->arena, errors) : NULL;
+    planner.script =
+        !planner.failed && kept.data ? sql_parse(kept, plan->rules, &plan->arena, errors) : NULL;
     planner.failed |= !planner.script;
     if (planner.script) {
         struct statement *statements = settle(&planner, planner.script->statements);

@@ -62,6 +62,7 @@ struct plan_table {
 
 struct plan {
     struct arena arena;
+    enum sql_rules rules;
     uint64_t steps; /* that planning has taken, also in trials */
     struct flow flow;
     struct plan_stream *streams;
@@ -99,6 +100,7 @@ struct plan_given {
     bool is_lenient;
     /* The text was accepted before, maybe by a release that counted no steps: it may take more. */
     bool is_stored;
+    enum sql_rules rules; /* 0: the newest */
 };
 
 /* NULL: errors were added, or memory is short (then none was). */

@@ -101,8 +101,8 @@ static bool by_columns(struct split *split, const char *name, const struct nodes
         return true;
     }
     size_t before = planner->errors->count;
-    const struct definition *list =
-        sql_parse_columns(columns->value.text, &planner->plan->arena, planner->errors);
+    const struct definition *list = sql_parse_columns(columns->value.text, planner->plan->rules,
+                                                      &planner->plan->arena, planner->errors);
     for (size_t i = before; i < planner->errors->count; i++) {
         planner->errors->list[i].place = columns->place;
     }

@@ -314,6 +314,7 @@ static void persist(struct task *task, struct archive *archive)
     for (size_t i = 0; i < plan->operator_count; i++) {
         layout = operator_layout(plan->operators[i], layout);
     }
+    archive->version = plan->rules == SQL_RULES_1 ? OLDEST_SQL_STATE : FORMAT_SQL_STATE;
     archive_begin(archive);
     if (archive_count(archive, layout, UINT32_MAX) != layout) {
         archive_fail(archive, STATUS_INVALID);

@@ -440,7 +440,7 @@ int64_t parser_interval(struct parser *parser)
 static void find_own_functions(struct parser *parser, struct bytes code)
 {
     struct sql_errors ignored = {0};
-    struct parser scan = {.arena = parser->arena, .errors = &ignored};
+    struct parser scan = {.arena = parser->arena, .errors = &ignored, .rules = parser->rules};
     for (parser_begin(&scan, code); scan.token.kind != TOKEN_END; parser_step(&scan)) {
         if (parser_take(&scan, "FUNCTION")) {
             while (parser_is_next(&scan, ".") && !scan.failed) {
@@ -463,11 +463,15 @@ bool parser_is_own_function(const struct parser *parser, struct bytes name)
     return false;
 }
 
-struct script *sql_parse(struct bytes code, struct arena *arena, struct sql_errors *errors)
+struct script *sql_parse(struct bytes code, enum sql_rules rules, struct arena *arena,
+                         struct sql_errors *errors)
 {
     struct script *script = arena_take(arena, sizeof(*script));
-    struct parser parser = {
-        .arena = arena, .errors = errors, .script = script, .shape_count = SHAPE_ANY + 1};
+    struct parser parser = {.arena = arena,
+                            .errors = errors,
+                            .rules = rules,
+                            .script = script,
+                            .shape_count = SHAPE_ANY + 1};
     if (!script) {
         return NULL;
     }
@@ -504,10 +508,10 @@ struct script *sql_parse(struct bytes code, struct arena *arena, struct sql_erro
     return script;
 }
 
-struct definition *sql_parse_columns(struct bytes text, struct arena *arena,
+struct definition *sql_parse_columns(struct bytes text, enum sql_rules rules, struct arena *arena,
                                      struct sql_errors *errors)
 {
-    struct parser parser = {.arena = arena, .errors = errors};
+    struct parser parser = {.arena = arena, .errors = errors, .rules = rules};
     parser_begin(&parser, text);
     struct definition *columns = parser_columns(&parser, NULL);
     if (!parser.failed && parser.token.kind != TOKEN_END) {

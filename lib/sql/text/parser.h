@@ -22,6 +22,7 @@ struct parser {
     struct token refused;      /* what stood where the error was */
     struct arena *arena;
     struct sql_errors *errors;
+    enum sql_rules rules;
     bool failed;
     unsigned depth;
     struct node spare; /* when memory runs out */

@@ -150,7 +150,10 @@ const char *sql_function_usage(struct bytes name)
 static struct node *expand(struct parser *parser, const struct node *call, const char *definition,
                            struct node **out_aggregate)
 {
-    struct parser inner = {.arena = parser->arena, .errors = parser->errors, .rewritten = call};
+    struct parser inner = {.arena = parser->arena,
+                           .errors = parser->errors,
+                           .rules = parser->rules,
+                           .rewritten = call};
     if (parser->failed) {
         return &parser->spare;
     }

@@ -4,6 +4,7 @@
  * Everything lives in the caller's arena, or borrows from the text. */
 #pragma once
 
+#include "lib/sql/value/rules.h"
 #include "lib/sql/value/value.h"
 
 enum {
@@ -269,7 +270,8 @@ struct script {
 };
 
 /* Errors are added, up to one for each statement. NULL: the text is too long, or the arena has failed. */
-struct script *sql_parse(struct bytes code, struct arena *arena, struct sql_errors *errors);
+struct script *sql_parse(struct bytes code, enum sql_rules rules, struct arena *arena,
+                         struct sql_errors *errors);
 
 /* "5 minutes", "1 h 30 min". False: it is no duration. */
 bool sql_parse_duration(struct bytes text, int64_t *out_ms);
@@ -278,5 +280,5 @@ bool sql_parse_duration(struct bytes text, int64_t *out_ms);
 const char *sql_function_usage(struct bytes name);
 
 /* The columns of a text such as 'name TYPE VARCHAR(8), n TYPE INTEGER START 9 FOR 4'. */
-struct definition *sql_parse_columns(struct bytes text, struct arena *arena,
+struct definition *sql_parse_columns(struct bytes text, enum sql_rules rules, struct arena *arena,
                                      struct sql_errors *errors);

@@ -97,6 +97,7 @@ enum { QUERIES = sizeof(queries) / sizeof(queries[0]), RECORDS = 3000, SMALL_MEM
 
 struct run {
     const char *sql;
+    enum sql_rules rules;
     struct plan *plan;
     struct task *task;
     struct arena records;
@@ -134,7 +135,8 @@ static void start(struct run *run, size_t memory)
     rng_init(&rng, starts++);
     hash_secret.start = rng_next(&rng);
     hash_secret.factor = hashes_collide ? 0 : rng_next(&rng) | 1;
-    run->plan = plan_new(bytes_of_string(run->sql), NULL, &errors);
+    run->plan =
+        plan_new(bytes_of_string(run->sql), &(struct plan_given){.rules = run->rules}, &errors);
     if (!run->plan) {
         fail_msg("%s\n%s", run->sql, errors.list[0].text);
     }
@@ -417,6 +419,7 @@ TEST(the_format_is_as_released)
     uint32_t checksum = 0;
     for (size_t i = 0; i < sizeof(pinned) / sizeof(pinned[0]); i++) {
         struct run run = run_of(pinned[i], 1);
+        run.rules = SQL_RULES_1;
         start(&run, 0);
         for (int k = 0; k < 1000; k++) {
             put_record(&run);
