@@ -37,9 +37,10 @@ LAYERS = {
     "lib/flow": "proto/schema",
     "lib/dynamodb": "",
     "lib/gzip": "",
+    "lib/record": "lib/gzip",
     "lib/topics": "proto/schema",
     "lib/delivery/name": "",
-    "lib/delivery/spec": "lib/delivery/name",
+    "lib/delivery/spec": "lib/delivery/name lib/record",
     "lib/process": "lib/http proto/net proto/schema",
     "lib/objects": "lib/aws lib/delivery/spec",
     "lib/delivery/event": "lib/aws",
@@ -66,7 +67,8 @@ LAYERS = {
                       "broker/stream/route",
     # The AWS services. None uses another.
     "broker/gateway/*": "lib/access lib/analytics lib/aws lib/topics lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* broker/stream/api "
-                        "broker/queue/catalog broker/queue/router broker/gateway broker/stream/history broker/stream/shard broker/gateway/keys lib/gzip",
+                        "broker/queue/catalog broker/queue/router broker/gateway broker/stream/history broker/stream/shard broker/gateway/keys lib/gzip "
+                        "lib/record",
     "broker/cluster/health": "",
     "broker/cluster/peers": "proto/net proto/schema broker/stream/api broker/cluster/health proto/route broker/stream/shard broker/replica",
     "broker/cluster/controllers": "lib/iam/rights proto/net proto/schema broker/storage/crypt broker/cluster/health broker/gateway/keys "
@@ -120,16 +122,16 @@ LAYERS = {
 }
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
-    "lib/sql": "lib/delivery/name",
+    "lib/sql": "lib/delivery/name lib/record",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "apps/worker lib/sql/* lib/delivery/name lib/analytics lib/aws lib/http lib/process",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
-                     "lib/function",
+                     "lib/function lib/record",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
-                    "lib/process lib/topics proto/net lib/gzip",
+                    "lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
-                "apps/analytics/definition apps/analytics/live lib/sql/plan "
+                "apps/analytics/definition apps/analytics/live lib/record lib/sql/plan "
                 "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin proto/schema",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
@@ -138,7 +140,7 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
         "broker/gateway", "broker/gateway/keys", "broker/storage/crypt", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/core", "controller/core/moves", "controller/state", "lib/analytics", "lib/archive", "lib/aws",
         "lib/access", "lib/delivery/name", "lib/delivery/spec", "lib/dynamodb", "lib/iam", "lib/iam/rights", "lib/objects", "lib/process",
-        "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
+        "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
 PUBLIC = ("lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",

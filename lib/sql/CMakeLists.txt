@@ -1,7 +1,7 @@
 # The engine of streaming SQL. All but scratch/ is pure: no I/O, clock or threads.
 # None of it is in a shared library, so public functions may be inlined in their own files.
 add_compile_options($<$<NOT:$<CONFIG:Debug>>:-fno-semantic-interposition>)
-weir_library(sql_value SOURCES value/type.c value/number.c value/convert.c value/time.c LINK base m)
+weir_library(sql_value SOURCES value/type.c value/number.c value/convert.c value/time.c LINK record base m)
 weir_library(sql_text
     SOURCES text/parser.c text/lexer.c text/expression.c text/select.c text/statement.c text/error.c
             text/advice.c text/call.c text/like.c text/rewrite.c text/source.c text/table.c text/type.c text/window.c

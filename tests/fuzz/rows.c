@@ -4,7 +4,7 @@
 #include "apps/delivery/sink/rows.h"
 #include "apps/delivery/record/convert.h"
 #include "base/cleanup.h"
-#include "lib/delivery/spec/infer.h"
+#include "lib/record/infer.h"
 #include "tests/fuzz/fuzz.h"
 
 static size_t count_rows(const struct columns *columns, struct bytes record)

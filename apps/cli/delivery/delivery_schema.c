@@ -8,8 +8,8 @@
 #include "base/clock.h"
 #include "base/json_reader.h"
 #include "base/moment.h"
-#include "lib/delivery/spec/columns.h"
-#include "lib/delivery/spec/infer.h"
+#include "lib/record/columns.h"
+#include "lib/record/infer.h"
 
 enum { SAMPLE_RECORDS = 1000, SAMPLE_RECORDS_MAX = 1000000 };
 

@@ -6,7 +6,7 @@
 #include "apps/cli/delivery/delivery.h"
 #include "apps/status/judge.h"
 #include "lib/delivery/spec/report.h"
-#include "lib/delivery/spec/unmatched.h"
+#include "lib/record/unmatched.h"
 
 /* Of all workers that deliver a part of it. */
 struct view {

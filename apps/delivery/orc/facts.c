@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "apps/delivery/orc/stripe.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/times.h"
 
 /* NOLINTNEXTLINE(bugprone-macro-parentheses): a type, and what begins it */
 #define TAKE(arena, type, init) take(arena, sizeof(type), &(const type)init)

@@ -1,7 +1,7 @@
 #include "apps/delivery/orc/stripe.h"
 #include "base/array.h"
 #include "base/check.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/times.h"
 
 static enum status put(struct buf *to, int64_t number)
 {

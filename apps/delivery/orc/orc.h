@@ -7,7 +7,7 @@
  * the last second before 1970: such a time is written as the whole second. Pure. */
 #pragma once
 
-#include "lib/delivery/spec/cells.h"
+#include "lib/record/cells.h"
 
 enum orc_codec { ORC_PLAIN = 0, ORC_ZLIB = 1, ORC_SNAPPY = 2, ORC_ZSTD = 5 };
 

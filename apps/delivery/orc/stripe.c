@@ -4,7 +4,7 @@
 
 #include "apps/delivery/orc/runs.h"
 #include "base/cleanup.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/times.h"
 
 enum stream_kind { PRESENT, DATA, LENGTH, WORDS, SECONDARY = 5, ROW_INDEX };
 enum { ENCODED_PLAIN = 0, ENCODED_BY_WORDS = 1 };

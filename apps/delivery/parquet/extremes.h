@@ -2,7 +2,7 @@
  * write them. Pure. */
 #pragma once
 
-#include "lib/delivery/spec/cells.h"
+#include "lib/record/cells.h"
 
 /* Of a longer text one byte more than this is kept, so that it is known to be longer. */
 enum { EXTREMES_TEXT_MAX = 1024 };

@@ -7,7 +7,7 @@
  * Pure. */
 #pragma once
 
-#include "lib/delivery/spec/cells.h"
+#include "lib/record/cells.h"
 
 enum parquet_codec { PARQUET_PLAIN = 0, PARQUET_SNAPPY = 1, PARQUET_GZIP = 2, PARQUET_ZSTD = 6 };
 

@@ -1,7 +1,7 @@
 #include "apps/delivery/parquet/physical.h"
 
 #include "base/text.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/times.h"
 
 enum { BOUND_BYTES = 256 }; /* a longer text is bounded by a shorter one */
 

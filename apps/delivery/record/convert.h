@@ -2,8 +2,8 @@
 #pragma once
 
 #include "apps/delivery/record/bundle.h"
-#include "lib/delivery/spec/cells.h"
 #include "lib/delivery/spec/spec.h"
+#include "lib/record/cells.h"
 
 const char *convert_extension(const struct spec *spec);
 

@@ -7,8 +7,8 @@
 #include "base/cleanup.h"
 #include "base/json_reader.h"
 #include "lib/delivery/spec/path.h"
-#include "lib/delivery/spec/scan.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/scan.h"
 
 /* A record on its way, and what is known of it. */
 struct arrival {

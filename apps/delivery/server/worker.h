@@ -22,8 +22,8 @@
 #include "base/list.h"
 #include "base/sha256.h"
 #include "lib/delivery/name/name.h"
-#include "lib/delivery/spec/columns.h"
 #include "lib/delivery/spec/report.h"
+#include "lib/record/columns.h"
 
 /* Processes like this one, by their ids. */
 enum { MEMBERS_MAX = 256 };

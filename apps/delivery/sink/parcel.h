@@ -4,8 +4,8 @@
 #include "apps/delivery/record/bundle.h"
 #include "lib/delivery/event/event.h"
 #include "lib/delivery/name/name.h"
-#include "lib/delivery/spec/columns.h"
-#include "lib/delivery/spec/unmatched.h"
+#include "lib/record/columns.h"
+#include "lib/record/unmatched.h"
 
 enum { PARCEL_ID_BYTES = 37, PARCEL_DOCUMENT_BYTES = 128 };
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/date.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/times.h"
 
 enum { NUMBER_BYTES = 64, EXPONENT_MAX = 1000, MICROSECOND_DIGITS = 6 };
 

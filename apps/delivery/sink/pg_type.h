@@ -2,7 +2,7 @@
  * directory. Pure. */
 #pragma once
 
-#include "lib/delivery/spec/cells.h"
+#include "lib/record/cells.h"
 
 /* Of the catalog pg_type; they never change. */
 enum {

@@ -12,8 +12,8 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "lib/delivery/spec/scan.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/scan.h"
+#include "lib/record/times.h"
 
 enum { CELL_BYTES = 64, SHOWN_BYTES = 40, ARRAY_DIMENSIONS_MAX = 6 };
 

@@ -3,7 +3,7 @@
 
 #include "apps/delivery/sink/parcel.h"
 #include "apps/delivery/sink/pg_type.h"
-#include "lib/delivery/spec/unmatched.h"
+#include "lib/record/unmatched.h"
 
 /* What the database says of a column, as far as it changes the text of values. */
 struct rows_column {

@@ -5,69 +5,33 @@
 #include <string.h>
 #include <time.h>
 
-#include "lib/delivery/spec/scan.h"
+#include "lib/record/path.h"
 
-enum { STEP_BYTES = 257, FORMAT_BYTES = 64, TEXT_BYTES = 256 };
+enum { NAME_BYTES_MAX = 256, FORMAT_BYTES = 64, TEXT_BYTES = 256 };
 
-/* One step into the record, or the end of the steps. */
-struct step {
-    enum { STEP_END, STEP_MEMBER, STEP_ITEM, STEP_BAD } kind;
-    char member[STEP_BYTES];
-    unsigned long item;
-};
-
-static bool is_name(char c)
+/* The part before any filter. */
+static struct bytes steps_of(const char *path)
 {
-    return isalnum((unsigned char)c) != 0 || c == '_';
-}
-
-/* ["member"] or [0], from behind the bracket on. */
-static void take_bracket(const char **at, struct step *out)
-{
-    if (**at == '"') {
-        const char *end = strchr(*at + 1, '"');
-        size_t length = end == NULL ? 0 : (size_t)(end - *at - 1);
-        if (end != NULL && end[1] == ']' && length < STEP_BYTES &&
-            memchr(*at, '\\', length + 1) == NULL) {
-            memcpy(out->member, *at + 1, length);
-            out->member[length] = '\0';
-            out->kind = STEP_MEMBER;
-            *at = end + 2;
-        }
-    } else if (isdigit((unsigned char)**at) != 0) {
-        char *end = NULL;
-        out->item = strtoul(*at, &end, 10);
-        if (*end == ']') {
-            out->kind = STEP_ITEM;
-            *at = end + 1;
+    const char *at = path;
+    for (char quote = 0; *at != '\0' && (quote != 0 || (*at != ' ' && *at != '|')); at++) {
+        if (quote != 0 ? *at == quote : *at == '"' || *at == '\'') {
+            quote = (char)(quote ^ *at);
         }
     }
+    return bytes_of(path, (size_t)(at - path));
 }
 
-static struct step take_step(const char **at, bool first)
+/* .name, ["name"] or [0]. Any other step is left to jq, for which .a-b is a difference. */
+static bool is_plain_jq(const struct path_step *step)
 {
-    struct step step = {.kind = STEP_BAD};
-    if (**at == '\0' || **at == '|' || **at == ' ') {
-        step.kind = first ? STEP_BAD : STEP_END;
-    } else if (**at == '[') {
-        (*at)++;
-        take_bracket(at, &step);
-    } else if (**at == '.' && (*at)[1] == '[') {
-        *at += 2;
-        take_bracket(at, &step);
-    } else if (**at == '.' && is_name((*at)[1])) {
-        const char *from = ++*at;
-        while (is_name(**at)) {
-            (*at)++;
-        }
-        size_t length = (size_t)(*at - from);
-        if (length < STEP_BYTES) {
-            memcpy(step.member, from, length);
-            step.member[length] = '\0';
-            step.kind = STEP_MEMBER;
-        }
+    struct bytes name = step->name;
+    bool is_plain = step->is_quoted ? memcmp(name.data - 2, "[\"", 2) == 0
+                                    : step->kind == PATH_MEMBER || step->kind == PATH_INDEX;
+    for (size_t i = 0; is_plain && i < name.size; i++) {
+        uint8_t c = name.data[i];
+        is_plain = step->is_quoted ? c != '\\' : isalnum(c) != 0 || c == '_';
     }
-    return step;
+    return is_plain && name.size <= NAME_BYTES_MAX;
 }
 
 /* Behind the steps: nothing, or | strftime("FORMAT"). */
@@ -99,13 +63,15 @@ static bool take_format(const char *at, char out[FORMAT_BYTES])
 
 enum status path_check(const char *path, struct error *error)
 {
-    const char *at = path;
     char format[FORMAT_BYTES];
-    struct step step = take_step(&at, true);
-    while (step.kind == STEP_MEMBER || step.kind == STEP_ITEM) {
-        step = take_step(&at, false);
+    struct bytes text = steps_of(path);
+    struct path_steps steps = path_steps_of(text);
+    bool is_valid = path_is_valid(text) && (steps.has_root || *path == '.' || *path == '[');
+    while (is_valid && !steps.has_root && steps.rest.size > 0) {
+        struct path_step step = path_next(&steps);
+        is_valid = is_plain_jq(&step);
     }
-    if (step.kind == STEP_BAD || !take_format(at, format)) {
+    if (!is_valid || !take_format(path + text.size, format)) {
         return error_set(
             error, STATUS_INVALID,
             "'%s' is invalid: a partition key is a path such as .user.id, or .ts|strftime(\"%%Y\")",
@@ -115,65 +81,6 @@ enum status path_check(const char *path, struct error *error)
 }
 
 /* ---- in a record ---- */
-
-/* To the member's value. NOT_FOUND: behind the object. */
-static enum status enter_member(struct json_reader *json, const char *name)
-{
-    if (!json_take(json, '{')) {
-        return STATUS_NOT_FOUND;
-    }
-    if (json_take(json, '}')) {
-        return STATUS_NOT_FOUND;
-    }
-    do {
-        struct bytes found;
-        enum status status = json_read_name(json, &found);
-        if (status != STATUS_OK) {
-            return status;
-        }
-        (void)json_peek(json);
-        if (bytes_equal(found, bytes_of_string(name))) {
-            return STATUS_OK;
-        }
-        if (!scan_value(json, NULL)) {
-            return STATUS_INVALID;
-        }
-    } while (json_take(json, ','));
-    return json_take(json, '}') ? STATUS_NOT_FOUND : STATUS_INVALID;
-}
-
-static enum status enter_item(struct json_reader *json, unsigned long item)
-{
-    if (!json_take(json, '[') || json_take(json, ']')) {
-        return STATUS_NOT_FOUND;
-    }
-    for (; item > 0; item--) {
-        if (!scan_value(json, NULL)) {
-            return STATUS_INVALID;
-        }
-        if (!json_take(json, ',')) {
-            return STATUS_NOT_FOUND;
-        }
-    }
-    (void)json_peek(json);
-    return STATUS_OK;
-}
-
-static enum status read_value(struct json_reader *json, struct bytes *out)
-{
-    uint8_t first = json_peek(json);
-    const uint8_t *from = json->at;
-    if (first == '"') {
-        enum status status = json_read_string(json, out);
-        return status == STATUS_OK && out->size == 0 ? STATUS_NOT_FOUND : status;
-    }
-    if (first == '{' || first == '[' || first == 'n') {
-        return STATUS_NOT_FOUND;
-    }
-    enum status status = json_skip(json);
-    *out = bytes_of(from, (size_t)(json->at - from));
-    return status;
-}
 
 /* strftime() with what a user wrote: it reads nothing but `tm`, whatever stands there. */
 #pragma GCC diagnostic push
@@ -208,25 +115,10 @@ static enum status format_time(const char *format, struct arena *arena, struct b
 
 enum status path_find(const char *path, struct bytes record, struct arena *arena, struct bytes *out)
 {
-    struct json_reader json = {.at = record.data,
-                               .end = record.data + record.size,
-                               .arena = arena,
-                               .depth_max = JSON_DEPTH_MAX};
     char format[FORMAT_BYTES];
-    enum status status =
-        json_peek(&json) == '{' || json_peek(&json) == '[' ? STATUS_OK : STATUS_INVALID;
-    struct step step = take_step(&path, true);
-    while (status == STATUS_OK && step.kind != STEP_END) {
-        status = step.kind == STEP_MEMBER ? enter_member(&json, step.member)
-                 : step.kind == STEP_ITEM ? enter_item(&json, step.item)
-                                          : STATUS_INVALID;
-        step = take_step(&path, false);
-    }
-    struct bytes value = {0};
-    if (status == STATUS_OK) {
-        status = read_value(&json, &value);
-    }
-    if (status == STATUS_OK && take_format(path, format) && format[0] != '\0') {
+    struct bytes steps = steps_of(path), value = {0};
+    enum status status = path_text(steps, record, arena, &value);
+    if (status == STATUS_OK && take_format(path + steps.size, format) && format[0] != '\0') {
         status = format_time(format, arena, &value);
     }
     if (status == STATUS_OK) {

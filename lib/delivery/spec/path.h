@@ -1,6 +1,5 @@
-/* Where a value stands in a record that is JSON, as a path of jq: .user.id, .["first name"],
- * .items[0].sku, and of a Unix time in seconds its parts: .ts|strftime("%Y/%m"). Nothing else of jq
- * is known. Pure. */
+/* Partition keys that need no jq: a path of lib/record that begins with $ or means the same in jq, and
+ * the parts of a Unix time in seconds, .ts|strftime("%Y/%m"). Pure. */
 #pragma once
 
 #include "base/arena.h"

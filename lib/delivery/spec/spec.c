@@ -5,10 +5,10 @@
 
 #include "base/cleanup.h"
 #include "base/stream_name.h"
-#include "lib/delivery/spec/columns.h"
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/fields.h"
 #include "lib/delivery/spec/path.h"
+#include "lib/record/columns.h"
 
 static const char *const format_words[] = {
 #define X(NAME, name, firehose, extension, encoding) name,

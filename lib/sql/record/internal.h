@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json_reader.h"
+#include "lib/record/csv.h"
 #include "lib/sql/record/record.h"
 
 /* Members of an object that somebody wants, in the order in which records have them. */
@@ -43,18 +44,6 @@ const struct member *json_find_member(const struct member *members, struct bytes
 /* The next value into that column of the sink's row. False: it has an error, which is not reported. */
 bool json_read_column(struct record_reader *reader, size_t column, struct json_reader *json,
                       const struct record_sink *sink);
-
-/* The fields of a CSV text, one after another. */
-struct csv {
-    struct bytes rest;
-    struct bytes delimiter, row_delimiter; /* {NULL, 0}: LF, CRLF or CR */
-    struct arena *arena;                   /* of fields with doubled quotes */
-};
-enum csv_field { CSV_FIELD, CSV_NO_CLOSING_QUOTE, CSV_TEXT_BEHIND_QUOTE };
-/* *out_is_last: the line ends behind it. */
-enum csv_field csv_next(struct csv *csv, struct bytes *out, bool *out_is_last);
-/* Passes over empty lines. False: the text is at its end. */
-bool csv_next_line(struct csv *csv);
 
 /* As record_encoding(), as far as the first bytes tell it. */
 const char *encoding_by_beginning(struct bytes text);

@@ -1,5 +1,5 @@
 /* Records are written with ' for ", and rows as [value value]. */
-#include "lib/delivery/spec/cells.h"
+#include "lib/record/cells.h"
 
 #include <stdio.h>
 

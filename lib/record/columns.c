@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/columns.h"
+#include "lib/record/columns.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "lib/delivery/spec/names.h"
+#include "lib/record/names.h"
 
 #define BLANKS " \n\r\t"
 

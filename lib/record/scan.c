@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/scan.h"
+#include "lib/record/scan.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/infer.h"
+#include "lib/record/infer.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "lib/delivery/spec/cells.h"
-#include "lib/delivery/spec/names.h"
-#include "lib/delivery/spec/scan.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/cells.h"
+#include "lib/record/names.h"
+#include "lib/record/scan.h"
+#include "lib/record/times.h"
 
 /* A nested object with more names than this is taken for a map. */
 enum { FIELDS_MAX = 100, DOUBLE_DIGITS = 17 };

@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/numeral.h"
+#include "lib/record/numeral.h"
 
 #include "base/check.h"
 

@@ -1,12 +1,12 @@
-#include "lib/delivery/spec/times.h"
+#include "lib/record/times.h"
 
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/date.h"
-#include "lib/delivery/spec/numeral.h"
-#include "lib/delivery/spec/time_format.h"
+#include "lib/record/numeral.h"
+#include "lib/record/time_format.h"
 
 enum { TEXT_BYTES = 128, OFFSET_HOURS_MAX = 18 };
 

@@ -2,9 +2,9 @@
  * guessed; one that does not fit its column rejects the row. docs/using/columns.md has the rules. Pure. */
 #pragma once
 
-#include "lib/delivery/spec/columns.h"
-#include "lib/delivery/spec/numeral.h"
-#include "lib/delivery/spec/unmatched.h"
+#include "lib/record/columns.h"
+#include "lib/record/numeral.h"
+#include "lib/record/unmatched.h"
 
 enum { ROW_CELLS_MAX = 1000000 }; /* nested ones, in one row */
 

@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/names.h"
+#include "lib/record/names.h"
 
 enum { NOT_UTF8 = 0x200000 };
 

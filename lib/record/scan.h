@@ -23,6 +23,11 @@ bool scan_string(struct json_reader *json, struct scan_string *out);
 bool scan_name(struct json_reader *json, struct scan_string *out);
 /* Any value. *out is its text; `out` may be NULL. */
 bool scan_value(struct json_reader *json, struct bytes *out);
+/* Passes over a value. `is_strict`: only over what RFC 8259 allows. */
+static inline bool scan_skip(struct json_reader *json, bool is_strict)
+{
+    return is_strict ? json_skip(json) == STATUS_OK : scan_value(json, NULL);
+}
 
 /* What the string means, borrowed or in the reader's arena. INVALID: it is not UTF-8, or has a wrong
  * escape or half a surrogate pair. NO_MEMORY. */

@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/unmatched.h"
+#include "lib/record/unmatched.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/time_format.h"
+#include "lib/record/time_format.h"
 
 #include <ctype.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/cells.h"
+#include "lib/record/cells.h"
 
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "base/text.h"
-#include "lib/delivery/spec/scan.h"
+#include "lib/record/scan.h"
 
 enum { SHOWN_BYTES = 40 };
 

@@ -1,9 +1,9 @@
-#include "lib/delivery/spec/infer.h"
+#include "lib/record/infer.h"
 
 #include <stdio.h>
 
 #include "base/cleanup.h"
-#include "lib/delivery/spec/cells.h"
+#include "lib/record/cells.h"
 #include "tests/support/test.h"
 
 /* The record has ' for ". Each of its objects must fit the columns that are inferred. */

@@ -6,9 +6,9 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "lib/delivery/spec/cells.h"
-#include "lib/delivery/spec/names.h"
-#include "lib/delivery/spec/times.h"
+#include "lib/record/cells.h"
+#include "lib/record/names.h"
+#include "lib/record/times.h"
 
 static const char not_a_number[] = "it is not a number";
 static const char out_of_range[] = "it is out of range";

@@ -1,4 +1,4 @@
-#include "lib/delivery/spec/columns.h"
+#include "lib/record/columns.h"
 
 #include <stdio.h>
 
