@@ -148,7 +148,7 @@ PUBLIC = ("lib/sql/value/rules.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
-          "broker/queue/core/salvage.h", "lib/flow/tracker.h")
+          "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/sql/record/nested.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/worker/probes",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
@@ -165,7 +165,7 @@ SHARED = (
     (r"\bgmtime(_r)?\(", "base/date", ("lib/delivery/spec/path.c",)),  # for a user's strftime()
     (r"\binflateInit2?\(", "lib/gzip/gzip", ()),
     (r">>= 7\b", "base/varint", ("apps/delivery/orc/gather.c", "lib/sql/operator/reference.c")),  # over 64 bits
-    (r"- '[aA]' \+ 10\b", "base/hex", ("lib/sql/record/reader.c",)),
+    (r"- '[aA]' \+ 10\b", "base/hex", ()),
 )
 # Pages that are wrapped at COLUMNS_MAX; only tables, links and code that is to be pasted as one line may be longer.
 WRAPPED = ("CHANGELOG.md", "controller/raft/LIBRAFT.md", "docs/", "tests/")

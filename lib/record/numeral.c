@@ -4,11 +4,11 @@
 
 enum { DIGITS_MAX = 38, EXPONENT_MAX = 1000000000 };
 
-static struct bytes take_digits(struct bytes text, size_t *at)
+static struct bytes take_digits(struct bytes text, size_t *at, uint64_t *value)
 {
     size_t from = *at;
     while (*at < text.size && text.data[*at] >= '0' && text.data[*at] <= '9') {
-        ++*at;
+        *value = *value * 10 + (uint64_t)(text.data[(*at)++] - '0');
     }
     return bytes_of(text.data + from, *at - from);
 }
@@ -33,14 +33,14 @@ bool numeral_read(struct bytes text, struct numeral *out)
     if (text.size == 0) {
         return false;
     }
-    out->whole = take_digits(text, &at);
+    out->whole = take_digits(text, &at, &out->digits);
     out->is_plain = out->whole.size == text.size;
     if (take(text, &at, '.')) {
-        out->fraction = take_digits(text, &at);
+        out->fraction = take_digits(text, &at, &out->digits);
     }
     if (take(text, &at, 'e') || take(text, &at, 'E')) {
         bool is_negative = take_sign(text, &at);
-        struct bytes digits = take_digits(text, &at);
+        struct bytes digits = take_digits(text, &at, &(uint64_t){0});
         if (digits.size == 0) {
             return false;
         }
@@ -52,6 +52,15 @@ bool numeral_read(struct bytes text, struct numeral *out)
     return at == text.size && out->whole.size + out->fraction.size > 0;
 }
 
+/* 0 behind the last one. */
+static int digit_at(const struct numeral *n, size_t i)
+{
+    size_t behind = i - n->whole.size;
+    return i < n->whole.size           ? n->whole.data[i] - '0'
+           : behind < n->fraction.size ? n->fraction.data[behind] - '0'
+                                       : 0;
+}
+
 bool numeral_scale(const struct numeral *n, int scale, int128 *out, bool *out_is_exact)
 {
     int64_t whole = (int64_t)n->whole.size, count = whole + (int64_t)n->fraction.size;
@@ -59,9 +68,16 @@ bool numeral_scale(const struct numeral *n, int scale, int128 *out, bool *out_is
     int128 value = 0;
     int digits = 0; /* without leading zeros */
     *out_is_exact = true;
+    if (count <= wanted && wanted <= 18) {
+        int64_t small = (int64_t)n->digits;
+        for (; count < wanted; count++) {
+            small *= 10;
+        }
+        *out = n->is_negative ? -small : small;
+        return true;
+    }
     for (int64_t i = 0; i < count || (i < wanted && value != 0); i++) {
-        int digit =
-            i >= count ? 0 : (i < whole ? n->whole.data[i] : n->fraction.data[i - whole]) - '0';
+        int digit = digit_at(n, (size_t)i);
         if (i >= wanted) {
             *out_is_exact = *out_is_exact && digit == 0;
             continue;
@@ -74,6 +90,33 @@ bool numeral_scale(const struct numeral *n, int scale, int128 *out, bool *out_is
     }
     *out = n->is_negative ? -value : value;
     return true;
+}
+
+/* -1, 0 or 1, and the first digit that is not 0. */
+static int sign_of(const struct numeral *n, size_t *out_first)
+{
+    for (*out_first = 0; *out_first < n->whole.size + n->fraction.size; ++*out_first) {
+        if (digit_at(n, *out_first) != 0) {
+            return n->is_negative ? -1 : 1;
+        }
+    }
+    return 0;
+}
+
+int numeral_compare(const struct numeral *a, const struct numeral *b)
+{
+    size_t i, k;
+    int sign = sign_of(a, &i), other = sign_of(b, &k);
+    if (sign != other) {
+        return sign - other;
+    }
+    int64_t order = ((int64_t)a->whole.size - (int64_t)i + a->exponent) -
+                    ((int64_t)b->whole.size - (int64_t)k + b->exponent);
+    while (order == 0 &&
+           (i < a->whole.size + a->fraction.size || k < b->whole.size + b->fraction.size)) {
+        order = digit_at(a, i++) - digit_at(b, k++);
+    }
+    return sign * ((order > 0) - (order < 0));
 }
 
 int128 numeral_power(unsigned exponent)

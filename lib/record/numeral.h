@@ -17,6 +17,7 @@ struct numeral {
     bool is_plain;                /* has neither a sign, a point nor an exponent */
     struct bytes whole, fraction; /* the digits before and behind the point */
     int64_t exponent;
+    uint64_t digits; /* all of them as one number, if they are at most 19 */
 };
 
 /* A JSON number, or one of the forms +1, 007, .5 and 5. False: the text is something else. */
@@ -25,6 +26,9 @@ bool numeral_read(struct bytes text, struct numeral *out);
 /* The number times 10^scale, cut towards zero; *out_is_exact: only zeros were cut off. False: the
  * result would have more than 38 digits. */
 bool numeral_scale(const struct numeral *numeral, int scale, int128 *out, bool *out_is_exact);
+
+/* Below, at or above 0, as `a` is to `b`. */
+int numeral_compare(const struct numeral *a, const struct numeral *b);
 
 /* 10^exponent; the exponent is at most 38. */
 int128 numeral_power(unsigned exponent);

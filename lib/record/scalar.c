@@ -1,4 +1,5 @@
-/* From the text of a value to the type of its column: cell_parse_scalar() of cells.h. */
+#include "lib/record/scalar.h"
+
 #include <errno.h>
 #include <math.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-static struct bytes trimmed(struct bytes text)
+struct bytes scalar_trimmed(struct bytes text)
 {
     while (text.size > 0 && is_blank(text.data[0])) {
         text = bytes_of(text.data + 1, text.size - 1);
@@ -29,17 +30,20 @@ static struct bytes trimmed(struct bytes text)
     return text;
 }
 
-static const char *read_boolean(struct bytes text, int64_t *out)
+const char *scalar_read_boolean(struct bytes text, int64_t *out)
 {
-    *out = names_match(text, bytes_of("true", 4)) || bytes_equal(text, bytes_of("1", 1));
-    return *out != 0 || names_match(text, bytes_of("false", 5)) ||
-                   bytes_equal(text, bytes_of("0", 1))
-               ? NULL
-               : "it is not true, false, 1 or 0";
+    static const char words[][6] = {"false", "true", "0",  "1",   "f",   "t",
+                                    "n",     "y",    "no", "yes", "off", "on"};
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (text.size == strlen(words[i]) && names_match(text, bytes_of(words[i], text.size))) {
+            *out = (int64_t)(i % 2);
+            return NULL;
+        }
+    }
+    return "it is not true, false, 1 or 0";
 }
 
-/* Also NaN, Infinity and hexadecimal numbers. What is too large does not become infinite. */
-static const char *read_real(struct bytes text, bool is_float, double *out)
+const char *scalar_read_real(struct bytes text, bool is_float, double *out)
 {
     char room[64], *end = NULL;
     AUTO(free_pointer) char *large = text.size < sizeof(room) ? NULL : malloc(text.size + 1);
@@ -60,19 +64,16 @@ static const char *read_real(struct bytes text, bool is_float, double *out)
 static const char *read_hexadecimal(struct bytes text, int128 *out)
 {
     double real = 0;
-    if (read_real(text, false, &real) != NULL || !(fabs(real) < 0x1p53) || real != floor(real)) {
+    if (scalar_read_real(text, false, &real) != NULL || !(fabs(real) < 0x1p53) ||
+        real != floor(real)) {
         return not_a_number;
     }
     *out = (int64_t)real;
     return NULL;
 }
 
-static const char *read_integer(struct bytes text, enum column_type type, int64_t *out)
+const char *scalar_read_integer(struct bytes text, int64_t most, int64_t *out)
 {
-    int64_t most = type == COLUMN_TINYINT    ? INT8_MAX
-                   : type == COLUMN_SMALLINT ? INT16_MAX
-                   : type == COLUMN_INT      ? INT32_MAX
-                                             : INT64_MAX;
     struct numeral numeral;
     int128 value = 0;
     bool is_exact = true;
@@ -82,6 +83,16 @@ static const char *read_integer(struct bytes text, enum column_type type, int64_
                                                                        : NULL;
     *out = (int64_t)value;
     return why != NULL ? why : value > most || value < -most - 1 ? out_of_range : NULL;
+}
+
+/* ---- in the columns of cells.h ---- */
+
+static int64_t largest_of(enum column_type type)
+{
+    return type == COLUMN_TINYINT    ? INT8_MAX
+           : type == COLUMN_SMALLINT ? INT16_MAX
+           : type == COLUMN_INT      ? INT32_MAX
+                                     : INT64_MAX;
 }
 
 static const char *read_decimal(struct bytes text, const struct column *column, int128 *out)
@@ -114,7 +125,7 @@ static const char *read_timestamp(const struct column *column, struct cell *cell
 const char *cell_parse_scalar(const struct column *column, struct cell *cell)
 {
     bool is_text = column->type == COLUMN_STRING || column->type == COLUMN_BINARY;
-    cell->text = is_text ? cell->text : trimmed(cell->text);
+    cell->text = is_text ? cell->text : scalar_trimmed(cell->text);
     cell->is_set = is_text || cell->text.size > 0;
     if (!cell->is_set) {
         return NULL;
@@ -125,15 +136,15 @@ const char *cell_parse_scalar(const struct column *column, struct cell *cell)
         return column->length == 0 || utf8_length(cell->text) <= column->length ? NULL
                                                                                 : "it is too long";
     case COLUMN_BOOLEAN:
-        return read_boolean(cell->text, &cell->number);
+        return scalar_read_boolean(cell->text, &cell->number);
     case COLUMN_TINYINT:
     case COLUMN_SMALLINT:
     case COLUMN_INT:
     case COLUMN_BIGINT:
-        return read_integer(cell->text, column->type, &cell->number);
+        return scalar_read_integer(cell->text, largest_of(column->type), &cell->number);
     case COLUMN_FLOAT:
     case COLUMN_DOUBLE:
-        return read_real(cell->text, column->type == COLUMN_FLOAT, &cell->real);
+        return scalar_read_real(cell->text, column->type == COLUMN_FLOAT, &cell->real);
     case COLUMN_DECIMAL:
         return read_decimal(cell->text, column, &cell->decimal);
     case COLUMN_DATE:

@@ -52,6 +52,12 @@ enum status scan_decode(struct json_reader *json, const struct scan_string *stri
     return string->is_escaped ? json_unescape(json, string->raw, out) : STATUS_OK;
 }
 
+enum status scan_text(struct json_reader *json, struct bytes *out)
+{
+    struct scan_string string;
+    return scan_string(json, &string) ? scan_decode(json, &string, out) : STATUS_INVALID;
+}
+
 /* ---- values ---- */
 
 static bool scan_scalar(struct json_reader *json)

@@ -33,6 +33,8 @@ static inline bool scan_skip(struct json_reader *json, bool is_strict)
  * escape or half a surrogate pair. NO_MEMORY. */
 NODISCARD enum status scan_decode(struct json_reader *json, const struct scan_string *string,
                                   struct bytes *out);
+/* scan_string() and scan_decode() in one. */
+NODISCARD enum status scan_text(struct json_reader *json, struct bytes *out);
 
 /* The text without the blanks and byte order marks at its beginning. */
 struct bytes scan_trimmed(struct bytes text);

@@ -311,6 +311,12 @@ static const char *read_text(struct bytes text, int64_t *out_local_us, int *out_
 {
     static const char dotnet[] = "/Date(";
     char copy[TEXT_BYTES];
+    struct iso_time iso;
+    if (times_read_iso(text, &iso) && iso.has_date && !iso.is_doubtful) {
+        *out_local_us = iso.local_us;
+        *out_offset_s = iso.offset_s;
+        return NULL;
+    }
     if (!copy_text(text, copy)) {
         return unknown;
     }
@@ -399,6 +405,10 @@ const char *times_read_timestamp(struct bytes text, bool is_quoted, int64_t *out
         return why;
     }
     size_t digits = n.whole.size;
+    if (n.is_plain && (digits == 10 || digits == 13) && *text.data != '0') { /* most are */
+        *out_us = (int64_t)n.digits * (digits == 10 ? SECOND_US : 1000);
+        return NULL;
+    }
     if (spells_time(&n, out_us)) { /* as a Unix time 8 digits are in 1970, 12 in 1976 */
         return digits == 12 || (digits == 8 && !is_quoted) ? ambiguous_digits : NULL;
     }
@@ -408,7 +418,7 @@ const char *times_read_timestamp(struct bytes text, bool is_quoted, int64_t *out
     return is_quoted && is_short ? ambiguous_digits : read_unix(&n, out_us);
 }
 
-const char *times_read_date(struct bytes text, int64_t *out_days)
+const char *times_read_local(struct bytes text, int64_t *out_us)
 {
     struct numeral n;
     int64_t us = 0;
@@ -421,8 +431,16 @@ const char *times_read_date(struct bytes text, int64_t *out_days)
     } else { /* a small number may count days or seconds */
         why = n.whole.size <= 8 ? ambiguous_digits : read_unix(&n, &us);
     }
+    *out_us = us;
+    return why == unknown ? "it is not a date such as 2026-02-01" : why;
+}
+
+const char *times_read_date(struct bytes text, int64_t *out_days)
+{
+    int64_t us = 0;
+    const char *why = times_read_local(text, &us);
     if (why != NULL) {
-        return why == unknown ? "it is not a date such as 2026-02-01" : why;
+        return why;
     }
     *out_days = us / DAY_US;
     return us % DAY_US == 0 ? NULL : "its time of day would be lost; use a timestamp column";

@@ -29,6 +29,25 @@ bool times_has_offset(struct bytes text, int64_t *out_us);
 /* Days since 1970. A timestamp is a date if it is midnight in the zone that it is written in. */
 const char *times_read_date(struct bytes text, int64_t *out_days);
 
+/* As times_read_date(), but with the time of day: microseconds in the zone that it is written in. */
+const char *times_read_local(struct bytes text, int64_t *out_us);
+
+/* ---- only the usual spellings, as SQL's literals and first rules have them ---- */
+
+struct iso_time {
+    bool has_date, has_clock;
+    bool is_doubtful; /* such as 10:00.5 or +130: the readers above may reject it */
+    int64_t local_us;
+    int offset_s; /* east of UTC */
+};
+
+/* 2026-02-01 or 2026/2/1, a time of day with or without a zone, or both with a blank or T between. */
+bool times_read_iso(struct bytes text, struct iso_time *out);
+
+/* Seconds, milliseconds, microseconds or nanoseconds since 1970, told apart by having 10, 13, 16 or
+ * 19 digits before the point: the years 2001 to 2286. */
+bool times_read_epoch_ms(struct bytes text, int64_t *out_ms);
+
 /* Division that rounds down, also before 1970. `unit` is positive. */
 static inline int64_t times_floor(int64_t value, int64_t unit)
 {

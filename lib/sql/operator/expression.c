@@ -44,6 +44,7 @@ const char *fault_name(enum fault fault)
                                         [FAULT_LATE_ROW] = "LATE_ROW",
                                         [FAULT_STEPS] = "INVALID_ARGUMENT",
                                         [FAULT_TEXT] = "OVERFLOW",
+                                        [FAULT_LIST] = "OVERFLOW",
                                         [FAULT_BACKTRACKING] = "INVALID_ARGUMENT",
                                         [FAULT_MEMORY] = "OUT_OF_MEMORY"};
     return names[fault];

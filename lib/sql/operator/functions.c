@@ -385,7 +385,7 @@ static const struct function functions[] = {
     {"REGEXP_REPLACE", "ttt", 't', scalar_regexp_replace,
      "REGEXP_REPLACE(text, pattern, replacement), which replaces all matches"},
     {"CARDINALITY", "t", 'i', scalar_cardinality, "CARDINALITY(array)"},
-    {"ARRAY_JOIN", "tt", 't', scalar_array_join, "ARRAY_JOIN(array, separator)"},
+    {"ARRAY_JOIN", "tt?t", 't', scalar_array_join, "ARRAY_JOIN(array, separator [, for NULL])"},
     /* No application can name those with a blank. */
     {"ADD MONTHS", "mi", 'm', scalar_add_months, "TIMESTAMPADD(MONTH, count, t)"},
     {"MONTHS BETWEEN", "mm", 'i', scalar_months_between, "TIMESTAMPDIFF(MONTH, from, to)"},

@@ -43,11 +43,17 @@ static int64_t read_member(struct map *map, struct type type, union cell *out)
     return count;
 }
 
-static void append_text(struct map *map, const struct aggregate *a, struct state *state,
+static int64_t list_bytes_max(const struct aggregation *g)
+{
+    return g->op->flow->rules >= SQL_RULES_2 ? STRING_LENGTH_MAX - 2 : TEXT_LENGTH_MAX;
+}
+
+static void append_text(struct aggregation *g, const struct aggregate *a, struct state *state,
                         struct bytes text)
 {
+    struct map *map = &g->members;
     state->value.integer += (int64_t)(text.size + (state->count > 0 ? a->separator.size : 0));
-    if (state->value.integer <= TEXT_LENGTH_MAX) {
+    if (state->value.integer <= list_bytes_max(g)) {
         key_encode_integer(&map->key, state->count);
         raw_encode(map_value(map), text);
         map_put(map);
@@ -125,7 +131,7 @@ bool members_update(struct aggregation *g, const struct group *group, size_t i, 
     }
     (void)begin_key(map, group, i, true);
     if (a->kind == AGGREGATE_LISTAGG) {
-        append_text(map, a, state, value.text);
+        append_text(g, a, state, value.text);
     } else {
         key_encode(&map->key, a->argument->type, value, false);
         set_occurrences(map, occurrences(map) + weight, a->argument->type, value);
@@ -198,13 +204,14 @@ bool members_result(struct aggregation *g, const struct group *group, size_t i, 
     if (state->count == 0) {
         return false;
     }
-    if (a->kind == AGGREGATE_LISTAGG && state->value.integer > TEXT_LENGTH_MAX) {
-        *fault = FAULT_OVERFLOW;
-        return false;
-    }
     if (a->kind == AGGREGATE_LISTAGG) {
-        out->text = joined_text(map, a);
-        return true;
+        out->text =
+            state->value.integer <= list_bytes_max(g) ? joined_text(map, a) : bytes_of("", 0);
+        bool is_whole = (int64_t)out->text.size == state->value.integer;
+        if (!is_whole) {
+            *fault = g->op->flow->rules >= SQL_RULES_2 ? FAULT_LIST : FAULT_OVERFLOW;
+        }
+        return is_whole;
     }
     if (a->kind != AGGREGATE_MIN && a->kind != AGGREGATE_MAX) {
         *out = (union cell){.exact = {percentile(map, prefix, a, state), 0}};

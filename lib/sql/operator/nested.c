@@ -3,13 +3,10 @@
 #include <stdlib.h>
 
 #include "base/json.h"
+#include "lib/record/path.h"
+#include "lib/record/times.h"
 #include "lib/sql/operator/functions.h"
-
-static struct json_reader reader_for(struct bytes json, struct arena *arena)
-{
-    json = json.data ? json : bytes_of("", 0);
-    return (struct json_reader){json.data, json.data + json.size, arena, 0, JSON_DEPTH_MAX};
-}
+#include "lib/sql/record/record.h"
 
 /* None if it is no JSON. */
 static struct bytes take_value(struct json_reader *json)
@@ -21,7 +18,7 @@ static struct bytes take_value(struct json_reader *json)
 
 bool json_walk_begin(struct json_walk *walk, struct bytes json, struct arena *arena)
 {
-    *walk = (struct json_walk){.json = reader_for(json, arena)};
+    *walk = (struct json_walk){.json = scan_of(json, arena)};
     walk->is_object = json_take(&walk->json, '{');
     walk->has_more = walk->is_object || json_take(&walk->json, '[');
     return walk->has_more;
@@ -66,56 +63,35 @@ static int64_t count_rest(struct json_walk walk)
     return count;
 }
 
-static struct bytes element_of(struct bytes json, int64_t index, struct arena *arena)
+static struct bytes part_at(struct bytes json, struct path_step step, struct arena *arena)
 {
-    struct json_walk walk;
-    (void)json_walk_begin(&walk, json, arena);
-    index += index < 0 ? count_rest(walk) : 0;
-    for (int64_t i = 0; !walk.is_object && json_walk_next(&walk); i++) {
-        if (i == index) {
-            return walk.value;
-        }
-    }
-    return bytes_of(NULL, 0);
+    struct json_reader reader = scan_of(json, arena);
+    return path_enter(&reader, &step, true) == STATUS_OK ? take_value(&reader) : bytes_of(NULL, 0);
 }
 
-/* Takes .name, ."name", ['name'] or [index] off the path, and goes there. False: it is none of them. */
-static bool follow_step(struct json_reader *path, struct bytes *json)
+/* JSONPath's wildcards and methods, $.* and $.size(), are not taken for names. */
+static bool is_supported(const struct path_step *step)
 {
-    bool has_bracket = json_take(path, '[');
-    if (!has_bracket && !json_take(path, '.')) {
-        return false;
-    }
-    uint8_t quote = json_take(path, '\'') ? '\'' : json_take(path, '"') ? '"' : 0;
-    struct bytes name = bytes_of(path->at, 0);
-    for (; path->at < path->end && (quote ? *path->at != quote : !strchr(".[]*(", *path->at));
-         path->at++) {
-        name.size++;
-    }
-    if (has_bracket && !quote) {
-        union cell index;
-        if (number_read(name, type_of(TYPE_INTEGER), &index) != CONVERT_OK) {
+    for (size_t i = 0; !step->is_quoted && i < step->name.size; i++) {
+        if (strchr("]*(", step->name.data[i])) {
             return false;
         }
-        *json = element_of(*json, index.integer, path->arena);
-    } else {
-        *json = member_of(*json, name, false, path->arena);
     }
-    return (quote ? json_take(path, quote) : name.size > 0) &&
-           (!has_bracket || json_take(path, ']'));
+    return step->kind == PATH_MEMBER || step->kind == PATH_INDEX;
 }
 
-static bool follow_path(struct bytes text, struct bytes *json, struct arena *arena)
+static bool follow_path(struct bytes text, bool needs_root, struct bytes *json, struct arena *arena)
 {
-    struct json_reader path = reader_for(text, arena);
-    (void)(json_take_word(&path, "lax") || json_take_word(&path, "strict"));
-    bool is_valid = json_take(&path, '$');
-    if (path.at == path.end) {
-        struct json_reader whole = reader_for(*json, arena);
+    struct path_steps steps = path_steps_of(text);
+    bool is_valid = steps.has_root || (!needs_root && text.size > 0 && text.data[0] != '$');
+    if (steps.rest.size == 0) {
+        struct json_reader whole = scan_of(*json, arena);
         *json = take_value(&whole);
     }
-    while (is_valid && path.at < path.end) {
-        is_valid = follow_step(&path, json);
+    while (is_valid && steps.rest.size > 0) {
+        struct path_step step = path_next(&steps);
+        is_valid = is_supported(&step);
+        *json = part_at(*json, step, arena);
     }
     return is_valid;
 }
@@ -123,7 +99,7 @@ static bool follow_path(struct bytes text, struct bytes *json, struct arena *are
 bool json_path_is_valid(struct bytes path)
 {
     struct bytes nothing = {0};
-    return follow_path(path, &nothing, NULL);
+    return follow_path(path, false, &nothing, NULL);
 }
 
 /* ---- from JSON ---- */
@@ -134,9 +110,10 @@ static bool is_null(struct bytes json)
 }
 
 /* False: it is no value of this type. */
-static bool convert(struct bytes json, struct type type, struct arena *arena, union cell *out)
+static bool convert(struct bytes json, struct type type, const struct scalar *s, union cell *out)
 {
-    struct json_reader reader = reader_for(json, arena);
+    struct arena *arena = s->arena;
+    struct json_reader reader = scan_of(json, arena);
     union cell text = {.text = json};
     if (type_is_json(type)) {
         *out = text;
@@ -145,18 +122,21 @@ static bool convert(struct bytes json, struct type type, struct arena *arena, un
     if (json_peek(&reader) == '"' && json_read_string(&reader, &text.text) != STATUS_OK) {
         return false;
     }
+    if (*s->memory && !type_is_text(type) &&
+        record_read_cell(type, text.text, json.data[0] == '"', arena, out)) {
+        return true;
+    }
     if (type_is_number(type)) {
         return number_read(text.text, type, out) == CONVERT_OK;
     }
-    return (type.kind == TYPE_TIMESTAMP && time_parse_epoch(text.text, &out->integer)) ||
+    return (type.kind == TYPE_TIMESTAMP && times_read_epoch_ms(text.text, &out->integer)) ||
            cell_convert(type_string(), text, type, arena, out) == CONVERT_OK;
 }
 
 static enum fault result(struct scalar *s, struct bytes json, union cell *out)
 {
     s->is_null = is_null(json);
-    return s->is_null || convert(json, s->e->type, s->arena, out) ? FAULT_NONE
-                                                                  : FAULT_INVALID_ARGUMENT;
+    return s->is_null || convert(json, s->e->type, s, out) ? FAULT_NONE : FAULT_INVALID_ARGUMENT;
 }
 
 enum fault scalar_from_json(struct scalar *s, const union cell *a, union cell *out)
@@ -173,13 +153,15 @@ enum fault scalar_json_element(struct scalar *s, const union cell *a, union cell
 {
     int64_t index = a[1].integer, first = s->e->parameter;
     index = index < 0 ? index : index < first ? INT64_MAX : index - first;
-    return result(s, element_of(a[0].text, index, s->arena), out);
+    return result(
+        s, part_at(a[0].text, (struct path_step){.kind = PATH_INDEX, .index = index}, s->arena),
+        out);
 }
 
 enum fault scalar_json_path(struct scalar *s, const union cell *a, union cell *out)
 {
     struct bytes json = a[0].text;
-    if (!follow_path(a[1].text, &json, s->arena)) {
+    if (!follow_path(a[1].text, !*s->memory, &json, s->arena)) {
         return FAULT_INVALID_ARGUMENT;
     }
     if (s->e->parameter == JSON_WANTED_EXISTENCE) {
@@ -188,7 +170,7 @@ enum fault scalar_json_path(struct scalar *s, const union cell *a, union cell *o
     }
     bool is_nested = json.size > 0 && (json.data[0] == '[' || json.data[0] == '{');
     s->is_null = is_null(json) || (is_nested && s->e->parameter == JSON_WANTED_SCALAR) ||
-                 !convert(json, s->e->type, s->arena, out);
+                 !convert(json, s->e->type, s, out);
     return FAULT_NONE;
 }
 
@@ -208,7 +190,7 @@ enum fault scalar_array_contains(struct scalar *s, const union cell *a, union ce
     out->integer = 0;
     while (out->integer == 0 && json_walk_next(&walk)) {
         union cell element;
-        out->integer = !is_null(walk.value) && convert(walk.value, type, s->arena, &element) &&
+        out->integer = !is_null(walk.value) && convert(walk.value, type, s, &element) &&
                        cell_compare(type, element, a[1]) == 0;
     }
     return FAULT_NONE;
@@ -221,8 +203,9 @@ enum fault scalar_array_join(struct scalar *s, const union cell *a, union cell *
     struct bytes separator = bytes_of("", 0);
     s->is_null = !json_walk_begin(&walk, a[0].text, s->arena);
     while (json_walk_next(&walk)) {
-        union cell element;
-        if (!is_null(walk.value) && convert(walk.value, type_string(), s->arena, &element)) {
+        union cell element = a[s->e->argument_count - 1];
+        if (is_null(walk.value) ? s->e->argument_count > 2
+                                : convert(walk.value, type_string(), s, &element)) {
             builder_add(&made, separator);
             builder_add(&made, element.text);
             separator = a[1].text;
@@ -233,7 +216,7 @@ enum fault scalar_array_join(struct scalar *s, const union cell *a, union cell *
 
 /* ---- to JSON ---- */
 
-static enum fault written(struct scalar *s, const struct json *json, union cell *out)
+enum fault json_result(struct scalar *s, const struct json *json, union cell *out)
 {
     struct builder made = {.text = json->out, .fault = json->failed ? FAULT_MEMORY : FAULT_NONE};
     return builder_end(&made, s, out);
@@ -246,7 +229,7 @@ enum fault scalar_to_json(struct scalar *s, const union cell *a, union cell *out
     char room[CELL_TEXT_BYTES];
     bool is_string = (type_has_bytes(type) && !type_is_json(type)) || type_is_time(type);
     (is_string ? json_text : json_raw)(&json, NULL, cell_text(type, a[0], room));
-    return written(s, &json, out);
+    return json_result(s, &json, out);
 }
 
 enum fault scalar_split(struct scalar *s, const union cell *a, union cell *out)
@@ -259,7 +242,7 @@ enum fault scalar_split(struct scalar *s, const union cell *a, union cell *out)
         json_text(&json, NULL, part);
     }
     json_array_end(&json);
-    return written(s, &json, out);
+    return json_result(s, &json, out);
 }
 
 struct pair {

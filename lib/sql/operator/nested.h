@@ -1,9 +1,11 @@
 /* Arrays, maps and rows, which are JSON text: a function scans it for the part that it needs.
  *
  * What is missing or null, or lies in text that is no JSON, is NULL. A part is converted to the type
- * of the expression, as a column of an input would be. Pure. */
+ * of the expression, as a column of an input would be; from SQL_RULES_2 on, when `memory` is the
+ * table of shapes, with the spellings of lib/record. Pure. */
 #pragma once
 
+#include "base/json.h"
 #include "base/json_reader.h"
 #include "lib/sql/operator/operator.h"
 
@@ -16,6 +18,9 @@ struct json_walk {
 /* False: it is neither, and the walk is empty. Names with escapes are made in `arena`. */
 bool json_walk_begin(struct json_walk *walk, struct bytes json, struct arena *arena);
 bool json_walk_next(struct json_walk *walk);
+
+/* Moves what was written into the scalar's arena. */
+enum fault json_result(struct scalar *s, const struct json *json, union cell *out);
 
 /* (json, name); parameter: whether a name in another case will do. */
 scalar_fn scalar_json_member;

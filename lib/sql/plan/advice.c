@@ -16,7 +16,7 @@ static const struct {
      "FROM s CROSS JOIN UNNEST(s.array) AS t(x)"},
     {" JSON_EXTRACT_PATH_TEXT JSONB_EXTRACT_PATH_TEXT JSON_EXTRACT_STRING ",
      "JSON_VALUE(json, '$.a.b')"},
-    {" ROW MAP AS_MAP ROW_TO_JSON ", "JSON_OBJECT('name' VALUE x, …)"},
+    {" ROW_TO_JSON ", "JSON_OBJECT('name' VALUE x, …)"},
     {" ROLLUP CUBE ", "write a SELECT for each grouping, with UNION ALL between them"},
     {" CURRENT_WATERMARK ",
      "windows drop late rows by themselves: SELECT * FROM error_stream WHERE ERROR_NAME = 'LATE_ROW'"},

@@ -1,5 +1,5 @@
 /* Names, literals and conversions. */
-#include "lib/sql/plan/call.h"
+#include "lib/sql/plan/nested.h"
 
 static struct expression *placed(const struct node *node, struct expression *e)
 {
@@ -25,17 +25,15 @@ struct expression *convert_to(struct binder *binder, const struct node *node, st
     if (!e) {
         return NULL;
     }
-    if (!type_converts(e->type, type)) {
-        char from[TYPE_TEXT_BYTES], to[TYPE_TEXT_BYTES];
-        type_print(e->type, from);
-        type_print(type, to);
+    if (!plan_converts(binder->planner, e->type, type)) {
         plan_error(binder->planner, node->place, conversion_hint(e->type, type),
-                   "%s is %s, which cannot be converted to %s", what, from, to);
+                   "%s is %s, which cannot be converted to %s", what,
+                   plan_type_text(binder->planner, e->type), plan_type_text(binder->planner, type));
         return NULL;
     }
     struct arena *arena = &binder->planner->plan->arena;
-    struct expression *converted = expression_convert(arena, e, type);
-    if (converted && converted != e && converted->run) {
+    struct expression *converted = plan_convert(binder->planner, e, type);
+    if (converted && converted != e && converted->run && !converted->subject) {
         converted->subject = (const char *)arena_copy(arena, bytes_of_string(what)).data;
     }
     return placed(node, converted);

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "lib/sql/plan/call.h"
+#include "lib/sql/plan/nested.h"
 
 static const struct type quotient = {.kind = TYPE_DOUBLE, .precision = QUOTIENT_DIGITS};
 
@@ -95,7 +95,7 @@ static struct expression *compare(struct call *call, int64_t parameter)
         left = call->arguments[0]->type;
         right = call->arguments[1]->type;
     }
-    if (!type_common(left, right, &common)) {
+    if (!plan_common(call->binder->planner, left, right, &common)) {
         char a[TYPE_TEXT_BYTES], b[TYPE_TEXT_BYTES], hint[128];
         type_print(left, a);
         type_print(right, b);
@@ -246,7 +246,7 @@ static struct expression *choice(struct call *call, expression_fn *run)
         if (!all[i]) {
             return NULL;
         }
-        if (!is_when && !type_common(type, all[i]->type, &type)) {
+        if (!is_when && !plan_common(call->binder->planner, type, all[i]->type, &type)) {
             char a[TYPE_TEXT_BYTES], b[TYPE_TEXT_BYTES];
             type_print(type, a);
             type_print(all[i]->type, b);
@@ -257,7 +257,7 @@ static struct expression *choice(struct call *call, expression_fn *run)
     }
     for (size_t i = 0; all && i < nodes->count; i++) {
         if (!is_case || i % 2 == 1 || i + 1 == nodes->count) {
-            all[i] = expression_convert(call->arena, all[i], type);
+            all[i] = plan_convert(call->binder->planner, all[i], type);
         }
     }
     return all ? expression_call(call->arena, type, run, all, nodes->count) : NULL;
@@ -393,6 +393,7 @@ static struct expression *by_name(struct call *call)
     }
     struct type result =
         parameter_type(found->result == '=' ? found->parameters[0] : found->result);
+    result = found->result == 'j' ? nested_strings(call->binder->planner, false) : result;
     result = has_quotient && is_call(call->node, "ABS") ? quotient : result;
     return call_with(call_scalar(call, result, found->run),
                      has_quotient && is_call(call->node, "ROUND"));
@@ -454,11 +455,11 @@ static struct expression *operation(struct call *call, bool *out_is_one)
     for (int i = 0; i < 6; i++) {
         if (is_call(call->node, comparisons[i])) {
             call_check_comparison(call);
-            return compare(call, i);
+            return call_compare_nested(call, i) ? compare(call, i) : NULL;
         }
     }
     if (is_call(call->node, "IS DISTINCT")) {
-        return compare(call, -1);
+        return call_compare_nested(call, -1) ? compare(call, -1) : NULL;
     }
     if (is_call(call->node, "IS NULL")) {
         return make(call, type_of(TYPE_BOOLEAN), run_is_null);
@@ -561,7 +562,7 @@ struct expression *bind_call(struct binder *binder, const struct node *node)
         return call_refuse(&call, "write CASE WHEN … THEN … END", "FILTER is for aggregates");
     }
     if (!own && !is_aggregate && !is_known(node)) { /* before its arguments, which may mislead */
-        return call_unknown(&call);
+        return call_nested(&call);
     }
     if (node->over) {
         return bind_sliding(binder, node);

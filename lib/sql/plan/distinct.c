@@ -1,4 +1,5 @@
 /* SELECT DISTINCT: within a window, or in standard SQL among all rows. */
+#include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
 /* The first row for each value of all columns. */
@@ -18,8 +19,8 @@ static bool first_rows(struct query *query, const struct distinct_options *compa
                    "DISTINCT without a window compares at most %d columns", GROUP_KEYS_MAX);
     }
     for (size_t i = 0; top.keys && i < top.key_count; i++) {
-        top.keys[i] =
-            expression_column(arena, out->types[compared->columns[i]], compared->columns[i]);
+        top.keys[i] = nested_key(planner, expression_column(arena, out->types[compared->columns[i]],
+                                                            compared->columns[i]));
     }
     planner->plan->has_unbounded = true;
     return !planner->failed && !arena->failed &&

@@ -1,6 +1,7 @@
 /* GROUP BY: its terms, which of them end windows, and its operator. */
 #include <stdio.h>
 
+#include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
 bool has_aggregate(const struct node *node)
@@ -105,7 +106,7 @@ bool query_bind_terms(struct query *query)
         query->grouping.nodes.list[i] = (struct node *)(uintptr_t)node;
         bool is_step = query->window && query->window->kind == WINDOW_TUMBLE && i == count - 1;
         terms->kinds[i] = has_window && !is_step ? TERM_KEY : term_of(&binder, node);
-        terms->list[i] = bind_node(&binder, node);
+        terms->list[i] = nested_key(binder.planner, bind_node(&binder, node));
         terms->probes[i] =
             terms->kinds[i] == TERM_TIMED ? bind_node(&binder, node) : terms->list[i];
         if (!terms->list[i] || !terms->probes[i]) {

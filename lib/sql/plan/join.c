@@ -1,5 +1,6 @@
 /* Joins of two streams, and of a stream with a reference table. */
 #include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/nested.h"
 
 /* Longer than all times are apart, yet small enough to be added up. */
 #define SPREAD_UNBOUNDED_MS (INT64_C(1) << 49)
@@ -74,8 +75,9 @@ static void take_key(struct joining *join, const struct node *node, bool only_na
         struct expression *b = a ? bind_node(&right, node->arguments.list[!turned]) : NULL;
         struct type common;
         union cell constant;
-        bool is_key = b && type_common(a->type, b->type, &common) && !constant_of(a, &constant) &&
-                      !constant_of(b, &constant);
+        bool is_key = b && !constant_of(a, &constant) && !constant_of(b, &constant) &&
+                      nested_align(join->planner, &a, &b) &&
+                      plan_common(join->planner, a->type, b->type, &common);
         if (is_key && common.kind == TYPE_DECIMAL && common.precision == DECIMAL_DIGITS_MAX) {
             /* It may not hold both sides. The condition tells fractions apart that become equal. */
             common = type_of(TYPE_NUMBER);
@@ -85,9 +87,8 @@ static void take_key(struct joining *join, const struct node *node, bool only_na
                                 a->type);
         }
         if (is_key) {
-            struct arena *arena = &join->planner->plan->arena;
-            join->keys[0][join->key_count] = expression_convert(arena, a, common);
-            join->keys[1][join->key_count++] = expression_convert(arena, b, common);
+            join->keys[0][join->key_count] = plan_convert(join->planner, a, common);
+            join->keys[1][join->key_count++] = plan_convert(join->planner, b, common);
             return;
         }
     }

@@ -72,6 +72,9 @@ static struct record_column *columns_of(struct planner *planner, const struct st
     const struct definition *definitions = s->columns;
     const struct node *only_of_inputs = s->event_time.time;
     bool is_lenient = planner->given && planner->given->is_lenient;
+    enum column_reading reading = planner->plan->rules == SQL_RULES_1 || is_lenient ? READING_STRICT
+                                  : s->dialect == DIALECT_STANDARD ? READING_STANDARD
+                                                                   : READING_KINESIS;
     size_t count = 0;
     for (const struct definition *d = definitions; d; d = d->next) {
         count += !d->computed;
@@ -99,6 +102,8 @@ static struct record_column *columns_of(struct planner *planner, const struct st
                                    .spelling = d->spelling,
                                    .takes_epoch = d->type.kind == TYPE_TIMESTAMP && !is_lenient,
                                    .type = d->type,
+                                   .reading = reading,
+                                   .shapes = planner->script->shapes,
                                    .not_null = d->not_null,
                                    .path = d->mapping,
                                    .any_case = d->is_unquoted};
@@ -147,6 +152,8 @@ static void add_fields(struct planner *planner, struct plan_stream *stream)
                 .type = d->type,
                 .any_case = d->is_unquoted,
                 .takes_epoch = d->type.kind == TYPE_TIMESTAMP,
+                .reading = row->reading,
+                .shapes = row->shapes,
                 .row = row};
         }
     }

@@ -1,4 +1,5 @@
 /* What a SELECT gives: computed columns, in their order. */
+#include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
 /* The partition key of results: what the rows are grouped or partitioned by, else that of the record. */
@@ -146,7 +147,9 @@ bool query_bind_order(struct query *query)
         }
         query->order_nodes[count] = query_ordered_node(query, order->value);
         query->order_values[count] = bind_node(&query->binder, query->order_nodes[count]);
-        if (!query->order_values[count]) {
+        if (!query->order_values[count] ||
+            !nested_check_sortable(query->planner, order->value->place,
+                                   query->order_values[count]->type)) {
             return false;
         }
     }

@@ -3,6 +3,7 @@
  *
  * The SELECT is planned with the terms of PARTITION BY and ORDER BY as further columns, the top
  * operator ranks its rows, and a SELECT * drops those columns again. */
+#include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
 enum { RUNNING_LIMIT_MAX = 10000 }; /* each row may change so many ranks */
@@ -156,7 +157,11 @@ static bool plan_rows(struct ranked *r)
 static struct expression *term_value(const struct ranked *r, size_t i)
 {
     const struct visible *column = &r->rows.columns[r->first_term + i];
-    return expression_column(&r->planner->plan->arena, column->type, column->index);
+    if (i >= r->options.key_count) {
+        (void)nested_check_sortable(r->planner, r->over->place, column->type);
+    }
+    return nested_key(r->planner,
+                      expression_column(&r->planner->plan->arena, column->type, column->index));
 }
 
 /* A key that rises with time is the window; best one that the results of a window share. */

@@ -1,6 +1,6 @@
 /* Functions whose result type depends on their arguments: parts of JSON, GREATEST, TRY_CAST. */
 #include "lib/sql/operator/nested.h"
-#include "lib/sql/plan/call.h"
+#include "lib/sql/plan/nested.h"
 
 /* ---- JSON ---- */
 
@@ -23,6 +23,8 @@ static struct expression *part(struct call *call, struct type type, scalar_fn *r
     struct expression *e = call_scalar(call, type.kind == TYPE_NULL ? type_string() : type, run);
     if (e) {
         e->subject = "reading a nested value as its declared type ";
+        const struct planner *planner = call->binder->planner;
+        e->memory = planner->plan->rules >= SQL_RULES_2 ? planner->script->shapes : NULL;
     }
     return call_with(e, parameter);
 }
@@ -51,6 +53,11 @@ static struct expression *access_part(struct call *call, int64_t how)
     const struct json_shape *shape = shape_of(call);
     union cell name;
     if (!shape) {
+        return NULL;
+    }
+    bool has_other_keys = shape->key.kind != TYPE_NULL && !type_is_text(shape->key);
+    if (has_other_keys &&
+        (!call_as(call, 1, shape->key, "the key") || !call_as(call, 1, type_string(), "the key"))) {
         return NULL;
     }
     bool is_typed = how <= ACCESS_BRACKETS, is_named = type_is_text(call->arguments[1]->type);
@@ -105,7 +112,16 @@ static struct expression *convert_json(struct call *call, int64_t to_json)
 static struct expression *contains(struct call *call, int64_t unused)
 {
     (void)unused;
-    struct type type = call->arguments[1]->type;
+    struct planner *planner = call->binder->planner;
+    struct type array = call->arguments[0]->type, type = call->arguments[1]->type, common;
+    const struct json_shape *shape = &planner->script->shapes[array.precision];
+    bool is_declared =
+        type_is_nested(array) && !shape->is_object && type_common(shape->element, type, &common);
+    bool is_plain = !type_is_json(type) && !type_is_binary(type) &&
+                    constant_of(call->arguments[1], &(union cell){0});
+    if (planner->plan->rules >= SQL_RULES_2 && !is_plain && (is_declared || type_is_nested(type))) {
+        return call_array_contains(call);
+    }
     type = type_is_number(type) ? type_of(TYPE_NUMBER) : type_is_text(type) ? type_string() : type;
     return shape_of(call) && call_as(call, 1, type, "the value")
                ? call_scalar(call, type_of(TYPE_BOOLEAN), scalar_array_contains)
@@ -140,7 +156,7 @@ static struct expression *split_pairs(struct call *call, int64_t unused)
                 "patterns are not supported as delimiters");
         }
     }
-    return call_scalar(call, type_json(SHAPE_ANY), scalar_split_pairs);
+    return call_scalar(call, nested_strings(call->binder->planner, true), scalar_split_pairs);
 }
 
 /* ---- others ---- */
@@ -151,7 +167,9 @@ static struct expression *extreme(struct call *call, int64_t sign)
     if (!type_common(call->arguments[0]->type, call->arguments[1]->type, &type)) {
         return call_refuse(call, "convert them with CAST", "these values cannot be compared");
     }
-    return call_as(call, 0, type, "this") && call_as(call, 1, type, "this")
+    return nested_check_sortable(call->binder->planner, call->node->place,
+                                 call->arguments[0]->type) &&
+                   call_as(call, 0, type, "this") && call_as(call, 1, type, "this")
                ? call_with(call_scalar(call, type, scalar_extreme), sign)
                : NULL;
 }
@@ -160,6 +178,10 @@ static struct expression *try_cast(struct call *call, int64_t unused)
 {
     (void)unused;
     struct type type = call->node->type;
+    if (type_is_nested(type) && call->binder->planner->plan->rules >= SQL_RULES_2) {
+        struct expression *given = call->arguments[0], *e = call_as(call, 0, type, "this");
+        return e == given ? e : call_with(e, MISMATCH_NULL);
+    }
     return type_converts(call->arguments[0]->type, type) ? call_scalar(call, type, scalar_try_cast)
                                                          : call_as(call, 0, type, "this");
 }

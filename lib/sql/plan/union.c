@@ -1,5 +1,6 @@
 /* UNION ALL. Columns have the types of the target; without one, those of the first part, or in
  * standard SQL those that hold the values of all parts. */
+#include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
 /* A column of a union is a time attribute if it is one in each part. */
@@ -42,8 +43,7 @@ static bool convert_part(struct planner *planner, struct relation *part, struct 
     struct arena *arena = &planner->plan->arena;
     struct expression **columns = plan_take(planner, part->width * sizeof(struct expression *));
     for (size_t i = 0; columns && i < part->width; i++) {
-        columns[i] =
-            expression_convert(arena, expression_column(arena, part->types[i], i), types[i]);
+        columns[i] = plan_convert(planner, expression_column(arena, part->types[i], i), types[i]);
     }
     if (!columns ||
         !relation_pipe(planner, part, project_new(arena, columns, part->width, false))) {
@@ -65,7 +65,7 @@ static bool unify_types(struct planner *planner, const struct select *select,
     for (size_t k = 0; is_good && k < count; k++, select = select->union_all) {
         size_t i = 0;
         while (i < width && i < parts[k].width &&
-               type_common(types[i], parts[k].types[i], &types[i])) {
+               plan_common(planner, types[i], parts[k].types[i], &types[i])) {
             i++;
         }
         is_good = i == width && i == parts[k].width;

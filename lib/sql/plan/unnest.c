@@ -75,12 +75,17 @@ bool plan_unnest(struct planner *planner, const struct source *join, struct rela
     }
     struct binder binder = {.planner = planner, .relation = rows};
     struct expression *array = bind_node(&binder, join->right->array);
+    if (array && type_is_nested(array->type) && planner->plan->rules >= SQL_RULES_2 &&
+        planner->script->shapes[array->type.precision].key.kind != TYPE_NULL) {
+        array = bind_node(&binder,
+                          made_call(planner, join->place, "MAP_ENTRIES", join->right->array, NULL));
+    }
     if (!array) {
         return false;
     }
     if (!type_is_text(array->type) || planner->script->shapes[array->type.precision].is_object) {
         plan_error(planner, join->right->array->place,
-                   "declare it ARRAY<type>; read a map with m['key']", "UNNEST needs an array");
+                   "declare it ARRAY<type> or MAP<STRING, type>", "UNNEST needs an array or a map");
         return false;
     }
     if (!relation_pipe(

@@ -1,5 +1,6 @@
 /* Aggregates: behind GROUP BY, and over sliding windows. */
 #include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/nested.h"
 
 bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out)
 {
@@ -165,7 +166,10 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
                         : bind_node(binder, node->arguments.list[0]);
     out->distinct = node->distinct && out->kind != AGGREGATE_MIN && out->kind != AGGREGATE_MAX;
     out->ignores_nulls = node->ignores_nulls;
-    if (!out->argument) {
+    out->argument = out->distinct ? nested_key(binder->planner, out->argument) : out->argument;
+    bool sorts = out->kind == AGGREGATE_MIN || out->kind == AGGREGATE_MAX;
+    if (!out->argument ||
+        (sorts && !nested_check_sortable(binder->planner, node->place, out->argument->type))) {
         return false;
     }
     struct type type = out->argument->type;
@@ -343,7 +347,7 @@ static size_t window_number(struct binder *rows, struct sliding *sliding,
         .is_rows = window->is_rows, .extent = window->extent, .key_count = window->partition.count};
     slide->keys = plan_take(rows->planner, (slide->key_count + 1) * sizeof(struct expression *));
     for (size_t i = 0; slide->keys && i < slide->key_count; i++) {
-        slide->keys[i] = bind_node(rows, window->partition.list[i]);
+        slide->keys[i] = nested_key(rows->planner, bind_node(rows, window->partition.list[i]));
         if (!slide->keys[i]) {
             return SIZE_MAX;
         }

@@ -109,7 +109,7 @@ static bool is_value(const struct record_column *column, struct bytes field, str
     union cell cell;
     struct record_error ignored;
     return (type_is_number(column->type) || type_is_time(column->type)) &&
-           cell_from_text(column, field, arena, &cell, &ignored);
+           cell_from_text(column, field, true, arena, &cell, &ignored);
 }
 
 /* Columns are found by their names if all are there, else by their places. False: neither is safe. */
@@ -163,7 +163,8 @@ static void take_field(const struct record_reader *reader, size_t i, struct byte
     const struct record_column *column = &reader->columns[i];
     struct column *to = &sink->batch->columns[sink->first + i];
     size_t row = sink->batch->count, offset;
-    if (error->name || column->is_unused || (!type_is_text(column->type) && is_blank(text))) {
+    bool takes_blanks = type_is_text(column->type) && !column_is_canonical(column);
+    if (error->name || column->is_unused || (!takes_blanks && is_blank(text))) {
         return;
     }
     const char *encoding =
@@ -172,7 +173,7 @@ static void take_field(const struct record_reader *reader, size_t i, struct byte
     if (encoding) {
         malformed(error, "the text of column \"%.*s\" is %s", NAME_ARGUMENTS(column->name),
                   encoding);
-    } else if (!cell_from_text(column, text, sink->arena, &to->cells[row], error) &&
+    } else if (!cell_from_text(column, text, true, sink->arena, &to->cells[row], error) &&
                names_column(text, column->name) && !reader->format.has_header) {
         coercion_with(column, text, ": for a header line, write HEADER after FORMAT CSV", error);
     }

@@ -3,7 +3,7 @@
 
 #include "base/json_reader.h"
 #include "lib/record/csv.h"
-#include "lib/sql/record/record.h"
+#include "lib/sql/record/nested.h"
 
 /* Members of an object that somebody wants, in the order in which records have them. */
 struct member {
@@ -11,6 +11,8 @@ struct member {
     struct bytes name;
     uint8_t *quoted; /* `"name":` as the last record had it; NULL: it is never guessed */
     bool any_case;
+    bool has_any_letters;    /* case is also that of letters beyond ASCII */
+    int64_t index;           /* of an element */
     struct member *alike;    /* the next one whose name differs at most in case */
     size_t column;           /* the last one mapped to it; SIZE_MAX: only members within */
     struct member *members;  /* of the object that it is */
@@ -29,6 +31,7 @@ struct record_reader {
     size_t *unfolded; /* columns within the list: NULL when it is empty */
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
+    bool is_strict;          /* READING_STRICT */
     struct layouts *layouts; /* of JSON */
     /* Of CSV with a header: */
     bool has_read_header;
@@ -48,9 +51,20 @@ bool json_read_column(struct record_reader *reader, size_t column, struct json_r
 /* As record_encoding(), as far as the first bytes tell it. */
 const char *encoding_by_beginning(struct bytes text);
 
+static inline bool column_is_canonical(const struct record_column *column)
+{
+    return type_is_nested(column->type) && column->reading != READING_STRICT;
+}
+
 /* A cell from text, as both formats have it. False: an error was described. */
-bool cell_from_text(const struct record_column *column, struct bytes text, struct arena *arena,
-                    union cell *out, struct record_error *error);
+bool cell_from_text(const struct record_column *column, struct bytes text, bool is_quoted,
+                    struct arena *arena, union cell *out, struct record_error *error);
+/* Of a canonical column. */
+bool cell_from_nested(const struct record_column *column, struct json_reader *json, union cell *out,
+                      struct record_error *error);
+/* `mismatch` NULL: the value is too long. */
+void nested_coercion(const struct record_column *column, const struct nested_mismatch *mismatch,
+                     struct record_error *error);
 bool coercion(const struct record_column *column, struct bytes value, struct record_error *error);
 /* The same, with other advice behind the message. */
 void coercion_with(const struct record_column *column, struct bytes value, const char *advice,

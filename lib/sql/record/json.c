@@ -2,6 +2,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/text.h"
+#include "lib/record/names.h"
+#include "lib/record/path.h"
 #include "lib/sql/record/layout.h"
 
 struct scan {
@@ -11,6 +14,7 @@ struct scan {
     struct bytes record;
     const struct member *list; /* that is unfolded, and where it lies */
     struct bytes elements;
+    bool has_resumed;          /* behind a broken line */
     struct record_error error; /* name NULL: none yet */
 };
 
@@ -21,7 +25,7 @@ static void malformed(struct scan *scan)
         return;
     }
     size_t at = (size_t)(scan->json.at - scan->record.data), offset;
-    const char *encoding = record_encoding(scan->record, &offset);
+    const char *encoding = scan->has_resumed ? NULL : record_encoding(scan->record, &offset);
     error->name = "MALFORMED_RECORD";
     error->offset = at;
     error->skips_rest = true;
@@ -45,6 +49,22 @@ static inline bool take(struct scan *scan, uint8_t byte)
     return true;
 }
 
+static inline bool skip(struct scan *scan)
+{
+    return scan_skip(&scan->json, scan->reader->is_strict);
+}
+
+/* A name that is not Unicode is that of no column. */
+static bool take_name(struct scan *scan, struct bytes *out)
+{
+    struct scan_string name;
+    if (scan->reader->is_strict) {
+        return json_read_name(&scan->json, out) == STATUS_OK;
+    }
+    return scan_name(&scan->json, &name) &&
+           scan_decode(&scan->json, &name, out) != STATUS_NO_MEMORY;
+}
+
 /* ---- values ---- */
 
 static double number_of(const struct json_decimal *number, struct bytes text)
@@ -62,13 +82,44 @@ static double number_of(const struct json_decimal *number, struct bytes text)
     return strtod(copy, NULL);
 }
 
+/* true, false, NaN, Infinity, or a container as its source text. */
+static bool take_other(struct scan *scan, const struct record_column *column, uint8_t first,
+                       union cell *out)
+{
+    const uint8_t *from = scan->json.at;
+    if (!skip(scan)) {
+        malformed(scan);
+        return false;
+    }
+    struct bytes text = bytes_of(from, (size_t)(scan->json.at - from));
+    if (first != 't' && first != 'f' && !utf8_is_valid(text)) {
+        malformed(scan);
+        return false;
+    }
+    if (type_is_text(column->type)) {
+        return cell_from_text(column, text, false, scan->sink->arena, out, &scan->error);
+    }
+    if ((first != 't' && first != 'f') || type_is_time(column->type) ||
+        (column->reading == READING_STANDARD && column->type.kind != TYPE_BOOLEAN)) {
+        return coercion(column, text, &scan->error);
+    }
+    if (type_is_binary(column->type)) {
+        out->text = bytes_of(first == 't' ? "\1" : "\0", 1);
+    } else if (type_is_double(column->type)) {
+        *out = (union cell){.exact = {first == 't', 0}};
+    } else {
+        out->integer = (first == 't') * power_of_ten(column->type.scale);
+    }
+    return true;
+}
+
 static bool take_number(struct scan *scan, const struct record_column *column, union cell *out)
 {
     struct json_decimal number;
     const uint8_t *from = scan->json.at;
     if (json_read_number(&scan->json, &number) != STATUS_OK) {
-        malformed(scan);
-        return false;
+        scan->json.at = from;
+        return take_other(scan, column, *from, out);
     }
     struct bytes text = bytes_of(from, (size_t)(scan->json.at - from));
     if (type_is_double(column->type) && (column->type.kind != TYPE_NUMBER || text.size < 16)) {
@@ -85,44 +136,49 @@ static bool take_number(struct scan *scan, const struct record_column *column, u
             return true;
         }
     }
-    if (column->type.kind == TYPE_BOOLEAN) {
+    if (column->type.kind == TYPE_BOOLEAN && column->reading != READING_STANDARD) {
         out->integer = number.digits != 0;
         return true;
     }
-    if ((type_is_time(column->type) && !column->takes_epoch) || type_is_binary(column->type)) {
-        return coercion(column, text, &scan->error);
-    }
-    return cell_from_text(column, text, scan->sink->arena, out, &scan->error);
+    return cell_from_text(column, text, false, scan->sink->arena, out, &scan->error);
 }
 
-/* true, false, or a container as its source text. */
-static bool take_other(struct scan *scan, const struct record_column *column, uint8_t first,
-                       union cell *out)
+static bool take_string(struct scan *scan, const struct record_column *column, union cell *out,
+                        uint8_t *out_is_null)
 {
     const uint8_t *from = scan->json.at;
-    if (json_skip(&scan->json) != STATUS_OK) {
-        malformed(scan);
-        return false;
+    bool is_strict = scan->reader->is_strict;
+    struct bytes text = {0};
+    if (json_read_string(&scan->json, &text) != STATUS_OK) {
+        scan->json.at = is_strict ? scan->json.at : from;
+        if (is_strict || scan_text(&scan->json, &text) != STATUS_OK) {
+            malformed(scan);
+            return false;
+        }
     }
-    struct bytes text = bytes_of(from, (size_t)(scan->json.at - from));
-    if (type_is_json(column->type)) {
+    if (type_is_text(column->type) && text.size <= column->type.length) {
         out->text = text;
         return true;
     }
-    if (type_is_text(column->type)) {
-        return cell_from_text(column, text, scan->sink->arena, out, &scan->error);
+    *out_is_null = !is_strict && record_means_null(column->type, text);
+    return *out_is_null || cell_from_text(column, text, true, scan->sink->arena, out, &scan->error);
+}
+
+/* Outputs copy it, so it must be valid under any rules. */
+static bool take_json(struct scan *scan, const struct record_column *column, union cell *out)
+{
+    const uint8_t *from = scan->json.at;
+    bool is_canonical = column_is_canonical(column);
+    if (is_canonical && cell_from_nested(column, &scan->json, out, &scan->error)) {
+        return true;
     }
-    if (first == '{' || first == '[' || type_is_time(column->type)) {
-        return coercion(column, text, &scan->error);
+    scan->json.at = from;
+    if (!scan_skip(&scan->json, !is_canonical)) {
+        malformed(scan);
+        return false;
     }
-    if (type_is_binary(column->type)) {
-        out->text = bytes_of(first == 't' ? "\1" : "\0", 1);
-    } else if (type_is_double(column->type)) {
-        *out = (union cell){.exact = {first == 't', 0}};
-    } else {
-        out->integer = (first == 't') * power_of_ten(column->type.scale);
-    }
-    return true;
+    out->text = bytes_of(from, (size_t)(scan->json.at - from));
+    return !is_canonical;
 }
 
 static bool take_value(struct scan *scan, size_t i)
@@ -132,8 +188,7 @@ static bool take_value(struct scan *scan, size_t i)
     size_t row = scan->sink->batch->count;
     uint8_t first = peek(scan);
     if (first == 'n' || column->is_unused) {
-        bool is_null = (first == '"' ? json_read_string(&scan->json, &(struct bytes){0})
-                                     : json_skip(&scan->json)) == STATUS_OK;
+        bool is_null = skip(scan);
         to->nulls[row] = 1;
         if (!is_null) {
             malformed(scan);
@@ -142,19 +197,12 @@ static bool take_value(struct scan *scan, size_t i)
     }
     to->nulls[row] = 0;
     if (type_is_json(column->type)) {
-        return take_other(scan, column, first, &to->cells[row]);
+        bool is_empty = column_is_canonical(column) && json_take_word(&scan->json, "\"\"");
+        to->nulls[row] = is_empty;
+        return is_empty || take_json(scan, column, &to->cells[row]);
     }
     if (first == '"') {
-        struct bytes text = {0};
-        if (json_read_string(&scan->json, &text) != STATUS_OK) {
-            malformed(scan);
-            return false;
-        }
-        if (type_is_text(column->type) && text.size <= column->type.length) {
-            to->cells[row].text = text;
-            return true;
-        }
-        return cell_from_text(column, text, scan->sink->arena, &to->cells[row], &scan->error);
+        return take_string(scan, column, &to->cells[row], &to->nulls[row]);
     }
     if (first == '-' || (first >= '0' && first <= '9')) {
         return take_number(scan, column, &to->cells[row]);
@@ -171,6 +219,7 @@ bool json_read_column(struct record_reader *reader, size_t column, struct json_r
     scan.json = *json;
     scan.record = bytes_of(json->at, (size_t)(json->end - json->at));
     scan.error.name = NULL;
+    scan.has_resumed = false;
     bool is_read = take_value(&scan, column);
     json->at = scan.json.at;
     return is_read;
@@ -196,15 +245,24 @@ static bool take_member(struct scan *scan, const struct member *member);
 /* Passes over a value. If it is an array, the elements with these indexes are read. */
 static bool take_indexed(struct scan *scan, const struct member *elements)
 {
+    const uint8_t *from = scan->json.at;
+    for (const struct member *element = elements; element; element = element->next) {
+        const struct path_step step = {.kind = PATH_INDEX, .index = element->index};
+        if (step.index < 0 && path_enter(&scan->json, &step, false) == STATUS_OK &&
+            !take_member(scan, element)) {
+            return false;
+        }
+        scan->json.at = from;
+    }
     if (!take(scan, '[')) {
-        return json_skip(&scan->json) == STATUS_OK;
+        return skip(scan);
     }
     bool has_more = peek(scan) != ']';
     for (union cell index = {.integer = 0}; has_more; index.integer++) {
         char room[CELL_TEXT_BYTES];
         const struct member *element =
             json_find_member(elements, cell_text(type_of(TYPE_BIGINT), index, room));
-        if (element ? !take_member(scan, element) : json_skip(&scan->json) != STATUS_OK) {
+        if (element ? !take_member(scan, element) : !skip(scan)) {
             return false;
         }
         has_more = take(scan, ',');
@@ -245,7 +303,7 @@ static bool take_member(struct scan *scan, const struct member *member)
             (void)take_values(scan, member->whole);
             scan->json.at = before;
         }
-        if (json_skip(&scan->json) != STATUS_OK) {
+        if (!skip(scan)) {
             malformed(scan);
             return false;
         }
@@ -256,7 +314,7 @@ static bool take_member(struct scan *scan, const struct member *member)
         return true;
     }
     if (first != '{') {
-        bool is_skipped = json_skip(&scan->json) == STATUS_OK;
+        bool is_skipped = skip(scan);
         if (!is_skipped) {
             malformed(scan);
         }
@@ -279,7 +337,9 @@ static bool take_guess(struct json_reader *json, const struct member *guess, str
 const struct member *json_find_member(const struct member *members, struct bytes name)
 {
     const struct member *member = members;
-    while (member && (member->name.size != name.size || !is_same_in_any_case(member->name, name))) {
+    while (member &&
+           (member->name.size != name.size ||
+            !(member->has_any_letters ? names_match : is_same_in_any_case)(member->name, name))) {
         member = member->next;
     }
     if (member && member->any_case && member->quoted) {
@@ -311,14 +371,14 @@ static bool take_named(struct scan *scan, const struct member *member, struct by
             }
         }
     }
-    return is_taken || json_skip(&scan->json) == STATUS_OK;
+    return is_taken || skip(scan);
 }
 
 /* The same for a member that was guessed, and so has none alike. Most are one column's value. */
 static inline bool take_guessed(struct scan *scan, const struct member *member, struct bytes name)
 {
     if (member->any_case && !wants(scan, member, name)) {
-        return json_skip(&scan->json) == STATUS_OK;
+        return skip(scan);
     }
     if (member->members || member->elements || member->is_list || member->column == SIZE_MAX ||
         scan->reader->twins[member->column] != SIZE_MAX) {
@@ -340,7 +400,7 @@ static bool take_object(struct scan *scan, const struct member *members)
     do {
         struct bytes name = {0};
         bool is_guessed = guess && take_guess(&scan->json, guess, &name);
-        if (!is_guessed && json_read_name(&scan->json, &name) != STATUS_OK) {
+        if (!is_guessed && !take_name(scan, &name)) {
             malformed(scan);
             return false;
         }
@@ -410,7 +470,7 @@ static void unfold(struct scan *scan)
         scan->error.offset = (size_t)(scan->json.at - scan->record.data);
         if (is_object) {
             (void)take_object(scan, list->members);
-        } else if (json_skip(&scan->json) != STATUS_OK) {
+        } else if (!skip(scan)) {
             return;
         }
         end_row(scan);
@@ -482,7 +542,7 @@ static bool take_elements(struct scan *scan)
     return true;
 }
 
-/* Several objects one after another are several rows. */
+/* Several objects one after another are several rows. A broken line of a stream hides no other. */
 static void take_record(struct record_reader *reader, struct bytes record,
                         const struct record_sink *sink)
 {
@@ -499,8 +559,13 @@ static void take_record(struct record_reader *reader, struct bytes record,
         return;
     }
     do {
-        goes_on =
-            wants_objects && json_peek(&scan.json) == '[' ? take_elements(&scan) : take_rows(&scan);
+        bool is_list = json_peek(&scan.json) == '[';
+        struct bytes rest = bytes_of(scan.json.at, (size_t)(scan.json.end - scan.json.at));
+        goes_on = wants_objects && is_list ? take_elements(&scan) : take_rows(&scan);
+        if (!goes_on && !is_list && !reader->is_strict && !reader->is_table) {
+            scan.json.at = rest.data + scan_broken_size(rest);
+            goes_on = scan.has_resumed = true;
+        }
     } while (goes_on && json_peek(&scan.json) != 0);
 }
 

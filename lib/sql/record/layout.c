@@ -166,7 +166,7 @@ static const uint8_t *read_unusual(struct record_reader *reader, const struct st
                                    struct bytes rest, const struct record_sink *sink)
 {
     struct json_reader json = {rest.data, rest.data + rest.size, sink->arena, 0, JSON_DEPTH_MAX};
-    bool is_read = step->action == STEP_SKIP ? json_skip(&json) == STATUS_OK
+    bool is_read = step->action == STEP_SKIP ? scan_skip(&json, reader->is_strict)
                                              : json_read_column(reader, step->column, &json, sink);
     return is_read ? json.at : NULL;
 }

@@ -61,7 +61,8 @@ static bool add_steps(struct lesson *lesson, enum step_action action, size_t col
 static bool learn_value(struct lesson *lesson, enum step_action action, size_t column)
 {
     (void)json_peek(&lesson->json);
-    if (!add_steps(lesson, action, column) || json_skip(&lesson->json) != STATUS_OK) {
+    if (!add_steps(lesson, action, column) ||
+        !scan_skip(&lesson->json, lesson->reader->is_strict)) {
         return false;
     }
     lesson->from = lesson->json.at;

@@ -1,6 +1,8 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "lib/record/names.h"
+#include "lib/record/path.h"
 #include "lib/sql/record/layout.h"
 
 const char *encoding_by_beginning(struct bytes text)
@@ -69,41 +71,24 @@ bool coercion(const struct record_column *column, struct bytes value, struct rec
     return false;
 }
 
-/* X'3F' */
-static bool binary_of(struct bytes text, struct arena *arena, union cell *out)
+void nested_coercion(const struct record_column *column, const struct nested_mismatch *mismatch,
+                     struct record_error *error)
 {
-    if (text.size < 3 || (text.data[0] | 0x20) != 'x' || text.data[1] != '\'' ||
-        text.data[text.size - 1] != '\'' || text.size % 2 == 0) {
-        return false;
+    char type[TYPE_TEXT_BYTES];
+    error->name = "COERCION";
+    if (!mismatch) {
+        (void)snprintf(error->text, sizeof(error->text), "column \"%.*s\" is longer than %d MiB",
+                       NAME_ARGUMENTS(column->name), STRING_LENGTH_MAX >> 20);
+        return;
     }
-    size_t size = (text.size - 3) / 2;
-    uint8_t *bytes = arena_take_bytes(arena, size);
-    for (size_t i = 0; bytes && i < size * 2; i++) {
-        uint8_t c = text.data[2 + i] | 0x20;
-        int digit = c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= '0' && c <= '9' ? c - '0' : -1;
-        if (digit < 0) {
-            return false;
-        }
-        bytes[i / 2] = (uint8_t)(i % 2 == 0 ? digit << 4 : bytes[i / 2] | digit);
-    }
-    out->text = bytes_of(bytes, size);
-    return bytes != NULL;
-}
-
-bool cell_from_text(const struct record_column *column, struct bytes text, struct arena *arena,
-                    union cell *out, struct record_error *error)
-{
-    if (type_is_binary(column->type)) {
-        return binary_of(text, arena, out) || coercion(column, text, error);
-    }
-    if (column->takes_epoch && time_parse_epoch(text, &out->integer)) {
-        return true;
-    }
-    enum convert result = type_is_number(column->type)
-                              ? number_read(text, column->type, out)
-                              : cell_convert(type_of(TYPE_VARCHAR), (union cell){.text = text},
-                                             column->type, arena, out);
-    return result == CONVERT_OK || coercion(column, text, error);
+    const struct json_shape *shape = &column->shapes[mismatch->type.precision];
+    const char *container = shape->fields ? "ROW" : shape->is_object ? "MAP" : "ARRAY";
+    struct bytes shown = utf8_cut(mismatch->value, 60);
+    type_print(mismatch->type, type);
+    (void)snprintf(error->text, sizeof(error->text),
+                   "column \"%.*s\" has %.*s%s where %s is declared", NAME_ARGUMENTS(column->name),
+                   NAME_ARGUMENTS(shown), shown.size < mismatch->value.size ? "…" : "",
+                   type_is_nested(mismatch->type) ? container : type);
 }
 
 bool nulls_are_allowed(const struct record_reader *reader, const struct record_sink *sink,
@@ -145,7 +130,8 @@ void record_read(struct record_reader *reader, struct bytes record, const struct
 /* ---- paths ---- */
 
 struct path {
-    struct bytes rest;
+    struct arena *arena;
+    bool is_strict;
     struct place place;
     struct sql_errors *errors;
 };
@@ -157,15 +143,18 @@ static struct member *path_fail(struct path *path, const char *text)
     return NULL;
 }
 
-static struct member *member_of(struct arena *arena, struct member **end, struct bytes name,
+static struct member *member_of(const struct path *path, struct member **end, struct bytes name,
                                 bool any_case)
 {
+    struct arena *arena = path->arena;
     struct member *alike = NULL;
+    bool has_any_letters = !path->is_strict && utf8_length(name) < (int64_t)name.size;
     for (; *end; end = &(*end)->next) {
         if (bytes_equal((*end)->name, name) && (*end)->any_case == any_case) {
             return *end;
         }
-        alike = is_same_in_any_case((*end)->name, name) ? *end : alike;
+        alike = (has_any_letters ? names_match : is_same_in_any_case)((*end)->name, name) ? *end
+                                                                                          : alike;
     }
     struct member *member = arena_take(arena, sizeof(*member));
     uint8_t *quoted = arena_take_bytes(arena, name.size + 3);
@@ -178,6 +167,7 @@ static struct member *member_of(struct arena *arena, struct member **end, struct
     *member = (struct member){.name = name,
                               .quoted = alike ? NULL : quoted,
                               .any_case = any_case,
+                              .has_any_letters = has_any_letters,
                               .column = SIZE_MAX,
                               .whole = SIZE_MAX};
     if (alike) {
@@ -188,118 +178,59 @@ static struct member *member_of(struct arena *arena, struct member **end, struct
     return member;
 }
 
-/* ".name", "['name']" or "[\"name\"]" */
-static struct bytes path_name(struct path *path)
-{
-    const uint8_t *from = path->rest.data;
-    size_t size = path->rest.size, at = 1;
-    bool is_bracket = from[0] == '[';
-    if (is_bracket) {
-        uint8_t quote = size > 1 ? from[1] : 0;
-        const uint8_t *end = size > 2 ? memchr(from + 2, quote, size - 2) : NULL;
-        if ((quote != '\'' && quote != '"') || !end || end + 1 == from + size || end[1] != ']') {
-            return bytes_of(NULL, 0);
-        }
-        path->rest = bytes_of(end + 2, size - (size_t)(end + 2 - from));
-        return bytes_of(from + 2, (size_t)(end - from - 2));
-    }
-    while (at < size && from[at] != '.' && from[at] != '[') {
-        at++;
-    }
-    path->rest = bytes_of(from + at, size - at);
-    return bytes_of(from + 1, at - 1);
-}
-
-static bool path_take(struct path *path, const char *text)
-{
-    size_t size = strlen(text);
-    bool is_there = path->rest.size >= size && memcmp(path->rest.data, text, size) == 0;
-    if (is_there) {
-        path->rest = bytes_of(path->rest.data + size, path->rest.size - size);
-    }
-    return is_there;
-}
-
-/* The digits of "[2]"; none if something else stands here. */
-static struct bytes path_index(struct path *path)
-{
-    struct bytes rest = path->rest;
-    size_t end = 1;
-    while (end < rest.size && rest.data[end] >= '0' && rest.data[end] <= '9') {
-        end++;
-    }
-    if (rest.data[0] != '[' || end == 1 || end == rest.size || rest.data[end] != ']') {
-        return bytes_of(NULL, 0);
-    }
-    path->rest = bytes_of(rest.data + end + 1, rest.size - end - 1);
-    return bytes_of(rest.data + 1, end - 1);
-}
-
 /* The member that "$.a.b" names, made on the way. */
-static struct member *walk(struct arena *arena, struct member *from, struct path *path,
+static struct member *walk(struct path *path, struct member *at, struct bytes text,
                            bool *out_in_list)
 {
-    struct member *at = from;
-    while (at && path->rest.size > 0) {
-        struct bytes index = path_index(path);
-        if (index.size > 0 && at->is_list && *out_in_list) {
-            return path_fail(path, "an index cannot follow [*]");
+    for (struct path_steps steps = path_steps_of(text); at && steps.rest.size > 0;) {
+        struct path_step step = path_next(&steps);
+        if (path->is_strict && step.is_quoted && step.text.data[0] == '.') {
+            step.name = bytes_of(step.text.data + 1, step.text.size - 1); /* with its quotes */
         }
-        if (index.size > 0) {
-            at = member_of(arena, &at->elements, index, false);
-            continue;
-        }
-        if (path_take(path, "[0:]") || path_take(path, "[*]")) {
+        if (step.kind == PATH_INDEX) {
+            if (at->is_list && *out_in_list) {
+                return path_fail(path, "an index cannot follow [*]");
+            }
+            if ((at = member_of(path, &at->elements, step.name, false))) {
+                at->index = step.index;
+            }
+        } else if (step.kind == PATH_EVERY) {
             if (*out_in_list || (at->members && !at->is_list)) {
                 return path_fail(path, "only one array of a record can be expanded into rows");
             }
             *out_in_list = at->is_list = true;
-            continue;
-        }
-        struct bytes name = path->rest.data[0] == '.' || path->rest.data[0] == '['
-                                ? path_name(path)
-                                : bytes_of(NULL, 0);
-        if (name.size == 0) {
+        } else if (step.kind != PATH_MEMBER || step.name.size == 0 || step.text.data[0] == '$') {
             return path_fail(path, "invalid path for this column");
-        }
-        if (at->is_list && !*out_in_list) {
+        } else if (at->is_list && !*out_in_list) {
             return path_fail(path, "name the fields of array elements after [0:]");
+        } else {
+            at = member_of(path, &at->members, step.name, false);
         }
-        at = member_of(arena, &at->members, name, false);
     }
     return at;
 }
 
-static bool map_column(struct arena *arena, struct record_reader *reader, size_t i,
-                       struct path *path)
+static bool map_column(struct record_reader *reader, size_t i, struct path *path)
 {
     const struct record_column *column = &reader->columns[i];
     struct member *at = &reader->root;
     bool in_list = false;
     struct bytes row_path = reader->format.row_path;
     if (row_path.size > 1) {
-        path->rest = bytes_of(row_path.data + 1, row_path.size - 1);
-        at = walk(arena, at, path, &in_list);
+        at = walk(path, at, row_path, &in_list);
         if (at) {
             at->is_row = true;
         }
     }
-    path->rest = column->path.size > 0 ? bytes_of(column->path.data + 1, column->path.size - 1)
-                                       : bytes_of(NULL, 0);
-    bool is_path = column->path.size == 0 || column->path.data[0] == '$';
     bool has_row_list = in_list;
-    if (!is_path) {
-        (void)path_fail(path, "a path begins with $");
-        return false;
-    }
     if (at && column->row) {
-        at = member_of(arena, &at->members, column->row->name, column->row->any_case);
+        at = member_of(path, &at->members, column->row->name, column->row->any_case);
     }
     if (at && column->path.size == 0) {
-        at = member_of(arena, &at->members, column->row ? column->spelling : column->name,
+        at = member_of(path, &at->members, column->row ? column->spelling : column->name,
                        column->any_case);
     } else if (at) {
-        at = walk(arena, at, path, &in_list);
+        at = walk(path, at, column->path, &in_list);
     }
     if (!at) {
         return false;
@@ -328,6 +259,7 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
     }
     *reader = (struct record_reader){.format = *format, .columns = columns, .count = count};
     reader->field_count = count;
+    reader->is_strict = count == 0 || columns[0].reading == READING_STRICT;
     for (size_t i = 0; i < count; i++) {
         reader->has_not_null |= columns[i].not_null;
     }
@@ -338,10 +270,10 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
     if (format->kind != RECORD_CSV && !(reader->layouts = layouts_new(arena, count))) {
         return NULL;
     }
-    struct path path = {.place = place, .errors = errors};
+    struct path path = {arena, reader->is_strict, place, errors};
     for (size_t i = 0;
          reader->unfolded && reader->twins && format->kind == RECORD_JSON && i < count; i++) {
-        if (!map_column(arena, reader, i, &path)) {
+        if (!map_column(reader, i, &path)) {
             return NULL;
         }
     }

@@ -4,6 +4,13 @@
 #include "base/json.h"
 #include "lib/sql/text/text.h"
 
+/* Which spellings a column takes. */
+enum column_reading {
+    READING_STRICT,  /* SQL_RULES_1: those of CAST, in valid JSON; nested values stay as they are */
+    READING_KINESIS, /* those with their values, and then lib/record's */
+    READING_STANDARD, /* lib/record's */
+};
+
 struct record_column {
     struct bytes name;
     struct type type;
@@ -13,8 +20,10 @@ struct record_column {
     bool is_unused;    /* nobody looks at it: it stays NULL, whatever records have there */
     /* The ROW column of which it is the field `spelling`; NULL: it is none. */
     const struct record_column *row;
-    bool takes_epoch;      /* a TIMESTAMP may be a number: see time_parse_epoch() */
-    struct bytes spelling; /* of the name, as it was typed; {NULL, 0}: the same */
+    bool takes_epoch;            /* a TIMESTAMP may be a number: see times_read_epoch_ms() */
+    struct bytes spelling;       /* of the name, as it was typed; {NULL, 0}: the same */
+    enum column_reading reading; /* the same for all columns of a reader */
+    const struct json_shape *shapes;
 };
 
 /* Why a record, or a row of it, did not become one. */
@@ -55,6 +64,11 @@ struct record_sink {
 
 /* Text of the rows is borrowed from `record`. */
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
+
+/* One scalar, as READING_STANDARD has it. `text` is a string's content if `is_quoted`, else JSON. */
+bool record_means_null(struct type type, struct bytes text);
+bool record_read_cell(struct type type, struct bytes text, bool is_quoted, struct arena *arena,
+                      union cell *out);
 
 struct record_writer;
 struct record_writer *record_writer_new(struct arena *arena, const struct record_format *format,

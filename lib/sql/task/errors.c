@@ -206,6 +206,7 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
         [FAULT_INVALID_ARGUMENT] = "invalid argument",
         [FAULT_LATE_ROW] = "the row's time is earlier than that of the previous row",
         [FAULT_STEPS] = "the row exceeds the limit of 33 million steps",
+        [FAULT_LIST] = "the result of ARRAY_AGG or LISTAGG exceeds the limit of 10 MiB",
         [FAULT_TEXT] =
             "the row exceeds the limit of 128 MiB of computed text, or 16 MiB in one value",
         [FAULT_BACKTRACKING] = "the pattern exceeds the limit on backtracking",

@@ -46,7 +46,7 @@ static void trim_arguments(struct parser *parser, struct node *call)
 static bool take_separator(struct parser *parser, struct node *call)
 {
     static const char *const words[] = {",",      "FROM",  "FOR",   "PLACING", "IN",
-                                        "ESCAPE", "USING", "VALUE", ":"};
+                                        "ESCAPE", "USING", "VALUE", ":",       ":="};
     if (parser_take(parser, "TO")) { /* FLOOR(x TO MINUTE) */
         struct place place = parser->token.place;
         call->unit = parser_unit(parser);
@@ -95,7 +95,7 @@ static void extract_field(struct parser *parser, struct node *call)
 
 static struct node *argument(struct parser *parser, struct node *call)
 {
-    if (parser_is_next(parser, ":=")) { /* STRUCT(name := value) */
+    if (parser_is_next(parser, ":=") && !is_call(call, "MAP")) { /* STRUCT(name := value) */
         struct node *name = parser_column(parser);
         node_argument(parser, call, node_text(parser, name->place, name->spelling));
         parser_step(parser);
@@ -142,6 +142,9 @@ static void arguments(struct parser *parser, struct node *call)
             node_argument(parser, call, argument(parser, call));
         } while (take_separator(parser, call));
         claim_unit(parser, call);
+        if (is_call(call, "ARRAY_AGG") && !parser_take_two(parser, "RESPECT", "NULLS")) {
+            call->ignores_nulls = parser_take_two(parser, "IGNORE", "NULLS");
+        }
     }
     if (is_call(call, "JSON_VALUE")) {
         parser->form =

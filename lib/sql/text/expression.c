@@ -194,11 +194,9 @@ static struct node *postfix(struct parser *parser)
             node = node_call(parser, "CAST", place, node, NULL);
             node->type = parser_type(parser);
         } else if (parser_take(parser, "[")) {
-            node = node_call(parser, "[]", place, node, parser_expression(parser));
+            node = parser_subscript(parser, place, node);
             if (!parser_take(parser, "]")) {
-                parser_fail(parser,
-                            "write array[1] or map['key']; JSON_OBJECT('key' VALUE x) makes a map",
-                            "]");
+                parser_fail(parser, "write array[1] or map['key']; MAP['key', x] makes a map", "]");
             }
         } else if (take_dot(parser)) {
             struct bytes member = parser_column(parser)->spelling;

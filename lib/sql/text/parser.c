@@ -467,12 +467,9 @@ struct script *sql_parse(struct bytes code, enum sql_rules rules, struct arena *
                          struct sql_errors *errors)
 {
     struct script *script = arena_take(arena, sizeof(*script));
-    struct parser parser = {.arena = arena,
-                            .errors = errors,
-                            .rules = rules,
-                            .script = script,
-                            .shape_count = SHAPE_ANY + 1};
-    if (!script) {
+    struct parser parser = {.arena = arena, .errors = errors, .rules = rules, .script = script};
+    if (!script ||
+        !(script->shapes = arena_take(arena, SQL_SHAPES_MAX * sizeof(*script->shapes)))) {
         return NULL;
     }
     if (code.size > SQL_CODE_BYTES_MAX) {

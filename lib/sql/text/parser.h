@@ -33,11 +33,10 @@ struct parser {
     const char *form; /* the syntax of the present clause: the hint where there is no better one */
     bool saw_standard, saw_kinesis; /* the present statement has syntax of only that dialect */
     struct script *script;          /* NULL: only columns are parsed */
-    size_t shape_count;
-    size_t node_count;          /* of all expressions so far, shared ones each time */
-    size_t inherited_count;     /* columns and options that LIKE has copied */
-    struct place open_set;      /* of the STATEMENT SET that awaits its END; line 0: none */
-    struct nodes own_functions; /* names behind CREATE FUNCTION, anywhere in the text */
+    size_t node_count;              /* of all expressions so far, shared ones each time */
+    size_t inherited_count;         /* columns and options that LIKE has copied */
+    struct place open_set;          /* of the STATEMENT SET that awaits its END; line 0: none */
+    struct nodes own_functions;     /* names behind CREATE FUNCTION, anywhere in the text */
     struct named_query *named;
     size_t source_count; /* of the statement, those of a query of WITH at each use */
     /* While the definition of a function is parsed: see rewrite.c. */
@@ -96,6 +95,11 @@ struct node *parser_call(struct parser *parser); /* f(…), CASE … END or ARRA
 bool parser_is_own_function(const struct parser *parser, struct bytes name);
 /* The call in terms of the planner's functions. *out_aggregate is what takes FILTER and OVER. */
 struct node *parser_rewrite(struct parser *parser, struct node *call, struct node **out_aggregate);
+/* Of a function of arrays or maps: its definition by others, or NULL; whether the planner has it. */
+const char *parser_nested_definition(const struct parser *parser, const struct node *call);
+bool parser_is_nested_call(const struct parser *parser, const struct node *call);
+/* Within the brackets of left[index] or MAP[key, value, …]. */
+struct node *parser_subscript(struct parser *parser, struct place place, struct node *left);
 struct type parser_type(struct parser *parser);
 enum unit parser_unit(struct parser *parser); /* UNIT_NONE: the word is none, nothing was taken */
 

@@ -323,6 +323,11 @@ struct node *parser_rewrite(struct parser *parser, struct node *call, struct nod
         return call;
     }
     parser->saw_standard |= is_among(call->name, standard_functions);
+    const char *nested = parser_nested_definition(parser, call);
+    if (nested || parser_is_nested_call(parser, call)) {
+        parser->saw_standard = true;
+        return nested ? expand(parser, call, nested, out_aggregate) : call;
+    }
     adapt_constants(parser, call);
     for (size_t i = 0; i < FUNCTIONS; i++) {
         if (functions[i].count == count && is_among(call->name, functions[i].names)) {

@@ -192,8 +192,16 @@ struct definition {
 struct json_shape {
     bool is_object;            /* a map or a row */
     struct type element;       /* of an array or a map; else TYPE_NULL */
+    struct type key;           /* of a map */
     struct definition *fields; /* of a row */
+    bool is_used;
 };
+/* From SQL_RULES_2 on, equal shapes are one type. False: there are SQL_SHAPES_MAX already. */
+bool shape_add(struct json_shape *shapes, struct json_shape shape, enum sql_rules rules,
+               struct type *out);
+const struct definition *shape_field(const struct json_shape *row, struct bytes name); /* or NULL */
+/* Rows convert by name, unless a name of `to` is missing and both have as many fields. */
+bool shape_converts_by_position(const struct json_shape *from, const struct json_shape *to);
 
 /* WATERMARK FOR time AS time - lateness [IDLE …] [FUTURE …] */
 struct event_time {
@@ -265,8 +273,8 @@ struct script {
     bool has_standard;            /* some statement is DIALECT_STANDARD */
     bool is_ksqldb;               /* it has options that only ksqlDB has */
     bool has_grace;
-    int64_t grace_ms;                         /* the longest GRACE PERIOD */
-    struct json_shape shapes[SQL_SHAPES_MAX]; /* by the number in type_json() */
+    int64_t grace_ms;          /* the longest GRACE PERIOD */
+    struct json_shape *shapes; /* by the number in type_json(); the planner adds some */
 };
 
 /* Errors are added, up to one for each statement. NULL: the text is too long, or the arena has failed. */

@@ -112,13 +112,12 @@ static struct type scalar_type(struct parser *parser)
 
 static struct type shaped(struct parser *parser, struct json_shape shape)
 {
-    if (!parser->script || parser->shape_count == SQL_SHAPES_MAX) {
+    struct type type = type_json(SHAPE_ANY);
+    if (!parser->script || !shape_add(parser->script->shapes, shape, parser->rules, &type)) {
         parser_refuse(parser, parser->before.place, "declare it as JSON",
                       "there are too many ARRAY, MAP and ROW types");
-        return type_json(SHAPE_ANY);
     }
-    parser->script->shapes[parser->shape_count] = shape;
-    return type_json((uint8_t)parser->shape_count++);
+    return type;
 }
 
 /* ARRAY<type>, MAP<key, type>, ROW<name type, …> or ROW(…), STRUCT<…> */
@@ -132,9 +131,11 @@ static struct type nested_type(struct parser *parser)
         parser_want(parser, "<");
     }
     if (token_is(&word, "MAP")) {
-        if (!type_is_text(scalar_type(parser))) {
+        shape.key = scalar_type(parser);
+        shape.key = type_is_text(shape.key) ? type_string() : shape.key;
+        if (type_is_binary(shape.key)) {
             parser_refuse(parser, word.place, "write MAP<STRING, type>",
-                          "the keys of a map are text");
+                          "the keys of a map are text, numbers or times");
         }
         parser_want(parser, ",");
     }

@@ -1,10 +1,11 @@
 /* CAST and assignment: one value of one type becomes one of another. */
 #include <math.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "base/json_reader.h"
 #include "base/text.h"
+#include "lib/record/numeral.h"
+#include "lib/record/scalar.h"
 #include "lib/sql/value/value.h"
 
 static bool integer_fits(enum type_kind kind, int64_t value)
@@ -81,73 +82,6 @@ static enum convert to_number(struct type from, union cell cell, struct type to,
 
 /* ---- numbers from text ---- */
 
-struct numeral {
-    int128 digits; /* the first 36, with the sign */
-    int exponent;  /* of ten, for the last of them */
-    bool has_more; /* some digit behind them is not 0 */
-};
-
-/* What stands behind the E. */
-static bool read_exponent(struct bytes text, int *out)
-{
-    size_t at = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
-    size_t first = at;
-    int value = 0;
-    for (; at < text.size && text.data[at] >= '0' && text.data[at] <= '9'; at++) {
-        value = value < 10000 ? value * 10 + (text.data[at] - '0') : value;
-    }
-    *out += first > 0 && text.data[0] == '-' ? -value : value;
-    return at > first && at == text.size;
-}
-
-/* A sign, digits with a point, an exponent: neither "inf" nor "0x10". */
-static bool read_numeral(struct bytes text, struct numeral *out)
-{
-    const int128 full = (int128)power_of_ten(18) * power_of_ten(17);
-    size_t at = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
-    bool is_negative = at > 0 && text.data[0] == '-', has_point = false, has_digits = false;
-    *out = (struct numeral){0};
-    for (; at < text.size && (text.data[at] | 0x20) != 'e'; at++) {
-        uint8_t c = text.data[at];
-        if (c == '.' && !has_point) {
-            has_point = true;
-            continue;
-        }
-        if (c < '0' || c > '9') {
-            return false;
-        }
-        has_digits = true;
-        if (out->digits < full) {
-            out->digits = out->digits * 10 + (c - '0');
-            out->exponent -= has_point;
-        } else {
-            out->exponent += !has_point;
-            out->has_more |= c != '0';
-        }
-    }
-    out->digits = is_negative ? -out->digits : out->digits;
-    return has_digits &&
-           (at == text.size ||
-            read_exponent(bytes_of(text.data + at + 1, text.size - at - 1), &out->exponent));
-}
-
-/* Times 10^scale, rounded; what is far beyond 64 bits is only some such number. False: digits that
- * are not 0 were dropped. */
-static bool numeral_scale(const struct numeral *numeral, int scale, int128 *out)
-{
-    const int128 beyond = (int128)1 << 70;
-    int by = numeral->exponent + scale;
-    int128 value = numeral->digits, divisor = 1;
-    for (; by > 0 && value != 0 && value > -beyond && value < beyond; by--) {
-        value *= 10;
-    }
-    for (int i = 0; i < -by && i < 37; i++) {
-        divisor *= 10;
-    }
-    *out = divisor == 1 ? value : divide_rounded(value, divisor);
-    return !numeral->has_more && (divisor == 1 || value % divisor == 0);
-}
-
 static struct bytes without_blanks(struct bytes text)
 {
     while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t')) {
@@ -164,19 +98,26 @@ static enum convert number_of_text(struct bytes given, bool rounds, struct type 
     struct bytes text = without_blanks(given);
     struct numeral numeral;
     int128 value;
-    if (text.size > 400 || !read_numeral(text, &numeral)) {
+    bool is_exact;
+    if (text.size > 400 || !numeral_read(text, &numeral)) {
         return CONVERT_INVALID;
     }
     if (!type_is_double(to)) {
-        bool is_exact = numeral_scale(&numeral, to.scale, &value);
+        if (!numeral_scale(&numeral, to.scale, &value, &is_exact)) {
+            return CONVERT_OVERFLOW;
+        }
+        if (!is_exact && rounds && numeral_scale(&numeral, to.scale + 1, &value, &is_exact)) {
+            value = divide_rounded(value, 10);
+        }
         return is_exact || rounds ? to_exact(value, to, out) : CONVERT_INVALID;
     }
-    if (to.kind == TYPE_NUMBER && numeral_scale(&numeral, 0, &value) && value >= INT64_MIN &&
-        value <= UINT64_MAX) {
+    if (to.kind == TYPE_NUMBER && numeral_scale(&numeral, 0, &value, &is_exact) && is_exact &&
+        value >= INT64_MIN && value <= UINT64_MAX) {
         return from_exact(value, 0, to, out);
     }
-    if (numeral.exponent <= 0 && numeral.exponent >= -18 && !numeral.has_more) {
-        return from_double(decimal_to_double(numeral.digits, -numeral.exponent), false, to, out);
+    int64_t scale = (int64_t)numeral.fraction.size - numeral.exponent;
+    if (scale >= 0 && scale <= 18 && numeral_scale(&numeral, (int)scale, &value, &is_exact)) {
+        return from_double(decimal_to_double(value, (int)scale), false, to, out);
     }
     char copy[401];
     memcpy(copy, text.data, text.size);
@@ -191,28 +132,11 @@ enum convert number_read(struct bytes text, struct type to, union cell *out)
 
 /* ---- the other types ---- */
 
-static bool is_word(struct bytes text, const char *word)
-{
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
-}
-
-static enum convert boolean_of_text(struct bytes text, union cell *out)
-{
-    static const char *const words[] = {"false", "true", "f", "t", "no",  "yes",
-                                        "n",     "y",    "0", "1", "off", "on"};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if (is_word(text, words[i])) {
-            out->integer = (int64_t)(i % 2);
-            return CONVERT_OK;
-        }
-    }
-    return CONVERT_INVALID;
-}
-
 static enum convert of_text(struct bytes text, struct type to, union cell *out)
 {
     if (to.kind == TYPE_BOOLEAN) {
-        return boolean_of_text(without_blanks(text), out);
+        return scalar_read_boolean(without_blanks(text), &out->integer) ? CONVERT_INVALID
+                                                                        : CONVERT_OK;
     }
     if (type_is_time(to)) {
         return time_parse(to.kind, text, &out->integer) ? CONVERT_OK : CONVERT_INVALID;

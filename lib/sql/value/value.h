@@ -113,6 +113,15 @@ static inline bool type_is_json(struct type type)
 {
     return type.kind == TYPE_VARCHAR && type.precision != 0;
 }
+/* ARRAY, MAP or ROW. */
+static inline bool type_is_nested(struct type type)
+{
+    return type.kind == TYPE_VARCHAR && type.precision > SHAPE_ANY;
+}
+static inline bool type_is_any_json(struct type type)
+{
+    return type.kind == TYPE_VARCHAR && type.precision == SHAPE_ANY;
+}
 static inline bool type_is_binary(struct type type)
 {
     return type.kind == TYPE_BINARY || type.kind == TYPE_VARBINARY;
@@ -154,10 +163,6 @@ size_t time_print(enum type_kind kind, int64_t ms, char out[TIME_TEXT_BYTES]);
 /* A date, and a time with a blank or T between; with an offset or Z it is converted to UTC. A date
  * may lack for TIME, the time for the others. */
 bool time_parse(enum type_kind kind, struct bytes text, int64_t *out_ms);
-
-/* Seconds, milliseconds, microseconds or nanoseconds since 1970, told apart by having 10, 13, 16 or
- * 19 digits before the point: the years 2001 to 2286. */
-bool time_parse_epoch(struct bytes text, int64_t *out_ms);
 
 /* Whether it lies in the years 0 to 9999, which are all that can be written and read. */
 static inline bool time_is_valid(int64_t ms)

@@ -217,8 +217,7 @@ SELECT * FROM orders, LATERAL TABLE(split(userId));
 --> hint: write CROSS JOIN UNNEST(array) AS t(x), or put the query into FROM, and JOIN it
 
 SELECT MAP['a', 1] FROM orders;
---> error: expected ], found ,
---> hint: write array[1] or map['key']; JSON_OBJECT('key' VALUE x) makes a map
+--> EXPR$0: {"a":1} | {"a":1} | {"a":1} | {"a":1} | {"a":1}
 
 CREATE TABLE t (id DOUBLE NULL) COMMENT 'ids';
 BEGIN STATEMENT SET; INSERT INTO t SELECT id FROM carts; INSERT INTO t SELECT id FROM orders WHERE id = 5; END;

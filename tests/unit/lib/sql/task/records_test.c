@@ -364,8 +364,7 @@ TEST(a_value_that_is_not_read_is_named_with_what_to_write)
         "CREATE INPUT e (t TIMESTAMP, x DOUBLE) FROM STREAM 'e' FORMAT JSON; SELECT STREAM * FROM e";
     assert_has(replayed(sql, "{\"t\":20260301}"), "TO_TIMESTAMP(milliseconds)");
     assert_has(replayed(sql, "{\"t\":\"01/03/2026\"}"), "CHAR_TO_TIMESTAMP");
-    assert_has(replayed(sql, "{\"t\":\"\"}"),
-               "cannot hold an empty string: if that means no value");
+    assert_has(replayed(sql, "{\"t\":\"-\"}"), "cannot hold -: if that means no value");
     assert_has(replayed(sql, "{\"x\":\"n/a\"}"), "NULLIF");
     assert_has(replayed(sql, "{\"x\":\"1,5\"}"), "a point and no commas");
 }

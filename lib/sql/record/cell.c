@@ -1,0 +1,128 @@
+/* A scalar of a record as a cell. What it means is lib/record's decision; here it is fitted to SQL's
+ * types, which round decimals, count milliseconds and have no NaN. */
+#include "base/hex.h"
+#include "base/text.h"
+#include "lib/record/scalar.h"
+#include "lib/record/times.h"
+#include "lib/sql/record/internal.h"
+
+/* X'3F' */
+static bool read_hex(struct bytes text, struct arena *arena, union cell *out)
+{
+    if (text.size < 3 || (text.data[0] | 0x20) != 'x' || text.data[1] != '\'' ||
+        text.data[text.size - 1] != '\'' || text.size % 2 == 0) {
+        return false;
+    }
+    size_t size = (text.size - 3) / 2;
+    uint8_t *bytes = arena_take_bytes(arena, size);
+    for (size_t i = 0; bytes && i < size * 2; i++) {
+        int digit = hex_value(text.data[2 + i] | 0x20);
+        if (digit < 0) {
+            return false;
+        }
+        bytes[i / 2] = (uint8_t)(i % 2 == 0 ? digit << 4 : bytes[i / 2] | digit);
+    }
+    out->text = bytes_of(bytes, size);
+    return bytes != NULL;
+}
+
+static bool read_base64(struct bytes text, struct arena *arena, union cell *out)
+{
+    uint8_t *bytes = arena_take_bytes(arena, base64_decoded_max(text.size) + 1);
+    out->text.data = bytes;
+    return bytes && base64_decode(text, bytes, &out->text.size) == BASE64_OK;
+}
+
+static bool read_time(enum type_kind kind, struct bytes text, bool is_quoted, int64_t *out_ms)
+{
+    int64_t us = 0;
+    if (kind == TYPE_TIME) {
+        return time_parse(kind, text, out_ms);
+    }
+    const char *why = kind == TYPE_DATE ? times_read_local(text, &us)
+                                        : times_read_timestamp(text, is_quoted, &us);
+    *out_ms = kind == TYPE_DATE ? times_floor(us, 1000 * MS_DAY) * MS_DAY : times_floor(us, 1000);
+    return !why && time_is_valid(*out_ms);
+}
+
+static bool read_number(struct type type, struct bytes text, union cell *out)
+{
+    union cell wide = {.exact = {0, 0}};
+    if (number_read(text, type, out) == CONVERT_OK) {
+        return true;
+    }
+    bool is_real = type_is_double(type); /* what is left is hexadecimal, or very long */
+    const char *why = is_real ? scalar_read_real(text, false, &wide.number)
+                              : scalar_read_integer(text, INT64_MAX, &wide.integer);
+    return !why && type.kind != TYPE_DECIMAL &&
+           cell_convert(type_of(is_real ? TYPE_DOUBLE : TYPE_BIGINT), wide, type, NULL, out) ==
+               CONVERT_OK;
+}
+
+bool record_means_null(struct type type, struct bytes text)
+{
+    return !type_has_bytes(type) && scalar_trimmed(text).size == 0;
+}
+
+bool record_read_cell(struct type type, struct bytes text, bool is_quoted, struct arena *arena,
+                      union cell *out)
+{
+    if (type_is_binary(type)) {
+        return is_quoted && (read_hex(text, arena, out) || read_base64(text, arena, out));
+    }
+    if (type_is_text(type)) {
+        return cell_convert(type_string(), (union cell){.text = text}, type, arena, out) ==
+               CONVERT_OK;
+    }
+    text = scalar_trimmed(text);
+    return text.size > 0 &&
+           (type_is_time(type)     ? read_time(type.kind, text, is_quoted, &out->integer)
+            : type_is_number(type) ? read_number(type, text, out)
+                                   : !scalar_read_boolean(text, &out->integer));
+}
+
+/* As CAST reads text. */
+static bool read_strictly(const struct record_column *column, struct bytes text, bool is_quoted,
+                          struct arena *arena, union cell *out)
+{
+    if (type_is_binary(column->type)) {
+        return read_hex(text, arena, out);
+    }
+    if (column->takes_epoch && times_read_epoch_ms(text, &out->integer)) {
+        return true;
+    }
+    if (type_is_number(column->type)) {
+        return number_read(text, column->type, out) == CONVERT_OK;
+    }
+    return (is_quoted || !type_is_time(column->type)) &&
+           cell_convert(type_of(TYPE_VARCHAR), (union cell){.text = text}, column->type, arena,
+                        out) == CONVERT_OK;
+}
+
+bool cell_from_nested(const struct record_column *column, struct json_reader *json, union cell *out,
+                      struct record_error *error)
+{
+    const struct nested_conversion conversion = {.shapes = column->shapes, .to = column->type};
+    struct nested_mismatch mismatch;
+    enum convert result = nested_read(&conversion, json, &out->text, &mismatch);
+    if (result != CONVERT_OK) {
+        nested_coercion(column, result == CONVERT_INVALID ? &mismatch : NULL, error);
+    }
+    return result == CONVERT_OK;
+}
+
+bool cell_from_text(const struct record_column *column, struct bytes text, bool is_quoted,
+                    struct arena *arena, union cell *out, struct record_error *error)
+{
+    if (column_is_canonical(column)) {
+        struct json_reader json = scan_of(text, arena);
+        return cell_from_nested(column, &json, out, error) &&
+               ((json_peek(&json) == 0 && out->text.data[0] != 'n') ||
+                coercion(column, text, error));
+    }
+    return (column->reading != READING_STANDARD &&
+            read_strictly(column, text, is_quoted, arena, out)) ||
+           (column->reading != READING_STRICT &&
+            record_read_cell(column->type, text, is_quoted, arena, out)) ||
+           coercion(column, text, error);
+}
