@@ -18,8 +18,9 @@ struct engine {
     uint32_t gate_reported; /* the member whose holding back was logged; 0: none */
     struct pipeline pipeline;
 
-    struct rights *rights; /* users and policies: rights_now() */
-    struct client nobody;  /* of sessions that are not open yet */
+    struct rights *rights;        /* users and policies: rights_now() */
+    uint64_t rights_ring_version; /* of the keys among them */
+    struct client nobody;         /* of sessions that are not open yet */
 
     struct list watchers;
     struct net_timer ahead_timer; /* watchers.c */

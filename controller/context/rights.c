@@ -2,11 +2,14 @@
  * with which they may do something, and nobody's policies. */
 #include "controller/context/rights.h"
 
+#include <assert.h>
+
 #include "base/arena.h"
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/context/definitions.h"
 #include "controller/context/engine.h"
+#include "controller/state/keyring.h"
 #include "proto/route/image.h"
 
 static void take(const Weir__RightsRow *row, void *context)
@@ -18,12 +21,26 @@ static void take(const Weir__RightsRow *row, void *context)
     }
 }
 
+static void take_key(const Weir__RingKey *key, void *context)
+{
+    static_assert((int)RING_ALIASES_MAX <= (int)RIGHTS_KEY_ALIASES_MAX, "policies see all aliases");
+    Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
+    row.kind = WEIR__RIGHTS_ROW__KIND__KEY;
+    row.name = key->id;
+    row.tags = key->tags;
+    row.n_tags = key->n_tags;
+    row.attached = key->aliases;
+    row.n_attached = key->n_aliases;
+    take(&row, context);
+}
+
 struct rights *rights_now(struct controller *c)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     uint64_t version = settings == NULL ? 0 : settings->rights_version;
+    uint64_t ring_version = settings == NULL ? 0 : settings->ring_version;
     uint64_t known = rights_version(c->engine->rights);
-    if (known == version) {
+    if (known == version && (version == 0 || c->engine->rights_ring_version == ring_version)) {
         return c->engine->rights;
     }
     if (known > version || known < settings->rights_since) {
@@ -32,6 +49,9 @@ struct rights *rights_now(struct controller *c)
     }
     rights_set_version(c->engine->rights, version);
     db_rights_each(c->db, known, take, c);
+    rights_clear_keys(c->engine->rights);
+    db_ring_each(c->db, take_key, c);
+    c->engine->rights_ring_version = ring_version;
     return c->engine->rights;
 }
 

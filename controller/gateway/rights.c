@@ -77,8 +77,9 @@ void handle_get_rights(struct controller *c, struct session_call *call, Weir__Ge
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     bool is_full = in->version > settings->rights_version || in->version < settings->rights_since;
+    const struct rights *rights = rights_now(c);
     AUTO(free_pointer) struct part *part = calloc(1, sizeof(*part));
-    if (part == NULL) {
+    if (part == NULL || rights_version(rights) == RIGHTS_UNKNOWN) {
         reply_no_memory(call);
         return;
     }
@@ -88,6 +89,10 @@ void handle_get_rights(struct controller *c, struct session_call *call, Weir__Ge
     part->message.full = is_full || in->version == 0;
     part->message.rows = part->row;
     db_rights_each(c->db, is_full ? 0 : in->version, add_to_part, part);
+    for (size_t i = 0; in->with_keys && i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY);
+         i++) {
+        add_to_part(rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i), part);
+    }
     size_t count = part->message.n_rows;
     send_part(part, true);
     for (size_t i = 0; i < count; i++) {

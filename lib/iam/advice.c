@@ -49,10 +49,6 @@ static void look_at(const struct advising *a, const struct statement *statement)
             say(a, "no request here has the condition key ", key, "");
             continue;
         }
-        if (statement->denies && condition->key == IAM_KMS_RESOURCE_ALIASES) {
-            say(a, "for puts and reads, ", name,
-                " has only the alias by which the stream was encrypted: name the key's ARN, too");
-        }
         if (!statement->denies && condition->set == OF_ALL &&
             holds_without(statement, condition->key)) {
             say(a, "ForAllValues is also true of a request without ", name,
@@ -65,13 +61,13 @@ void iam_advise(const struct iam_policy *policy,
                 void (*tell)(void *context, uint32_t statement, const char *text), void *context)
 {
     struct advising a = {.say = tell, .context = context};
-    if (policy->unknown_action.size > 0) {
-        char action[80];
-        (void)snprintf(action, sizeof(action), "%.*s", PRINT_BYTES(policy->unknown_action));
-        say(&a, "no operation is called ", action, "");
-    }
     for (; a.statement < policy->count; a.statement++) {
         const struct statement *statement = &policy->statements[a.statement];
+        if (statement == policy->unknown_in) {
+            char action[80];
+            (void)snprintf(action, sizeof(action), "%.*s", PRINT_BYTES(policy->unknown_action));
+            say(&a, "no operation is called ", action, "");
+        }
         if (statement->flaw != NULL) {
             say(&a,
                 statement->denies ? "it always denies, because " : "it allows nothing, because ",

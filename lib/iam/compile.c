@@ -170,6 +170,7 @@ NODISCARD static enum status compile_actions(struct compiling *c, const struct n
         out->is_new = out->is_new || about == ACTIONS_NEW;
         if (about == ACTIONS_TYPO && c->policy->unknown_action.size == 0) {
             c->policy->unknown_action = one->text;
+            c->policy->unknown_in = out;
         }
     }
     out->is_new = out->is_new && !out->is_ours;

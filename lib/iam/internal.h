@@ -72,6 +72,7 @@ struct statement {
 struct iam_policy {
     struct arena arena; /* holds all of it, this struct too */
     struct bytes unknown_action;
+    const struct statement *unknown_in; /* the statement that has it */
     const struct statement *statements;
     uint32_t count;
 };

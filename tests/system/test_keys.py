@@ -114,6 +114,28 @@ def deliver(cluster, subscriber):
     return lambda *source: ("weirctl", "delivery", "create", unique("delivery"), *source, "--invoke", target)
 
 
+# ---- conditions ----
+
+@pytest.mark.parametrize("by", [pytest.param("tag", marks=pytest.mark.main), "alias"])
+def test_a_deny_follows_the_tags_and_aliases_of_a_key(admin, keys, by):
+    alias = unique("alias/pii")
+    condition = {"StringEquals": {"aws:ResourceTag/class": "pii"}} if by == "tag" else {"ForAnyValue:StringEquals": {"kms:ResourceAliases": alias}}
+    denied = admin.user(SERVICES, policy("kms:*"), policy("kms:*", effect="Deny", Condition=condition))
+    allowed = admin.user(SERVICES, policy("kms:*", Condition=condition))
+    queue = Queue(admin, KmsMasterKeyId=keys.old_arn)
+    queue.send("open")
+    queue.take(denied, "open")
+    assert error_of(queue.receive, user=allowed) == KEY_DENIED
+    if by == "tag":
+        admin.kms.tag_resource(KeyId=keys.old_arn, Tags=[{"TagKey": "class", "TagValue": "pii"}])
+    else:
+        admin.kms.create_alias(AliasName=alias, TargetKeyId=keys.old_arn)
+    assert error_of(denied.kms.describe_key, KeyId=keys.old_arn) == "AccessDeniedException"
+    wait_for("the denial", 30, lambda: not succeeds(queue.receive, user=denied) and lacks_key(denied, "weir", "queue", "peek", queue.name))
+    queue.send("secret")
+    queue.take(allowed, "secret")
+
+
 # ---- queues ----
 
 @pytest.mark.parametrize("cleared", [pytest.param(True, marks=pytest.mark.main), False])

@@ -54,6 +54,7 @@ static void done(struct session_request *request, const struct session_reply *re
     drop_parts(fetch);
     fetch->not_before_ms = net_now_ms(fetch->loop) + (status == STATUS_OK ? BEHIND_MS : RETRY_MS);
     if (status == STATUS_OK) {
+        fetch->keys_known = fetch->keys_asked;
         fetch->is_told = false;
         fetch->taken(fetch);
     } else if (!fetch->is_told) {
@@ -61,6 +62,12 @@ static void done(struct session_request *request, const struct session_reply *re
               reply->status != STATUS_OK ? reply->error.text : status_text(status));
         fetch->is_told = true;
     }
+}
+
+/* Controllers of earlier releases send no keys, so their upgrade counts as a change. */
+static uint64_t key_rows_version(const Weir__ClusterSettings *settings)
+{
+    return settings->rights_version == 0 ? 0 : settings->ring_version + settings->command_version;
 }
 
 void rights_fetch_look(struct rights_fetch *fetch, struct session *session)
@@ -72,12 +79,15 @@ void rights_fetch_look(struct rights_fetch *fetch, struct session *session)
     }
     uint64_t known = rights_version(fetch->rights);
     if (fetch->asking || session == NULL || route_version(fetch->route) == 0 ||
-        route_settings(fetch->route)->rights_version == known ||
+        (route_settings(fetch->route)->rights_version == known &&
+         key_rows_version(route_settings(fetch->route)) == fetch->keys_known) ||
         net_now_ms(fetch->loop) < fetch->not_before_ms) {
         return;
     }
     Weir__GetRights message = WEIR__GET_RIGHTS__INIT;
     message.version = known;
+    message.with_keys = true;
+    fetch->keys_asked = key_rows_version(route_settings(fetch->route));
     if (session_call(session, RPC_GET_RIGHTS, (struct session_payload){.body = &message.base},
                      TIMEOUT_MS, &fetch->request, done) == STATUS_OK) {
         fetch->asking = true;

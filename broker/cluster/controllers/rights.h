@@ -1,5 +1,5 @@
-/* Fetches users, groups, roles and policies from the active controller, when the image has another
- * version of them. They change all at once, between two requests.
+/* Fetches users, groups, roles, policies and the tags and aliases of keys from the active controller,
+ * when the image has another version of them. They change all at once, between two requests.
  *
  * One home thread, that of the loop. */
 #pragma once
@@ -18,8 +18,9 @@ struct rights_fetch {
 
     struct session_request request;
     bool asking, is_told;
-    uint64_t not_before_ms;   /* on net_now_ms() */
-    Weir__RightsRows **parts; /* of an answer that is not whole yet */
+    uint64_t keys_asked, keys_known; /* versions of the rows of keys */
+    uint64_t not_before_ms;          /* on net_now_ms() */
+    Weir__RightsRows **parts;        /* of an answer that is not whole yet */
     size_t part_count, part_capacity;
 };
 

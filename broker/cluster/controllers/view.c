@@ -28,6 +28,7 @@ static enum status apply_rights(struct rights *rights, Weir__RightsRows *const *
     if (count > 0 && parts[0]->full) {
         rights_clear(rights);
     }
+    rights_clear_keys(rights);
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < parts[i]->n_rows && status == STATUS_OK; k++) {
             status = rights_take(rights, parts[i]->rows[k]);

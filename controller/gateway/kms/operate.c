@@ -261,7 +261,7 @@ static bool check_members(struct kms_call *call, const struct operation *op,
 
 static void add_fact(struct kms_call *call, enum iam_key key, struct bytes value)
 {
-    CHECK(call->by.fact_count < KMS_FACTS_MAX - 1);
+    CHECK(call->by.fact_count < KMS_FACTS_MAX);
     call->values[call->by.fact_count] = value;
     call->facts[call->by.fact_count] =
         (struct iam_fact){.key = key, .values = &call->values[call->by.fact_count], .count = 1};
@@ -286,24 +286,12 @@ static void add_facts(struct kms_call *call, const struct operation *op, const s
     }
 }
 
-/* `key` is the resource, if that is a key that exists. */
-static bool is_allowed(struct kms_call *call, enum access_rule rule, const char *resource,
-                       const Weir__RingKey *key)
+static bool is_allowed(struct kms_call *call, enum access_rule rule, const char *resource)
 {
-    size_t alias_count = key == NULL ? 0 : key->n_aliases;
-    struct bytes *aliases = arena_take(call->arena, (alias_count + 1) * sizeof(*aliases));
-    for (size_t i = 0; aliases != NULL && i < alias_count; i++) {
-        aliases[i] = bytes_of_string(key->aliases[i]);
-    }
     char text[RIGHTS_TEXT_BYTES];
     struct access_caller caller = {.rights = call->rights, .by = call->by};
-    const struct access_resource own = {.kind = access_kind(rule),
-                                        .arn = resource,
-                                        .tags = key == NULL ? NULL : key->tags,
-                                        .tag_count = key == NULL ? 0 : key->n_tags};
+    const struct access_resource own = {.kind = access_kind(rule), .arn = resource};
     caller.by.facts = call->facts;
-    call->facts[caller.by.fact_count++] = (struct iam_fact){
-        .key = IAM_KMS_RESOURCE_ALIASES, .values = aliases, .count = (uint32_t)alias_count};
     if (call->arena->failed) {
         return false;
     }
@@ -327,7 +315,7 @@ static bool take_key(struct kms_call *call, enum access_rule rule, const char *n
     const char *arn = *out != NULL                    ? kms_arn(call, "key/", (*out)->id)
                       : strncmp(name, "arn:", 4) == 0 ? name
                                                       : kms_arn(call, "key/", name);
-    return is_allowed(call, rule, arn, *out) && (*out != NULL || refuse_unknown(call, name));
+    return is_allowed(call, rule, arn) && (*out != NULL || refuse_unknown(call, name));
 }
 
 /* What an operation needs beside the right to its key. */
@@ -339,7 +327,7 @@ static bool may_do_the_rest(struct kms_call *call, const struct operation *op)
         return true;
     }
     bool is_moved = op->action == ACTION(ALIAS) && !command->change->alias_is_new;
-    return is_allowed(call, op->rule, kms_arn(call, "", command->alias), NULL) &&
+    return is_allowed(call, op->rule, kms_arn(call, "", command->alias)) &&
            (!is_moved || take_key(call, op->rule, command->alias, &former));
 }
 
@@ -359,8 +347,7 @@ static void operate(struct kms_call *call, const struct operation *op, const str
         return;
     }
     add_facts(call, op, input, name);
-    if (!(name == NULL ? is_allowed(call, op->rule, "*", NULL)
-                       : take_key(call, op->rule, name, &key)) ||
+    if (!(name == NULL ? is_allowed(call, op->rule, "*") : take_key(call, op->rule, name, &key)) ||
         !may_do_the_rest(call, op)) {
         return;
     }

@@ -96,10 +96,25 @@ static void add_key_facts(struct facts *facts, const struct rights_request *requ
     add(facts, IAM_KMS_ALGORITHM, bytes_of_string(symmetric));
     add(facts, IAM_KMS_CONTEXT_KEYS, bytes_of_string(context));
     add_one(facts, IAM_KMS_CONTEXT, bytes_of_string(context), bytes_of_string(request->via_stream));
-    const char *alias = request->via_key == NULL ? NULL : strstr(request->via_key, "alias/");
+}
+
+/* The alias that data was written under counts even after it has moved to another key. */
+static void add_key_names(struct facts *facts, const char *via_key, const Weir__RightsRow *key)
+{
+    const char *alias = via_key == NULL ? NULL : strstr(via_key, "alias/");
+    size_t count = 0;
+    if (key != NULL) {
+        add_tags(facts, IAM_RESOURCE_TAG, key->tags, key->n_tags);
+        for (; count < key->n_attached && count < RIGHTS_KEY_ALIASES_MAX; count++) {
+            facts->aliases[count] = bytes_of_string(key->attached[count]);
+        }
+    }
     if (alias != NULL) {
         add(facts, IAM_KMS_REQUEST_ALIAS, bytes_of_string(alias));
-        add(facts, IAM_KMS_RESOURCE_ALIASES, bytes_of_string(alias));
+        facts->aliases[count++] = bytes_of_string(alias);
+    }
+    if (count > 0) {
+        add_values(facts, IAM_KMS_RESOURCE_ALIASES, (struct bytes){0}, facts->aliases, count);
     }
 }
 
@@ -115,7 +130,7 @@ static void add_resource(struct facts *facts, const struct rights_request *reque
 }
 
 void facts_make(struct facts *facts, const struct rights_request *request,
-                const Weir__RightsRow *row)
+                const Weir__RightsRow *row, const Weir__RightsRow *key)
 {
     const struct rights_caller *caller = &request->caller;
     facts->count = 0;
@@ -156,6 +171,7 @@ void facts_make(struct facts *facts, const struct rights_request *request,
         add_tags(facts, IAM_PRINCIPAL_TAG, row->tags, row->n_tags);
     }
     add_resource(facts, request);
+    add_key_names(facts, request->via_key, key);
     add_tags(facts, IAM_REQUEST_TAG, request->request_tags, request->request_tag_count);
     add_tag_keys(facts, request);
 }

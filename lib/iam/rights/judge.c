@@ -266,6 +266,17 @@ static void name_caller(struct asking *a)
     }
 }
 
+/* The key that the request is about, or NULL. */
+static const Weir__RightsRow *key_of(const struct rights *rights,
+                                     const struct rights_request *request)
+{
+    static const char service[] = "arn:aws:kms:", kind[] = ":key/";
+    const char *at = strncmp(request->resource, service, strlen(service)) == 0
+                         ? strstr(request->resource, kind)
+                         : NULL;
+    return at == NULL ? NULL : rights_find(rights, WEIR__RIGHTS_ROW__KIND__KEY, at + strlen(kind));
+}
+
 static struct iam_decision denied(enum iam_why why)
 {
     return (struct iam_decision){.why = why, .source = IAM_OF_IDENTITY};
@@ -287,7 +298,8 @@ static struct iam_decision judge(struct asking *a)
         }
     }
     name_caller(a);
-    facts_make(&facts, request, a->holder == NULL ? NULL : a->holder->row);
+    facts_make(&facts, request, a->holder == NULL ? NULL : a->holder->row,
+               key_of(a->rights, request));
     const struct iam_question question = {.caller = &a->caller,
                                           .action = bytes_of_string(request->action),
                                           .resource = bytes_of_string(request->resource),

@@ -42,7 +42,7 @@ struct remembered {
     char name[REMEMBERED_NAME_BYTES], resource[REMEMBERED_BYTES];
 };
 
-enum { KINDS = 6 }; /* of rows; the first is none */
+enum { KINDS = 7 }; /* of rows; the first is none */
 
 struct rights {
     struct holders of[KINDS];
@@ -81,14 +81,14 @@ const struct iam_policy *rights_document(struct rights *rights, const char *text
                                          enum document_use use);
 void rights_documents_free(struct rights *rights);
 
-/* The facts of a request. */
+/* The facts of a request. `row` is its caller's, `key` its resource's; each may be NULL. */
 enum { FACTS_MAX = 320 };
 struct facts {
     struct iam_fact fact[FACTS_MAX];
     size_t count;
-    struct bytes single[FACTS_MAX], keys[FACTS_MAX];
+    struct bytes single[FACTS_MAX], keys[FACTS_MAX], aliases[RIGHTS_KEY_ALIASES_MAX + 1];
     char now[32], epoch[24], issued[32], id[96], service[64];
     bool are_too_many;
 };
 void facts_make(struct facts *facts, const struct rights_request *request,
-                const Weir__RightsRow *row);
+                const Weir__RightsRow *row, const Weir__RightsRow *key);

@@ -106,17 +106,27 @@ struct rights *rights_new(void)
     return rights;
 }
 
+static void clear_kind(struct rights *rights, size_t kind)
+{
+    struct holders *holders = &rights->of[kind];
+    for (size_t i = 0; i < holders->count; i++) {
+        holder_free(holders->holder[i]);
+    }
+    free(holders->holder);
+    *holders = (struct holders){0};
+    rights->changes++;
+}
+
 void rights_clear(struct rights *rights)
 {
     for (size_t kind = 0; kind < KINDS; kind++) {
-        struct holders *holders = &rights->of[kind];
-        for (size_t i = 0; i < holders->count; i++) {
-            holder_free(holders->holder[i]);
-        }
-        free(holders->holder);
-        *holders = (struct holders){0};
+        clear_kind(rights, kind);
     }
-    rights->changes++;
+}
+
+void rights_clear_keys(struct rights *rights)
+{
+    clear_kind(rights, WEIR__RIGHTS_ROW__KIND__KEY);
 }
 
 void rights_free(struct rights *rights)

@@ -23,6 +23,9 @@ void rights_free(struct rights *rights); /* NULL is fine */
 NODISCARD enum status rights_take(struct rights *rights, const Weir__RightsRow *row);
 /* Forgets all rows. */
 void rights_clear(struct rights *rights);
+/* Forgets the rows of keys, which always come all together. */
+void rights_clear_keys(struct rights *rights);
+enum { RIGHTS_KEY_ALIASES_MAX = 50 };
 /* All rows up to this version have been taken. RIGHTS_UNKNOWN: they have not, and nobody may do
  * anything. */
 #define RIGHTS_UNKNOWN UINT64_MAX
