@@ -162,6 +162,18 @@ static enum access_verdict decide_index(const struct check *c, const struct righ
     return decide_either(c, table, &index);
 }
 
+/* All aliases and versions of a function reach one target, so it takes an Allow of the function
+ * itself. A Deny of the one that was named holds too. */
+static enum access_verdict decide_function(const struct check *c,
+                                           const struct rights_request *named)
+{
+    char arn[ARN_BYTES];
+    struct rights_request function = *named;
+    function.resource = arn_format(scope_of(c->caller), ARN_FUNCTION, c->resource->name, arn);
+    enum iam_why why = probe(c, *named).why;
+    return decide(c, why == IAM_ALLOWED || why == IAM_MISSING ? &function : named);
+}
+
 /* A stream's policy may deny its consumers by its own ARN. Policies of earlier releases also allow
  * native clients by that ARN. */
 static enum access_verdict decide_consumer(const struct check *c,
@@ -267,6 +279,7 @@ static enum access_verdict decide_need(const struct check *c)
     request_init(c, c->arn, &request);
     add_resource(c, &request);
     return r->kind == ARN_CONSUMER                   ? decide_consumer(c, &request)
+           : r->kind == ARN_FUNCTION                 ? decide_function(c, &request)
            : r->kind == ARN_TABLE && r->part != NULL ? decide_index(c, &request)
                                                      : decide(c, &request);
 }

@@ -134,3 +134,12 @@ def test_the_stream_of_a_direct_put_follows_the_permissions_of_its_delivery(admi
     assert error_of(denied.kinesis.put_record, **record) == "AccessDeniedException"
     assert error_of(denied.kinesis.delete_stream, StreamName=record["StreamName"]) == "AccessDeniedException"
     assert "firehose:PutRecord" in denied.run("weir", "put", record["StreamName"], stdin="x", check=False).stderr
+
+
+def test_a_deny_on_an_alias_of_a_function_holds(cluster, admin, subscriber):
+    name = unique("function")
+    cluster.run("weirctl", "delivery", "target", "create", name, "--function", subscriber.url)
+    function, topic = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:{name}", admin.sns.create_topic(Name=name)["TopicArn"]
+    user = admin.user(policy("*"), policy("lambda:InvokeFunction", f"{function}:live", "Deny"))
+    assert error_of(user.sns.subscribe, TopicArn=topic, Protocol="lambda", Endpoint=f"{function}:live") == "AuthorizationError"
+    user.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=f"{function}:test")

@@ -184,9 +184,8 @@ static bool allows_endpoint(struct sns_request *q, const struct subscriber *s, c
         gateway_skip_role(q->r, ACCESS_DESTINATION);
         return true;
     }
-    if (endpoint.kind == ARN_FUNCTION) { /* all its aliases reach the same target */
-        return gateway_authorize(q->r, ACCESS_DESTINATION,
-                                 gateway_resource(q->r, ARN_FUNCTION, s->name, NULL)) &&
+    if (endpoint.kind == ARN_FUNCTION) {
+        return gateway_authorize(q->r, ACCESS_DESTINATION, endpoint) &&
                gateway_authorize(q->r, ACCESS_DESTINATION,
                                  gateway_resource(q->r, ARN_TARGET, s->name, NULL));
     }
