@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/json_reader.h"
+#include "base/json_tree.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
@@ -10,7 +11,6 @@
 #include "lib/delivery/spec/heartbeat.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/spec.h"
-#include "lib/iam/tree.h"
 
 enum {
     LANE_WHOLE, /* the ids of lanes that are no shards or workers */

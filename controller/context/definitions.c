@@ -2,7 +2,7 @@
 
 #include "base/cleanup.h"
 #include "base/json_reader.h"
-#include "lib/iam/tree.h"
+#include "base/json_tree.h"
 
 #define DESCRIBE ACCESS_firehose_DescribeDeliveryStream
 #define RUN      ACCESS_weir_RunDelivery

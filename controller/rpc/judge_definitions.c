@@ -3,6 +3,7 @@
  * has rejected the call. */
 #include "base/cleanup.h"
 #include "base/json_reader.h"
+#include "base/json_tree.h"
 #include "base/stream_name.h"
 #include "controller/context/definitions.h"
 #include "controller/rpc/judgment.h"
@@ -10,7 +11,6 @@
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 #include "lib/iam/rights/resource.h"
-#include "lib/iam/tree.h"
 
 struct asking {
     struct judgment *j;

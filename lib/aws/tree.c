@@ -4,50 +4,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/json_reader.h"
+#include "base/json_tree.h"
 
 enum { DIGITS = 48 };
 
-static enum status read_items(struct json_reader *json, struct value *into, uint8_t end)
+static enum status convert_scalar(struct bytes source, struct value *out)
 {
-    json->at++;
-    if (json_take(json, end)) {
+    if (source.data[0] == 't' || source.data[0] == 'f') {
+        out->kind = VALUE_BOOL;
+        out->truth = source.data[0] == 't';
         return STATUS_OK;
     }
-    do {
-        struct bytes name = {0};
-        struct value *item = NULL;
-        enum status status = end == '}' ? json_read_name(json, &name) : STATUS_OK;
-        status = status == STATUS_OK ? tree_read_value(json, &item) : status;
-        if (status != STATUS_OK) {
-            return status;
-        }
-        if (item->kind != VALUE_NULL) {
-            value_append(into, name, item);
-        }
-    } while (json_take(json, ','));
-    return json_take(json, end) ? STATUS_OK : STATUS_INVALID;
-}
-
-static enum status read_scalar(struct json_reader *json, uint8_t first, struct value *out)
-{
-    if (first == '"') {
-        out->kind = VALUE_STRING;
-        return json_read_string(json, &out->bytes);
+    if (source.data[0] == 'n') {
+        return STATUS_OK;
     }
-    if (first == 't' || first == 'f') {
-        out->kind = VALUE_BOOL;
-        out->truth = first == 't';
-        return json_take_word(json, first == 't' ? "true" : "false") ? STATUS_OK : STATUS_INVALID;
-    }
-    if (first == 'n') {
-        return json_take_word(json, "null") ? STATUS_OK : STATUS_INVALID;
-    }
-    if (first != '-' && (first < '0' || first > '9')) { /* also at the end of the text */
-        return STATUS_INVALID;
-    }
+    struct json_reader json = {.at = source.data, .end = source.data + source.size};
     struct json_decimal number;
-    enum status status = json_read_number(json, &number);
+    enum status status = json_read_number(&json, &number);
     out->kind = VALUE_INT;
     out->number = status == STATUS_OK ? json_integer(&number, 0) : 0;
     if (status == STATUS_OK && number.exponent < 0) {
@@ -63,25 +36,42 @@ static enum status read_scalar(struct json_reader *json, uint8_t first, struct v
     return status;
 }
 
-enum status tree_read_value(struct json_reader *json, struct value **out)
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the reader allowed */
+static enum status convert(struct arena *arena, const struct node *node, struct value **out)
 {
-    uint8_t first = json_peek(json);
-    struct value *value = value_new(json->arena, first == '{'   ? VALUE_STRUCT
-                                                 : first == '[' ? VALUE_LIST
-                                                                : VALUE_NULL);
+    static const enum value_kind kinds[] = {[NODE_OBJECT] = VALUE_STRUCT,
+                                            [NODE_LIST] = VALUE_LIST,
+                                            [NODE_STRING] = VALUE_STRING,
+                                            [NODE_OTHER] = VALUE_NULL};
+    struct value *value = *out = value_new(arena, kinds[node->kind]);
     if (value == NULL) {
         return STATUS_NO_MEMORY;
     }
-    *out = value;
-    if (first != '{' && first != '[') {
-        return read_scalar(json, first, value);
+    if (node->kind == NODE_STRING) {
+        value->bytes = node->text;
     }
-    if (json->depth == json->depth_max) {
-        return STATUS_INVALID;
+    NODE_FOR_EACH(member, node)
+    {
+        struct value *item = NULL;
+        enum status status = convert(arena, member, &item);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        if (item->kind != VALUE_NULL) {
+            value_append(value, member->name, item);
+        }
     }
-    json->depth++;
-    enum status status = read_items(json, value, first == '{' ? '}' : ']');
-    json->depth--;
+    return node->kind == NODE_OTHER ? convert_scalar(node->source, value) : STATUS_OK;
+}
+
+enum status tree_read_value(struct json_reader *json, struct value **out)
+{
+    struct arena nodes = {.limit = 2 * json->arena->limit}; /* a node is larger than a value */
+    struct node root;
+    enum status status = node_read(json, &nodes, &root);
+    status = status == STATUS_OK ? convert(json->arena, &root, out) : status;
+    json->arena->failed |= nodes.failed;
+    arena_release(&nodes);
     return status;
 }
 

@@ -1,12 +1,12 @@
 /* What the files of this folder share. */
 #pragma once
 
+#include "base/json_tree.h"
 #include "base/network.h"
 #include "lib/aws/api_error.h" /* PRINT_BYTES */
 #include "lib/iam/iam.h"
 #include "lib/iam/operand.h"
 #include "lib/iam/template.h"
-#include "lib/iam/tree.h"
 
 /* ---- keys and actions ---- */
 

@@ -16,7 +16,7 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/json_reader.h"
-#include "lib/iam/tree.h"
+#include "base/json_tree.h"
 
 enum { RESPONSE_BYTES = 8192 };
 

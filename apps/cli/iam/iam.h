@@ -2,7 +2,7 @@
 #pragma once
 
 #include "apps/cli/common/program.h"
-#include "lib/iam/tree.h"
+#include "base/json_tree.h"
 
 /* "Action=GetUser&UserName=ann", as it grows. */
 struct form_text {

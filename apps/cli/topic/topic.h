@@ -3,8 +3,8 @@
 
 #include "apps/cli/common/values.h"
 #include "base/hex.h"
+#include "base/json_tree.h"
 #include "lib/access/arn.h"
-#include "lib/iam/tree.h"
 
 /* Accepts an ARN, too. */
 const char *topic_name_of(const char *word);

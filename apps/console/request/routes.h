@@ -1,7 +1,7 @@
 /* The routes of api.def, and the parameters of a request checked against them. Pure. */
 #pragma once
 
-#include "lib/iam/tree.h"
+#include "base/json_tree.h"
 
 #define API_PREFIX "/api/v1"
 

@@ -1,9 +1,8 @@
-/* A JSON text as a small tree, for documents whose every member counts: a name that is there twice
- * is a fault, and so is what follows the end. Everything borrows from the text. Pure. */
+/* A JSON text as a tree. Everything borrows from the text. Pure. */
 #pragma once
 
 #include "base/arena.h"
-#include "base/bytes.h"
+#include "base/json_reader.h"
 
 enum node_kind {
     NODE_OBJECT,
@@ -28,7 +27,12 @@ struct node {
 
 enum { NODE_MEMBERS_MAX = 512 };
 
-/* INVALID with *error: no JSON, deeper than depth_max, or a name twice. */
+/* The next value of a reader, within its depth_max. Nodes are taken from `nodes`, and texts that had
+ * escapes from the reader's arena. INVALID, NO_MEMORY. */
+NODISCARD enum status node_read(struct json_reader *json, struct arena *nodes, struct node *out);
+
+/* A whole document whose every member counts. INVALID with *error: no JSON, deeper than depth_max,
+ * a name twice, or an object with more than NODE_MEMBERS_MAX. */
 NODISCARD enum status node_parse(struct arena *arena, struct bytes text, unsigned depth_max,
                                  const struct node **out, struct error *error);
 

@@ -1,10 +1,9 @@
-#include "lib/iam/tree.h"
-
-#include "base/json_reader.h"
-#include "lib/aws/api_error.h" /* PRINT_BYTES */
+#include "base/json_tree.h"
 
 struct reading {
     struct json_reader json;
+    struct arena *nodes;
+    bool has_unique_names;
     const uint8_t *start;
     struct error *error;
 };
@@ -40,7 +39,7 @@ NODISCARD static enum status read_members(struct reading *reading, unsigned dept
         return STATUS_OK;
     }
     do {
-        struct node *one = arena_take(json->arena, sizeof(*one));
+        struct node *one = arena_take(reading->nodes, sizeof(*one));
         if (one == NULL) {
             return STATUS_NO_MEMORY;
         }
@@ -50,9 +49,9 @@ NODISCARD static enum status read_members(struct reading *reading, unsigned dept
             if (status != STATUS_OK) {
                 return status == STATUS_INVALID ? no_json(reading) : status;
             }
-            if (is_there(out->first, one->name)) {
+            if (reading->has_unique_names && is_there(out->first, one->name)) {
                 return error_set(reading->error, STATUS_INVALID, "\"%.*s\" is there twice",
-                                 PRINT_BYTES(one->name));
+                                 (int)one->name.size, (const char *)one->name.data);
             }
         }
         enum status status = read_node(reading, depth, one);
@@ -61,7 +60,8 @@ NODISCARD static enum status read_members(struct reading *reading, unsigned dept
         }
         *tail = one;
         tail = &one->next;
-        if (++out->count > NODE_MEMBERS_MAX && out->kind == NODE_OBJECT) {
+        if (++out->count > NODE_MEMBERS_MAX && out->kind == NODE_OBJECT &&
+            reading->has_unique_names) {
             return error_set(reading->error, STATUS_INVALID, "an object has more than %d members",
                              NODE_MEMBERS_MAX);
         }
@@ -91,11 +91,23 @@ static enum status read_node(struct reading *reading, unsigned depth, struct nod
     return status;
 }
 
+enum status node_read(struct json_reader *json, struct arena *nodes, struct node *out)
+{
+    struct error error;
+    struct reading reading = {.json = *json, .nodes = nodes, .start = json->at, .error = &error};
+    *out = (struct node){0};
+    enum status status = read_node(&reading, json->depth_max - json->depth, out);
+    json->at = reading.json.at;
+    return status;
+}
+
 enum status node_parse(struct arena *arena, struct bytes text, unsigned depth_max,
                        const struct node **out, struct error *error)
 {
     struct reading reading = {
         .json = {.at = text.data, .end = text.data + text.size, .arena = arena, .depth_max = 1},
+        .nodes = arena,
+        .has_unique_names = true,
         .start = text.data,
         .error = error};
     struct node *root = arena_take(arena, sizeof(*root));
