@@ -2,14 +2,11 @@
  * with which they may do something, and nobody's policies. */
 #include "controller/context/rights.h"
 
-#include <assert.h>
-
 #include "base/arena.h"
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/context/definitions.h"
 #include "controller/context/engine.h"
-#include "controller/state/keyring.h"
 #include "proto/route/image.h"
 
 static void take(const Weir__RightsRow *row, void *context)
@@ -23,7 +20,6 @@ static void take(const Weir__RightsRow *row, void *context)
 
 static void take_key(const Weir__RingKey *key, void *context)
 {
-    static_assert((int)RING_ALIASES_MAX <= (int)RIGHTS_KEY_ALIASES_MAX, "policies see all aliases");
     Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
     row.kind = WEIR__RIGHTS_ROW__KIND__KEY;
     row.name = key->id;

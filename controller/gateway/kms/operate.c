@@ -7,6 +7,7 @@
 #include "lib/aws/tree.h"
 
 enum { ROTATION_DAYS = 365 };
+_Static_assert((int)RING_ALIASES_MAX <= (int)RIGHTS_KEY_ALIASES_MAX, "policies see all aliases");
 
 #define ACTION(NAME) WEIR__RING_CONTROL__ACTION__##NAME
 

@@ -1,0 +1,90 @@
+/* GET_RIGHTS: users, policies and keys, for brokers. */
+#include <stdlib.h>
+
+#include "base/cleanup.h"
+#include "controller/context/rights.h"
+#include "controller/gateway/requests.h"
+#include "controller/gateway/rights.h"
+
+enum { PART_BYTES = 1024 * 1024, PART_ROWS = 4096 };
+
+struct part {
+    struct session_call *call;
+    Weir__RightsRows message;
+    Weir__RightsRow *row[PART_ROWS];
+    size_t bytes;
+};
+
+static void send_part(struct part *part, bool is_last)
+{
+    struct session_payload payload = {.body = &part->message.base};
+    part->message.partial = !is_last;
+    if (is_last) {
+        session_reply(part->call, payload);
+    } else {
+        status_ignore(session_reply_more(part->call, payload), "the broker asks again");
+    }
+    part->message.n_rows = 0;
+    part->message.full = false;
+    part->bytes = 0;
+}
+
+/* Only what is in force: of a policy its first version. */
+static Weir__RightsRow *copy_for_brokers(const Weir__RightsRow *row, size_t *out_bytes)
+{
+    Weir__RightsRow shorter = *row;
+    if (row->kind == WEIR__RIGHTS_ROW__KIND__POLICY && row->n_documents > 1) {
+        shorter.n_documents = 1;
+    }
+    AUTO(free_pointer) uint8_t *packed = malloc(weir__rights_row__get_packed_size(&shorter) + 1);
+    *out_bytes = packed == NULL ? 0 : weir__rights_row__pack(&shorter, packed);
+    return packed == NULL ? NULL : weir__rights_row__unpack(NULL, *out_bytes, packed);
+}
+
+static void add_to_part(const Weir__RightsRow *row, void *context)
+{
+    struct part *part = context;
+    size_t bytes = 0;
+    Weir__RightsRow *copy = copy_for_brokers(row, &bytes);
+    if (copy == NULL) {
+        part->message.version = 0; /* it asks again */
+        return;
+    }
+    if (part->bytes + bytes > PART_BYTES || part->message.n_rows == PART_ROWS) {
+        Weir__RightsRow **rows = part->message.rows;
+        size_t count = part->message.n_rows;
+        send_part(part, false);
+        for (size_t i = 0; i < count; i++) {
+            weir__rights_row__free_unpacked(rows[i], NULL);
+        }
+    }
+    part->row[part->message.n_rows++] = copy;
+    part->bytes += bytes;
+}
+
+void handle_get_rights(struct controller *c, struct session_call *call, Weir__GetRights *in)
+{
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    bool is_full = in->version > settings->rights_version || in->version < settings->rights_since;
+    const struct rights *rights = rights_now(c);
+    AUTO(free_pointer) struct part *part = calloc(1, sizeof(*part));
+    if (part == NULL || rights_version(rights) == RIGHTS_UNKNOWN) {
+        reply_no_memory(call);
+        return;
+    }
+    part->call = call;
+    weir__rights_rows__init(&part->message);
+    part->message.version = settings->rights_version;
+    part->message.full = is_full || in->version == 0;
+    part->message.rows = part->row;
+    db_rights_each(c->db, is_full ? 0 : in->version, add_to_part, part);
+    for (size_t i = 0; in->with_keys && i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY);
+         i++) {
+        add_to_part(rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i), part);
+    }
+    size_t count = part->message.n_rows;
+    send_part(part, true);
+    for (size_t i = 0; i < count; i++) {
+        weir__rights_row__free_unpacked(part->row[i], NULL);
+    }
+}
