@@ -98,15 +98,41 @@ int run_topic_delete(struct program *program, const char *const *words)
     return status == WEIR_OK ? print_outcome(&calls, NULL) : program_error(program, &calls.error);
 }
 
+/* The short names of endpoints. */
+struct kind {
+    const char *prefix, *protocol;
+    enum arn_kind arn;
+};
+
+static const struct kind *kind_of(const char *word)
+{
+    static const struct kind kinds[] = {{"function:", "lambda", ARN_FUNCTION},
+                                        {"stream:", "kinesis", ARN_STREAM},
+                                        {"delivery:", "firehose", ARN_DELIVERY},
+                                        {"", "sqs", ARN_QUEUE}};
+    const struct kind *kind = kinds;
+    while (strncmp(word, kind->prefix, strlen(kind->prefix)) != 0) {
+        kind++;
+    }
+    return kind;
+}
+
+/* The ARNs are compared from behind the account on. */
+bool topic_has_short_name(const struct weir_topic_subscription *subscription, const char *word)
+{
+    const struct kind *kind = kind_of(word);
+    char arn[ARN_BYTES];
+    const char *tail =
+        strchr(arn_format((struct arn_scope){"", "*"}, kind->arn, word + strlen(kind->prefix), arn),
+               '*') +
+        1;
+    size_t size = strlen(subscription->endpoint);
+    return strcmp(subscription->protocol, kind->protocol) == 0 && size > strlen(tail) &&
+           strcmp(subscription->endpoint + size - strlen(tail), tail) == 0;
+}
+
 static void add_endpoint(struct topic_calls *calls, const char *word)
 {
-    static const struct kind {
-        const char *prefix, *protocol;
-        enum arn_kind arn;
-    } kinds[] = {{"function:", "lambda", ARN_FUNCTION},
-                 {"stream:", "kinesis", ARN_STREAM},
-                 {"delivery:", "firehose", ARN_DELIVERY},
-                 {"", "sqs", ARN_QUEUE}};
     static const char arn[] = "arn:aws:";
     bool is_arn = strncmp(word, arn, strlen(arn)) == 0;
     if (is_arn || strstr(word, "://") != NULL) {
@@ -115,10 +141,7 @@ static void add_endpoint(struct topic_calls *calls, const char *word)
         json_string(&calls->input, "Endpoint", word);
         return;
     }
-    const struct kind *kind = kinds;
-    while (strncmp(word, kind->prefix, strlen(kind->prefix)) != 0) {
-        kind++;
-    }
+    const struct kind *kind = kind_of(word);
     json_string(&calls->input, "Protocol", kind->protocol);
     json_string(&calls->input, "Endpoint",
                 topic_calls_arn(calls, kind->arn, word + strlen(kind->prefix)));

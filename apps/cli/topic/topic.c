@@ -327,30 +327,10 @@ static int change(const struct values *values, const struct weir_topic_request *
     return code;
 }
 
-/* "function:NAME", "stream:NAME" or "delivery:NAME", as `topic subscribe` takes them. */
-static bool has_short_name(const char *arn, const char *word)
-{
-    static const struct {
-        const char *prefix, *in_arn;
-    } kinds[] = {
-        {"function:", ":function:"}, {"stream:", ":stream/"}, {"delivery:", ":deliverystream/"}};
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        const char *found = strstr(arn, kinds[i].in_arn);
-        size_t size = strlen(kinds[i].prefix);
-        if (found != NULL && strncmp(word, kinds[i].prefix, size) == 0) {
-            return strcmp(found + strlen(kinds[i].in_arn), word + size) == 0;
-        }
-    }
-    return false;
-}
-
 static bool has_endpoint(const struct weir_topic_subscription *subscription, const char *word)
 {
-    return strcmp(subscription->endpoint, word) == 0 ||
-           has_short_name(subscription->endpoint, word) ||
-           strcmp(subscription->endpoint, url_shown(word).text) == 0 ||
-           (strcmp(subscription->protocol, "sqs") == 0 &&
-            strcmp(topic_name_of(subscription->endpoint), word) == 0);
+    return strcmp(subscription->endpoint, word) == 0 || topic_has_short_name(subscription, word) ||
+           strcmp(subscription->endpoint, url_shown(word).text) == 0;
 }
 
 int topic_find_subscription(const struct program *program, const char *topic, const char *word,

@@ -8,6 +8,8 @@
 
 /* Accepts an ARN, too. */
 const char *topic_name_of(const char *word);
+/* Whether `topic subscribe` takes the word for this endpoint: a queue's name, or "KIND:NAME". */
+bool topic_has_short_name(const struct weir_topic_subscription *subscription, const char *word);
 /* The ID of the subscription that a user has named by its ID, ARN, endpoint or queue. */
 int topic_find_subscription(const struct program *program, const char *topic, const char *word,
                             char out[UUID_TEXT_BYTES]);
