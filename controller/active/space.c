@@ -1,11 +1,96 @@
 /* SPACE: which streams, queues and topics take the brokers' disks, by the leaders' last reports. */
+#include <stdio.h>
+
 #include "base/array.h"
+#include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/context/rights.h"
 
 enum { PAGE_TOPICS = 500, QUEUES_MAX = 10000, HOUR_MS = 3600 * 1000 };
+
+enum { PEAKS_MAX = 128, PEAK_MIN_BYTES = 1024 * 1024, SAMPLE_MS = 2000, SETTLE_MS = 15000 };
+
+/* ---- former backlogs: a ledger does not know whose its dead bytes are ---- */
+
+/* The most that a queue has had in a ledger, while the ledger may still have it. */
+struct peak {
+    uint64_t queue, bytes;      /* no bytes: the place is free */
+    uint64_t risen_ms, held_ms; /* the second: when it last had half of that */
+    uint32_t ledger;
+    char name[FLOW_NAME_BYTES];
+};
+
+static void note_backlog(struct controller *c, uint32_t ledger, const Weir__QueueLoads__Part *part)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct peak *peaks = duty_state(c, DUTY_SPACE), *peak = peaks;
+    for (struct peak *other = peaks; other < peaks + PEAKS_MAX; other++) {
+        if (other->ledger == ledger && other->queue == part->queue) {
+            peak = other;
+            peak->held_ms = part->bytes >= peak->bytes / 2 ? controller_now(c) : peak->held_ms;
+            break;
+        }
+        peak = other->bytes < peak->bytes ? other : peak;
+    }
+    const Weir__QueueRow *row =
+        part->bytes > peak->bytes ? db_queue_find(c->db, part->queue, "", &arena) : NULL;
+    if (row != NULL && row->kind != WEIR__QUEUE_ROW__KIND__STREAM) {
+        *peak = (struct peak){.queue = part->queue,
+                              .bytes = part->bytes,
+                              .risen_ms = controller_now(c),
+                              .held_ms = controller_now(c),
+                              .ledger = ledger};
+        (void)snprintf(peak->name, sizeof(peak->name), "%s", row->name);
+    }
+}
+
+static bool is_freed(struct controller *c, const struct peak *peak)
+{
+    const struct db_stream *stream = watch_stream(c->watch, peak->ledger);
+    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, peak->ledger);
+    uint64_t now_ms = controller_now(c), bytes = 0;
+    return stream == NULL || attributes == NULL ||
+           now_ms > peak->held_ms + attributes->ledger_keep_s * UINT64_C(1000) + SETTLE_MS ||
+           (now_ms > peak->risen_ms + SETTLE_MS && sizes_of_stream(c, stream, &bytes) &&
+            bytes < peak->bytes / 2);
+}
+
+static uint64_t tick(struct controller *c)
+{
+    struct peak *peaks = duty_state(c, DUTY_SPACE);
+    size_t count = 0;
+    const struct db_stream *streams = watch_streams(c->watch, &count);
+    for (struct peak *peak = peaks; peak < peaks + PEAKS_MAX; peak++) {
+        if (peak->bytes > 0 && is_freed(c, peak)) {
+            *peak = (struct peak){0};
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        const Weir__QueueLoads__Ledger *report =
+            stream_is_ledger(streams[i].name)
+                ? ledgers_last_report(c, db_shard_id(streams[i].id, 0))
+                : NULL;
+        for (size_t k = 0; report != NULL && k < report->n_parts; k++) {
+            if (report->parts[k]->bytes >= PEAK_MIN_BYTES) {
+                note_backlog(c, streams[i].id, report->parts[k]);
+            }
+        }
+    }
+    return controller_now(c) + SAMPLE_MS;
+}
+
+static uint64_t begin(struct controller *c)
+{
+    return controller_now(c) + SAMPLE_MS;
+}
+
+const struct duty space_duty = {.state_bytes = PEAKS_MAX * sizeof(struct peak),
+                                .begin = begin,
+                                .tick = tick};
+
+/* ---- SPACE ---- */
 
 struct page {
     struct controller *c;
@@ -42,6 +127,28 @@ static void add_queues(struct page *page, uint32_t ledger)
     }
 }
 
+static void add_former_backlogs(struct page *page, const Weir__Space__Log *log)
+{
+    const Weir__QueueLoads__Ledger *report =
+        ledgers_last_report(page->c, db_shard_id(log->stream, 0));
+    struct peak *peaks = duty_state(page->c, DUTY_SPACE);
+    for (struct peak *peak = peaks; report != NULL && peak < peaks + PEAKS_MAX; peak++) {
+        uint64_t bytes = peak->ledger == log->stream ? peak->bytes : 0;
+        for (size_t i = 0; bytes > 0 && i < report->n_parts; i++) {
+            bytes -= report->parts[i]->queue == peak->queue
+                         ? min_u64(bytes, report->parts[i]->bytes)
+                         : 0;
+        }
+        bytes = min_u64(bytes, log->bytes - min_u64(log->bytes, report->live_bytes));
+        if (bytes >= PEAK_MIN_BYTES) {
+            add_user(page, (Weir__Space__User){.stream = log->stream,
+                                               .name = peak->name,
+                                               .bytes = bytes,
+                                               .deleted = true});
+        }
+    }
+}
+
 static bool may_list(struct page *page, const struct session_call *call, enum access_rule rule)
 {
     return rights_probe(page->c, call, rule,
@@ -69,6 +176,7 @@ static void add_logs(struct page *page, const struct session_call *call)
         page->reply.logs[page->reply.n_logs++] = &logs[i];
         if (shows_queues && stream_is_ledger(stream->name)) {
             add_queues(page, stream->id);
+            add_former_backlogs(page, &logs[i]);
         }
     }
     page->reply.next = 1;
@@ -115,6 +223,7 @@ void handle_space(struct controller *c, struct session_call *call, Weir__GetSpac
 {
     struct page page = {.c = c, .reply = WEIR__SPACE__INIT};
     if (in->page == 0) {
+        (void)tick(c); /* what is shown once keeps its name */
         add_logs(&page, call);
     } else if (may_list(&page, call, ACCESS_sns_ListTopics)) {
         add_topics(&page, in->page);

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/core/lag/lag.h"
 
@@ -330,21 +331,57 @@ static void on_trimmed(struct controller *c, struct session_call *call, struct b
     reply_empty(call);
 }
 
+/* 0: there is none. */
+static uint32_t find_ledger(const struct controller *c, const char *name)
+{
+    size_t count = 0;
+    const struct db_stream *streams = watch_streams(c->watch, &count);
+    for (size_t i = 0; i < count && stream_is_ledger(name); i++) {
+        if (strcmp(streams[i].name, name) == 0) {
+            return streams[i].id;
+        }
+    }
+    return 0;
+}
+
+static void order_trim(struct controller *c, struct session_call *call, const Weir__TopicTrim *in,
+                       Weir__CmdTopic__Free *order)
+{
+    Weir__CmdTopic topic = WEIR__CMD_TOPIC__INIT;
+    Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
+    Weir__Command command = COMMAND(QUEUE, queue, &queue);
+    order->is_ordered = true;
+    topic.free = order;
+    queue.topic = &topic;
+    command.request = in->request;
+    command_for_call(c, call, &command, WEIGHT, on_trimmed);
+}
+
 void handle_topic_trim(struct controller *c, struct session_call *call, Weir__TopicTrim *in)
 {
     AUTO(trim_release) struct trim trim = {0};
     uint64_t now_ms = controller_clock_ms(c);
+    uint64_t before_ms = now_ms - min_u64(now_ms, in->keep_ms);
+    uint32_t ledger = in->undelivered ? 0 : find_ledger(c, in->stream);
+    if (ledger != 0) {
+        weir__cmd_topic__free__init(&trim.order);
+        trim.order.stream = ledger;
+        trim.order.before_ms = before_ms;
+        order_trim(c, call, in, &trim.order);
+        return;
+    }
     const Weir__TopicStream *stream = db_topic_stream_seek(c->db, 0, &trim.arena);
     while (stream != NULL && strcmp(stream->name, in->stream) != 0) {
         stream = db_topic_stream_seek(c->db, stream->stream + 1, &trim.arena);
     }
     if (stream == NULL) {
         session_reply_error(call, STATUS_NOT_FOUND, NULL,
-                            "%.100s is not a stream of topics: 'weirctl space' lists them",
-                            in->stream);
+                            "%.100s is not a %s: 'weirctl space' lists them", in->stream,
+                            stream_is_ledger(in->stream) && !in->undelivered ? "ledger"
+                                                                             : "stream of topics");
         return;
     }
-    if (!trim_all(c, stream->stream, now_ms - min_u64(now_ms, in->keep_ms), &trim)) {
+    if (!trim_all(c, stream->stream, before_ms, &trim)) {
         session_reply_error(call, STATUS_UNAVAILABLE, NULL,
                             "a shard of %s has not been reported by a leader", stream->name);
         return;
@@ -352,12 +389,5 @@ void handle_topic_trim(struct controller *c, struct session_call *call, Weir__To
     if (!in->undelivered) {
         spare_owed(c, stream, &trim);
     }
-    Weir__CmdTopic topic = WEIR__CMD_TOPIC__INIT;
-    Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
-    Weir__Command command = COMMAND(QUEUE, queue, &queue);
-    trim.order.is_ordered = true;
-    topic.free = &trim.order;
-    queue.topic = &topic;
-    command.request = in->request;
-    command_for_call(c, call, &command, WEIGHT, on_trimmed);
+    order_trim(c, call, in, &trim.order);
 }

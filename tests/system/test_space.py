@@ -112,6 +112,24 @@ def test_a_trim_spares_what_a_subscriber_lacks_unless_told_otherwise(cluster, ad
     assert "not a stream of topics" in cluster.run("weirctl", "topic", "trim", topic, "--keep", "0", check=False).stderr
 
 
+def test_a_deleted_queues_space_has_its_name_and_can_be_freed(cluster):
+    for name in "big", "neighbour":
+        cluster.run("weir", "queue", "create", name, "--keep", "3h")
+    cluster.run("weir", "queue", "send", "neighbour", stdin="consumed\n")
+    cluster.run("weir", "queue", "receive", "neighbour")
+    cluster.run("weir", "queue", "send", "neighbour", stdin="alive\n")
+    cluster.run("weir", "queue", "send", "big", stdin=lines(12))
+    log = log_with(cluster, "big", 12)
+    cluster.run("weir", "queue", "purge", "big")
+    cluster.run("weir", "queue", "delete", "big")
+    wait_for("its former owner", 30, lambda: "big (deleted messages)" in cluster.run("weirctl", "space").stdout)
+    cluster.run("weirctl", "queue", "trim", log, "--keep", "0")
+    shrinks(cluster, log, 6)
+    assert cluster.run("weir", "queue", "receive", "neighbour").stdout == "alive\n"
+    for wrong in "neighbour", "_weir_ledger@999":
+        assert "not a ledger" in cluster.run("weirctl", "queue", "trim", wrong, "--keep", "0", check=False).stderr
+
+
 @pytest.fixture
 def small(bin_dir):
     try:

@@ -1,22 +1,23 @@
-/* weirctl space, and topic trim. */
+/* weirctl space, queue trim and topic trim. */
 #include "apps/cli/common/text.h"
 #include "apps/cli/common/values.h"
 #include "base/minmax.h"
+#include "base/stream_name.h"
 
 enum { LOGS_SHOWN = 20 };
 #define KEEP_MS_MAX (UINT64_C(365) * 24 * 3600 * 1000)
 
 static const struct kind {
-    const char *name, *user, *advice;
+    const char *name, *user, *deleted, *advice;
 } kinds[] = {
-    [WEIR_SPACE_STREAM] = {"stream", "",
+    [WEIR_SPACE_STREAM] = {"stream", "", "",
                            "a stream: weirctl stream retention STREAM DURATION, or stream delete"},
     [WEIR_SPACE_QUEUES] =
-        {"ledger", "queue",
+        {"ledger", "queue", " (deleted messages)",
          "a queue:  consume it, or weir queue purge QUEUE. A ledger also has deleted messages\n"
-         "            for their queues' --keep, unless a disk is low"},
+         "            for their queues' --keep: weirctl queue trim NAME --keep DURATION"},
     [WEIR_SPACE_TOPICS] =
-        {"topics", "topic",
+        {"topics", "topic", " (deleted)",
          "topics:   weirctl topic trim NAME --keep DURATION, or topic delete for all that share it"},
 };
 
@@ -50,7 +51,8 @@ static void add_rows(struct table *table, const struct weir_space_log *log)
     for (const struct weir_space_user *user = log->users; user < log->users + log->user_count;
          user++) {
         text_size(user->bytes, size);
-        table_add(table, TABLE_PLAIN, "  %s%s", user->name, user->deleted ? " (deleted)" : "");
+        table_add(table, TABLE_PLAIN, "  %s%s", user->name,
+                  user->deleted ? kinds[log->kind].deleted : "");
         table_add(table, TABLE_FAINT, "%s", kinds[log->kind].user);
         table_add(table, TABLE_FAINT, "%s%s", user->estimated ? "~" : "", size);
     }
@@ -107,22 +109,27 @@ int run_space(struct program *program, const char *const *words)
     return code;
 }
 
-int run_topic_trim(struct program *program, const char *const *words)
+static int run_trim(struct program *program, const char *stream, bool is_ledger)
 {
     struct values values = {.program = program};
     struct weir_error error;
     const char *keep = values_text(&values, "--keep");
-    const struct weir_trim trim = {.stream = words[0],
+    const struct weir_trim trim = {.stream = stream,
                                    .keep_ms = values_duration(&values, "--keep", KEEP_MS_MAX, 0),
-                                   .undelivered = values_text(&values, "--undelivered") != NULL};
+                                   .undelivered =
+                                       !is_ledger && values_text(&values, "--undelivered") != NULL};
     values_require(&values, keep != NULL, "--keep is required");
+    values_require(&values, stream_is_ledger(stream) == is_ledger,
+                   is_ledger ? "that is not a ledger: 'weirctl space' lists them"
+                             : "that is a ledger: use 'weirctl queue trim'");
     int code = values_finish(&values);
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    if (!program_confirm(
-            program, "Permanently delete %s messages older than %s of all topics in %s?",
-            trim.undelivered ? "delivered and undelivered" : "delivered", keep, trim.stream)) {
+    const char *which = trim.undelivered ? "delivered and undelivered" : "delivered";
+    if (!program_confirm(program, "Permanently delete %s messages older than %s of all %s in %s?",
+                         is_ledger ? "consumed" : which, keep, is_ledger ? "queues" : "topics",
+                         stream)) {
         return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
     }
     if (weir_topic_trim(program->client, &trim, program->timeout_ms, &error) != WEIR_OK) {
@@ -131,7 +138,7 @@ int run_topic_trim(struct program *program, const char *const *words)
     if (!program->json) {
         (void)printf(
             "the brokers are trimming %s%s\n", trim.stream,
-            trim.undelivered
+            trim.undelivered || is_ledger
                 ? ""
                 : ", up to the first message that a subscriber lacks: weirctl health names such subscribers, and --undelivered passes them");
         return EXIT_CODE_OK;
@@ -141,4 +148,14 @@ int run_topic_trim(struct program *program, const char *const *words)
     json_string(&json, "stream", trim.stream);
     json_object_end(&json);
     return program_print_json(program, &json);
+}
+
+int run_queue_trim(struct program *program, const char *const *words)
+{
+    return run_trim(program, words[0], true);
+}
+
+int run_topic_trim(struct program *program, const char *const *words)
+{
+    return run_trim(program, words[0], false);
 }

@@ -168,7 +168,11 @@ void leadership_update_conditions(struct leadership *l)
         c->checked_ms = ledgers_cluster_ms(set);
         c->own_clock_ms = clock_unix_ms();
         l->replicas = set->options.replicas(set->options.context, l->shard);
+        uint64_t trimmed_ms = min_u64(stream->attributes->trim_before_ms, c->checked_ms);
         c->keep_ms = stream->attributes->ledger_keep_s * UINT64_C(1000);
+        if (trimmed_ms != 0) { /* by weirctl queue trim */
+            c->keep_ms = min_u64(c->keep_ms, c->checked_ms - trimmed_ms);
+        }
         c->clock_confirmed = l->replicas.clock_confirmed;
         c->disk_low = l->replicas.disk_low;
         c->disk_full = l->replicas.disk_full && !has_room_to_carry(l, stats.live_bytes);

@@ -291,6 +291,21 @@ static void trim_stream(struct queue_change *c, const Weir__CmdTopic__Free *in)
     }
 }
 
+/* It gets no offsets: only its leader knows what is alive, and it stops keeping the rest for replay. */
+static void trim_ledger(struct queue_change *c, const Weir__CmdTopic__Free *in)
+{
+    struct db_ledger ledger;
+    Weir__StreamAttributes *stored =
+        db_ledger_get(c->db, in->stream, &ledger) ? db_attributes_get(c->db, in->stream) : NULL;
+    if (stored != NULL && in->before_ms > stored->trim_before_ms) {
+        stored->trim_before_ms = in->before_ms;
+        db_attributes_put(c->db, in->stream, stored);
+        db_event(c->db, DB_TOPIC_QUEUE, "", "the deleted messages in ledger %u were trimmed",
+                 in->stream);
+    }
+    weir__stream_attributes__free_unpacked(stored, NULL);
+}
+
 void topic_free_stream(struct queue_change *c, const Weir__CmdTopic__Free *in)
 {
     Weir__TopicRow *row = db_topic_get(c->db, in->topic, &c->arena);
@@ -298,5 +313,7 @@ void topic_free_stream(struct queue_change *c, const Weir__CmdTopic__Free *in)
         leave_stream(c, row, in);
     } else if (in->n_trim_offsets > 0) {
         trim_stream(c, in);
+    } else if (in->is_ordered) {
+        trim_ledger(c, in);
     }
 }
