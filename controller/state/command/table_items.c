@@ -102,6 +102,14 @@ static void check_indexes(struct request *r, struct step *step)
     }
 }
 
+/* Each of up to 1,000 tables has this share whatever the others take, so a new application can start. */
+static bool is_within_share(struct request *r, const struct step *step, uint64_t size)
+{
+    enum { SHARES = 2000, SHARES_SINCE = 5 };
+    return step->table->bytes + size <= r->limits->bytes_max / SHARES &&
+           command_has_reached(r->db, SHARES_SINCE);
+}
+
 /* What a table may not grow by. Renewals go on: their numbers grow by a digit now and then. */
 static void check_limits(struct request *r, struct step *step)
 {
@@ -116,7 +124,8 @@ static void check_limits(struct request *r, struct step *step)
                          "tables of this cluster are for leases, not for data",
                          step->in->table, (unsigned long long)step->table->items);
     } else if (size > step->before.size + RENEWAL_BYTES &&
-               db_tables_bytes(r->db) + size > limits->bytes_max) {
+               db_tables_bytes(r->db) + size > limits->bytes_max &&
+               !is_within_share(r, step, size)) {
         step->out.code = WRITE_FULL;
         step->out.why =
             bytes_of_string("The tables of this cluster are full (tables-bytes): they are for "

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "controller/state/command/command.h"
+#include "controller/state/db/internal.h"
 #include "lib/dynamodb/write.h"
 #include "proto/schema/command.pb-c.h"
 #include "tests/support/test.h"
@@ -309,6 +310,23 @@ TEST_IN(begin, end, full_tables_take_renewals_and_nothing_larger)
     bytes_max = 1000000;
     assert_string_equal(write_one(other), "DONE");
     assert_string_equal(write_one(larger), "DONE");
+}
+
+TEST_IN(begin, end, a_small_table_has_its_share_when_others_have_taken_all)
+{
+    const struct one lease = {.kind = WRITE_PUT,
+                              .item = "{\"k\":{\"S\":\"shardId-000000000000\"}}"};
+    Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
+    Weir__Command command = WEIR__COMMAND__INIT;
+    make_table();
+    script.db->tables_bytes = bytes_max;
+    script.db->has_tables_bytes = true;
+    assert_non_null(strstr(write_one(lease), "FULL"));
+    reached.version = 5;
+    command.kind_case = WEIR__COMMAND__KIND_VERSION_REACHED;
+    command.version_reached = &reached;
+    assert_int_equal(apply(&command).status, STATUS_OK);
+    assert_string_equal(write_one(lease), "DONE");
 }
 
 struct seen {
