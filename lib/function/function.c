@@ -4,12 +4,15 @@
 
 enum { CONNECT_MS = 10000 };
 
-static size_t on_body(char *data, size_t size, size_t count, void *context)
+size_t invocation_receive(char *data, size_t size, size_t count, void *context)
 {
-    struct buf *body = context;
+    struct invocation *invocation = context;
+    struct exchange *http = &invocation->http;
     size_t more = size * count;
-    return body->size + more <= EVENT_BYTES_MAX && buf_append(body, data, more) == STATUS_OK ? more
-                                                                                             : 0;
+    invocation->is_too_large = invocation->is_too_large ||
+                               http->answer.size + more > http->answer_max ||
+                               buf_append(&http->answer, data, more) != STATUS_OK;
+    return invocation->is_too_large ? 0 : more;
 }
 
 enum status invocation_begin(struct invocation *invocation, CURL *curl,
@@ -28,12 +31,13 @@ enum status invocation_begin(struct invocation *invocation, CURL *curl,
         (ca.len > 0 && curl_easy_setopt(curl, CURLOPT_CAINFO_BLOB, &ca) != CURLE_OK)) {
         return STATUS_NO_MEMORY;
     }
+    http->answer_max = http->answer_max != 0 ? http->answer_max : EVENT_BYTES_MAX;
     (void)curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, http->headers);
     (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->event.size);
     (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, (const char *)request->event.data);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, &http->answer);
+    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, invocation_receive);
+    (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, invocation);
     (void)curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
     (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)INVOCATION_MS);
     (void)curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE,
@@ -62,9 +66,9 @@ enum status invocation_end(struct invocation *invocation, CURL *curl, CURLcode c
 {
     struct exchange *http = &invocation->http;
     (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
-    if (code == CURLE_WRITE_ERROR) {
-        return error_set(error, STATUS_UNAVAILABLE, "the response is larger than %d bytes",
-                         EVENT_BYTES_MAX);
+    if (invocation->is_too_large) {
+        return error_set(error, STATUS_UNAVAILABLE, "the response is larger than %zu bytes",
+                         http->answer_max);
     }
     if (code != CURLE_OK) {
         return error_set(

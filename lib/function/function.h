@@ -13,16 +13,21 @@ struct invocation_request {
     struct bytes event;
 };
 
-/* Zeroed at first, but for further headers. The caller ends with exchange_release(). */
+/* Zeroed at first, but for further headers and `http.answer_max` (0: Lambda's 6 MiB).
+ * The caller ends with exchange_release(). */
 struct invocation {
     struct exchange http; /* its code is 0 unless a whole response has come */
     bool is_refused;      /* the status or a header reports the failure */
+    bool is_too_large;
     char trouble[CURL_ERROR_SIZE];
 };
 
 /* NO_MEMORY. */
 NODISCARD enum status invocation_begin(struct invocation *invocation, CURL *curl,
                                        const struct invocation_request *request);
+/* Takes a part of the response's body, as libcurl's write function does. For a caller that sets its
+ * own after invocation_begin(). */
+size_t invocation_receive(char *data, size_t size, size_t count, void *context);
 /* `code` is the result of the transfer; for `ids` and `failed` see event_read_response(). UNAVAILABLE,
  * CANCELLED: there is no response. INVALID: it reports a failure, which the error may quote. */
 NODISCARD enum status invocation_end(struct invocation *invocation, CURL *curl, CURLcode code,

@@ -99,6 +99,15 @@ def test_an_exception_of_a_function_is_named(rig):
     expect(errors(rig, "throws", 1) == {b"x": "The function has failed: no key 'user'"}, errors(rig, "throws", 1))
 
 
+def test_a_reported_failure_is_no_success_even_with_records(rig):
+    def respond(path, headers, body):
+        return 200, {"records": [dict(one, result="Ok") for one in json.loads(body)["records"]], "errorType": "Sandbox.Timedout"}
+    rig.cluster.run("weirctl", "delivery", "target", "create", "timing-out", "--function", f"http://127.0.0.1:{serve(respond).server_port}")
+    create(rig, "times-out", "", [processor("Lambda", LambdaArn=f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:timing-out")])
+    put(rig, "times-out", b"x")
+    expect("Sandbox.Timedout" in errors(rig, "times-out", 1)[b"x"], errors(rig, "times-out", 1))
+
+
 def test_base64_may_have_line_ends(rig):
     def handle(event):
         return [dict(one, result="Ok", data=base64.encodebytes(b"y" * 100).decode()) for one in event["records"]]

@@ -9,20 +9,19 @@
 #include "base/json.h"
 #include "base/json_reader.h"
 #include "base/text.h"
-#include "lib/objects/exchange.h"
+#include "lib/function/function.h"
 
 enum {
     RECORDS_MAX = 5000,
     EXCEPTION_BYTES = 200,
     BYTES_DEFAULT = 1024 * 1024,
-    ANSWER_MS = 5 * 60 * 1000,
     ANSWER_MAX = 64 * 1024 * 1024,
 };
 
 /* ---- what it is asked ---- */
 
 /* A request, and what is needed to read its response. */
-struct invocation {
+struct transformation {
     const struct spec *spec;
     struct verdicts *verdicts;
     struct bytes *ids; /* of the records, in the verdicts' arena */
@@ -83,7 +82,7 @@ static struct bytes next_partition_key(struct reader *keys)
 
 /* The number behind the last dot of an id is the record's place in the request. */
 static enum status write_body(const struct parcel *parcel, const char *id,
-                              const struct invocation *call, struct buf *out)
+                              const struct transformation *call, struct buf *out)
 {
     struct arena *arena = &call->verdicts->arena;
     struct group_reader in = group_reader_at(parcel->group, parcel->first);
@@ -279,7 +278,7 @@ static enum status read_members(struct json_reader *json, const struct spec *spe
 }
 
 /* An element that belongs to no record of the request is passed over. */
-static enum status read_record(struct json_reader *json, const struct invocation *call)
+static enum status read_record(struct json_reader *json, const struct transformation *call)
 {
     struct verdict one = {0};
     struct reply reply = {0};
@@ -302,6 +301,13 @@ static enum status read_record(struct json_reader *json, const struct invocation
     return STATUS_OK;
 }
 
+static void fail_all(struct verdicts *verdicts, struct bytes why)
+{
+    for (size_t i = 0; i < verdicts->count; i++) {
+        reject(&verdicts->list[i], "Lambda.FunctionError", (const char *)why.data);
+    }
+}
+
 /* Lambda reports an exception with status 200 and {"errorMessage": ...}. */
 static enum status read_exception(struct json_reader *json, struct verdicts *verdicts)
 {
@@ -313,14 +319,13 @@ static enum status read_exception(struct json_reader *json, struct verdicts *ver
     message = utf8_cut(message, EXCEPTION_BYTES);
     struct bytes why = arena_format(&verdicts->arena, "The function has failed: %.*s",
                                     (int)message.size, (const char *)message.data);
-    for (size_t i = 0; i < verdicts->count; i++) {
-        reject(&verdicts->list[i], "Lambda.FunctionError", (const char *)why.data);
-    }
+    fail_all(verdicts, why);
     return STATUS_OK;
 }
 
-/* What is no answer leaves records without a verdict. */
-static enum status read_answer(const struct buf *answer, const struct invocation *call)
+/* What is no answer leaves records without a verdict. Of a failure only the message is read. */
+static enum status read_answer(const struct buf *answer, bool has_failed,
+                               const struct transformation *call)
 {
     struct json_reader json = {.at = answer->data,
                                .end = answer->data + answer->size,
@@ -331,7 +336,7 @@ static enum status read_answer(const struct buf *answer, const struct invocation
     while (more) {
         struct bytes name;
         enum status status = json_read_name(&json, &name);
-        if (status == STATUS_OK && bytes_equal(name, bytes_of_string("records")) &&
+        if (status == STATUS_OK && !has_failed && bytes_equal(name, bytes_of_string("records")) &&
             json_take(&json, '[') && !json_take(&json, ']')) {
             do {
                 status = read_record(&json, call);
@@ -358,37 +363,49 @@ void verdicts_release(struct verdicts *verdicts)
     *verdicts = (struct verdicts){0};
 }
 
+/* A failure that comes with status 200 is the verdict of all records. Others are worth a retry. */
+static enum status transform(CURL *curl, const struct target *target, struct bytes event,
+                             const struct transformation *call, struct error *error)
+{
+    struct arena *arena = &call->verdicts->arena;
+    struct invocation invocation = {.http.answer_max = ANSWER_MAX};
+    struct error why = {0};
+    enum status status =
+        invoke_run(curl, target, &invocation, &(struct invoke_batch){.event = event}, &why);
+    if (invocation.http.code == 200) {
+        bool has_failed = status != STATUS_OK;
+        if (has_failed) {
+            fail_all(call->verdicts, arena_format(arena, "%s", why.text));
+        }
+        status = read_answer(&invocation.http.answer, has_failed, call) == STATUS_NO_MEMORY ||
+                         arena->failed
+                     ? error_set(&why, STATUS_NO_MEMORY, "out of memory")
+                     : STATUS_OK;
+    } else if (status == STATUS_OK) {
+        status = exchange_refused(&invocation.http, target, &why);
+    }
+    exchange_release(&invocation.http);
+    return status == STATUS_OK ? status : error_set(error, status, "%s", why.text);
+}
+
 enum status function_ask(CURL *curl, const struct target *target, const struct parcel *parcel,
                          struct verdicts *out, struct error *error)
 {
-    AUTO(exchange_release)
-    struct exchange x = {
-        .method = "POST", .url = target->url, .limit_ms = ANSWER_MS, .answer_max = ANSWER_MAX};
     AUTO(buf_release) struct buf body = {0};
     char id[PARCEL_ID_BYTES];
     uint64_t bytes = parcel->spec->function_bytes;
     size_t count = parcel_count(parcel, RECORDS_MAX, bytes == 0 ? BYTES_DEFAULT : (size_t)bytes);
     out->list = calloc(count, sizeof(*out->list));
     out->count = count;
-    const struct invocation call = {.spec = parcel->spec,
-                                    .verdicts = out,
-                                    .ids = arena_take(&out->arena, count * sizeof(struct bytes))};
+    const struct transformation call = {.spec = parcel->spec,
+                                        .verdicts = out,
+                                        .ids =
+                                            arena_take(&out->arena, count * sizeof(struct bytes))};
     enum status status = out->list == NULL || call.ids == NULL ? STATUS_NO_MEMORY : STATUS_OK;
     parcel_id(parcel, count, id);
     status = status == STATUS_OK ? write_body(parcel, id, &call, &body) : status;
-    status = status == STATUS_OK ? exchange_header(&x, "Content-Type", "application/json") : status;
-    status = status == STATUS_OK ? exchange_login(&x, target) : status;
     if (status != STATUS_OK) {
         return error_set(error, status, "cannot create the request: %s", status_text(status));
     }
-    x.body = buf_bytes(&body);
-    status = exchange_run(curl, target, &x, error);
-    if (status == STATUS_OK && x.code != 200) {
-        return exchange_refused(&x, target, error);
-    }
-    if (status == STATUS_OK &&
-        (read_answer(&x.answer, &call) == STATUS_NO_MEMORY || out->arena.failed)) {
-        return error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    return status;
+    return transform(curl, target, buf_bytes(&body), &call, error);
 }

@@ -7,6 +7,29 @@
 #include "base/url.h"
 #include "lib/function/function.h"
 
+enum status invoke_run(CURL *curl, const struct target *target, struct invocation *call,
+                       const struct invoke_batch *batch, struct error *error)
+{
+    const struct invocation_request request = {.url = target->url,
+                                               .user = target->access_key,
+                                               .password = target->secret,
+                                               .ca_pem = target->authority,
+                                               .event = batch->event};
+    struct error why = {0};
+    if (invocation_begin(call, curl, &request) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    enum status status = invocation_end(call, curl, curl_easy_perform(curl), batch->ids,
+                                        batch->count, batch->failed, &why);
+    if (call->is_refused) {
+        return exchange_refused(&call->http, target, error);
+    }
+    if (call->http.code == 0) {
+        return error_set(error, status, "%s: %s", url_shown(target->url).text, why.text);
+    }
+    return status == STATUS_OK ? status : error_set(error, status, "%s", why.text);
+}
+
 enum status invoke_post(CURL *curl, const struct target *target, struct lambda_event *event,
                         const char *const *ids, bool *failed, struct error *error)
 {
@@ -14,24 +37,12 @@ enum status invoke_post(CURL *curl, const struct target *target, struct lambda_e
         return error_set(error, STATUS_INVALID, "the target is not a function");
     }
     event_finish(event);
-    const struct invocation_request request = {.url = target->url,
-                                               .user = target->access_key,
-                                               .password = target->secret,
-                                               .ca_pem = target->authority,
-                                               .event = buf_bytes(&event->json.out)};
+    struct invoke_batch batch = {
+        .event = buf_bytes(&event->json.out), .ids = ids, .count = event->count};
+    batch.failed = failed;
     struct invocation call = {0};
-    struct error why = {0};
-    enum status status =
-        event->json.failed || invocation_begin(&call, curl, &request) != STATUS_OK
-            ? error_set(&why, STATUS_NO_MEMORY, "out of memory")
-            : invocation_end(&call, curl, curl_easy_perform(curl), ids, event->count, failed, &why);
-    if (call.is_refused) {
-        status = exchange_refused(&call.http, target, error);
-    } else if (call.http.code == 0) {
-        (void)error_set(error, status, "%s: %s", url_shown(target->url).text, why.text);
-    } else if (status != STATUS_OK) {
-        (void)error_set(error, status, "%s", why.text);
-    }
+    enum status status = event->json.failed ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+                                            : invoke_run(curl, target, &call, &batch, error);
     exchange_release(&call.http);
     return status;
 }

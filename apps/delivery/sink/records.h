@@ -38,6 +38,16 @@ NODISCARD enum status function_ask(CURL *curl, const struct target *target,
 NODISCARD enum status invoke_send(CURL *curl, const struct target *target,
                                   const struct parcel *parcel, struct receipt *receipt,
                                   struct error *error);
+struct invocation;
+struct invoke_batch {
+    struct bytes event;
+    const char *const *ids; /* these three: as for event_read_response() */
+    size_t count;
+    bool *failed;
+};
+/* Runs an invocation (lib/function) on this thread. The caller releases it. */
+NODISCARD enum status invoke_run(CURL *curl, const struct target *target, struct invocation *call,
+                                 const struct invoke_batch *batch, struct error *error);
 /* As sink_invoke(). */
 NODISCARD enum status invoke_post(CURL *curl, const struct target *target,
                                   struct lambda_event *event, const char *const *ids, bool *failed,

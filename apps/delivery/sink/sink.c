@@ -149,3 +149,10 @@ enum status sink_try(struct sink *sink, const struct target *target, const struc
     }
     return connector_explain(sink->http, target, status, error);
 }
+
+uint32_t sink_http_status(const struct sink *sink)
+{
+    long status = 0;
+    (void)curl_easy_getinfo(sink->http->curl, CURLINFO_RESPONSE_CODE, &status);
+    return (uint32_t)status;
+}

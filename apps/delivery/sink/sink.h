@@ -67,3 +67,6 @@ NODISCARD enum status sink_try(struct sink *sink, const struct target *target,
 
 /* How long the last answer asks us to wait before we try again; 0: it does not say. */
 uint64_t sink_retry_after_ms(const struct sink *sink);
+
+/* Of the last HTTP request; 0: it had no response. */
+uint32_t sink_http_status(const struct sink *sink);
