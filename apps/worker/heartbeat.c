@@ -1,5 +1,5 @@
-/* The shell around probes.c: one thread exchanges heartbeats through the controllers, and another one
- * runs the probes, which may hang. */
+/* The shell around probes.c and rejections.c: one thread exchanges heartbeats through the controllers,
+ * and another one runs the probes, which may hang. */
 #include "lib/delivery/spec/heartbeat.h"
 
 #include <weir/definitions.h>
@@ -31,11 +31,17 @@ static void unlock_probes(struct worker_process *process)
 }
 
 /* NULL: nothing is yielded. */
-static const char *yield_reason(const struct probes *probes)
+static const char *yield_reason(const struct worker_runtime *runtime)
 {
+    const struct probes *probes = &runtime->probes;
     for (size_t i = 0; i < probes->count; i++) {
         if (probes->own[i].result.yields) {
             return probes->own[i].error.text;
+        }
+    }
+    for (size_t i = 0; i < runtime->rejections.count; i++) {
+        if (runtime->rejections.own[i].until_ms != 0) {
+            return "an HTTP endpoint rejects this worker's requests, perhaps for their source address";
         }
     }
     return NULL;
@@ -44,13 +50,14 @@ static const char *yield_reason(const struct probes *probes)
 static void write_heartbeat(struct worker_runtime *runtime, struct json *json)
 {
     const struct probes *probes = lock_probes(&runtime->process);
-    const char *reason = yield_reason(probes);
+    const char *reason = yield_reason(runtime);
     json->failed = buf_append(&json->out, runtime->process.id, HEARTBEAT_ID_BYTES) != STATUS_OK;
     json_object_begin(json, NULL);
     json_string(json, "program", runtime->type->program);
     json_string(json, "name", runtime->process.name);
     json_string(json, "yielded", reason != NULL ? reason : "");
     probes_write(probes, steady_ms(), json);
+    rejections_write(&runtime->rejections, steady_ms(), json);
     json_object_end(json);
     unlock_probes(&runtime->process);
 }
@@ -69,19 +76,21 @@ static void add_peer(struct worker_runtime *runtime, const struct weir_report *r
         !value_is(heartbeat, "name", runtime->process.name)) {
         probes_add_peer(&runtime->probes, steady_ms() - (int64_t)report->age_ms,
                         bytes_of(body, HEARTBEAT_ID_BYTES), heartbeat);
+        rejections_add_peer(&runtime->rejections, heartbeat);
     }
 }
 
 static void read_heartbeats(struct worker_runtime *runtime, const struct weir_definitions *list)
 {
     struct probes *probes = lock_probes(&runtime->process);
-    bool had_yielded = yield_reason(probes) != NULL;
+    bool had_yielded = yield_reason(runtime) != NULL;
     probes_forget_peers(probes);
     for (size_t i = 0; i < list->report_count; i++) {
         add_peer(runtime, &list->reports[i]);
     }
     probes_decide(probes, steady_ms());
-    const char *reason = yield_reason(probes);
+    rejections_decide(&runtime->rejections, steady_ms(), probes->peers != NULL);
+    const char *reason = yield_reason(runtime);
     if (reason != NULL && !had_yielded) {
         trace(TRACE_WARNING, "worker", "leaving work to other workers: %s", reason);
     } else if (reason == NULL && had_yielded) {
@@ -131,9 +140,20 @@ void worker_suspect(struct worker_process *process, uint64_t work, const char *r
     unlock_probes(process);
 }
 
+bool worker_note_response(struct worker_process *process, uint64_t work, uint32_t endpoint,
+                          uint32_t http_status)
+{
+    (void)lock_probes(process);
+    bool may_move = http_status != 0 && rejections_note(&runtime_of(process)->rejections,
+                                                        steady_ms(), work, endpoint, http_status);
+    unlock_probes(process);
+    return may_move;
+}
+
 bool worker_yields(struct worker_process *process, uint64_t work)
 {
-    bool yields = probes_yield(lock_probes(process), work);
+    bool yields = probes_yield(lock_probes(process), work) ||
+                  rejections_yield(&runtime_of(process)->rejections, work);
     unlock_probes(process);
     return yields;
 }

@@ -4,6 +4,7 @@
 #include <pthread.h>
 
 #include "apps/worker/probes.h"
+#include "apps/worker/rejections.h"
 #include "apps/worker/worker.h"
 #include "base/list.h"
 
@@ -31,6 +32,7 @@ struct worker_runtime {
 
     pthread_mutex_t lock; /* of the rest; no other lock is taken inside it */
     pthread_cond_t stopping;
+    struct rejections rejections;
     struct probes probes;
 };
 

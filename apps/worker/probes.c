@@ -124,15 +124,21 @@ void probes_add_peer(struct probes *probes, int64_t written_ms, struct bytes id,
                      const struct value *heartbeat)
 {
     const struct value *list = value_get(heartbeat, "probes");
+    const struct value *rejections = value_get(heartbeat, "rejections");
     struct probe_peer *peer = arena_take(&probes->arena, sizeof(*peer));
-    struct probe_result *results =
-        arena_take(&probes->arena, (value_count(list) + 1) * sizeof(*results));
+    struct probe_result *results = arena_take(
+        &probes->arena, (value_count(list) + value_count(rejections) + 1) * sizeof(*results));
     if (peer == NULL || results == NULL) {
         return;
     }
     *peer = (struct probe_peer){
         .next = probes->peers, .id = arena_copy(&probes->arena, id), .results = results};
     probes->peers = peer;
+    for (const struct value *item = value_first(rejections); item != NULL; item = item->next) {
+        /* Only for probes_peer_yields(): there is nothing to probe. */
+        results[peer->count++] = (struct probe_result){.work = (uint64_t)value_int(item, "work", 0),
+                                                       .yields = value_bool(item, "yields", false)};
+    }
     for (const struct value *item = value_first(list); item != NULL; item = item->next) {
         const char *resource = value_text(&probes->arena, item, "resource");
         if (resource == NULL) {

@@ -70,7 +70,11 @@ uint64_t worker_confirmed_time_ms(struct worker_process *process);
 /* The work has failed, perhaps because this worker cannot use `resource`. Other workers get that
  * text, so it has no secrets. Does not block. */
 void worker_suspect(struct worker_process *process, uint64_t work, const char *resource);
-/* Whether to leave the work to others: this worker's probes fail while another's succeed. */
+/* The status of each real request to an endpoint that cannot be probed; 0: none. `endpoint` numbers it
+ * within the work. True: it is a rejection, and another worker will try the work if that lasts. */
+bool worker_note_response(struct worker_process *process, uint64_t work, uint32_t endpoint,
+                          uint32_t http_status);
+/* Whether to leave the work to others: only this worker's probes or requests are known to fail. */
 bool worker_yields(struct worker_process *process, uint64_t work);
 /* The same of the worker with this id, as of its last heartbeat. */
 bool worker_peer_yields(struct worker_process *process, const char *id, uint64_t work);

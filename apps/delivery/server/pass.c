@@ -86,6 +86,9 @@ static enum status ask(const struct passing *p, size_t first, uint64_t attempts,
     atomic_store(&t->is_orphaned, place == NULL);
     enum status status =
         place == NULL ? STATUS_NOT_FOUND : sink_ask(t->sink, &place->target, &parcel, out, error);
+    if (place != NULL && t->lane != NULL) {
+        trial_note_response(t->lane->delivery, t->sink, true);
+    }
     place_drop(place);
     struct group_reader in = group_reader_at(&p->group, t->keeps_data ? first : 0);
     for (size_t i = 0; t->keeps_data && status == STATUS_OK && i < out->count; i++) {

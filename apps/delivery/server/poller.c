@@ -89,6 +89,9 @@ static bool call_function(struct poller *poller, struct sink *sink, struct lambd
     enum status status = place == NULL
                              ? error_set(&error, STATUS_NOT_FOUND, "there is no target %s", name)
                              : sink_invoke(sink, &place->target, event, ids, failed, &error);
+    if (place != NULL) {
+        trial_note_response(poller->delivery, sink, false);
+    }
     place_drop(place);
     if (status == STATUS_OK) {
         poller->delivery->objects++;

@@ -153,6 +153,9 @@ static enum status send_pending(const struct sending *s, const struct target *ta
     enum status status = target->type == TARGET_REDSHIFT
                              ? redshift_send(s, target, p, error)
                              : sink_send(s->sink, target, &parcel, &p->receipt, error);
+    if (!is_database && t->lane != NULL) {
+        trial_note_response(t->lane->delivery, s->sink, false);
+    }
     /* Others than databases have each record at least once, or tell repetitions by their ids. */
     if (!is_database || p->receipt.is_absent) {
         atomic_store(&t->is_uncertain, false);

@@ -167,6 +167,13 @@ void trial_suspect(const struct delivery *delivery, bool has_bucket)
     }
 }
 
+void trial_note_response(const struct delivery *delivery, const struct sink *sink,
+                         bool is_transformation)
+{
+    (void)worker_note_response(delivery->worker->process, delivery->id, is_transformation,
+                               sink_http_status(sink));
+}
+
 enum status trial_probe(struct worker *worker, const char *resource, struct error *error)
 {
     return strncmp(resource, READ_PROBE, strlen(READ_PROBE)) == 0

@@ -206,6 +206,9 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
 bool trial_respond(void *worker, const struct weir_definition *request, struct buf *response);
 /* The delivery has failed: starts the probes that tell whether that is so only for this worker. */
 void trial_suspect(const struct delivery *delivery, bool has_bucket);
+/* After each request to its HTTP destination or its transformation, which no probe may invoke. */
+void trial_note_response(const struct delivery *delivery, const struct sink *sink,
+                         bool is_transformation);
 /* Runs one of them. Blocks. */
 NODISCARD enum status trial_probe(struct worker *worker, const char *resource, struct error *error);
 

@@ -3,7 +3,7 @@
  *
  *   {"program": "weir-delivery", "name": …,
  *    "yielded": why it leaves work to other workers, or "",
- *    "probes": see apps/worker/probes.h} */
+ *    "probes", "rejections": see apps/worker/} */
 #pragma once
 
 #include <stdint.h>
