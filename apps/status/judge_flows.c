@@ -62,6 +62,7 @@ static const struct wording wordings[FLOW_KINDS + 1] = {
                           "fix the subscriber; weirctl topic replay sends retained messages again",
                           {[FLOW_BEHIND] = "subscriber_behind",
                            [FLOW_STALLED] = "subscriber_behind",
+                           [FLOW_FAILING] = "subscriber_behind",
                            [FLOW_EXPIRING] = "subscriber_behind"}},
     [FLOW_KIND(FIFO_TOPIC)] = {"FIFO topic",
                                "topic",
@@ -209,8 +210,11 @@ static void add_state(struct judge *judge, const struct phrases *p, enum flow_st
         break;
     case FLOW_FAILING:
         judge_add(judge, &p->about, p->flow->kind == FLOW_KIND(LEDGER) ? PROBLEM : WARNING,
-                  "fix the cause of its last error; it retries by itself", "%s is failing%s",
-                  p->who, p->facts);
+                  "fix the cause of its last error; it retries by itself", "%s %s%s", p->who,
+                  p->flow->kind == FLOW_KIND(SUBSCRIPTION)
+                      ? "fails for some messages, which are being retried"
+                      : "is failing",
+                  p->facts);
         break;
     case FLOW_UNATTENDED:
         add_unattended(judge, p);

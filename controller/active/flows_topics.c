@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controller/active/flows.h"
+#include "proto/schema/cursor_state.h"
 
 enum {
     ERROR_SETS = 1024,
@@ -132,7 +133,8 @@ static void add_cursor(struct flows *all, const Weir__TopicStream *stream, uint3
     }
     lane.id ^= idmap_mix(idmap_mix(cursor->replay) + slice);
     lane.has_work = true;
-    lane.waiting += cursor->n_open;
+    const struct cursor_state state = cursor_state_read(cursor);
+    lane.waiting = state.retried > 0 ? state.retried : lane.waiting + cursor->n_open;
     lane.first = 0; /* the records may be other topics' */
     lane.position = cursor->offset;
     for (size_t i = 0; i < cursor->n_open; i++) {
@@ -140,6 +142,9 @@ static void add_cursor(struct flows *all, const Weir__TopicStream *stream, uint3
     }
     bool has_age = cursor->replay == 0 && cursor->oldest_ms != 0;
     lane.oldest_ms = has_age ? all->clock_ms - min_u64(all->clock_ms, cursor->oldest_ms) : 0;
+    /* It becomes a finding no sooner than a stall would. */
+    lane.is_failing = state.retried > 0 && state.accepts_others &&
+                      lane.oldest_ms >= FLOW_STALLED_MS - FLOW_FAILING_MS;
     lane.retention_ms = (uint64_t)stream->retention_hours * HOUR_MS;
     add_subscriber_lane(all, cursor->topic,
                         bytes_of(cursor->subscription.data, cursor->subscription.len), lane);

@@ -2,6 +2,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "controller/rpc/topics.h"
+#include "proto/schema/cursor_state.h"
 
 struct lag_sum {
     uint64_t messages, ms;
@@ -73,9 +74,12 @@ static void add_cursor(const Weir__TopicCursor *cursor, uint32_t slice, void *co
     }
     if (cursor->replay == 0) {
         s->info->has_cursor = true;
-        s->cursors.messages += cursor->n_open;
+        uint64_t retried = cursor_state_read(cursor).retried;
+        s->cursors.messages += retried > 0 ? retried : cursor->n_open;
         s->cursors.ms = max_u64(s->cursors.ms, age_ms(s->c, cursor->oldest_ms));
-        add_offset(s->c, cursor->shard, cursor->offset, &s->cursors);
+        if (retried == 0) {
+            add_offset(s->c, cursor->shard, cursor->offset, &s->cursors);
+        }
     } else if (s->info->replay != WEIR__SUBSCRIPTION_INFO__REPLAY__IN_PROGRESS) {
         s->info->replay = cursor->from_ms != 0 ? WEIR__SUBSCRIPTION_INFO__REPLAY__PENDING
                                                : WEIR__SUBSCRIPTION_INFO__REPLAY__IN_PROGRESS;

@@ -340,9 +340,12 @@ enum status filter_index_add(struct filter_index *index, struct filter_member *m
 {
     struct filter *filter;
     enum status status = filter_compile(policy, scope, &filter, error);
-    if (status != STATUS_OK) {
-        return status;
-    }
+    return status == STATUS_OK ? filter_index_adopt(index, member, filter, error) : status;
+}
+
+enum status filter_index_adopt(struct filter_index *index, struct filter_member *member,
+                               struct filter *filter, struct error *error)
+{
     member->policy = NULL;
     if (filter != NULL && (member->policy = policy_of(index, filter)) == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");

@@ -27,6 +27,9 @@ void filter_index_free(struct filter_index *index);
 NODISCARD enum status filter_index_add(struct filter_index *index, struct filter_member *member,
                                        struct bytes policy, enum filter_scope scope,
                                        struct error *error);
+/* The same with a result of filter_compile(), which it takes over in any case. NO_MEMORY. */
+NODISCARD enum status filter_index_adopt(struct filter_index *index, struct filter_member *member,
+                                         struct filter *filter, struct error *error);
 void filter_index_remove(struct filter_index *index, struct filter_member *member);
 
 typedef void filter_member_fn(void *context, struct filter_member *member);

@@ -36,7 +36,7 @@ def away_and_hanging(t):
     t.wait_for_metric("cursors", 1 + len(hanging))
     expect(t.metric("subscriber_behind_seconds") >= 4, "the lag is not shown")
     expect("503" in t.cluster.run("weirctl", "topic", "describe", "news").stdout, "weirctl does not show the trouble")
-    expect(t.http.requests["away"] < 800, f"{t.http.requests['away']} requests while it was away")
+    expect(t.http.requests["away"] < len(bodies) + 500, f"{t.http.requests['away']} requests while it was away")
     later = t.publish(topic, "later", 50)
     t.cluster.local("kill", WORKER)
     t.http.status.clear()

@@ -66,8 +66,41 @@ def topic(admin):
 def test_failing_messages_hold_up_no_other(admin, topic, subscriber, status):
     subscriber.subscribe(admin.sns, topic, RawMessageDelivery="true", DeliveryPolicy=retries(1, 3000))
     subscriber.respond = failing(status)
-    publish(admin, topic, numbered("bad", 800) + numbered("good", 20))
+    publish(admin, topic, numbered("bad", 800) + numbered("good", 20) + numbered("bad too", 200))
     wait_for_all(subscriber, numbered("good", 20))
+
+
+def test_health_counts_the_messages_that_are_retried(cluster, admin, topic, subscriber):
+    def health():
+        return " ".join(cluster.run("weirctl", "health", check=False).stdout.split())
+
+    subscriber.subscribe(admin.sns, topic, RawMessageDelivery="true", DeliveryPolicy=retries(1, 3000))
+    subscriber.respond = failing(500)
+    publish(admin, topic, [f"{kind} {number}" for number in range(150) for kind in ("bad", "good", "fine")])
+    wait_until(lambda: "being retried; up to 150 messages wait" in health(), 90, health)
+    assert cluster.json("weirctl", "topic", "describe", topic)["subscriptions"][0]["behind_messages"] == 150
+
+
+@pytest.mark.cluster(controllers=1, deliveries=1)
+def test_a_user_with_many_topics_leaves_connections_to_others(own_cluster, own_admin, subscribers):
+    own_cluster.configure("delivery-1", "topic-connections = 16")
+    over, hanging = threading.Event(), []
+    slow, quick = subscribers(lambda request: hanging.append(request) or (over.wait(300) and 200)), subscribers()
+
+    def invoke(sns, function):
+        arn = sns.create_topic(Name=unique("news"))["TopicArn"]
+        sns.subscribe(TopicArn=arn, Protocol="lambda", Endpoint=function)
+        sns.publish(TopicArn=arn, Message="x")
+
+    noisy, function = own_admin.user(policy("*")), new_function(own_cluster, slow)
+    try:
+        for _ in range(20):
+            invoke(noisy.sns, function)
+        wait_until(lambda: len(hanging) >= 9, 60, "the slow function is not invoked")
+        invoke(own_admin.sns, new_function(own_cluster, quick))
+        wait_until(quick.accepted, 60, "the other user's message waits")
+    finally:
+        over.set()
 
 
 def test_hanging_messages_hold_up_no_other(cluster, admin, topic, subscriber):

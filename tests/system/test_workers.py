@@ -224,6 +224,42 @@ def test_a_topic_is_yielded_by_a_worker_that_cannot_reach_the_subscriber(admin, 
     wait_for("the last worker takes the topics back", 60, lambda: first.metric("weir_topic_leases"))
 
 
+def test_a_delivery_is_yielded_by_a_worker_whose_requests_an_endpoint_rejects(cluster, start, subscribers):
+    def respond(request):
+        return 403 if first.has_port(request.port) else (200, {"requestId": request.headers["X-Amz-Firehose-Request-Id"], "timestamp": 1})
+
+    first, endpoint, name = start("delivery-1"), subscribers(respond), unique("http")
+    cluster.create(name, 1)
+    cluster.run("weirctl", "delivery", "target", "create", name, "--http", endpoint.url)
+    cluster.run("weirctl", "delivery", "create", name, "--stream", name, "--target", name, "--interval", "0ms")
+    put(cluster, name, [1])
+    wait_for("it is rejected", 60, lambda: endpoint.requests)
+    second = start("delivery-2")
+    wait_for("the other worker delivers", 90, endpoint.accepted)
+    assert YIELDS in first.log() and YIELDS not in second.log()
+    cluster.run("weirctl", "delivery", "delete", name)
+
+
+def test_a_topic_is_yielded_without_loss_by_a_worker_whose_requests_an_endpoint_rejects(admin, start, topic, subscriber):
+    workers, senders, bodies = [start("delivery-1"), start("delivery-2")], [], {b"%d" % n for n in range(5)}
+
+    def respond(request):
+        sender = workers[0].has_port(request.port)
+        senders.append(sender)
+        return 403 if sender == senders[0] or request.body == b"forbidden" else 200
+
+    subscriber.subscribe(admin.sns, topic, RawMessageDelivery="true")
+    wait_for("both have leases", 60, lambda: all(worker.metric("weir_topic_leases") >= 2 for worker in workers))
+    time.sleep(5)  # nothing shows that they have each other's heartbeats
+    subscriber.respond = respond
+    for body in bodies:
+        admin.sns.publish(TopicArn=topic, Message=body.decode())
+    wait_for("all messages", 90, lambda: bodies <= {request.body for request in subscriber.accepted()})
+    assert [YIELDS in worker.log() for worker in workers] == [senders[0], not senders[0]]
+    admin.sns.publish(TopicArn=topic, Message="forbidden")
+    wait_for("what all are denied is given up", 90, lambda: sum(worker.metric("weir_topic_dropped_total") for worker in workers) == 1)
+
+
 def test_a_queue_is_yielded_by_a_worker_that_cannot_reach_the_function(cluster, admin, start, subscribers):
     function, first = subscribers(lambda request: (200, {})), start("delivery-1", WEIR_ALLOW="127.0.0.2")
     cluster.run("weirctl", "delivery", "target", "create", "function", "--function", function.url.replace("127.0.0.1", "mock.localhost"))

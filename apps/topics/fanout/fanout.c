@@ -10,7 +10,6 @@
 enum { NEW, RETRIES }; /* the lanes */
 enum {
     RETRY_SHARE = 4, /* of the requests, while new messages wait */
-    SAMPLE_MS = 1000,
     TRIAL_MIN_MS = 1000,
     TRIAL_MAX_MS = 3600 * 1000,
 };
@@ -30,6 +29,11 @@ static bool is_behind(const struct fanout_source *source)
     return source->next < source->until;
 }
 
+static bool only_retries(const struct fanout_source *source)
+{
+    return source->parked.spans.count > 0 && !is_behind(source) && !parked_is_away(&source->parked);
+}
+
 static uint32_t open_max(const struct fanout_source *source)
 {
     const struct fanout_limits *limits = source->pass->limits;
@@ -45,8 +49,7 @@ static uint32_t backlog(const struct fanout_source *source, int lane)
 static bool has_room(const struct fanout_source *source, int lane)
 {
     return backlog(source, lane) < open_max(source) &&
-           source->lanes[lane].bytes < source->pass->limits->open_bytes &&
-           (lane == RETRIES || !parked_is_away(&source->parked) || source->parked.may_sample);
+           source->lanes[lane].bytes < source->pass->limits->open_bytes;
 }
 
 static uint32_t index_of(const struct fanout_source *source, uint64_t offset)
@@ -81,7 +84,6 @@ static bool append(struct fanout_source *source, uint64_t now_ms, struct fanout_
         return false;
     }
     source->next = message.offset + 1;
-    source->parked.may_sample = false;
     return true;
 }
 
@@ -152,6 +154,7 @@ void fanout_defer(struct fanout_source *source, uint64_t now_ms, uint64_t offset
         return;
     }
     if (!is_behind(source)) {
+        source->has_progressed |= only_retries(source); /* its cursor says so */
         source->next = offset;
         source->behind_ms = now_ms;
     }
@@ -240,6 +243,19 @@ uint64_t fanout_oldest(const struct fanout_source *source)
     return spans->count > 0 ? min_u64(oldest, spans->items[0].from) : oldest;
 }
 
+uint64_t fanout_retried(const struct fanout_source *source)
+{
+    const struct spans *spans = &source->parked.spans;
+    if (!only_retries(source)) {
+        return 0;
+    }
+    uint64_t count = source->count;
+    for (uint32_t i = 0; i < spans->count; i++) {
+        count += spans->items[i].to - spans->items[i].from;
+    }
+    return count;
+}
+
 /* ---- sending ---- */
 
 void fanout_set_requests(struct fanout_source *source, uint32_t requests)
@@ -247,32 +263,10 @@ void fanout_set_requests(struct fanout_source *source, uint32_t requests)
     source->requests = requests;
 }
 
-static uint64_t sample_due_ms(const struct fanout_source *source)
-{
-    const struct fanout_parked *parked = &source->parked;
-    return parked_is_away(parked) && is_behind(source) && !parked->may_sample ? parked->sample_ms
-                                                                              : FANOUT_NONE;
-}
-
-/* A subscriber that seems away may only have met a run of bad messages, so it gets the newest. */
-static void sample(struct fanout_source *source, uint64_t now_ms)
-{
-    if (!source->is_detached && source->next + 1 < source->until) {
-        park(source, source->behind_ms,
-             untried(source->next, source->until - 1, source->behind_ms));
-        source->next = source->until - 1;
-    }
-    source->parked.may_sample = true;
-    source->parked.sample_ms = now_ms + SAMPLE_MS;
-}
-
 static uint32_t send_one(struct fanout_source *source, uint64_t now_ms,
                          const struct fanout_item **out)
 {
     const struct fanout_lane *lanes = source->lanes;
-    if (now_ms >= sample_due_ms(source)) {
-        sample(source, now_ms);
-    }
     parked_tick(&source->parked, now_ms, lanes[RETRIES].count == 0);
     skip_open(source);
     uint32_t share = backlog(source, NEW) > 0 ? RETRY_SHARE : 1;
@@ -321,8 +315,7 @@ uint32_t fanout_send(struct fanout_source *source, uint64_t now_ms, const struct
 
 uint64_t fanout_due_ms(const struct fanout_source *source)
 {
-    return min_u64(sample_due_ms(source),
-                   parked_due_ms(&source->parked, source->lanes[RETRIES].count == 0));
+    return parked_due_ms(&source->parked, source->lanes[RETRIES].count == 0);
 }
 
 void fanout_done(struct fanout_source *source, uint64_t now_ms, uint64_t offset, uint32_t count,
@@ -347,6 +340,7 @@ bool fanout_failed(struct fanout_source *source, uint64_t now_ms, uint64_t offse
                         .expires_ms = keeps ? failure.keep_until_ms : failure.retry_ms,
                         .retries = item.retries,
                         .trials = item.trials};
+    source->has_progressed |= !item.is_kept && !parked_is_away(&source->parked);
     parked_note_failure(&source->parked, now_ms, failure.is_away && keeps);
     if (failure.retry_ms != FANOUT_NONE) {
         span.retries = (uint8_t)min_u64(item.retries + 1U, UINT8_MAX);
@@ -358,7 +352,6 @@ bool fanout_failed(struct fanout_source *source, uint64_t now_ms, uint64_t offse
         span.trials = (uint8_t)min_u64((uint64_t)item.trials + item.is_trial, UINT8_MAX);
         span.due_ms = now_ms + max_u64(pause_ms, failure.rest_ms);
     }
-    source->has_progressed |= !item.is_kept && !parked_is_away(&source->parked);
     remove_sent(source, offset, 1);
     park(source, item.opened_ms, span);
     return true;

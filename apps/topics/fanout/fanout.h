@@ -21,7 +21,7 @@
 
 enum {
     FANOUT_OPEN_MAX = 100,      /* offsets that a cursor lists */
-    FANOUT_AWAY_FAILURES = 500, /* in a row, after which a subscriber is only probed */
+    FANOUT_AWAY_FAILURES = 500, /* in a row, after which retries wait for a success */
     FANOUT_STALL_MS = 5000,     /* a source that holds the checkpoint for longer gets a cursor */
     FANOUT_REWRITE_MS = 10000   /* a cursor is updated at most so often */
 };
@@ -68,10 +68,10 @@ struct fanout_parked {
     uint64_t clock_ms; /* the time as of which spans are due */
     struct fanout_scan {
         uint64_t offset, due_ms; /* where it goes on; it finds nothing earlier */
-    } timed, held, untried;
-    uint64_t since_ms, accepted_ms, failing_ms, probe_ms, sample_ms, untried_ms;
+    } timed, held;
+    uint64_t since_ms, accepted_ms, failing_ms, probe_ms;
     uint32_t away_failures; /* in a row */
-    bool is_failing, may_probe, may_sample, may_take_untried;
+    bool is_failing, may_probe;
 };
 
 enum fanout_change { FANOUT_UNCHANGED, FANOUT_PUT, FANOUT_DELETE };
@@ -134,6 +134,8 @@ bool fanout_is_idle(const struct fanout_source *source);
 void fanout_source_release(struct fanout_source *source);
 /* The lowest offset that is owed, or FANOUT_NONE. */
 uint64_t fanout_oldest(const struct fanout_source *source);
+/* How many messages are owed, at most. 0 unless some are parked and it keeps up with the others. */
+uint64_t fanout_retried(const struct fanout_source *source);
 
 /* ---- sending ---- */
 

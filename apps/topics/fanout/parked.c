@@ -4,7 +4,6 @@
 
 /* The pause between probes doubles at first, and is then a tenth of the outage so far. */
 enum { PROBE_MIN_MS = 250, PROBE_DOUBLED_MS = 4000, PROBE_PARTS = 10, PROBE_MAX_MS = 120000 };
-enum { UNTRIED_PAUSE_MS = 1000 };
 /* The clock's steps grow with the spans, which bounds the scans' cost. */
 enum { SPANS_PER_MS = 256 };
 
@@ -22,10 +21,7 @@ static uint64_t next_step_ms(const struct fanout_parked *parked)
 static uint64_t due_in(const struct fanout_parked *parked, const struct fanout_scan *scan,
                        const struct span *span)
 {
-    if (scan == &parked->untried) {
-        return span->retries == 0 && !span->is_kept ? span->due_ms : FANOUT_NONE;
-    }
-    bool is_held = span->is_kept || parked_is_away(parked);
+    bool is_held = span->is_kept || (span->retries > 0 && parked_is_away(parked));
     if (scan == &parked->held) {
         return is_held ? span->due_ms : FANOUT_NONE;
     }
@@ -59,10 +55,6 @@ static void choose(struct fanout_parked *parked)
     if (at < parked->spans.count && parked->spans.items[at].from == parked->wanted) {
         return;
     }
-    if (parked->may_take_untried && find(parked, &parked->untried, parked->clock_ms)) {
-        return;
-    }
-    parked->may_take_untried = false;
     uint64_t held_ms =
         min_u64(parked->clock_ms, parked->may_probe ? FANOUT_NONE : parked->accepted_ms);
     if (!find(parked, &parked->timed, parked->clock_ms) && !find(parked, &parked->held, held_ms)) {
@@ -73,7 +65,7 @@ static void choose(struct fanout_parked *parked)
 
 static void rescan(struct fanout_parked *parked)
 {
-    parked->timed.due_ms = parked->held.due_ms = parked->untried.due_ms = 0;
+    parked->timed.due_ms = parked->held.due_ms = 0;
 }
 
 void parked_add(struct fanout_parked *parked, struct span span, uint32_t spans_max)
@@ -82,8 +74,6 @@ void parked_add(struct fanout_parked *parked, struct span span, uint32_t spans_m
     const struct span *added = &parked->spans.items[spans_find(&parked->spans, span.from)];
     parked->timed.due_ms = min_u64(parked->timed.due_ms, due_in(parked, &parked->timed, added));
     parked->held.due_ms = min_u64(parked->held.due_ms, due_in(parked, &parked->held, added));
-    parked->untried.due_ms =
-        min_u64(parked->untried.due_ms, due_in(parked, &parked->untried, added));
     if (parked->spans.count > spans_max) {
         spans_coarsen(&parked->spans, spans_max - spans_max / 8);
         rescan(parked);
@@ -98,7 +88,7 @@ void parked_take(struct fanout_parked *parked, struct fanout_item *item)
     item->trials = span->trials;
     item->is_kept = span->is_kept;
     item->is_trial = span->is_kept && span->due_ms <= parked->accepted_ms;
-    parked->may_probe = parked->may_take_untried = false;
+    parked->may_probe = false;
     (void)parked_skip(parked, parked->wanted, parked->wanted + 1);
 }
 
@@ -109,20 +99,10 @@ bool parked_skip(struct fanout_parked *parked, uint64_t from, uint64_t to)
     return has_changed;
 }
 
-static uint64_t untried_due_ms(const struct fanout_parked *parked, bool is_quiet)
-{
-    return is_quiet && parked_is_away(parked) ? max_u64(parked->untried_ms, parked->untried.due_ms)
-                                              : FANOUT_NONE;
-}
-
 void parked_tick(struct fanout_parked *parked, uint64_t now_ms, bool is_quiet)
 {
     if (now_ms >= next_step_ms(parked)) {
         parked->clock_ms = now_ms;
-    }
-    if (parked->clock_ms >= untried_due_ms(parked, is_quiet)) {
-        parked->may_take_untried = true;
-        parked->untried_ms = now_ms + UNTRIED_PAUSE_MS;
     }
     if (is_quiet && parked->clock_ms >= max_u64(parked->probe_ms, parked->held.due_ms)) {
         parked->may_probe = true;
@@ -141,7 +121,6 @@ uint64_t parked_due_ms(const struct fanout_parked *parked, bool is_quiet)
     if (held_ms > parked->accepted_ms) {
         held_ms = is_quiet ? max_u64(held_ms, parked->probe_ms) : FANOUT_NONE;
     }
-    held_ms = min_u64(held_ms, untried_due_ms(parked, is_quiet));
     return max_u64(min_u64(parked->timed.due_ms, held_ms), next_step_ms(parked));
 }
 

@@ -2,8 +2,8 @@
  *
  * A span is timed while its policy has retries. It is held if they are used up or the subscriber is
  * away: then it also waits for the subscriber to accept a message, for its turn as the probe, or for
- * the end of its retention. Held messages without any attempt get one a second, since the subscriber
- * may only have met a run of bad ones. */
+ * the end of its retention. A first attempt is never held, since a subscriber that seems away may only
+ * have met a run of bad messages. */
 #pragma once
 
 #include "apps/topics/fanout/fanout.h"

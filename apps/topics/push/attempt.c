@@ -6,6 +6,7 @@
 
 enum {
     RESPONSE_BYTES_MAX = 64 * 1024,
+    SMALL_RESULT_BYTES = 4096,
     RECEIVE_BUFFER_BYTES = 4096,
     SEND_BUFFER_BYTES = 16 * 1024,
 };
@@ -54,6 +55,38 @@ static size_t on_response(char *data, size_t size, size_t count, void *context)
     struct push_attempt *attempt = context;
     attempt->response_bytes += size * count;
     return attempt->response_bytes <= RESPONSE_BYTES_MAX ? size * count : 0;
+}
+
+/* A function's body is kept, since any part of it may report a failure. */
+static size_t on_result(char *data, size_t size, size_t count, void *context)
+{
+    struct push_attempt *attempt = context;
+    struct push *push = attempt->request->endpoint->push;
+    struct list *readers = &attempt->request->endpoint->owner->readers;
+    const struct buf *body = &attempt->invocation.http.answer;
+    if (list_empty(&attempt->reading) && body->size + size * count > SMALL_RESULT_BYTES &&
+        push->stats.response_bytes >= push->response_bytes_max) {
+        list_push(readers, &attempt->reading);
+    }
+    if (!list_empty(&attempt->reading) && readers->next != &attempt->reading) {
+        return CURL_WRITEFUNC_PAUSE;
+    }
+    push->stats.response_bytes -= body->capacity;
+    size_t taken = invocation_receive(data, size, count, &attempt->invocation);
+    push->stats.response_bytes += body->capacity;
+    return taken;
+}
+
+static void stop_reading(struct push *push, struct push_attempt *attempt)
+{
+    struct list *readers = &attempt->request->endpoint->owner->readers;
+    bool was_first = readers->next == &attempt->reading;
+    push->stats.response_bytes -= attempt->invocation.http.answer.capacity;
+    list_remove(&attempt->reading);
+    if (was_first && !list_empty(readers)) {
+        (void)curl_easy_pause(CONTAINER_OF(readers->next, struct push_attempt, reading)->curl,
+                              CURLPAUSE_CONT);
+    }
 }
 
 static void set_common_options(struct push_attempt *attempt)
@@ -123,7 +156,9 @@ static bool set_request_options(const struct push *push, struct push_attempt *at
     return curl_easy_setopt(curl, CURLOPT_PROXY, "") == CURLE_OK &&
            (options->ca_pem[0] != '\0' || set_text(curl, CURLOPT_CAINFO, push->ca_file)) &&
            (push_is_function(endpoint)
-                ? invocation_begin(&attempt->invocation, curl, &request) == STATUS_OK
+                ? invocation_begin(&attempt->invocation, curl, &request) == STATUS_OK &&
+                      curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_result) == CURLE_OK &&
+                      curl_easy_setopt(curl, CURLOPT_WRITEDATA, attempt) == CURLE_OK
                 : set_subscriber_options(attempt));
 }
 
@@ -158,6 +193,7 @@ void push_attempt_end(struct push *push, struct push_attempt *attempt)
         (void)curl_multi_remove_handle(push->multi, attempt->curl);
         curl_easy_cleanup(attempt->curl);
     }
+    stop_reading(push, attempt);
     exchange_release(&attempt->invocation.http);
     free(attempt);
 }
@@ -171,6 +207,7 @@ struct push_attempt *push_attempt_start(struct push_request *request)
         return NULL;
     }
     *attempt = (struct push_attempt){.curl = curl_easy_init(), .request = request};
+    list_init(&attempt->reading);
     if (attempt->curl != NULL) {
         set_common_options(attempt);
         if (set_headers(attempt) && set_request_options(push, attempt) &&

@@ -1,4 +1,4 @@
-/* Endpoints, their hosts, and whose request starts next. */
+/* Endpoints, their owners and hosts, and whose request starts next. */
 #include <search.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -24,11 +24,59 @@ static bool has_room(const struct push_pool *pool, enum push_health health)
            (health != PUSH_FAILING || failing < (pool->max + 3) / 4);
 }
 
+/* ---- owners ---- */
+
+/* NULL: out of memory. */
+static struct push_owner *join_owner(struct push *push, uint32_t id)
+{
+    struct idmap_node *node = idmap_find(&push->owners, id);
+    struct push_owner *owner =
+        node != NULL ? CONTAINER_OF(node, struct push_owner, node) : calloc(1, sizeof(*owner));
+    if (owner == NULL || owner->endpoints++ > 0) {
+        return owner;
+    }
+    owner->node.key = id;
+    list_init(&owner->turn);
+    list_init(&owner->readers);
+    for (int i = 0; i < HEALTH_COUNT; i++) {
+        list_init(&owner->lanes[i]);
+    }
+    if (!idmap_add(&push->owners, &owner->node)) {
+        free(owner);
+        return NULL;
+    }
+    return owner;
+}
+
+static void leave_owner(struct push *push, struct push_owner *owner)
+{
+    if (--owner->endpoints == 0) {
+        list_remove(&owner->turn);
+        idmap_remove(&push->owners, &owner->node);
+        free(owner);
+    }
+}
+
+static uint32_t active_of(const struct push_owner *owner)
+{
+    const uint32_t *active = owner->pool.active;
+    return active[PUSH_UNTRIED] + active[PUSH_HEALTHY] + active[PUSH_FAILING];
+}
+
+/* The connections that other owners do not use. */
+static uint32_t left_to(const struct push *push, const struct push_owner *owner)
+{
+    return push->connections - (push->stats.active - active_of(owner));
+}
+
 /* ---- hosts ---- */
 
-static int by_name_and_port(const void *a, const void *b)
+static int compare_hosts(const void *a, const void *b)
 {
     const struct push_host *x = a, *y = b;
+    if (x->owner != y->owner) {
+        return x->owner->node.key < y->owner->node.key ? -1 : 1;
+    }
     int order = strcasecmp(x->name, y->name);
     return order != 0 ? order : strcmp(x->port, y->port);
 }
@@ -57,12 +105,14 @@ static CURLUcode parse_host(const char *text, struct push_host *host)
     return code;
 }
 
-static CURLUcode join_host(struct push *push, const char *url, struct push_host **out)
+static CURLUcode join_host(struct push *push, struct push_owner *owner, const char *url,
+                           struct push_host **out)
 {
     struct push_host *host = calloc(1, sizeof(*host));
     if (host == NULL) {
         return CURLUE_OUT_OF_MEMORY;
     }
+    host->owner = owner;
     host->pool.max = PUSH_HOST_REQUESTS_MAX;
     for (int i = 0; i < HEALTH_COUNT; i++) {
         list_init(&host->lanes[i].node);
@@ -70,7 +120,7 @@ static CURLUcode join_host(struct push *push, const char *url, struct push_host 
     }
     CURLUcode code = parse_host(url, host);
     struct push_host **found =
-        code == CURLUE_OK ? tsearch(host, &push->hosts, by_name_and_port) : NULL;
+        code == CURLUE_OK ? tsearch(host, &push->hosts, compare_hosts) : NULL;
     if (found == NULL) {
         free_host(host);
         return code != CURLUE_OK ? code : CURLUE_OUT_OF_MEMORY;
@@ -98,15 +148,16 @@ static void reschedule_host(struct push *push, struct push_host *host)
 {
     for (enum push_health health = 0; health <= PUSH_FAILING; health++) {
         struct push_lane *lane = &host->lanes[health];
-        set_listed(&push->lanes[health], &lane->node,
+        set_listed(&host->owner->lanes[health], &lane->node,
                    !list_empty(&lane->endpoints) && has_room(&host->pool, health));
     }
+    set_listed(&push->turns, &host->owner->turn, true);
 }
 
 /* An endpoint may have as many as are left of the half for large windows, so some always are. */
-static bool is_within_share(const struct push *push, uint32_t requests)
+static bool is_within_share(const struct push_endpoint *endpoint, uint32_t requests)
 {
-    return requests + push->stats.active < push->pool.max / 2;
+    return requests + active_of(endpoint->owner) < left_to(endpoint->push, endpoint->owner) / 2;
 }
 
 /* When it may start a request, or should look again. Widens a window that has stalled. */
@@ -120,11 +171,11 @@ static uint64_t next_start_ms(struct push_endpoint *endpoint, uint64_t now_ms)
     if (active >= window->size && now_ms < push_window_stall_ms(window)) {
         return push_window_stall_ms(window);
     }
-    if (active >= window->size && is_within_share(endpoint->push, 2 * active)) {
+    if (active >= window->size && is_within_share(endpoint, 2 * active)) {
         push_window_widen(window);
     }
-    bool is_full = active >= window->size ||
-                   (active >= SMALL_WINDOW && !is_within_share(endpoint->push, active));
+    bool is_full =
+        active >= window->size || (active >= SMALL_WINDOW && !is_within_share(endpoint, active));
     return is_full ? now_ms + CROWDED_MS : endpoint->next_us / 1000;
 }
 
@@ -169,21 +220,38 @@ static void start(struct push_endpoint *endpoint)
     list_push(&push->young, &request->attempt->young);
     endpoint->active_count++;
     endpoint->host->pool.active[health]++;
-    push->pool.active[health]++;
+    endpoint->owner->pool.active[health]++;
     push->stats.waiting--;
     push->stats.active++;
     push->stats.requests++;
     reschedule(endpoint);
 }
 
+static struct push_endpoint *take_turn_of(struct push *push, struct push_owner *owner)
+{
+    bool has_lanes = false;
+    owner->pool.max = left_to(push, owner) - left_to(push, owner) / 4;
+    for (unsigned i = 0; i < HEALTH_COUNT; i++) {
+        enum push_health health = owner->next_lane = (owner->next_lane + 1) % HEALTH_COUNT;
+        has_lanes |= !list_empty(&owner->lanes[health]);
+        if (!list_empty(&owner->lanes[health]) && has_room(&owner->pool, health)) {
+            struct push_lane *lane =
+                CONTAINER_OF(list_pop(&owner->lanes[health]), struct push_lane, node);
+            list_remove(&owner->turn); /* reschedule() puts it at the end */
+            return CONTAINER_OF(list_pop(&lane->endpoints), struct push_endpoint, node);
+        }
+    }
+    set_listed(&push->turns, &owner->turn, has_lanes);
+    return NULL;
+}
+
 static struct push_endpoint *take_turn(struct push *push)
 {
-    for (unsigned i = 0; i < HEALTH_COUNT; i++) {
-        enum push_health health = push->next_lane = (push->next_lane + 1) % HEALTH_COUNT;
-        if (!list_empty(&push->lanes[health]) && has_room(&push->pool, health)) {
-            struct push_lane *lane =
-                CONTAINER_OF(list_pop(&push->lanes[health]), struct push_lane, node);
-            return CONTAINER_OF(list_pop(&lane->endpoints), struct push_endpoint, node);
+    LIST_FOR_EACH_SAFE (node, &push->turns) {
+        struct push_endpoint *endpoint =
+            take_turn_of(push, CONTAINER_OF(node, struct push_owner, turn));
+        if (endpoint != NULL) {
+            return endpoint;
         }
     }
     return NULL;
@@ -254,7 +322,7 @@ void push_cancel(struct push_request *request)
     if (request->attempt != NULL) {
         endpoint->active_count--;
         free_host_place(request->attempt);
-        push->pool.active[request->attempt->health]--;
+        endpoint->owner->pool.active[request->attempt->health]--;
         push->stats.active--;
         push_attempt_end(push, request->attempt);
     } else {
@@ -338,7 +406,7 @@ static void leave_host(struct push_endpoint *endpoint)
     list_remove(&endpoint->node);
     reschedule_host(endpoint->push, endpoint->host);
     if (--endpoint->host->endpoints == 0) {
-        (void)tdelete(endpoint->host, &endpoint->push->hosts, by_name_and_port);
+        (void)tdelete(endpoint->host, &endpoint->push->hosts, compare_hosts);
         free_host(endpoint->host);
     }
 }
@@ -351,8 +419,8 @@ enum status push_endpoint_update(struct push_endpoint *endpoint,
     struct push_host *host = NULL;
     size_t bytes;
     char *texts = copy_texts(&copy, &bytes);
-    CURLUcode code =
-        texts == NULL ? CURLUE_OUT_OF_MEMORY : join_host(endpoint->push, copy.url, &host);
+    CURLUcode code = texts == NULL ? CURLUE_OUT_OF_MEMORY
+                                   : join_host(endpoint->push, endpoint->owner, copy.url, &host);
     if (code != CURLUE_OK) {
         free_texts(texts, bytes);
         return error_set(error, code == CURLUE_OUT_OF_MEMORY ? STATUS_NO_MEMORY : STATUS_INVALID,
@@ -383,7 +451,8 @@ enum status push_endpoint_open(struct push *push, const struct push_endpoint_opt
 {
     struct push_endpoint *endpoint =
         heap_room(&push->throttled, push->endpoints + 1) ? calloc(1, sizeof(*endpoint)) : NULL;
-    if (endpoint == NULL) {
+    if (endpoint == NULL || (endpoint->owner = join_owner(push, options->owner)) == NULL) {
+        free(endpoint);
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     endpoint->push = push;
@@ -393,6 +462,7 @@ enum status push_endpoint_open(struct push *push, const struct push_endpoint_opt
     list_init(&endpoint->active);
     enum status status = push_endpoint_update(endpoint, options, error);
     if (status != STATUS_OK) {
+        leave_owner(push, endpoint->owner);
         free(endpoint);
         return status;
     }
@@ -414,6 +484,7 @@ void push_endpoint_close(struct push_endpoint *endpoint)
         push_cancel(CONTAINER_OF(node, struct push_request, node));
     }
     leave_host(endpoint);
+    leave_owner(endpoint->push, endpoint->owner);
     endpoint->push->endpoints--;
     free_texts(endpoint->texts, endpoint->text_bytes);
     free(endpoint);

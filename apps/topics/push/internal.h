@@ -7,6 +7,7 @@
 #include "apps/topics/push/push.h"
 #include "apps/topics/push/window.h"
 #include "base/heap.h"
+#include "base/idmap.h"
 #include "lib/function/function.h"
 
 enum { HEALTH_COUNT = PUSH_FAILING + 1, SIGNING_THREADS_MAX = 16 };
@@ -17,18 +18,31 @@ struct push_pool {
     uint32_t max;
 };
 
+struct push_owner {
+    struct idmap_node node;
+    struct list turn; /* on push.turns, at least while it has lanes */
+    struct list lanes[HEALTH_COUNT];
+    unsigned next_lane;
+    uint32_t endpoints;
+    struct push_pool pool;
+    struct list
+        readers; /* attempts with a response beyond the budget; all but the first are paused */
+};
+
 struct push_host {
+    struct push_owner *owner;
     char *name, *port;
     uint32_t endpoints;
     struct push_pool pool;
     struct push_lane {
-        struct list node;      /* on push.lanes while it has endpoints and the host has room */
+        struct list node;      /* on owner.lanes while it has endpoints and the host has room */
         struct list endpoints; /* of one health, that could start a request */
     } lanes[HEALTH_COUNT];
 };
 
 struct push_endpoint {
     struct push *push;
+    struct push_owner *owner;
     struct push_host *host;
     struct list node;       /* in a lane of its host */
     struct heap_item timer; /* in push.throttled, also while its window is full */
@@ -45,6 +59,7 @@ struct push_attempt {
     CURL *curl;
     struct invocation invocation; /* only its headers, unless it is of a function */
     struct list young;            /* on push.young while it holds a place of its host */
+    struct list reading;          /* on owner.readers */
     struct window_ticket ticket;
     struct push_request *request;
     enum push_health health;
@@ -75,11 +90,12 @@ struct push {
     uv_timer_t timer;
     uv_idle_t soon;
 
-    struct push_pool pool;
+    uint32_t connections;
+    uint64_t response_bytes_max;
     void *hosts; /* of tsearch() */
     uint32_t endpoints;
-    struct list lanes[HEALTH_COUNT];
-    unsigned next_lane;
+    struct idmap owners;
+    struct list turns;
     struct heap throttled;
     struct list young; /* attempts, the oldest first */
 

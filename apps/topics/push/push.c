@@ -119,11 +119,10 @@ enum status push_open(const struct push_options *options, struct push **out)
                           .ca_file = strdup(options->ca_file != NULL ? options->ca_file : ""),
                           .multi = curl_multi_init(),
                           .epoll_fd = epoll_create1(EPOLL_CLOEXEC),
-                          .pool.max = options->connections,
+                          .connections = options->connections,
+                          .response_bytes_max = options->response_bytes,
                           .open_handles = 4};
-    for (int i = 0; i < HEALTH_COUNT; i++) {
-        list_init(&push->lanes[i]);
-    }
+    list_init(&push->turns);
     list_init(&push->young);
     bool has_memory = push->ca_file != NULL && push->multi != NULL;
     if (!has_memory || push->epoll_fd < 0 ||

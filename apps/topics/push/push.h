@@ -1,11 +1,12 @@
 /* Sends a topic's messages to HTTP subscribers and functions, thousands at a time on one loop, and
  * signs envelopes beside it. A request is one attempt: retries are the caller's.
  *
- * An endpoint has as many requests under way as it takes (window.h). Subscribers that hang cannot take
- * all connections: those whose last attempt had no response share a quarter, a quarter is reserved for
- * those that respond, and large windows share a half. A host and port has 64 places, divided in the
- * same way, but a request holds one only for its first 25 ms: a quick host needs few connections, and
- * requests that hang there delay no other. Hosts take turns, and so do the endpoints of a host.
+ * An endpoint has as many requests under way as it takes (window.h). Its owner gets three quarters of
+ * the connections that other owners leave. Subscribers that hang cannot take all of those: the ones
+ * whose last attempt had no response share a quarter, and a quarter is reserved for those that respond.
+ * An owner has 64 places at a host and port, divided in the same way, but a request holds one only for
+ * its first 25 ms: a quick host needs few connections, and requests that hang there delay no other.
+ * Owners take turns, and so do an owner's hosts and the endpoints of a host.
  *
  * Every address is checked by the guard. There are no redirects and no proxies.
  *
@@ -34,6 +35,8 @@ struct push_options {
     const struct guard *guard; /* copied */
     uint32_t connections;      /* at least 1 */
     const char *ca_file;       /* copied; NULL or "": the system's CAs */
+    /* While functions' responses take more, each owner reads only one large response at a time. */
+    uint64_t response_bytes;
 };
 
 NODISCARD enum status push_open(const struct push_options *options, struct push **out);
@@ -44,6 +47,7 @@ void push_close(struct push *push);
 struct push_stats {
     uint64_t requests, connections, signatures; /* since it was opened */
     uint32_t active, waiting, signing;          /* now */
+    uint64_t response_bytes;                    /* of memory, now */
 };
 struct push_stats push_stats(const struct push *push);
 
@@ -60,6 +64,7 @@ struct push_endpoint_options {
     /* Not "": an administrator's target, which is invoked (lib/function) under this ARN. The guard
  * allows the address that the URL names. */
     const char *function_arn;
+    uint32_t owner;          /* any number that stands for a user; an update cannot change it */
     uint32_t concurrency;    /* 0: RETRY_CONCURRENCY_MAX */
     uint32_t per_second;     /* 0: no limit */
     uint32_t attempt_ms;     /* 0: PUSH_ATTEMPT_MS. Not for functions */

@@ -5,6 +5,7 @@
 #include "apps/topics/server/internal.h"
 #include "base/random.h"
 #include "base/trace.h"
+#include "proto/schema/cursor_state.h"
 
 /* Of one call: below 512 KiB. */
 enum { WRITES_MAX = 1000, OPEN_OFFSETS_MAX = 16384, STATE_BYTES = 128 * 1024 };
@@ -24,7 +25,7 @@ struct cursor_call {
         struct source *source;
         Weir__TopicCursor row;
         uint8_t subscription[SUBSCRIPTION_ID_BYTES];
-        struct buf state; /* the subscription's revision in 8 bytes, then the cursor's detail */
+        struct buf state;
     } writes[WRITES_MAX];
     Weir__TopicCursor *rows[WRITES_MAX];
     uint64_t open[OPEN_OFFSETS_MAX];
@@ -136,10 +137,9 @@ static bool restore(struct pass *pass, const Weir__TopicCursor *row)
     source->from_ms = row->from_ms;
     source->until_ms = row->until_ms;
     source->oldest_ms = row->oldest_ms;
-    struct reader state = reader_of(bytes_of(row->state.data, row->state.len));
-    (void)reader_u64(&state);
-    fanout_restore(&source->core, net_now_ms(pass->slice->topics->loop),
-                   (struct fanout_cursor){row->offset, row->open, row->n_open, state.rest});
+    fanout_restore(
+        &source->core, net_now_ms(pass->slice->topics->loop),
+        (struct fanout_cursor){row->offset, row->open, row->n_open, cursor_state_read(row).detail});
     if (row->replay != 0 || log != &pass->own) {
         fanout_detach(&source->core);
     }
@@ -149,7 +149,7 @@ static bool restore(struct pass *pass, const Weir__TopicCursor *row)
 /* A cursor may be of a subscription that the feed has not brought yet, so it names a revision. */
 static bool is_known(struct topics *topics, const Weir__TopicCursor *row)
 {
-    uint64_t revision = row->state.len >= sizeof(uint64_t) ? get_u64(row->state.data) : row->replay;
+    uint64_t revision = row->state.len > 0 ? cursor_state_read(row).revision : row->replay;
     return revision <= topics->revision;
 }
 
@@ -205,10 +205,13 @@ static void add_write(struct cursor_call *call, struct source *source, enum fano
     row->gone = change == FANOUT_DELETE;
     if (change == FANOUT_PUT) {
         row->open = &call->open[call->open_count];
-        uint8_t revision[sizeof(uint64_t)];
-        put_u64(revision, source->subscription->versions->since);
-        /* A restart loses nothing. */
-        CHECK(buf_append(&write->state, revision, sizeof(revision)) == STATUS_OK);
+        const struct fanout_parked *parked = &source->core.parked;
+        const struct cursor_state state = {.revision = source->subscription->versions->since,
+                                           .retried = fanout_retried(&source->core),
+                                           .accepts_others =
+                                               parked->accepted_ms >= parked->since_ms};
+        CHECK(cursor_state_begin(state, &write->state) == STATUS_OK); /* a restart loses nothing */
+        size_t head_size = write->state.size;
         struct fanout_cursor cursor = fanout_cursor(
             &source->core, net_now_ms(topics_of(source)->loop), row->open, &write->state);
         call->open_count += cursor.open_count;
@@ -217,8 +220,7 @@ static void add_write(struct cursor_call *call, struct source *source, enum fano
         row->oldest_ms = source->oldest_ms;
         row->from_ms = source->from_ms;
         row->until_ms = source->until_ms;
-        row->state =
-            (ProtobufCBinaryData){sizeof(revision) + cursor.detail.size, write->state.data};
+        row->state = (ProtobufCBinaryData){head_size + cursor.detail.size, write->state.data};
         call->state_bytes += row->state.len;
     }
 }

@@ -138,6 +138,7 @@ struct subscription {
     struct topic *topic;
     struct version *versions; /* the newest first; at least one */
     struct source *sources;
+    uint32_t owner;   /* a hash of the user or role that has subscribed */
     uint8_t protocol; /* Weir__SubscriptionRow__Protocol */
     uint8_t health;   /* enum push_health */
 };
@@ -395,6 +396,8 @@ void copies_return(struct send *send); /* harmless if it has taken nothing */
 /* probe.c */
 /* A request to the source's HTTP subscriber or function has had no response. */
 void source_suspect(const struct source *source);
+/* As worker_note_response(). */
+bool source_note_response(const struct source *source, uint32_t http_status);
 bool slice_is_yielded(const struct slice *slice);
 
 /* barrier.c */

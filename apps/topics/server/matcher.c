@@ -1,7 +1,7 @@
 /* Tests the filter of one source. The loop renews the leases and serves all other subscribers, so
  * slow tests run in libuv's pool, and only their own source waits. Each topic has one at a time, and
  * they take turns in slices. Some slots are kept for short ones, as of a plain filter and a large
- * message. */
+ * message, and some of both kinds for other owners. */
 #include <stdlib.h>
 
 #include "apps/topics/server/internal.h"
@@ -11,6 +11,7 @@ enum {
     MATCHING_US_MAX = 100000, /* half a tick */
     SLOW_TESTS_MAX = 16,
     LONG_TESTS_MAX = 12,
+    SPARED_TESTS = 3, /* of either limit, which one owner leaves to the others */
     SHORT_SLICES_MAX = 12,
     LONG_TOPIC_MS = 60000,
     QUICK_MESSAGE_BYTES = 64 * 1024, /* each source reads the message again */
@@ -23,6 +24,7 @@ struct slow_test {
     struct source *source; /* NULL: it is gone */
     struct list node;
     uint64_t topic, offset;
+    uint32_t owner;
     char *policy;
     enum filter_scope scope;
     struct message message;
@@ -73,24 +75,40 @@ static bool expects_long_test(const struct source *source)
     return net_now_ms(topics_of(source)->loop) < source->subscription->topic->long_tests_ms;
 }
 
-static bool has_long_slot(struct topics *topics)
+struct slots {
+    size_t all, own;
+};
+
+/* Counts a running test. True: that leaves the owner none of `max` slots. */
+static bool fills(struct slots *slots, const struct slow_test *test, uint32_t owner, size_t max)
 {
-    size_t count = 0;
+    slots->own += test->owner == owner;
+    return ++slots->all == max || slots->own == max - SPARED_TESTS;
+}
+
+static bool has_long_slot(struct topics *topics, uint32_t owner)
+{
+    struct slots slots = {0};
     LIST_FOR_EACH (node, &topics->slow_tests) {
-        count += CONTAINER_OF(node, struct slow_test, node)->is_long;
+        const struct slow_test *test = CONTAINER_OF(node, struct slow_test, node);
+        if (test->is_long && fills(&slots, test, owner, LONG_TESTS_MAX)) {
+            return false;
+        }
     }
-    return count < LONG_TESTS_MAX;
+    return true;
 }
 
 /* One that must end before the source can begin one; NULL: none. */
 static const struct slow_test *test_ahead_of(const struct source *source)
 {
-    size_t count = 0, long_count = 0;
+    struct slots slots = {0}, long_slots = {0};
+    uint32_t owner = source->subscription->owner;
     bool is_long = expects_long_test(source);
     LIST_FOR_EACH (node, &topics_of(source)->slow_tests) {
         const struct slow_test *test = CONTAINER_OF(node, struct slow_test, node);
-        if (test->topic == source->subscription->topic->node.key || ++count == SLOW_TESTS_MAX ||
-            (is_long && test->is_long && ++long_count == LONG_TESTS_MAX)) {
+        if (test->topic == source->subscription->topic->node.key ||
+            fills(&slots, test, owner, SLOW_TESTS_MAX) ||
+            (is_long && test->is_long && fills(&long_slots, test, owner, LONG_TESTS_MAX))) {
             return test;
         }
     }
@@ -128,7 +146,7 @@ static bool keep_slot(struct slow_test *test)
     }
     test->source->subscription->topic->long_tests_ms =
         net_now_ms(test->topics->loop) + LONG_TOPIC_MS;
-    test->is_long = test->is_long || has_long_slot(test->topics);
+    test->is_long = test->is_long || has_long_slot(test->topics, test->owner);
     return test->is_long;
 }
 
@@ -184,6 +202,7 @@ static enum status test_slowly(struct source *source, const struct version *vers
                                .source = source,
                                .topic = source->subscription->topic->node.key,
                                .offset = message->node.key,
+                               .owner = source->subscription->owner,
                                .policy = policy,
                                .scope = scope_of(version),
                                .is_long = expects_long_test(source)};

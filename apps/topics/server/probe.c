@@ -29,6 +29,13 @@ void source_suspect(const struct source *source)
                    scheme_end != NULL ? origin : endpoint);
 }
 
+bool source_note_response(const struct source *source, uint32_t http_status)
+{
+    return worker_note_response(topics_of(source)->options.process,
+                                work_of(source->log->pass->slice),
+                                (uint32_t)source->subscription->node.key, http_status);
+}
+
 bool slice_is_yielded(const struct slice *slice)
 {
     return worker_yields(slice->topics->options.process, work_of(slice));

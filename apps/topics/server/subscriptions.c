@@ -4,13 +4,15 @@
 #include <stdlib.h>
 
 #include "apps/topics/server/internal.h"
+#include "base/hash.h"
 #include "base/trace.h"
 
 enum {
     LOADS_MAX = 32,
-    IDLE_MS = 3600 * 1000,     /* an unused topic is forgotten after it, */
-    IDLE_TIGHT_MS = 60 * 1000, /* or after this when subscriptions take half of the memory */
-    SUBSCRIPTION_BYTES = 256,  /* a typical one */
+    QUICK_PAGE_BYTES = 16 * 1024, /* the policies of a larger page are compiled off the loop */
+    IDLE_MS = 3600 * 1000,        /* an unused topic is forgotten after it, */
+    IDLE_TIGHT_MS = 60 * 1000,    /* or after this when subscriptions take half of the memory */
+    SUBSCRIPTION_BYTES = 256,     /* a typical one */
 };
 
 struct topic_load {
@@ -18,6 +20,9 @@ struct topic_load {
     struct topic *topic; /* NULL: nobody waits any more */
     struct cluster_call call;
     Weir__TopicLoad request;
+    Weir__TopicLoadReply *page;
+    uv_work_t work;
+    struct filter **filters; /* by row of the page; it or any of them may be NULL */
     uint8_t after[];
 };
 
@@ -137,14 +142,25 @@ static void free_subscription(struct subscription *subscription)
     free(subscription);
 }
 
+/* All sessions of a role, "...:assumed-role/ROLE/SESSION", are one owner. */
+static uint32_t owner_of(const char *principal)
+{
+    const char *name = strchr(principal, '/');
+    const char *session = name != NULL ? strchr(name + 1, '/') : NULL;
+    return (uint32_t)hash_name(
+        bytes_of(principal, session != NULL ? (size_t)(session - principal) : strlen(principal)));
+}
+
 static struct subscription *add_subscription(struct topic *topic, const Weir__SubscriptionRow *row)
 {
     struct subscription *subscription = malloc(sizeof(*subscription));
     if (subscription == NULL) {
         return NULL;
     }
-    *subscription = (struct subscription){
-        .node.key = key_of(row->id.data), .topic = topic, .protocol = (uint8_t)row->protocol};
+    *subscription = (struct subscription){.node.key = key_of(row->id.data),
+                                          .topic = topic,
+                                          .owner = owner_of(row->principal),
+                                          .protocol = (uint8_t)row->protocol};
     memcpy(subscription->id, row->id.data, SUBSCRIPTION_ID_BYTES);
     if (!idmap_add(&topic->subscriptions, &subscription->node)) {
         free(subscription);
@@ -154,8 +170,28 @@ static struct subscription *add_subscription(struct topic *topic, const Weir__Su
     return subscription;
 }
 
+static enum filter_scope scope_of(const Weir__SubscriptionSettings *settings)
+{
+    return settings->filter_body ? FILTER_ON_BODY : FILTER_ON_ATTRIBUTES;
+}
+
+/* Takes *compiled if there is one. */
+static enum status index_version(struct topic *topic, struct version *version,
+                                 const Weir__SubscriptionSettings *settings,
+                                 struct filter **compiled, struct error *error)
+{
+    if (compiled == NULL || *compiled == NULL) {
+        return filter_index_add(topic->index, &version->member,
+                                bytes_of_string(settings->filter_policy), scope_of(settings),
+                                error);
+    }
+    struct filter *filter = *compiled;
+    *compiled = NULL;
+    return filter_index_adopt(topic->index, &version->member, filter, error);
+}
+
 static bool add_version(struct subscription *subscription, struct version **link,
-                        const Weir__SubscriptionRow *row)
+                        const Weir__SubscriptionRow *row, struct filter **compiled)
 {
     struct version *version = new_version(row);
     struct error error = {0};
@@ -163,10 +199,7 @@ static bool add_version(struct subscription *subscription, struct version **link
         return false;
     }
     if (!row->pending &&
-        filter_index_add(subscription->topic->index, &version->member,
-                         bytes_of_string(row->settings->filter_policy),
-                         version->filters_body ? FILTER_ON_BODY : FILTER_ON_ATTRIBUTES,
-                         &error) != STATUS_OK) {
+        index_version(subscription->topic, version, row->settings, compiled, &error) != STATUS_OK) {
         trace(TRACE_ERROR, "topics", "cannot load a filter policy: %s", error.text);
         free(version);
         return false;
@@ -178,7 +211,8 @@ static bool add_version(struct subscription *subscription, struct version **link
     return true;
 }
 
-static bool take_subscription(struct topic *topic, const Weir__SubscriptionRow *row)
+static bool take_subscription(struct topic *topic, const Weir__SubscriptionRow *row,
+                              struct filter **compiled)
 {
     if (row->id.len != SUBSCRIPTION_ID_BYTES || row->settings == NULL) {
         return false;
@@ -192,7 +226,8 @@ static bool take_subscription(struct topic *topic, const Weir__SubscriptionRow *
     while (*link != NULL && (*link)->since > row->since) {
         link = &(*link)->older;
     }
-    if ((*link == NULL || (*link)->since != row->since) && !add_version(subscription, link, row)) {
+    if ((*link == NULL || (*link)->since != row->since) &&
+        !add_version(subscription, link, row, compiled)) {
         if (subscription->versions == NULL) {
             free_subscription(subscription);
         }
@@ -269,39 +304,84 @@ static void free_topic(struct topic *topic)
 
 static void load_page(struct topic *topic, ProtobufCBinaryData after);
 
-static void take_page(struct topic *topic, struct bytes body)
+static void take_page(struct topic *topic, const Weir__TopicLoadReply *page,
+                      struct filter **filters)
 {
-    Weir__TopicLoadReply *page = weir__topic_load_reply__unpack(NULL, body.size, body.data);
-    bool is_good = page != NULL && page->topic != NULL && take_topic(topic, page->topic);
+    bool is_good = page->topic != NULL && take_topic(topic, page->topic);
     for (size_t i = 0; is_good && i < page->n_subscriptions; i++) {
-        is_good = take_subscription(topic, page->subscriptions[i]);
+        is_good =
+            take_subscription(topic, page->subscriptions[i], filters != NULL ? &filters[i] : NULL);
     }
     if (is_good && page->next.len > 0) {
         load_page(topic, page->next);
     } else {
         topic->is_loaded = is_good;
     }
-    weir__topic_load_reply__free_unpacked(page, NULL);
 }
 
-static void on_page(struct cluster_call *call, const struct cluster_reply *reply)
+static void end_load(struct topic_load *load)
 {
-    struct topic_load *load = CONTAINER_OF(call, struct topic_load, call);
     struct topic *topic = load->topic;
     load->topics->loads--;
     if (topic != NULL) {
         topic->load = NULL;
         topic->retry_ms = net_now_ms(load->topics->loop) + TOPICS_RETRY_MS;
-        if (reply->status == STATUS_OK) {
-            take_page(topic, reply->body);
-        } else if (reply->status == STATUS_NOT_FOUND) {
-            topic->is_loaded = true; /* if it is newer than our revision, the feed brings it */
-        } else if (topics_may_log(load->topics)) {
-            trace(TRACE_WARNING, "topics", "cannot load subscriptions: %s", reply->text);
+        if (load->page != NULL) {
+            take_page(topic, load->page, load->filters);
         }
         slice_wake(topic->slice);
     }
+    for (size_t i = 0;
+         load->page != NULL && load->filters != NULL && i < load->page->n_subscriptions; i++) {
+        filter_free(load->filters[i]);
+    }
+    free((void *)load->filters);
+    weir__topic_load_reply__free_unpacked(load->page, NULL);
     free(load);
+}
+
+/* On a thread of the pool. What fails here is tried again on the loop, which reports it. */
+static void compile_page(uv_work_t *work)
+{
+    struct topic_load *load = CONTAINER_OF(work, struct topic_load, work);
+    load->filters =
+        (struct filter **)calloc(load->page->n_subscriptions + 1, sizeof(struct filter *));
+    for (size_t i = 0; load->filters != NULL && i < load->page->n_subscriptions; i++) {
+        const Weir__SubscriptionSettings *settings = load->page->subscriptions[i]->settings;
+        struct filter *filter = NULL;
+        struct error error;
+        if (settings != NULL && filter_compile(bytes_of_string(settings->filter_policy),
+                                               scope_of(settings), &filter, &error) == STATUS_OK) {
+            load->filters[i] = filter;
+        }
+    }
+}
+
+static void on_compiled(uv_work_t *work, int result)
+{
+    (void)result;
+    end_load(CONTAINER_OF(work, struct topic_load, work));
+}
+
+static void on_page(struct cluster_call *call, const struct cluster_reply *reply)
+{
+    struct topic_load *load = CONTAINER_OF(call, struct topic_load, call);
+    if (load->topic == NULL) {
+        end_load(load);
+        return;
+    }
+    if (reply->status == STATUS_OK) {
+        load->page = weir__topic_load_reply__unpack(NULL, reply->body.size, reply->body.data);
+    } else if (reply->status == STATUS_NOT_FOUND) {
+        load->topic->is_loaded = true; /* if it is newer than our revision, the feed brings it */
+    } else if (topics_may_log(load->topics)) {
+        trace(TRACE_WARNING, "topics", "cannot load subscriptions: %s", reply->text);
+    }
+    if (load->page != NULL && reply->body.size > QUICK_PAGE_BYTES) {
+        CHECK(uv_queue_work(&load->topics->uv, &load->work, compile_page, on_compiled) == 0);
+    } else {
+        end_load(load);
+    }
 }
 
 static void load_page(struct topic *topic, ProtobufCBinaryData after)
@@ -389,7 +469,7 @@ void subscriptions_apply(struct slice *slice, const Weir__TopicChanges *changes)
         }
         struct topic *topic = find_topic(slice, row->topic);
         if (topic != NULL &&
-            (!take_subscription(topic, row) || (topic->is_loaded && topic->name == NULL))) {
+            (!take_subscription(topic, row, NULL) || (topic->is_loaded && topic->name == NULL))) {
             invalidate(topic);
         }
         has_replays |= row->replay == row->since;

@@ -8,6 +8,7 @@
 #include "proto/schema/archive_rules.h"
 
 enum { SECRET_BYTES = 1025, FUNCTION_REFRESH_MS = 1000, FUNCTION_REST_MS = 5 * 60 * 1000 };
+enum { DOUBTED_MS = 4000 }; /* between attempts while a rejection may be meant for this worker */
 
 /* The sources of a subscription share one endpoint, and so its limits. */
 struct http_link {
@@ -129,6 +130,7 @@ static enum status update_endpoint(struct source *source, struct error *error)
         .user = user,
         .password = password,
         .content_type = policy.content_type,
+        .owner = subscription->owner,
         .concurrency = policy.concurrency,
         .per_second = policy.per_second,
         .health = (enum push_health)subscription->health};
@@ -224,14 +226,26 @@ static bool on_turn(struct push_request *request)
     return status == STATUS_OK;
 }
 
+/* Whether the subscriber has accepted another message well after this one's last attempt. */
+static bool is_rejected_alone(const struct send *send, uint64_t now_ms)
+{
+    return send->retries > 0 && send->source->core.parked.accepted_ms + DOUBTED_MS * 3 / 4 > now_ms;
+}
+
 static void on_done(struct push_request *request, const struct push_result *result)
 {
     struct send *send = CONTAINER_OF(request, struct http_attempt, request)->send;
+    uint64_t now_ms = net_now_ms(topics_of(send->source)->loop);
+    bool may_move = source_note_response(send->source, result->http_status);
     end_attempt(send);
     if (result->outcome == PUSH_DELIVERED) {
         send->entries[0].outcome = SEND_DELIVERED;
     } else if (source_is_obsolete(send->source, send->entries[0].message)) {
         send->entries[0].outcome = SEND_OBSOLETE;
+    } else if (result->outcome == PUSH_REJECTED && may_move && !is_rejected_alone(send, now_ms)) {
+        send_failed(send, (struct fanout_failure){.retry_ms = now_ms + DOUBTED_MS, .is_away = true},
+                    result->reason);
+        return;
     } else if (result->outcome == PUSH_REJECTED) {
         send_reject(send, 0, result->reason);
     } else {

@@ -12,7 +12,8 @@ enum { UNORDERED_OPEN = 128, SPANS_SHARE = 8, SPANS_MIN = 64, SPANS_MAX = 65536,
 void topics_account(struct topics *topics, int64_t bytes)
 {
     topics->stats.bytes += (uint64_t)bytes;
-    bool is_tight = topics->stats.bytes > topics->options.memory / 2;
+    bool is_tight =
+        topics->stats.bytes + topics->stats.push.response_bytes > topics->options.memory / 2;
     topics->limits.ordered_open = is_tight ? 32 : 8192;
     topics->limits.open_bytes = (is_tight ? 16 : 4096) * KIB;
     topics->limits.batch = is_tight ? 32 : 256;
@@ -74,6 +75,7 @@ static void open_parts(struct topics *topics, struct weir_error *error)
     const struct push_options push = {.loop = &topics->uv,
                                       .guard = topics->options.guard,
                                       .connections = topics->options.connections,
+                                      .response_bytes = topics->options.memory / 16,
                                       .ca_file = topics->options.ca_file};
     struct weir_options client = topics->options.process->client_options;
     client.loop = &topics->uv;

@@ -139,6 +139,7 @@ TEST(each_message_gets_exactly_its_retries_also_over_a_restart)
     run_until(RETRY_MS);
     assert_int_equal(s.accepted, MESSAGES / 2);
     assert_int_equal(s.requests, MESSAGES);
+    assert_int_equal(fanout_retried(&source), MESSAGES / 2);
     run_until(RETRY_MS * 3 / 2);
     restart(true);
     expect_end(MESSAGES / 2);
@@ -172,12 +173,11 @@ TEST(a_run_of_bad_messages_that_looks_like_an_outage_holds_up_no_other)
     expect_end(MESSAGES);
 }
 
-TEST(a_good_message_within_such_a_run_gets_an_attempt)
+TEST(a_good_message_within_such_a_run_is_sent_at_once)
 {
     subscribe(all_but_one, away, MESSAGES);
-    run_until(MINUTE_MS);
-    assert_in_range(s.requests, FANOUT_AWAY_FAILURES, 700);
-    run_until(UINT64_C(30) * MINUTE_MS);
+    run_until(2);
+    assert_int_equal(s.requests, MESSAGES);
     assert_int_equal(s.accepted, 1);
     s.fails = none;
     expect_end(MESSAGES);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "lib/http/http.h"
 #include "proto/net/stream.h"
 #include "tests/support/test.h"
@@ -269,8 +270,40 @@ TEST_IN(begin, end, endpoints_that_hang_leave_room_at_their_host)
 
 TEST_IN(begin, end, endpoints_that_hang_leave_room_at_the_worker)
 {
-    open_push("127.0.0.1", 8);
+    open_push("127.0.0.1", 10);
     hang_many_beside_a_healthy_one(8);
+}
+
+TEST_IN(begin, end, owners_with_many_endpoints_leave_room_for_a_newcomer)
+{
+    const unsigned taken[] = {24, 30};
+    open_push("127.0.0.1", 32);
+    for (uint32_t owner = 0; owner < 2; owner++) {
+        for (int i = 0; i < 40; i++) {
+            post(ENDPOINT(.owner = owner, .health = PUSH_HEALTHY, .attempt_ms = 600000), "hang");
+        }
+        run_until(&w.held_count, taken[owner]);
+        assert_int_equal(push_stats(w.push).active, taken[owner]);
+        assert_int_equal(outcome(post(ENDPOINT(.owner = 9), "200")), PUSH_DELIVERED);
+    }
+}
+
+TEST_IN(begin, end, large_responses_of_functions_take_turns_beyond_their_budget)
+{
+    enum { FUNCTIONS = 30 };
+    uint64_t peak = 0;
+    for (int i = 0; i < FUNCTIONS; i++) {
+        post(ENDPOINT(.function_arn = "f"), "long");
+    }
+    for (int i = 0; i < FUNCTIONS; i++) {
+        while (w.posts[i].done == 0) {
+            (void)uv_run(net_loop_uv(w.loop), UV_RUN_NOWAIT);
+            peak = max_u64(peak, push_stats(w.push).response_bytes);
+        }
+        assert_int_equal(w.posts[i].result.outcome, PUSH_DELIVERED);
+    }
+    assert_in_range(peak, 0, 600000);
+    assert_int_equal(push_stats(w.push).response_bytes, 0);
 }
 
 TEST_IN(begin, end, a_throttled_endpoint_gets_its_requests_no_faster)
