@@ -24,7 +24,7 @@ struct weir_space_user {
     uint64_t bytes;
     bool
         estimated; /* a topic among others: what brokers remember it to have published, for a day */
-    bool deleted;
+    bool deleted;  /* of a queue: these are messages that it has had, and no longer has */
 };
 
 struct weir_space_log {
@@ -51,13 +51,13 @@ WEIR_NODISCARD enum weir_status weir_space_get(struct weir_client *client, bool 
                                                struct weir_error *error);
 
 struct weir_trim {
-    const char *stream; /* a log of kind WEIR_SPACE_TOPICS */
+    const char *stream; /* a log of kind WEIR_SPACE_TOPICS or WEIR_SPACE_QUEUES */
     uint64_t keep_ms;   /* younger messages stay */
     bool undelivered; /* else all stays from the first message of a shard that a subscriber lacks */
 };
 
-/* Has the brokers delete old messages of all topics in a stream, once, in whole segments. Needs an
- * administrator's certificate. NOT_FOUND. */
+/* Has the brokers delete a stream's old messages, or a ledger's deleted ones, once, in whole segments.
+ * Needs an administrator's certificate. NOT_FOUND, also for a ledger with `undelivered`. */
 WEIR_NODISCARD enum weir_status weir_topic_trim(struct weir_client *client,
                                                 const struct weir_trim *trim, uint32_t timeout_ms,
                                                 struct weir_error *error);
