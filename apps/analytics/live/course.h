@@ -55,7 +55,8 @@ struct course {
     /* The owner raises these two; they begin at INT64_MAX, and may be lowered before any record. */
     int64_t limit_ms; /* in one order: time stops here, or at resume_ms if that is later */
     int64_t peers_ms; /* by shard: all tasks of the application have stored the rows before this */
-    bool is_silent;   /* until resume_ms */
+    uint64_t peer_records; /* the owner's: changes when any task has had records */
+    bool is_silent;        /* until resume_ms */
     /* At resume_ms its windows proved to need older records than were read: it gives nothing, and
      * a new course must try again. So it is when a window that was read in part set the time. */
     bool is_short;

@@ -77,6 +77,9 @@ static struct task_view view_of(const struct keeper *k, const struct scheduled_a
                              .neighbours = k->leases,
                              .applications = k->server->log.schedule.app_count,
                              .has_lease = true};
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        view.peer_records += app->tasks[i].status.records;
+    }
     view.app.tasks = NULL;
     return view;
 }

@@ -42,6 +42,7 @@ struct task_view {
     struct scheduled_app app; /* without its tasks */
     struct checkpoint stored; /* its own */
     int64_t peers_ms;         /* as in struct course */
+    uint64_t peer_records;    /* the same */
     int64_t now_ms;
     size_t neighbours;   /* tasks of this worker */
     size_t applications; /* of the cluster */

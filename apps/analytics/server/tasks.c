@@ -178,6 +178,7 @@ static void follow_schedule(struct run *run, bool is_urgent)
     sync_with_keeper(runner, is_urgent);
     run->course->limit_ms = has_limit ? runner->view.app.limit_ms : INT64_MAX;
     run->course->peers_ms = runner->view.peers_ms;
+    run->course->peer_records = runner->view.peer_records;
 }
 
 /* ---- callbacks of the run ---- */
