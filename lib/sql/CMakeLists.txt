@@ -17,6 +17,7 @@ weir_library(sql_operator
             operator/letters.c operator/pattern.c operator/operator.c operator/push.c operator/stream.c operator/keyed.c operator/aggregate.c operator/edge.c
             operator/groups.c operator/overflow.c operator/session.c operator/slide.c operator/ring.c operator/join.c operator/distinct.c operator/forest.c
             operator/anomaly.c operator/rank.c operator/hotspots.c operator/reference.c operator/align.c
+            operator/delay.c operator/frontier.c operator/overlap.c
             operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/outlet.c operator/aggregation.c
             operator/members.c operator/hop.c operator/totals.c operator/top.c operator/reorder.c operator/watermark.c operator/limit.c
     LINK sql_value sql_record sql_store delivery_name PkgConfig::PCRE2 m)

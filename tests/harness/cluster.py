@@ -114,6 +114,10 @@ class Cluster:
     def shards(self, stream):
         return self.json("weirctl", "shard", "list", stream)["shards"]
 
+    def hash_ranges(self, stream):
+        """By shard ID, for the lines of `weir sql replay`."""
+        return {s["id"]: {name: s[name] for name in ("hash_first", "hash_last")} for s in self.shards(stream)}
+
     def names(self):
         return [f"controller-{i + 1}" for i in range(self.controllers)] + [f"broker-{i + 1}" for i in range(self.brokers)]
 

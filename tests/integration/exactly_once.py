@@ -166,10 +166,10 @@ class Tests:
         """The rows that a replay of the records gives, each at the time at which it arrived."""
         records = [json.loads(line) for line in self.c.run("weir", "get", "events", "--json").stdout.splitlines()]
         records.sort(key=lambda r: (r["arrival_ms"], int(r["shard"][8:]), int(r["sequence_number"])))
-        lines = []
+        lines, ranges = [], self.c.hash_ranges("events")
         for r in records:
             at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(r["arrival_ms"] // 1000)) + f".{r['arrival_ms'] % 1000:03d}"
-            lines.append(json.dumps({"at": at, "key": r["partition_key"], "data": r["data"]}) + "\n")
+            lines.append(json.dumps({"at": at, "key": r["partition_key"], "data": r["data"], **ranges[r["shard"]]}) + "\n")
         lines.append('{"until": "9999-01-01 00:00:00.000"}\n')  # the last windows by event time stay open
         path = self.write("events.jsonl", "".join(lines))
         rows = {stream: collections.Counter() for stream in OUTPUTS}

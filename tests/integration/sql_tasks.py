@@ -77,8 +77,9 @@ class Application:
         records = [(r["arrival_ms"], place, r["shard"], int(r["sequence_number"]), name, r["data"])
                    for place, (name, stream) in enumerate(inputs.items())
                    for r in map(json.loads, self.c.run("weir", "get", stream, "--json").stdout.splitlines())]
-        lines = [{"at": str(datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=at))[:23], "input": name, "data": data}
-                 for at, *_, name, data in sorted(records)]
+        ranges = {name: self.c.hash_ranges(stream) for name, stream in inputs.items()}
+        lines = [{"at": str(datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=at))[:23], "input": name, "data": data,
+                  **ranges[name][shard]} for at, _, shard, _, name, data in sorted(records)]
         path = pathlib.Path(self.path + ".jsonl")
         path.write_text("".join(json.dumps(line) + "\n" for line in [*lines, {"until": "9999-01-01 00:00:00"}]), encoding="utf-8")
         return [json.loads(line) for line in self.c.run("weir", "sql", "replay", self.path, str(path)).stdout.splitlines()]

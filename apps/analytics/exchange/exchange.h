@@ -9,11 +9,12 @@
  *     piece   format, from, until, size of the block, offset in it, bytes
  *     block   items in the order of time, input and shard
  *     item    SOURCE time, input, shard, shard ID       of the items that follow
+ *             RANGE  first, end                         of that shard, for its watermark
  *             ROWS   key, sequence number, typed rows   of one record
  *             RECORD key, sequence number, data         one with errors, which the writer reports
  *             EVENT  side of the watermark, time        of a row that went to another writer
  *
- * An EVENT is sent for each row whose event time is the highest so far of its input in its
+ * An EVENT is sent for each row whose event time is the highest so far of its RANGE in its
  * millisecond of arrival. No other row can raise the watermark.
  *
  * Values are encoded as in operator/codec.h. */
@@ -22,7 +23,7 @@
 #include "lib/sql/task/task.h"
 
 enum { EXCHANGE_PIECE_BYTES = 512 * 1024 };
-enum exchange_item { ITEM_SOURCE, ITEM_ROWS, ITEM_RECORD, ITEM_EVENT };
+enum exchange_item { ITEM_SOURCE, ITEM_ROWS, ITEM_RECORD, ITEM_EVENT, ITEM_RANGE };
 
 /* ---- a reader's side ---- */
 

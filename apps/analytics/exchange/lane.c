@@ -52,7 +52,16 @@ static void take_item(struct lane *lane)
         lane->input = (size_t)integer_decode(in);
         lane->shard = (uint32_t)integer_decode(in);
         record->shard = take_text(in);
+        record->range = (struct shard_range){0};
         in->failed |= lane->input >= lane->plan->input_count || record->time_ms >= lane->until_ms;
+        return;
+    }
+    if (item == ITEM_RANGE) {
+        struct shard_range *range = &record->range;
+        range->first = integer_decode(in);
+        range->end = integer_decode(in);
+        in->failed |=
+            range->first < 0 || range->first >= range->end || range->end > SHARD_RANGE_END;
         return;
     }
     record->is_foreign = item == ITEM_EVENT;

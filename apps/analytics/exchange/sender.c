@@ -22,6 +22,7 @@ struct probe {
     struct op op;
     struct event_path path;
     int64_t arrival_ms, peak_ms; /* the highest event time of the rows that arrived then */
+    struct shard_range range;    /* in this shard */
 };
 
 struct sender {
@@ -143,6 +144,11 @@ static struct encoder *begin_item(const struct sender *sender, struct outgoing *
         integer_encode(out, (int64_t)lane->input);
         integer_encode(out, lane->shard);
         add_text(out, record->shard);
+        if (record->range.end > 0) {
+            integer_encode(out, ITEM_RANGE);
+            integer_encode(out, record->range.first);
+            integer_encode(out, record->range.end);
+        }
     }
     integer_encode(out, item);
     return out;
@@ -161,7 +167,10 @@ static void add_rows(const struct sender *sender, struct outgoing *lane)
 /* Of the present row, to all writers but its own. */
 static void share_event_time(struct sender *sender, struct probe *probe, uint32_t writer)
 {
-    int64_t before = probe->arrival_ms == sender->record->time_ms ? probe->peak_ms : INT64_MIN;
+    bool goes_on = probe->arrival_ms == sender->record->time_ms &&
+                   shard_range_equal(probe->range, sender->record->range);
+    int64_t before = goes_on ? probe->peak_ms : INT64_MIN;
+    probe->range = sender->record->range;
     probe->arrival_ms = sender->record->time_ms;
     probe->peak_ms = before;
     task_record_stamp(sender->record, sender->row);

@@ -40,13 +40,13 @@ static uint32_t next_origin(struct origins *origins, int64_t time_ms)
 static void on_rows(void *context, size_t stream, const struct batch *rows)
 {
     struct course *course = context;
-    bool has_state = course->options.plan->streams[stream].op->has_state;
-    size_t shard = has_state ? SIZE_MAX : course->current;
+    const struct op *op = course->options.plan->streams[stream].op;
+    size_t shard = op->has_state ? SIZE_MAX : course->current;
     struct weir_mark *last =
         shard == SIZE_MAX ? course->last_marks : course->strands[shard]->last_marks;
     const struct origins others = shard == SIZE_MAX ? (struct origins){0} : course->others;
     for (size_t row = 0; row < rows->count; row++) {
-        int64_t time = rows->columns[COLUMN_TIME].cells[row].integer;
+        int64_t time = operator_clock(op, batch_time(rows, row));
         uint32_t origin = rows->origins[row] - (time == others.time_ms ? others.count : 0);
         course->marks[row] = last[stream] = next_mark(last[stream], time, origin);
     }

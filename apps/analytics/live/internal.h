@@ -16,6 +16,7 @@ enum {
     POSITION_MS = 1000,      /* between two positions that are stored */
     HALT_MS = 1000,          /* for all shards to come to one time, at the end */
     BLOCK_MS = 50,           /* for which a reader gathers rows, unless they fill a piece */
+    REST_AFTER_MS = 5000,    /* without a record in any task, until blocks go only with positions */
     CLOCK_MARGIN_MS = 10000, /* by which clocks may differ, where more only costs time */
     ROUND_RECORDS = 20000,
     ROUND_MS = 100, /* a round of costly records ends sooner, so that its load is reported */
@@ -29,6 +30,7 @@ struct shard {
     size_t input, number; /* of the plan; in the merge */
     uint32_t shard;
     char id[WEIR_SHARD_ID_BYTES];
+    struct shard_range range;
     struct weir_reader *opened, *reader;
     struct weir_records *records;
     struct weir_error error;
@@ -50,6 +52,7 @@ struct live {
     struct course course;
     struct sender *sender;               /* of STAGE_READ */
     uint64_t block_due_ms;               /* by the steady clock */
+    uint64_t activity, rests_from_ms;    /* see is_resting() */
     uint32_t data_keys[PLAN_INPUTS_MAX]; /* the newest of each input, for on_data_key */
     bool has_gap;
     uint64_t input_gaps;

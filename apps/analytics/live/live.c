@@ -35,6 +35,7 @@ static void put_record(struct live *live, const struct shard *shard)
         .key = bytes_of(record->key, record->key_size),
         .data = bytes_of(record->data, record->data_size),
         .shard = bytes_of_string(shard->id),
+        .range = shard->range,
     };
     if (live->options->plan->needs_sequence_numbers) {
         char number[WEIR_SEQUENCE_NUMBER_BYTES];
@@ -81,10 +82,22 @@ static bool position_is_due(const struct live *live)
            clock_steady_ms() >= live->position_due_ms;
 }
 
+/* Empty blocks let the rows of other readers pass. While there are none, few are needed. */
+static bool is_resting(struct live *live)
+{
+    uint64_t activity = live->course.peer_records + sender_counts(live->sender).records;
+    if (activity != live->activity || live->rests_from_ms == 0) {
+        live->activity = activity;
+        live->rests_from_ms = clock_steady_ms() + REST_AFTER_MS;
+    }
+    return clock_steady_ms() >= live->rests_from_ms;
+}
+
 static bool send_blocks(struct live *live, bool is_urgent)
 {
-    if (!live->sender || (!is_urgent && clock_steady_ms() < live->block_due_ms &&
-                          sender_buffered(live->sender) < EXCHANGE_PIECE_BYTES)) {
+    if (!live->sender ||
+        (!is_urgent && (clock_steady_ms() < live->block_due_ms || is_resting(live)) &&
+         sender_buffered(live->sender) < EXCHANGE_PIECE_BYTES)) {
         return true;
     }
     live->block_due_ms = clock_steady_ms() + BLOCK_MS;

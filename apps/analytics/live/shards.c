@@ -107,6 +107,38 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
     return true;
 }
 
+static bool describe_input(struct live *live, size_t input, struct weir_stream **out)
+{
+    char name[WEIR_STREAM_NAME_BYTES];
+    struct bytes source = live->options->plan->inputs[input].source;
+    (void)snprintf(name, sizeof(name), "%.*s", (int)source.size, (const char *)source.data);
+    return weir_stream_describe(live->options->client, name, false, live->options->timeout_ms, out,
+                                &live->error) == WEIR_OK;
+}
+
+/* Once a shard is open. One description serves all that have begun. */
+static bool find_range(struct shard *shard)
+{
+    struct live *live = shard->live;
+    struct weir_stream *stream = NULL;
+    if (shard->range.end > 0 || live->stage == STAGE_COMPUTE ||
+        !task_needs_ranges(live->course.task)) {
+        return true;
+    }
+    if (!describe_input(live, shard->input, &stream)) {
+        return false;
+    }
+    for (struct shard *s = live->shards; s; s = s->next) {
+        if (s->input == shard->input && s->shard < stream->shard_count) {
+            const struct weir_shard *own = &stream->shards[s->shard];
+            (void)shard_range_parse(own->hash_first, own->hash_last, &s->range);
+        }
+    }
+    weir_stream_free(stream);
+    return shard->range.end > 0 ||
+           fail(live, WEIR_UNAVAILABLE, "a new shard of an input is not described yet");
+}
+
 /* ---- the first shards ---- */
 
 static enum weir_from start_of(const struct live_options *options, size_t input)
@@ -273,13 +305,9 @@ bool shards_begin(struct live *live)
     compare_clocks(live);
     live->reach_ms = course_reach(&live->course);
     for (size_t input = 0; input < plan->input_count; input++) {
-        char name[WEIR_STREAM_NAME_BYTES];
         struct weir_stream *stream = NULL;
         struct weir_reader_options from = from_of(live, input);
-        (void)snprintf(name, sizeof(name), "%.*s", (int)plan->inputs[input].source.size,
-                       (const char *)plan->inputs[input].source.data);
-        if (weir_stream_describe(live->options->client, name, false, live->options->timeout_ms,
-                                 &stream, &live->error) != WEIR_OK) {
+        if (!describe_input(live, input, &stream)) {
             return false;
         }
         live->input_gaps += resumes_after_expiry(live, stream);
@@ -409,7 +437,7 @@ static bool take(struct shard *shard)
         return fail(shard->live, shard->error.status, text);
     }
     if (!records) {
-        return ask(shard);
+        return find_range(shard) && ask(shard);
     }
     shard->live->input_gaps +=
         shard->live->stage != STAGE_COMPUTE && (records->skipped || records->lost);

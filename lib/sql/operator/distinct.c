@@ -32,7 +32,10 @@ static void distinct_rows(struct op *op, unsigned side, const struct rows *rows)
     expressions_run(options->window->list, options->window->count, rows, terms);
     EACH_ROW(rows, r)
     {
-        distinct_turn(distinct, terms, batch_time(rows->batch, r), r);
+        if (edge_rejects(&distinct->edge, op, terms, batch_time(rows->batch, r), r)) {
+            continue;
+        }
+        distinct_turn(distinct, terms, operator_clock(op, batch_time(rows->batch, r)), r);
         struct encoder *key = map_key(&distinct->seen);
         for (size_t i = 0; i < options->column_count; i++) {
             const struct column *column = &rows->batch->columns[options->columns[i]];

@@ -99,6 +99,24 @@ static size_t first_change(struct edge *edge)
     return least;
 }
 
+bool edge_rejects(struct edge *edge, struct op *op, const struct column *const *terms, int64_t time,
+                  size_t row)
+{
+    if (!op->flow->straggler.is_passing) {
+        return false;
+    }
+    union cell *probe = edge->probe->columns[COLUMN_TIME].cells;
+    probe[0].integer = time;
+    probe[1].integer = operator_clock(op, time);
+    edge->probe->count = 2;
+    bool is_late = edge->terms->count == 0 ? time < probe[1].integer : first_change(edge) == 1;
+    if (is_late || (edge->is_open && time < edge->end && edge_is_crossed(edge, terms, time, row))) {
+        operator_note_late(op);
+        return true;
+    }
+    return false;
+}
+
 /* The terms never fall, so the first change is found by ever smaller steps. */
 static int64_t end_after(struct edge *edge, int64_t time)
 {

@@ -139,7 +139,10 @@ static void tumble_rows(struct op *op, unsigned side, const struct rows *given)
             size_t soon = rows.selection[k_ + FETCH_AHEAD / 2];
             members_prefetch(g, &t->keyed, soon, hashes[soon]);
         }
-        int64_t time = batch_time(rows.batch, r);
+        if (edge_rejects(&t->edge, op, terms, batch_time(rows.batch, r), r)) {
+            continue;
+        }
+        int64_t time = operator_clock(op, batch_time(rows.batch, r));
         if (t->edge.is_open && edge_is_crossed(&t->edge, terms, time, r)) {
             close_window(t, time);
         }
@@ -245,6 +248,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
                      const struct aggregate *aggregates, size_t count)
 {
     static const struct operator_kind kind = {.name = "window",
+                                              .takes_stragglers = true,
                                               .rows = tumble_rows,
                                               .time = tumble_time,
                                               .next_time = tumble_next,

@@ -2,9 +2,14 @@
  *
  * Between two moments at which a window starts or ends, all rows belong to the same windows. The rows
  * of such a pane are aggregated once, and its groups are then merged into each window. Aggregates
- * with members cannot be merged, so with them each row is added to each of its windows. */
-#include "lib/sql/operator/aggregation.h"
+ * with members cannot be merged, so the windows share them (overlap.h).
+ *
+ * Under SQL_RULES_1 each window has members of its own, and each row is added to each of its windows.
+ * The windows that are open when the rules change keep that form. */
+#include "lib/sql/operator/overlap.h"
 #include "lib/sql/operator/standard.h"
+
+enum { SHARES_MEMBERS = 1 }; /* the mark of a group */
 
 struct hop {
     struct op op;
@@ -15,6 +20,8 @@ struct hop {
     struct map windows;          /* groups by the window's end and key */
     int64_t next_end;            /* of all windows that have rows */
     struct state *states;        /* of the pane's group that is being merged */
+    struct overlap overlap;
+    int64_t restored_end; /* of the last restored window with members of its own, or INT64_MIN */
 };
 
 /* Into the window of the map's key. */
@@ -59,11 +66,24 @@ static void hop_time(struct op *op, int64_t now)
     close_pane(hop);
     while (time_is_due(hop->next_end = map_first_time(&hop->windows), now)) {
         group_decode(g, &hop->windows.found);
-        group_emit(g, &g->group, hop->next_end);
-        group_forget(g, &g->group);
+        if (g->group.mark == SHARES_MEMBERS) {
+            struct reader key = reader_of(hop->windows.tree.key);
+            (void)key_decode_integer(&key);
+            overlap_emit(&hop->overlap, key.rest, hop->next_end);
+        } else {
+            group_emit(g, &g->group, hop->next_end);
+            group_forget(g, &g->group);
+        }
         map_delete_found(&hop->windows);
     }
     aggregation_flush(g);
+}
+
+/* Of the windows that have this time. */
+static int64_t last_end_at(const struct hop_window *w, int64_t time)
+{
+    return w->offset_ms + w->size_ms +
+           floor_to(time - w->offset_ms, w->cumulates ? w->size_ms : w->slide_ms);
 }
 
 static void enter_pane(struct hop *hop, int64_t time)
@@ -71,7 +91,7 @@ static void enter_pane(struct hop *hop, int64_t time)
     const struct hop_window *w = &hop->window;
     int64_t base = w->offset_ms + w->size_ms;
     int64_t first = base + floor_to(time - base, w->slide_ms) + w->slide_ms;
-    int64_t last = base + floor_to(time - w->offset_ms, w->cumulates ? w->size_ms : w->slide_ms);
+    int64_t last = last_end_at(w, time);
     if (first != hop->first_end || last != hop->last_end) {
         close_pane(hop);
         hop->first_end = first;
@@ -80,13 +100,43 @@ static void enter_pane(struct hop *hop, int64_t time)
     hop->next_end = first < hop->next_end ? first : hop->next_end;
 }
 
-/* The map's key is completed with the row's. */
-static void add_row(struct aggregation *g, struct map *map, size_t row)
+static bool shares_members(const struct hop *hop, int64_t end)
 {
+    return hop->aggregation.has_members && hop->op.flow->rules >= SQL_RULES_2 &&
+           end > hop->restored_end;
+}
+
+/* The map's key is completed with the row's. */
+static void add_to_group(struct hop *hop, struct map *map, int64_t end, size_t row)
+{
+    struct aggregation *g = &hop->aggregation;
     aggregation_key(g, &map->key, row);
     (void)group_load(g, map, row);
-    group_add(g, &g->group, row, NULL);
+    if (shares_members(hop, end)) {
+        g->group.mark = SHARES_MEMBERS;
+        overlap_add_unshared(&hop->overlap, row);
+    } else {
+        group_add(g, &g->group, row, NULL);
+    }
     group_store(g, map);
+}
+
+/* To the pane's windows up to `last_end`, which are all of them unless it is a straggler. */
+static void add_row(struct hop *hop, size_t row, int64_t last_end)
+{
+    if (shares_members(hop, last_end)) {
+        overlap_add(&hop->overlap, row, last_end);
+    }
+    if (last_end == hop->last_end &&
+        (!hop->aggregation.has_members || shares_members(hop, hop->first_end))) {
+        (void)map_key(&hop->pane);
+        add_to_group(hop, &hop->pane, last_end, row);
+        return;
+    }
+    for (int64_t end = hop->first_end; end <= last_end; end += hop->window.slide_ms) {
+        key_encode_integer(map_key(&hop->windows), end);
+        add_to_group(hop, &hop->windows, end, row);
+    }
 }
 
 static void hop_rows(struct op *op, unsigned side, const struct rows *given)
@@ -99,17 +149,15 @@ static void hop_rows(struct op *op, unsigned side, const struct rows *given)
     const struct rows rows = operator_good_rows(op, given, selection);
     EACH_ROW(&rows, r)
     {
-        hop_time(op, batch_time(rows.batch, r));
-        enter_pane(hop, batch_time(rows.batch, r));
-        if (!g->has_members) {
-            (void)map_key(&hop->pane);
-            add_row(g, &hop->pane, r);
+        int64_t time = batch_time(rows.batch, r), now = operator_clock(op, time);
+        int64_t last_end = last_end_at(&hop->window, time);
+        if (last_end <= now) {
+            operator_note_late(op);
             continue;
         }
-        for (int64_t end = hop->first_end; end <= hop->last_end; end += hop->window.slide_ms) {
-            key_encode_integer(map_key(&hop->windows), end);
-            add_row(g, &hop->windows, r);
-        }
+        hop_time(op, now);
+        enter_pane(hop, now);
+        add_row(hop, r, last_end);
     }
 }
 
@@ -136,17 +184,31 @@ static void hop_persist(struct op *op, struct archive *archive)
     archive_integer(archive, &hop->first_end);
     archive_integer(archive, &hop->last_end);
     archive_integer(archive, &hop->next_end);
+    if (!archive_restores(archive) || !hop->aggregation.has_members) {
+        return;
+    }
+    for (bool has_more = map_first(&hop->windows); has_more; has_more = map_next(&hop->windows)) {
+        struct reader key = reader_of(hop->windows.tree.key);
+        group_decode(&hop->aggregation, &hop->windows.found);
+        if (hop->aggregation.group.mark == SHARES_MEMBERS) {
+            break;
+        }
+        hop->restored_end = key_decode_integer(&key);
+    }
 }
 
 static void hop_release(struct op *op)
 {
-    aggregation_release(&CONTAINER_OF(op, struct hop, op)->aggregation);
+    struct hop *hop = CONTAINER_OF(op, struct hop, op);
+    aggregation_release(&hop->aggregation);
+    overlap_release(&hop->overlap);
 }
 
 struct op *hop_new(struct arena *arena, const struct terms *keys, const struct hop_window *window,
                    const struct aggregate *aggregates, size_t count)
 {
     static const struct operator_kind kind = {.name = "hopping window",
+                                              .takes_stragglers = true,
                                               .rows = hop_rows,
                                               .time = hop_time,
                                               .next_time = hop_next,
@@ -158,7 +220,8 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
     CHECK(window->slide_ms > 0);
     CHECK(window->slide_ms <= window->size_ms);
     struct hop *hop = arena_take(arena, sizeof(*hop));
-    if (!hop || !aggregation_init(&hop->aggregation, &hop->op, arena, keys, aggregates, count)) {
+    if (!hop || !aggregation_init(&hop->aggregation, &hop->op, arena, keys, aggregates, count) ||
+        !overlap_init(&hop->overlap, &hop->aggregation, arena, !window->cumulates)) {
         return NULL;
     }
     map_init_hashed(&hop->pane, &hop->op);
@@ -167,6 +230,7 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
     hop->op.waits_for_time = true;
     hop->window = *window;
     hop->next_end = TIME_NEVER;
+    hop->restored_end = INT64_MIN;
     hop->states = arena_take(arena, (count + 1) * sizeof(struct state));
     return hop->states ? &hop->op : NULL;
 }

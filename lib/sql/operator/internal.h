@@ -48,6 +48,22 @@ static inline bool time_is_due(int64_t time, int64_t now)
     return time <= now && time != TIME_NEVER;
 }
 
+static inline int64_t time_earlier(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* A result that the present straggler belongs to has been emitted. It becomes one LATE_ROW, however
+ * many operators say so. */
+static inline void operator_note_late(struct op *op)
+{
+    op->flow->straggler.is_late = true;
+}
+
+/* `time` is NULL in this row. */
+void operator_report_no_time(struct op *op, const struct expression *time,
+                             const struct batch *batch, size_t row);
+
 void operator_emit(struct op *op, const struct batch *batch);
 
 /* For `since` of a kind with `next_time`, which it returns: rows that it holds may come with an
@@ -163,6 +179,9 @@ void edge_release(struct edge *edge);
 /* Whether the row belongs to another window than the open one. */
 bool edge_is_crossed(const struct edge *edge, const struct column *const *terms, int64_t time,
                      size_t row);
+/* Whether the row is a straggler whose window has closed; if so, it is noted as late. */
+bool edge_rejects(struct edge *edge, struct op *op, const struct column *const *terms, int64_t time,
+                  size_t row);
 /* How long the windows around that time are; 0: time does not end them. */
 int64_t edge_reach(struct edge *edge, int64_t time);
 /* As operator_since(), for the open window. */

@@ -1,65 +1,8 @@
 /* Joins of streams, and of a stream with a reference table. Rows are found by the columns that must be
  * equal; what else the condition wants is looked at for each pair. */
 #include "base/array.h"
-#include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/pairs.h"
 #include "lib/sql/operator/reference.h"
-
-/* Pairs that wait for the condition. */
-struct pairs {
-    struct expression *on;
-    struct batch *out;
-    uint16_t matched[BATCH_ROWS]; /* the places of those that were emitted last */
-    size_t widths[2];
-};
-
-static bool pairs_init(struct pairs *pairs, struct arena *arena, size_t left, size_t right,
-                       struct expression *on)
-{
-    pairs->on = on;
-    pairs->widths[0] = left;
-    pairs->widths[1] = right;
-    pairs->out = batch_new(arena, COLUMN_FIRST + left + right);
-    return pairs->out != NULL;
-}
-
-static size_t place_of(const struct pairs *pairs, unsigned side)
-{
-    return COLUMN_FIRST + (side == 1 ? pairs->widths[0] : 0);
-}
-
-static void put_nulls(const struct pairs *pairs, unsigned side)
-{
-    for (size_t i = 0; i < pairs->widths[side]; i++) {
-        pairs->out->columns[place_of(pairs, side) + i].nulls[pairs->out->count] = 1;
-    }
-}
-
-/* The pair's time and key. */
-static void put_frame(const struct pairs *pairs, int64_t time, union cell key, uint8_t key_is_null)
-{
-    struct batch *out = pairs->out;
-    out->columns[COLUMN_TIME].cells[out->count].integer = time;
-    out->columns[COLUMN_TIME].nulls[out->count] = 0;
-    out->columns[COLUMN_KEY].cells[out->count] = key;
-    out->columns[COLUMN_KEY].nulls[out->count] = key_is_null;
-}
-
-/* Emits the pairs for which the condition holds, and returns how many. */
-static size_t pairs_flush(struct op *op, struct pairs *pairs)
-{
-    struct batch *out = pairs->out;
-    const struct rows rows = operator_choose(op, pairs->on, out, pairs->matched);
-    size_t count = rows.count;
-    for (size_t i = 0; i < count; i++) {
-        pairs->matched[i] = rows.selection[i];
-        if (pairs->matched[i] != i) {
-            batch_copy_row(out, pairs->matched[i], out, i, 0);
-        }
-    }
-    out->count = count;
-    output_flush(op, out);
-    return count;
-}
 
 /* ---- streams ---- */
 
@@ -84,10 +27,17 @@ struct join {
     struct arena texts;       /* of those */
     int64_t *batch_ends;      /* where the batches of partners end that are still to be paired */
     size_t batch_capacity;
+    /* With stragglers, rows are kept beyond their windows, and these end in another order. So each row
+     * that waits for a partner has a timer: its window's end, side and position. They are not saved. */
+    struct map timers;
+    int64_t first_timer;
 };
 
+/* As stored. Any other value means ROW_MATCHED. */
+enum row_state { ROW_WAITING = 0, ROW_MATCHED = 1, ROW_EMITTED_ALONE = 3 };
+
 struct stored_row {
-    bool is_matched;  /* it has met a partner */
+    enum row_state state;
     int64_t distance; /* back to the position of the row before it; 0: its key has a NULL */
     int64_t time;
     struct bytes key, row;
@@ -96,7 +46,7 @@ struct stored_row {
 static struct stored_row found_row(const struct history *history)
 {
     struct reader in = history->rows.found;
-    struct stored_row stored = {.is_matched = reader_u8(&in)};
+    struct stored_row stored = {.state = reader_u8(&in)};
     stored.distance = integer_decode(&in);
     stored.time = integer_decode(&in);
     stored.key = bytes_decode(&in);
@@ -121,17 +71,69 @@ static void put_stored(struct join *join, unsigned side, struct bytes row)
                &out->columns[place_of(&join->pairs, side)], out->count);
 }
 
+/* Of those that end. */
+static int64_t longest_window(const struct join *join)
+{
+    int64_t longest = 0;
+    for (int side = 0; side < 2; side++) {
+        int64_t extent = join->sides[side].extent_ms;
+        longest = extent != TIME_NEVER && extent > longest ? extent : longest;
+    }
+    return longest;
+}
+
+/* A straggler may be so far behind. Rows are kept that much longer, so it finds all its partners. */
+static int64_t grace_of(const struct join *join)
+{
+    return join->op.gets_stragglers ? longest_window(join) : 0;
+}
+
+static void emit_alone(struct join *join, unsigned side, const struct stored_row *stored)
+{
+    struct pairs *pairs = &join->pairs;
+    const struct column *key = &pairs->out->columns[place_of(pairs, side) + COLUMN_KEY];
+    put_stored(join, side, stored->row);
+    put_frame(pairs, stored->time + join->sides[side].extent_ms, key->cells[0], key->nulls[0]);
+    put_nulls(pairs, !side);
+    pairs->out->count = 1;
+    output_flush(&join->op, pairs->out);
+}
+
+static void set_timer(struct join *join, unsigned side, int64_t time, int64_t position)
+{
+    if (join->op.gets_stragglers && join->sides[side].keeps) {
+        int64_t end = time + join->sides[side].extent_ms;
+        key_encode_integer(map_key(&join->timers), end);
+        key_encode_integer(&join->timers.key, side);
+        key_encode_integer(&join->timers.key, position);
+        map_put(&join->timers);
+        join->first_timer = time_earlier(join->first_timer, end);
+    }
+}
+
+static void fire_timers(struct join *join, int64_t now)
+{
+    while (join->first_timer < now && (join->first_timer = map_first_time(&join->timers)) < now) {
+        struct reader key = reader_of(join->timers.tree.key);
+        (void)key_decode_integer(&key);
+        unsigned side = key_decode_integer(&key) != 0;
+        int64_t position = key_decode_integer(&key);
+        struct history *history = &join->histories[side];
+        map_delete_found(&join->timers);
+        bool is_found = spool_read(&history->rows, position);
+        const struct stored_row stored = found_row(history);
+        if (is_found && stored.state == ROW_WAITING) {
+            emit_alone(join, side, &stored);
+            spool_patch(&history->rows, position, bytes_of(&(uint8_t){ROW_EMITTED_ALONE}, 1));
+        }
+    }
+}
+
 static void expire_row(struct join *join, unsigned side, const struct stored_row *stored)
 {
     struct history *history = &join->histories[side];
-    struct pairs *pairs = &join->pairs;
-    if (join->sides[side].keeps && !stored->is_matched) {
-        const struct column *key = &pairs->out->columns[place_of(pairs, side) + COLUMN_KEY];
-        put_stored(join, side, stored->row);
-        put_frame(pairs, history->end, key->cells[0], key->nulls[0]);
-        put_nulls(pairs, !side);
-        pairs->out->count = 1;
-        output_flush(&join->op, pairs->out);
+    if (join->sides[side].keeps && stored->state == ROW_WAITING) {
+        emit_alone(join, side, stored);
     }
     int64_t newest[2];
     spool_drop_found(&history->rows);
@@ -146,6 +148,8 @@ static void expire_row(struct join *join, unsigned side, const struct stored_row
 static void join_time(struct op *op, int64_t now)
 {
     struct join *join = CONTAINER_OF(op, struct join, op);
+    fire_timers(join, now);
+    now = time_before(now, grace_of(join));
     for (bool is_found[2] = {false, false};;) {
         unsigned side = join->histories[1].end < join->histories[0].end;
         struct history *history = &join->histories[side];
@@ -172,7 +176,7 @@ static bool flush_partners(struct join *join, struct history *history)
     for (size_t i = 0; i < count; i++) {
         int64_t position = join->partners[join->pairs.matched[i]];
         if (position != NO_ROW) {
-            spool_patch(&history->rows, position, bytes_of(&(uint8_t){true}, 1));
+            spool_patch(&history->rows, position, bytes_of(&(uint8_t){ROW_MATCHED}, 1));
         }
     }
     return count > 0;
@@ -194,6 +198,21 @@ static size_t list_partners(struct spool *rows, int64_t *position, int64_t out[B
     return count;
 }
 
+/* Of the pair that is being added. */
+static bool are_parts_open(const struct join *join, unsigned side, int64_t time)
+{
+    const struct batch *out = join->pairs.out;
+    for (const struct join_part *part = join->sides[side].parts; part; part = part->next) {
+        const struct column *times =
+            &out->columns[place_of(&join->pairs, side) + part->time_column];
+        if (!times->nulls[out->count] &&
+            time - times->cells[out->count].integer > part->extent_ms) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Pairs a row with those that were listed, the oldest first. Returns whether one matched. */
 static bool pair_with(struct join *join, unsigned side, const struct batch *batch, size_t r,
                       const int64_t *positions, size_t count)
@@ -202,19 +221,27 @@ static bool pair_with(struct join *join, unsigned side, const struct batch *batc
     struct pairs *pairs = &join->pairs;
     const struct column *partition_key = &batch->columns[COLUMN_KEY];
     int64_t time = batch_time(batch, r);
-    for (size_t at = 0; at < count; at++, pairs->out->count++) {
-        int64_t position = positions[count - 1 - at];
-        if (at > 0) {
+    for (size_t i = 0; i < count; i++) {
+        int64_t position = positions[count - 1 - i];
+        size_t at = pairs->out->count;
+        if (i > 0) {
             (void)spool_read(&other->rows, position);
         }
         const struct stored_row partner = found_row(other);
+        if (join->op.gets_stragglers && (time - partner.time > join->sides[!side].extent_ms ||
+                                         partner.time - time > join->sides[side].extent_ms)) {
+            continue;
+        }
         put_frame(pairs, time > partner.time ? time : partner.time, partition_key->cells[r],
                   partition_key->nulls[r]);
         batch_copy_row(batch, r, pairs->out, at, place_of(pairs, side));
         put_stored(join, !side,
-                   at + 1 < count ? arena_copy(&join->texts, partner.row) : partner.row);
+                   i + 1 < count ? arena_copy(&join->texts, partner.row) : partner.row);
         pairs->out->origins[at] = 0;
-        join->partners[at] = join->sides[!side].keeps && !partner.is_matched ? position : NO_ROW;
+        join->partners[at] =
+            join->sides[!side].keeps && partner.state == ROW_WAITING ? position : NO_ROW;
+        pairs->is_late[at] = partner.state == ROW_EMITTED_ALONE;
+        pairs->out->count += are_parts_open(join, !side, time);
     }
     return flush_partners(join, other);
 }
@@ -266,6 +293,9 @@ static void join_row(struct join *join, unsigned side, const struct batch *batch
         map_put(&join->newest);
         is_matched = meet(join, side, batch, r, newest[!side]);
     }
+    if (!is_matched) {
+        set_timer(join, side, batch_time(batch, r), own->rows.end);
+    }
     integer_encode(encoder_reset(value), is_matched); /* a byte */
     integer_encode(value, distance);
     integer_encode(value, batch_time(batch, r));
@@ -287,8 +317,16 @@ static void join_rows(struct op *op, unsigned side, const struct rows *given)
     const struct rows rows = operator_good_rows(op, given, selection);
     EACH_ROW(&rows, r)
     {
-        join_time(op, batch_time(rows.batch, r));
-        join_row(join, side, rows.batch, r, keys);
+        int64_t time = batch_time(rows.batch, r), now = operator_clock(op, time);
+        join_time(op, now);
+        bool is_late = now - time > grace_of(join) && join->sides[!side].extent_ms != TIME_NEVER;
+        if (is_late) {
+            operator_note_late(op);
+        }
+        if (!is_late || join->sides[side].extent_ms == TIME_NEVER) {
+            join_row(join, side, rows.batch, r, keys);
+            fire_timers(join, now);
+        }
     }
 }
 
@@ -298,7 +336,7 @@ static int64_t join_next(struct op *op)
     const struct join *join = CONTAINER_OF(op, struct join, op);
     int64_t next = TIME_NEVER;
     for (int side = 0; side < 2; side++) {
-        int64_t end = join->histories[side].end;
+        int64_t end = op->gets_stragglers ? join->first_timer : join->histories[side].end;
         next = join->sides[side].keeps && end < next ? end + 1 : next;
     }
     return next;
@@ -314,14 +352,15 @@ static void join_finish(struct op *op)
 static int64_t join_reach(struct op *op, int64_t time)
 {
     (void)time;
-    const struct join_side *sides = CONTAINER_OF(op, struct join, op)->sides;
+    const struct join *join = CONTAINER_OF(op, struct join, op);
+    const struct join_side *sides = join->sides;
     if (op->is_open_ended) {
         return 0;
     }
     if (sides[0].keeps || sides[1].keeps) { /* whether an old row had a still older partner */
-        return sides[0].extent_ms + sides[1].extent_ms;
+        return sides[0].extent_ms + sides[1].extent_ms + grace_of(join);
     }
-    return sides[0].extent_ms > sides[1].extent_ms ? sides[0].extent_ms : sides[1].extent_ms;
+    return longest_window(join) + grace_of(join);
 }
 
 /* It always holds the last row that came. */
@@ -361,8 +400,17 @@ static bool join_partition(const struct op *op, const bool *const in[2], bool *o
 static void join_persist(struct op *op, struct archive *archive)
 {
     struct join *join = CONTAINER_OF(op, struct join, op);
-    for (int side = 0; side < 2; side++) {
-        archive_integer(archive, &join->histories[side].end);
+    for (unsigned side = 0; side < 2; side++) {
+        struct history *history = &join->histories[side];
+        bool has_timers = archive_restores(archive) && join->sides[side].keeps;
+        archive_integer(archive, &history->end);
+        for (int64_t at = history->rows.first; has_timers && spool_read(&history->rows, at);
+             at = spool_after(&history->rows, at)) {
+            const struct stored_row stored = found_row(history);
+            if (stored.state == ROW_WAITING) {
+                set_timer(join, side, stored.time, at);
+            }
+        }
     }
 }
 
@@ -370,6 +418,7 @@ static void join_release(struct op *op)
 {
     struct join *join = CONTAINER_OF(op, struct join, op);
     arena_release(&join->texts);
+    map_release(&join->timers);
     free(join->batch_ends);
 }
 
@@ -377,6 +426,7 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
                     struct expression *on)
 {
     static const struct operator_kind kind = {.name = "join",
+                                              .takes_stragglers = true,
                                               .rows = join_rows,
                                               .time = join_time,
                                               .next_time = join_next,
@@ -400,6 +450,8 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
     }
     join->op.keeps_history = join->op.is_open_ended;
     join->op.kind = &kind;
+    join->timers.op = &join->op;
+    join->first_timer = TIME_NEVER;
     join->sides = sides;
     join->key_count = key_count;
     return &join->op;

@@ -43,6 +43,25 @@ struct flow_host {
     void *context;
 };
 
+/* The hash keys of a shard, by their highest 62 bits; `end` is not among them. Zeroed: all keys. */
+#define SHARD_RANGE_END (INT64_C(1) << 62)
+struct shard_range {
+    int64_t first, end;
+};
+
+static inline bool shard_range_equal(struct shard_range a, struct shard_range b)
+{
+    return a.first == b.first && a.end == b.end;
+}
+
+/* A row that arrives behind the watermark is passed on at once and by itself, out of the order of
+ * time. Each operator decides whether it comes too late. */
+struct straggler {
+    bool is_passing; /* all rows that are pushed now come from it */
+    bool is_late;
+    int64_t watermark;
+};
+
 /* What the operators of an application share. */
 struct flow {
     enum sql_rules rules;         /* of its plan */
@@ -57,6 +76,8 @@ struct flow {
     bool is_complete; /* a LIMIT was reached: no further row will be emitted */
     bool has_runs;    /* see operator_takes_runs() */
     int64_t now;      /* where rows come one by one: the time of arrival that is being handled */
+    struct shard_range shard; /* and where the record is from */
+    struct straggler straggler;
     void (*fault)(void *context, const struct flow_fault *fault);
     /* Rows that arrive at a stream which somebody outside wants. */
     void (*output)(void *context, size_t stream, const struct batch *batch);
@@ -81,9 +102,10 @@ enum { PARTITION_COLUMNS = 4096 }; /* the size of the arrays of operator_kind.pa
 typedef void reader_fn(struct op *reader, unsigned side, void *context);
 
 struct operator_kind {
-    const char *name;     /* part of the layout of snapshots */
-    bool takes_any_order; /* what a row gives depends on no other row */
-    bool is_row_by_row;   /* and is at most one row, of the same time */
+    const char *name;      /* part of the layout of snapshots */
+    bool takes_any_order;  /* what a row gives depends on no other row */
+    bool is_row_by_row;    /* and is at most one row, of the same time */
+    bool takes_stragglers; /* although it holds rows back; the other kinds must take them */
     /* Runs all its expressions, then operator_settle(), and only then changes its state: the rows of
      * a void trial come again. */
     void (*rows)(struct op *op, unsigned side, const struct rows *rows);
@@ -124,6 +146,7 @@ struct op {
     struct expression *where; /* rows where it is not true are left out; NULL: none */
     bool own_time;            /* its rows have times of their own: only they make time go on */
     bool follows_watermark;   /* with own_time: the watermark makes its time go on, too */
+    bool gets_stragglers;     /* else one that reaches it is late */
     bool has_state;           /* it, or one that gives it rows, does not take any order */
     bool sets_time;           /* the rows that it gives have times of their own */
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
@@ -152,6 +175,13 @@ struct op {
     struct spool *spools;
     uint32_t layout; /* checksum of the types in its state */
 };
+
+/* How far time has come when it gets a row of this time. Unlike the times of rows, it never falls. */
+static inline int64_t operator_clock(const struct op *op, int64_t time)
+{
+    const struct straggler *straggler = &op->flow->straggler;
+    return straggler->is_passing && straggler->watermark > time ? straggler->watermark : time;
+}
 
 /* Operators are allocated in the plan's arena. NULL from any *_new(): it has failed. */
 
@@ -194,6 +224,8 @@ struct op *project_new(struct arena *arena, struct expression *const *columns, s
 struct op *stream_op_new(struct arena *arena, size_t index);
 bool stream_op_subscribe(struct arena *arena, struct op *stream, struct op *reader, unsigned side);
 void stream_op_export(struct op *op, size_t index);
+/* Rows in which the column `time` is NULL become errors. Needs op.width. False: out of memory. */
+bool stream_op_require_time(struct arena *arena, struct op *op, const struct expression *time);
 
 /* The numbers are part of the layout of snapshots. */
 enum aggregate_kind {
@@ -265,6 +297,13 @@ struct slide_window {
 struct op *slide_new(struct arena *arena, size_t width, const struct slide_window *windows,
                      size_t window_count, const struct aggregate *aggregates, size_t count);
 
+/* A pair meets further rows only while each of its parts is in its own window. */
+struct join_part {
+    const struct join_part *next;
+    size_t time_column;
+    int64_t extent_ms;
+};
+
 /* Joins. Both give [time, key, all columns of the left side, all of the right]; sides are 0 and 1.
  * Keys are pairs of expressions that must be equal; `on` is over the joined columns, NULL: true. */
 struct join_side {
@@ -272,7 +311,8 @@ struct join_side {
     const struct type *types; /* of its columns */
     int64_t extent_ms;        /* of its window; 0: the present time only; TIME_NEVER: no end */
     struct expression **keys;
-    bool keeps; /* rows without a partner come with NULLs */
+    bool keeps;                    /* rows without a partner come with NULLs */
+    const struct join_part *parts; /* of a side that is a join of windows itself; NULL: none */
 };
 struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t key_count,
                     struct expression *on);

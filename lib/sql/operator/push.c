@@ -41,6 +41,18 @@ size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selecti
     return count;
 }
 
+void operator_report_no_time(struct op *op, const struct expression *time,
+                             const struct batch *batch, size_t row)
+{
+    const struct flow_fault fault = {.at = op,
+                                     .where = time,
+                                     .fault = FAULT_INVALID_ARGUMENT,
+                                     .batch = batch,
+                                     .row = row,
+                                     .lacks_time = true};
+    op->flow->fault(op->flow->context, &fault);
+}
+
 /* What is done with each group. */
 struct work {
     struct op *op;
@@ -136,6 +148,10 @@ struct rows operator_filter(struct op *op, const struct batch *batch, uint16_t *
 
 void operator_take(struct op *op, unsigned side, const struct rows *rows)
 {
+    if (op->flow->straggler.is_passing && !op->gets_stragglers && rows->count > 0) {
+        operator_note_late(op);
+        return;
+    }
     run_in_groups(&(struct work){.op = op, .side = side}, rows);
 }
 

@@ -447,7 +447,8 @@ void span_persist(struct span *span, struct archive *archive)
 
 /* ---- keys ---- */
 
-static struct ring *open_stored(struct span *span, const struct column *const *keys, size_t row)
+/* Into span->open. False: the key has no ring. */
+static bool find_stored(struct span *span, const struct column *const *keys, size_t row)
 {
     for (size_t i = 0; i < span->keyed.key_count; i++) {
         span->key_cells[i] = keys[i]->cells[row];
@@ -455,9 +456,27 @@ static struct ring *open_stored(struct span *span, const struct column *const *k
     }
     select_key(span, span->key_cells, span->key_nulls);
     select_entry(span, PART_HEAD, 0);
-    if (map_get(&span->map)) {
+    bool is_found = map_get(&span->map);
+    if (is_found) {
         (void)decode_head(span);
-    } else {
+    }
+    return is_found;
+}
+
+int64_t ring_last_time(struct span *span, const struct column *const *keys, size_t row,
+                       uint64_t hash)
+{
+    if (span->is_stored) {
+        return find_stored(span, keys, row) ? span->open->last_time : INT64_MIN;
+    }
+    size_t entry = keyed_find(&span->keyed, keys, row, hash);
+    const struct ring *ring = entry == SIZE_MAX ? NULL : keyed_payload(&span->keyed, entry);
+    return ring ? ring->last_time : INT64_MIN;
+}
+
+static struct ring *open_stored(struct span *span, const struct column *const *keys, size_t row)
+{
+    if (!find_stored(span, keys, row)) {
         memset(span->open, 0, span->keyed.payload);
         span->keys++;
     }
@@ -519,7 +538,7 @@ void ring_close(struct span *span, struct ring *ring)
         map_put(&span->map);
     }
     if (!span->window->is_rows && span->keys > SWEEP_KEYS_MIN && span->keys > span->swept * 2) {
-        sweep_keys(span, ring->last_time - span->window->extent);
+        sweep_keys(span, ring->last_time - span_reach(span));
     }
 }
 

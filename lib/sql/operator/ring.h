@@ -71,6 +71,12 @@ static inline bool is_summed(const struct aggregate *a)
     return a->kind <= AGGREGATE_STDDEV_SAMP && !is_ranked(a) && a->kind != AGGREGATE_COUNT_ALL;
 }
 
+/* Of a window of time: how long rows matter. A straggler may be behind by the window's length. */
+static inline int64_t span_reach(const struct span *span)
+{
+    return span->window->extent * (span->op->gets_stragglers ? 2 : 1);
+}
+
 /* False: the arena has failed. */
 bool span_init(struct span *span, struct op *op, struct arena *arena,
                const struct slide_window *window, const struct aggregate *aggregates, size_t count);
@@ -81,6 +87,9 @@ void span_persist(struct span *span, struct archive *archive);
 
 /* The ring of the key in that row; one is open at a time. NULL: out of memory. */
 struct ring *ring_open(struct span *span, const struct column *const *keys, size_t row,
+                       uint64_t hash);
+/* The time of that key's last row; INT64_MIN: it has none. No ring is open. */
+int64_t ring_last_time(struct span *span, const struct column *const *keys, size_t row,
                        uint64_t hash);
 /* From time to time it also drops the keys whose rows have all left. */
 void ring_close(struct span *span, struct ring *ring);

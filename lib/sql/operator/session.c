@@ -8,7 +8,7 @@ struct sessions {
     struct aggregation aggregation;
     int64_t length_ms;
     bool is_extended;
-    struct map groups; /* by key; the mark is the window's end */
+    struct map groups; /* by key; the mark is the window's end. For stragglers its start follows */
     /* The end and the key of each window, by its id: stagger windows close in the order in which they
      * were opened. Sessions are sorted by their end first; it is updated only when it has come. */
     struct map timers;
@@ -73,6 +73,35 @@ static void sessions_time(struct op *op, int64_t now)
     aggregation_flush(g);
 }
 
+/* A straggler is late if its own session would have closed, and it does not reach the open one. */
+static void add_row(struct sessions *s, size_t row, int64_t time)
+{
+    struct aggregation *g = &s->aggregation;
+    int64_t end = time + s->length_ms, start = operator_clock(&s->op, time);
+    aggregation_key(g, map_key(&s->groups), row);
+    bool is_open = group_load(g, &s->groups, row);
+    if (is_open && s->op.gets_stragglers) {
+        struct reader *in = &s->groups.found;
+        start = in->rest.size > 0 ? integer_decode(in) : g->group.mark - s->length_ms;
+    }
+    if (end < start) {
+        operator_note_late(&s->op);
+        return;
+    }
+    if (!is_open) {
+        g->group.mark = end;
+        set_timer(s);
+    } else if (s->is_extended && end > g->group.mark) {
+        g->group.mark = end;
+    }
+    group_add(g, &g->group, row, NULL);
+    group_encode(g, &g->group, map_value(&s->groups));
+    if (s->op.gets_stragglers) {
+        integer_encode(&s->groups.value, time_earlier(start, time));
+    }
+    map_put(&s->groups);
+}
+
 static void sessions_rows(struct op *op, unsigned side, const struct rows *given)
 {
     (void)side;
@@ -84,17 +113,9 @@ static void sessions_rows(struct op *op, unsigned side, const struct rows *given
     aggregation_prefetch(g, &s->groups, &rows);
     EACH_ROW(&rows, r)
     {
-        int64_t time = batch_time(rows.batch, r), end = time + s->length_ms;
-        sessions_time(op, time);
-        aggregation_key(g, map_key(&s->groups), r);
-        if (!group_load(g, &s->groups, r)) {
-            g->group.mark = end;
-            set_timer(s);
-        } else if (s->is_extended && end > g->group.mark) {
-            g->group.mark = end;
-        }
-        group_add(g, &g->group, r, NULL);
-        group_store(g, &s->groups);
+        int64_t time = batch_time(rows.batch, r), now = operator_clock(op, time);
+        sessions_time(op, now);
+        add_row(s, r, s->is_extended ? time : now);
     }
 }
 
@@ -124,6 +145,7 @@ static void sessions_release(struct op *op)
 }
 
 static const struct operator_kind stagger_kind = {.name = "stagger window",
+                                                  .takes_stragglers = true,
                                                   .rows = sessions_rows,
                                                   .time = sessions_time,
                                                   .next_time = sessions_next,
@@ -132,6 +154,7 @@ static const struct operator_kind stagger_kind = {.name = "stagger window",
                                                   .persist = sessions_persist,
                                                   .release = sessions_release};
 static const struct operator_kind session_kind = {.name = "session window",
+                                                  .takes_stragglers = true,
                                                   .rows = sessions_rows,
                                                   .time = sessions_time,
                                                   .next_time = sessions_next,

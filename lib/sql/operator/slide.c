@@ -26,7 +26,7 @@ struct frame {
     uint64_t hashes[BATCH_ROWS];    /* of their keys */
     struct span span;               /* of a bounded window */
     bool folds;                     /* it has a sum that rounds, and is not short */
-    struct map groups;              /* of an unbounded one, by key */
+    struct map groups;              /* of an unbounded one, by key; the mark is its last time */
 };
 
 struct slide {
@@ -252,6 +252,24 @@ static bool result(struct span *span, struct ring *ring, size_t i, union cell *o
 
 /* ---- the operator ---- */
 
+/* Whether a later row of the straggler's key was emitted, or the rows before it may be gone. */
+static bool is_late(struct slide *slide, size_t r, int64_t time)
+{
+    bool late = false;
+    for (struct frame *f = slide->frames; !late && f < slide->frames + slide->frame_count; f++) {
+        struct aggregation *g = &f->aggregation;
+        if (is_bounded(f)) {
+            late = time < ring_last_time(&f->span, g->term_values, r, f->hashes[r]) ||
+                   (!f->window->is_rows &&
+                    time + f->window->extent < operator_clock(&slide->op, time));
+        } else {
+            aggregation_key(g, map_key(&f->groups), r);
+            late = group_load(g, &f->groups, r) && time < g->group.mark;
+        }
+    }
+    return late;
+}
+
 /* The results of one window for the row of `report`, which gets what fails. False: no memory. */
 static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault *report)
 {
@@ -272,6 +290,7 @@ static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault 
         aggregation_key(g, map_key(&frame->groups), r);
         (void)group_load(g, &frame->groups, r);
         group_add(g, &g->group, r, NULL);
+        g->group.mark = g->op->gets_stragglers ? time : 0;
     }
     for (size_t i = 0; i < g->count; i++) {
         enum fault before = report->fault;
@@ -345,6 +364,10 @@ static void slide_rows(struct op *op, unsigned side, const struct rows *given)
     EACH_ROW(&rows, r)
     {
         struct flow_fault report = {.at = op, .batch = rows.batch, .row = r};
+        if (op->flow->straggler.is_passing && is_late(slide, r, batch_time(rows.batch, r))) {
+            operator_note_late(op);
+            continue;
+        }
         for (struct frame *f = slide->frames; f < end; f++) {
             if (k_ + FETCH_AHEAD < rows.count) {
                 keyed_fetch(&f->span.keyed, f->hashes[rows.selection[k_ + FETCH_AHEAD]]);
@@ -375,8 +398,10 @@ static int64_t slide_reach(struct op *op, int64_t time)
     int64_t longest = 0;
     const struct slide *slide = CONTAINER_OF(op, struct slide, op);
     for (const struct frame *f = slide->frames; f < slide->frames + slide->frame_count; f++) {
-        int64_t extent = f->window->is_rows ? REACH_OF_ROWS_MS : f->window->extent;
-        longest = is_bounded(f) && extent > longest ? extent : longest;
+        int64_t extent = !is_bounded(f)       ? 0
+                         : f->window->is_rows ? REACH_OF_ROWS_MS
+                                              : span_reach(&f->span);
+        longest = extent > longest ? extent : longest;
     }
     return longest;
 }

@@ -143,10 +143,15 @@ void spool_patch(struct spool *spool, int64_t position, struct bytes bytes)
     write_at(spool, position + SIZE_BYTES, bytes);
 }
 
+int64_t spool_after(const struct spool *spool, int64_t position)
+{
+    return position + SIZE_BYTES + (int64_t)spool->copy.size;
+}
+
 void spool_drop_found(struct spool *spool)
 {
     size_t dropped = page_index(spool, spool->first);
-    spool->first += SIZE_BYTES + (int64_t)spool->copy.size;
+    spool->first = spool_after(spool, spool->first);
     for (; dropped < page_index(spool, spool->first); dropped++) {
         pager_free(spool->op->flow->pager, spool->pages[dropped]);
     }

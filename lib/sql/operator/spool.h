@@ -27,6 +27,8 @@ void spool_persist(struct spool *spool, struct archive *archive);
 void spool_append(struct spool *spool, const struct encoder *entry);
 /* False: the position is before `first`, or is `end`. */
 bool spool_read(struct spool *spool, int64_t position);
+/* The position after that of the entry which was read last. */
+int64_t spool_after(const struct spool *spool, int64_t position);
 /* Replaces the first bytes of an entry. */
 void spool_patch(struct spool *spool, int64_t position, struct bytes bytes);
 /* Of the first entry, which was read last. */

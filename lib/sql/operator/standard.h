@@ -22,8 +22,10 @@ struct watermark_side {
  * their ROWTIME, and drives the time of the operators with `follows_watermark`.
  *
  * The watermark is the lowest of those of the sides that are not idle. When all are idle, it advances
- * at the speed of arrival time. Rows before the watermark, without a time or too far ahead go to
- * the error stream. */
+ * at the speed of arrival time. Rows without a time or too far ahead go to the error stream.
+ *
+ * A side follows its slowest shard (frontier.h), and a row before the watermark is a straggler. Under
+ * SQL_RULES_1, a side follows its latest row, and a row before the watermark is late. */
 enum { WATERMARK_SIDES_MAX = 16 };
 struct op *watermark_new(struct arena *arena);
 /* Sides are numbered from 0, in the order of the calls. False: the arena has failed. */
@@ -36,12 +38,22 @@ const struct watermark_side *watermark_side_at(const struct op *op, unsigned sid
  *
  * The event time of the first of these rows; INT64_MIN: it would be rejected. Changes no state. */
 int64_t watermark_time_of(const struct op *op, unsigned side, const struct rows *rows);
-/* Another task got a row of this time: the watermark moves as if it had come here. */
+/* Another task got a row of this time from flow.shard: the watermark moves as if it had come here. */
 void watermark_observe(struct op *op, unsigned side, int64_t arrival, int64_t time);
 
 /* Before the first row: gives the watermark among the operators of a plan its followers, and returns
  * it. NULL: there is none, or the arena has failed. It must be finished before the others. */
 struct op *watermark_connect(struct arena *arena, struct op *const *operators, size_t count);
+
+struct delay_options {
+    const struct type *types;
+    size_t width;
+    struct expression *time;
+    int64_t plus_ms, longest_ms;
+};
+/* Holds each row until `time` + plus_ms, which is 0 to `longest_ms` after its ROWTIME and replaces it.
+ * So rows come in the order of `time`, and still follow the watermark. */
+struct op *delay_new(struct arena *arena, const struct delay_options *options);
 
 /* ---- windows ---- */
 
@@ -94,6 +106,7 @@ struct top_options {
     enum ranking ranking;
     /* Without: a row is emitted when it enters the top, with the time of the row that caused it. */
     bool shows_rank; /* and again when its rank changes; else the rank is NULL */
+    bool is_final;   /* rows come in the order of their ranks: a straggler must displace none */
     struct changes changes;
 };
 /* The top rows of each key. Emits [the input's columns…, BIGINT rank, is_retraction]. */

@@ -13,6 +13,8 @@ struct stream {
     size_t index;
     int64_t latest; /* time of the rows that were exported */
     struct subscriber *first, **end;
+    const struct expression *time; /* see stream_op_require_time(); NULL: none */
+    struct batch *timed;
 };
 
 /* ---- runs ---- */
@@ -113,23 +115,41 @@ bool operator_takes_runs(struct op *input, const struct op *watermark)
 
 /* ---- the operator ---- */
 
+static const struct batch *rows_with_time(struct stream *stream, const struct batch *batch)
+{
+    const uint8_t *nulls = stream->time ? batch->columns[stream->time->index].nulls : NULL;
+    if (!nulls || !memchr(nulls, true, batch->count)) {
+        return batch;
+    }
+    stream->timed->count = 0;
+    for (size_t r = 0; r < batch->count; r++) {
+        if (nulls[r]) {
+            operator_report_no_time(&stream->op, stream->time, batch, r);
+        } else {
+            batch_copy_row(batch, r, stream->timed, stream->timed->count++, 0);
+        }
+    }
+    return stream->timed;
+}
+
 static void stream_rows(struct op *op, unsigned side, const struct rows *rows)
 {
     (void)side;
     struct stream *stream = CONTAINER_OF(op, struct stream, op);
+    const struct batch *batch = rows_with_time(stream, rows->batch);
     if (stream->index != SIZE_MAX) {
-        for (size_t r = 0; op->has_state && r < rows->batch->count; r++) {
-            int64_t time = batch_time(rows->batch, r);
+        for (size_t r = 0; op->has_state && r < batch->count; r++) {
+            int64_t time = batch_time(batch, r);
             stream->latest = time > stream->latest ? time : stream->latest;
         }
-        op->flow->output(op->flow->context, stream->index, rows->batch);
+        op->flow->output(op->flow->context, stream->index, batch);
     }
-    if (op->flow->has_runs && rows->batch->count > 1 && stream->first && stream->first->next) {
-        interleave(stream, rows->batch);
+    if (op->flow->has_runs && batch->count > 1 && stream->first && stream->first->next) {
+        interleave(stream, batch);
         return;
     }
     for (struct subscriber *s = stream->first; s; s = s->next) {
-        operator_push(s->reader, s->side, rows->batch);
+        operator_push(s->reader, s->side, batch);
     }
 }
 
@@ -179,6 +199,14 @@ struct op *stream_op_new(struct arena *arena, size_t index)
 void stream_op_export(struct op *op, size_t index)
 {
     CONTAINER_OF(op, struct stream, op)->index = index;
+}
+
+bool stream_op_require_time(struct arena *arena, struct op *op, const struct expression *time)
+{
+    struct stream *stream = CONTAINER_OF(op, struct stream, op);
+    stream->time = time;
+    stream->timed = batch_new(arena, op->width);
+    return stream->timed != NULL;
 }
 
 bool stream_op_subscribe(struct arena *arena, struct op *op, struct op *reader, unsigned side)

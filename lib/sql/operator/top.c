@@ -136,6 +136,10 @@ static void append_row(struct top *top)
             return;
         }
         last = encoded(&rows->key);
+    } else if (top->options.is_final && top->op.flow->straggler.is_passing &&
+               (is_full || top->options.shows_rank)) {
+        operator_note_late(&top->op);
+        return;
     }
     if (top->options.limit == 1 && !top->options.window) {
         replace_only_row(top, is_full);
@@ -255,6 +259,24 @@ static void close_window(struct top *top, int64_t now)
     map_clear(&top->heads);
 }
 
+/* False: the row is late. ORDER BY takes a straggler that is later than all rows so far. */
+static bool enter_window(struct top *top, const struct column *const *terms, size_t row)
+{
+    struct edge *edge = &top->edge;
+    int64_t time = batch_time(top->batch, row);
+    if (!edge->terms->keeps_time || time <= edge->last) {
+        if (edge_rejects(edge, &top->op, terms, time, row)) {
+            return false;
+        }
+        time = operator_clock(&top->op, time);
+    }
+    if (edge->is_open && edge_is_crossed(edge, terms, time, row)) {
+        close_window(top, time);
+    }
+    edge_enter(edge, terms, time, row);
+    return true;
+}
+
 static void top_time(struct op *op, int64_t now)
 {
     struct top *top = CONTAINER_OF(op, struct top, op);
@@ -312,12 +334,8 @@ static void top_rows(struct op *op, unsigned side, const struct rows *given)
     top->batch = rows.batch;
     EACH_ROW(&rows, r)
     {
-        int64_t time = batch_time(rows.batch, r);
-        if (top->edge.is_open && edge_is_crossed(&top->edge, window, time, r)) {
-            close_window(top, time);
-        }
-        if (o->window) {
-            edge_enter(&top->edge, window, time, r);
+        if (o->window && !enter_window(top, window, r)) {
+            continue;
         }
         top->row = r;
         top->arrivals++;
@@ -334,6 +352,7 @@ static void top_rows(struct op *op, unsigned side, const struct rows *given)
     if (retracted && rows.count > 0) {
         end_change(top);
     }
+    top_time(op, operator_clock(op, INT64_MIN));
     outlet_flush(&top->outlet);
 }
 
@@ -353,11 +372,11 @@ static void top_release(struct op *op)
     buf_release(&top->after.buf);
 }
 
-#define WINDOW_KIND(text)                                                                         \
-    {                                                                                             \
-        .name = (text), .rows = top_rows, .time = top_time, .next_time = top_next,                \
-        .finish = finish_by_time, .reach = top_reach, .since = top_since, .persist = top_persist, \
-        .release = top_release                                                                    \
+#define WINDOW_KIND(text)                                                                        \
+    {                                                                                            \
+        .name = (text), .takes_stragglers = true, .rows = top_rows, .time = top_time,            \
+        .next_time = top_next, .finish = finish_by_time, .reach = top_reach, .since = top_since, \
+        .persist = top_persist, .release = top_release                                           \
     }
 
 struct op *top_new(struct arena *arena, const struct top_options *options)

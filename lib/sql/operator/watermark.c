@@ -2,6 +2,7 @@
  *
  * The watermark is a function of the rows so far and of arrival time, and between two rows it never
  * falls. So it does not matter how often the operator is told the time. */
+#include "lib/sql/operator/frontier.h"
 #include "lib/sql/operator/reorder.h"
 
 struct source {
@@ -10,6 +11,7 @@ struct source {
     int64_t latest;         /* event time; INT64_MIN: it had no row */
     int64_t latest_arrival; /* of that row */
     int64_t last_arrival;   /* of its last row; before it has one, of the first of any source */
+    struct frontier frontier;
 };
 
 struct watermark {
@@ -25,11 +27,6 @@ struct watermark {
     struct source *run; /* whose `out` has rows, all of one time; or NULL */
     struct arena texts; /* of those */
 };
-
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- the watermark ---- */
 
@@ -56,7 +53,8 @@ static int64_t watermark_now(const struct watermark *w)
     int64_t lowest = TIME_NEVER;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
         if (w->now < idle_from(s)) {
-            lowest = earlier(lowest, time_before(s->latest, s->side.lateness_ms));
+            lowest =
+                time_earlier(lowest, time_before(s->frontier.reached.time, s->side.lateness_ms));
         }
     }
     return lowest != TIME_NEVER ? lowest : w->now + idle_offset(w);
@@ -67,14 +65,33 @@ static int64_t sources_since(const struct watermark *w)
 {
     int64_t since = TIME_NEVER;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
-        since = earlier(since, s->latest_arrival);
+        since = time_earlier(since, s->frontier.reached.since);
     }
     return since;
 }
 
 static bool is_running(const struct watermark *w)
 {
-    return w->reorder.arrivals > 0 && w->reorder.watermark != TIME_NEVER - 1;
+    bool has_rows = false;
+    for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
+        has_rows |= s->latest != INT64_MIN;
+    }
+    return has_rows && w->reorder.watermark != TIME_NEVER - 1;
+}
+
+/* Of a row that has arrived now, from flow.shard. */
+static void note_time(struct watermark *w, struct source *source, int64_t time)
+{
+    struct flow *flow = w->op.flow;
+    if (time > source->latest) {
+        source->latest = time;
+        source->latest_arrival = w->now;
+    }
+    if (flow->rules < SQL_RULES_2) {
+        source->frontier.reached = (struct peak){source->latest, source->latest_arrival};
+    } else if (!frontier_add(&source->frontier, flow->shard, w->now, time)) {
+        flow_fail(flow, "out of memory");
+    }
 }
 
 /* ---- the followers ---- */
@@ -83,7 +100,7 @@ static int64_t followers_next(const struct watermark *w)
 {
     int64_t next = TIME_NEVER;
     for (size_t i = 0; i < w->follower_count; i++) {
-        next = earlier(next, w->followers[i]->kind->next_time(w->followers[i]));
+        next = time_earlier(next, w->followers[i]->kind->next_time(w->followers[i]));
     }
     return next;
 }
@@ -92,7 +109,7 @@ static int64_t followers_next(const struct watermark *w)
 static void advance_followers(struct watermark *w, int64_t time)
 {
     while (w->told < time && !w->op.flow->failed) {
-        w->told = earlier(followers_next(w), time);
+        w->told = time_earlier(followers_next(w), time);
         for (size_t i = 0; i < w->follower_count; i++) {
             w->followers[i]->kind->time(w->followers[i], w->told);
         }
@@ -153,6 +170,9 @@ static void watermark_time(struct op *op, int64_t now)
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
     if (now > w->now) {
         w->now = now;
+        for (size_t i = 0; i < w->count; i++) {
+            frontier_time(&w->sources[i].frontier, now);
+        }
         if (is_running(w)) {
             release_rows(w, watermark_now(w));
         }
@@ -166,11 +186,13 @@ static int64_t watermark_next(struct op *op)
     bool is_idle = is_running(w);
     for (size_t i = 0; i < w->count && is_running(w); i++) {
         if (w->now < idle_from(&w->sources[i])) {
-            next = earlier(next, idle_from(&w->sources[i]));
+            next = time_earlier(next, idle_from(&w->sources[i]));
+            next = time_earlier(next, w->sources[i].frontier.next);
             is_idle = false;
         }
     }
-    int64_t due = is_idle ? earlier(reorder_first(&w->reorder), followers_next(w)) : TIME_NEVER;
+    int64_t due =
+        is_idle ? time_earlier(reorder_first(&w->reorder), followers_next(w)) : TIME_NEVER;
     if (due == TIME_NEVER) {
         return next;
     }
@@ -188,10 +210,21 @@ static void hold_row(struct watermark *w, unsigned side, const struct batch *bat
     integer_encode(value, side);
     row_encode(value, source->side.types, batch, row);
     reorder_add(&w->reorder, time, w->now, false);
-    if (time > source->latest) {
-        source->latest = time;
-        source->latest_arrival = w->now;
-    }
+}
+
+/* Returns whether it is late. */
+static bool push_straggler(struct watermark *w, struct source *source, const struct batch *batch,
+                           size_t row, int64_t time)
+{
+    struct straggler *straggler = &w->op.flow->straggler;
+    *straggler = (struct straggler){.is_passing = true, .watermark = w->reorder.watermark};
+    batch_copy_row(batch, row, source->out, source->out->count++, 0);
+    source->out->columns[COLUMN_TIME].cells[0].integer = time;
+    source->out->origins[0] = 0;
+    w->run = source;
+    push_run(w);
+    straggler->is_passing = false;
+    return straggler->is_late;
 }
 
 static void watermark_rows(struct op *op, unsigned side, const struct rows *given)
@@ -216,13 +249,17 @@ static void watermark_rows(struct op *op, unsigned side, const struct rows *give
         if (fault.fault != FAULT_INVALID_ARGUMENT) {
             source->last_arrival = w->now;
         }
+        bool is_straggler = fault.fault == FAULT_LATE_ROW && source->side.next->gets_stragglers;
         if (fault.fault == FAULT_NONE) {
             hold_row(w, side, rows.batch, r, time);
-            release_rows(w, watermark_now(w));
-        } else {
+        } else if (!is_straggler || push_straggler(w, source, rows.batch, r, time)) {
             op->types = source->side.types;
             op->width = source->side.width;
             op->flow->fault(op->flow->context, &fault);
+        }
+        if (fault.fault == FAULT_NONE || is_straggler) {
+            note_time(w, source, time);
+            release_rows(w, watermark_now(w));
         }
     }
 }
@@ -252,7 +289,7 @@ static int64_t watermark_since(struct op *op, struct progress *progress)
             return INT64_MIN; /* a row that was late might not be again, and time would run on from it */
         }
     }
-    return earlier(w->raised_since, reorder_oldest(&w->reorder));
+    return time_earlier(w->raised_since, reorder_oldest(&w->reorder));
 }
 
 static void watermark_readers(struct op *op, reader_fn *visit, void *context)
@@ -274,12 +311,22 @@ static void watermark_persist(struct op *op, struct archive *archive)
         archive_integer(archive, &s->latest);
         archive_integer(archive, &s->latest_arrival);
         archive_integer(archive, &s->last_arrival);
+        if (archive->version >= 2) {
+            frontier_persist(&s->frontier, archive);
+        } else if (archive_restores(archive)) {
+            frontier_init(&s->frontier, s->side.idle_ms,
+                          (struct peak){s->latest, s->latest_arrival});
+        }
     }
 }
 
 static void watermark_release(struct op *op)
 {
-    arena_release(&CONTAINER_OF(op, struct watermark, op)->texts);
+    struct watermark *w = CONTAINER_OF(op, struct watermark, op);
+    for (size_t i = 0; i < w->count; i++) {
+        frontier_release(&w->sources[i].frontier);
+    }
+    arena_release(&w->texts);
 }
 
 static const struct operator_kind kind = {.name = "watermark",
@@ -314,6 +361,8 @@ bool watermark_add_side(struct arena *arena, struct op *op, const struct waterma
                                              .out = batch_new(arena, side->width),
                                              .latest = INT64_MIN,
                                              .latest_arrival = INT64_MIN};
+    frontier_init(&w->sources[w->count - 1].frontier, side->idle_ms,
+                  (struct peak){INT64_MIN, INT64_MIN});
     layout_add_types(op, side->types, side->width);
     return !arena->failed;
 }
@@ -340,13 +389,9 @@ int64_t watermark_time_of(const struct op *op, unsigned side, const struct rows 
 void watermark_observe(struct op *op, unsigned side, int64_t arrival, int64_t time)
 {
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
-    struct source *source = &w->sources[side];
     watermark_time(op, arrival);
-    if (time > source->latest) {
-        source->latest = time;
-        source->latest_arrival = w->now;
-        release_rows(w, watermark_now(w));
-    }
+    note_time(w, &w->sources[side], time);
+    release_rows(w, watermark_now(w));
 }
 
 struct op *watermark_connect(struct arena *arena, struct op *const *operators, size_t count)

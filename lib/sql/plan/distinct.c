@@ -27,6 +27,18 @@ static bool first_rows(struct query *query, const struct distinct_options *compa
            relation_pipe(planner, out, top_new(arena, &top)) && relation_extend(planner, out, NULL);
 }
 
+/* The event time itself is no window: it would have closed for every straggler. */
+static bool selects_event_time(const struct query *query, const struct rising *rising,
+                               const struct relation *out)
+{
+    bool selects = false;
+    for (size_t i = 0; i < query->result_count; i++) {
+        selects |= rising[i].is_time && out->columns[i].is_event_time;
+    }
+    return selects && query->planner->is_standard && query->planner->plan->rules >= SQL_RULES_2 &&
+           !out->at_window_ends && query->result_count <= GROUP_KEYS_MAX;
+}
+
 /* Columns that rise are the window; beside them, the Kinesis dialect does not compare one that
  * is ROWTIME itself. */
 bool query_distinct(struct query *query, const struct rising *rising, struct relation *out)
@@ -43,6 +55,7 @@ bool query_distinct(struct query *query, const struct rising *rising, struct rel
     window->probes = plan_take(planner, GROUP_KEYS_MAX * sizeof(struct expression *));
     window->kinds = plan_take(planner, GROUP_KEYS_MAX * sizeof(enum term));
     struct distinct_options options = {.window = window, .columns = columns, .types = out->types};
+    bool has_window = !selects_event_time(query, rising, out);
     for (size_t i = 0; i < query->result_count && !planner->failed; i++) {
         const struct target *target = query->target;
         size_t place = COLUMN_FIRST + (target && target->places ? target->places[i] : i);
@@ -53,7 +66,7 @@ bool query_distinct(struct query *query, const struct rising *rising, struct rel
             continue;
         }
         columns[options.column_count++] = place;
-        if (rising[i].kind != TERM_KEY && window->count < GROUP_KEYS_MAX) {
+        if (has_window && rising[i].kind != TERM_KEY && window->count < GROUP_KEYS_MAX) {
             size_t k = window->count++;
             window->kinds[k] = rising[i].kind;
             window->list[k] = expression_column(arena, out->types[place], place);

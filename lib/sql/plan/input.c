@@ -107,7 +107,7 @@ static bool read_sorted(struct planner *planner, struct input_rows *input, struc
         plan_warn(
             plan, input->event_time.time->place,
             "allow for it: WINDOW TUMBLING (SIZE 1 HOUR, GRACE PERIOD 1 MINUTE), or WITHIN 1 HOUR GRACE PERIOD 1 MINUTE",
-            "without a GRACE PERIOD, each record that is out of order is a LATE_ROW");
+            "without a GRACE PERIOD, a record that is out of order may be a LATE_ROW");
     }
     column_note_read(planner, &input->rows.columns[input->time_column]);
     plan->needs_order = true;
@@ -162,6 +162,31 @@ static void follow(struct op *op, void *watermark)
     }
 }
 
+/* The results of windows are never stragglers. */
+static void admit_stragglers(struct op *op, void *context)
+{
+    bool holds_rows = op->kind->finish || op->kind->next_time;
+    if (op->gets_stragglers || !op->follows_watermark || op->sets_time ||
+        (holds_rows && !op->kind->takes_stragglers)) {
+        return;
+    }
+    op->gets_stragglers = true;
+    if (!op->waits_for_time) {
+        operator_each_reader(op, admit_stragglers, context);
+    }
+}
+
+static struct expression *time_of(struct planner *planner, const struct input_rows *input)
+{
+    struct expression *time = expression_column(&planner->plan->arena, type_of(TYPE_TIMESTAMP),
+                                                input->rows.columns[input->time_column].index);
+    if (time) {
+        time->line = input->event_time.time->place.line;
+        time->column = input->event_time.time->place.column;
+    }
+    return time;
+}
+
 /* Columns that no query reads are NULL, and take no room while rows wait. */
 static struct type *stored_types(struct planner *planner, const struct relation *rows,
                                  const struct plan_stream *stream)
@@ -184,8 +209,7 @@ static bool add_side(struct planner *planner, size_t index, unsigned number)
     const struct watermark_side side = {
         .width = input->rows.width,
         .types = stored_types(planner, &input->rows, &plan->streams[plan->inputs[index].stream]),
-        .time = expression_column(&plan->arena, type_of(TYPE_TIMESTAMP),
-                                  input->rows.columns[input->time_column].index),
+        .time = time_of(planner, input),
         .lateness_ms = clause->lateness_ms,
         .idle_ms = clause->idle_ms,
         .future_ms = clause->future_ms,
@@ -193,13 +217,26 @@ static bool add_side(struct planner *planner, size_t index, unsigned number)
     if (!side.types || !side.time) {
         return false;
     }
-    side.time->line = clause->time->place.line;
-    side.time->column = clause->time->place.column;
     const int64_t lengths[] = {clause->lateness_ms, clause->idle_ms, clause->future_ms};
     op->time_sum =
         node_checksum(planner, crc32c(op->time_sum, lengths, sizeof(lengths)), clause->time);
     return watermark_add_side(&plan->arena, op, &side) &&
            relation_connect(planner, &input->rows, op, number);
+}
+
+/* If any query reads the event time, a row without it is an error for all. */
+static bool require_time(struct planner *planner, size_t index)
+{
+    struct plan *plan = planner->plan;
+    const struct relation *rows = &planner->inputs[index].rows;
+    const struct expression *time = time_of(planner, &planner->inputs[index]);
+    struct op *op = rows->feed;
+    op->types = stored_types(planner, rows, &plan->streams[plan->inputs[index].stream]);
+    op->width = rows->width;
+    op->shown = relation_shown(planner, rows);
+    return time && op->types &&
+           (op->types[time->index].kind == TYPE_NULL ||
+            stream_op_require_time(&plan->arena, op, time));
 }
 
 void connect_watermark(struct planner *planner)
@@ -210,5 +247,11 @@ void connect_watermark(struct planner *planner)
             planner->failed |= !add_side(planner, i, count++);
             follow(planner->inputs[i].sorted, planner->watermark);
         }
+    }
+    for (size_t i = 0; i < planner->plan->input_count && planner->plan->rules >= SQL_RULES_2; i++) {
+        if (planner->inputs[i].sorted) {
+            admit_stragglers(planner->inputs[i].sorted, NULL);
+        }
+        planner->failed |= planner->inputs[i].event_time.time && !require_time(planner, i);
     }
 }

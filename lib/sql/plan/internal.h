@@ -57,8 +57,9 @@ struct relation {
     bool is_join;             /* ROWTIME of a side is not that of the row */
     struct plan_table *table; /* it is a reference table: no rows come */
     int64_t extent_ms;        /* of OVER in FROM */
-    bool is_updating;         /* later rows replace earlier ones */
-    size_t retraction;        /* the column that marks retractions; 0: none are sent */
+    const struct join_part *parts; /* of a join whose streams all have OVER; else NULL */
+    bool is_updating;              /* later rows replace earlier ones */
+    size_t retraction;             /* the column that marks retractions; 0: none are sent */
 };
 
 struct parameter { /* of a function that is being put in place */
@@ -337,6 +338,8 @@ bool relation_changes(struct planner *planner, const struct relation *relation, 
 bool relation_require_appends(struct planner *planner, const struct relation *relation,
                               struct place place, const char *what);
 
+/* For op.shown. */
+const bool *relation_shown(struct planner *planner, const struct relation *relation);
 /* `reader` gets the relation's rows. */
 bool relation_connect(struct planner *planner, const struct relation *relation, struct op *reader,
                       unsigned side);

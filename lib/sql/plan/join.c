@@ -138,6 +138,42 @@ static void widen_offsets(struct joining *join)
     }
 }
 
+/* The windows of a side become parts of the pair. */
+static void add_parts(struct joining *join, const struct join_part *parts, size_t first_column)
+{
+    for (struct join_part *copy; parts && (copy = plan_take(join->planner, sizeof(*copy))) != NULL;
+         parts = parts->next) {
+        *copy = (struct join_part){join->out->parts, first_column + parts->time_column,
+                                   parts->extent_ms};
+        join->out->parts = copy;
+    }
+}
+
+/* In a OVER … JOIN b OVER … JOIN c, a pair waits for c while both of its rows are in their windows. */
+static void chain_windows(struct joining *join, struct bounds *bounds)
+{
+    struct relation *left = &join->left;
+    left->parts = bounds->is_known[0] ? NULL : left->parts;
+    for (const struct join_part *part = left->parts; part; part = part->next) {
+        if (part == left->parts || part->extent_ms < bounds->extent_ms[0]) {
+            bounds->extent_ms[0] = part->extent_ms;
+        }
+    }
+    if (join->planner->plan->rules >= SQL_RULES_2 && join->source->right->over &&
+        (left->parts || join->source->left->over)) {
+        const struct join_part own[] = {{NULL, COLUMN_TIME, left->extent_ms},
+                                        {NULL, COLUMN_TIME, join->right.extent_ms}};
+        add_parts(join, left->parts ? left->parts : &own[0], COLUMN_FIRST);
+        add_parts(join, &own[1], COLUMN_FIRST + left->width);
+    } else if (left->is_join && !left->parts && left->spread_ms > 0 && !bounds->is_known[0] &&
+               join->source->right->over) {
+        plan_warn(
+            join->planner->plan, join->source->place,
+            "give each stream a window with OVER, or bound this join by ROWTIME",
+            "the pairs of the first join have no window: they match only rows that came before them");
+    }
+}
+
 /* A side without OVER gets the window that the conditions on ROWTIME need. */
 static void find_windows(struct joining *join)
 {
@@ -148,17 +184,19 @@ static void find_windows(struct joining *join)
     bounds_take(&bounds, join->planner, sides[0], sides[1], join->where);
     if ((join->planner->is_standard || join->source->within_ms > 0) && !has_over[0] &&
         !has_over[1]) {
+        join->left.parts = NULL;
         standard_windows(join, &bounds);
         return;
     }
+    chain_windows(join, &bounds);
     for (int i = 0; i < 2; i++) {
         sides[i]->extent_ms = has_over[i] ? sides[i]->extent_ms : bounds.extent_ms[i];
         int64_t spread = sides[i]->extent_ms + sides[i]->spread_ms;
         join->out->spread_ms = spread > join->out->spread_ms ? spread : join->out->spread_ms;
     }
     join->out->at_window_ends = sides[0]->at_window_ends && sides[1]->at_window_ends;
-    if (has_over[0] || has_over[1] || (bounds.is_known[0] && bounds.is_known[1]) ||
-        join->out->at_window_ends) {
+    if (has_over[0] || has_over[1] || sides[0]->parts ||
+        (bounds.is_known[0] && bounds.is_known[1]) || join->out->at_window_ends) {
         return;
     }
     plan_warn(
@@ -220,8 +258,12 @@ static struct op *join_streams(struct joining *join, struct expression *on)
     const struct relation *relations[] = {&join->left, &join->right};
     for (int i = 0; i < 2; i++) {
         bool keeps = kind == JOIN_FULL || kind == (i == 0 ? JOIN_LEFT : JOIN_RIGHT);
-        sides[i] = (struct join_side){relations[i]->width, relations[i]->types,
-                                      relations[i]->extent_ms, join->keys[i], keeps};
+        sides[i] = (struct join_side){relations[i]->width,
+                                      relations[i]->types,
+                                      relations[i]->extent_ms,
+                                      join->keys[i],
+                                      keeps,
+                                      i == 0 ? join->left.parts : NULL};
         int64_t *longest = &join->planner->plan->window_ms;
         if (sides[i].extent_ms == TIME_NEVER) {
             join->planner->plan->has_unbounded = true;
@@ -245,12 +287,19 @@ static struct op *look_up(struct joining *join, struct expression *on)
     if (!left) {
         return NULL;
     }
+    const struct join_part own = {NULL, COLUMN_TIME, join->left.extent_ms};
+    bool has_window = join->source->left->over && join->planner->plan->rules >= SQL_RULES_2;
+    add_parts(join, has_window ? &own : join->left.parts, COLUMN_FIRST);
     join->out->spread_ms = join->left.spread_ms;
     join->out->is_updating = join->left.is_updating;
     join->out->retraction = join->left.retraction ? COLUMN_FIRST + join->left.retraction : 0;
     join->out->at_window_ends = join->left.at_window_ends;
-    *left = (struct join_side){join->left.width, join->left.types, 0, join->keys[0],
-                               join->source->join == JOIN_LEFT};
+    *left = (struct join_side){join->left.width,
+                               join->left.types,
+                               0,
+                               join->keys[0],
+                               join->source->join == JOIN_LEFT,
+                               NULL};
     return lookup_new(&join->planner->plan->arena, join->right.table->rows, left, join->keys[1],
                       join->key_count, on);
 }

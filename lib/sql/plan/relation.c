@@ -52,7 +52,7 @@ bool plan_add(struct planner *planner, struct op *op, bool own_time)
 }
 
 /* Hidden columns are no part of a row that people see. */
-static const bool *shown_of(struct planner *planner, const struct relation *relation)
+const bool *relation_shown(struct planner *planner, const struct relation *relation)
 {
     bool *shown = plan_take(planner, relation->width * sizeof(bool));
     for (size_t i = 0; shown && i < relation->count; i++) {
@@ -69,7 +69,7 @@ bool relation_connect(struct planner *planner, const struct relation *relation, 
     reader->has_row_times |= !relation->at_window_ends;
     reader->types = relation->types;
     reader->width = relation->width;
-    reader->shown = relation->count > 0 ? shown_of(planner, relation) : NULL;
+    reader->shown = relation->count > 0 ? relation_shown(planner, relation) : NULL;
     if (!relation->is_stream) {
         relation->feed->next = reader;
         relation->feed->side = side;

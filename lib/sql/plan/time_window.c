@@ -84,13 +84,22 @@ static bool sort_by(struct binder *binder, const struct node *time, int64_t with
             sort_new(&planner->plan->arena, rows->types, rows->width, first, term, 1, within_ms))) {
         return false;
     }
-    rows->feed->time_sum = node_checksum(planner, 0, time);
     rows->own_time = planner->plan->needs_order = true;
     rows->clock = rows->feed;
-    for (size_t i = 0; i < rows->count; i++) {
-        column_set_offset(planner, &rows->columns[i], (struct time_offset){0});
-    }
     return true;
+}
+
+/* The same behind the watermark, which then closes the windows and lets stragglers into them. */
+static bool delay_by(struct binder *binder, const struct node *time, struct time_offset offset,
+                     struct relation *rows)
+{
+    const struct delay_options options = {.types = rows->types,
+                                          .width = rows->width,
+                                          .time = bind_node(binder, time),
+                                          .plus_ms = -offset.low_ms,
+                                          .longest_ms = offset.high_ms - offset.low_ms};
+    return options.time &&
+           relation_pipe(binder->planner, rows, delay_new(&binder->planner->plan->arena, &options));
 }
 
 static bool find_shift(struct windowing *w, struct relation *rows)
@@ -99,11 +108,23 @@ static bool find_shift(struct windowing *w, struct relation *rows)
     if (!relation_require_appends(w->planner, rows, w->window->place, "a window")) {
         return false;
     }
-    struct time_offset offset = time_attribute(&binder, w->window->time, "a window");
-    w->shift_ms = offset_is_exact(offset) ? offset.low_ms : 0;
-    return offset_is_exact(offset) ||
-           (offset.is_known &&
-            sort_by(&binder, w->window->time, offset.high_ms - offset.low_ms, rows));
+    const struct node *time = w->window->time;
+    struct time_offset offset = time_attribute(&binder, time, "a window");
+    bool delays = w->planner->plan->rules >= SQL_RULES_2 && rows->clock &&
+                  rows->clock == w->planner->watermark;
+    w->shift_ms = offset_is_exact(offset) || delays ? offset.low_ms : 0;
+    if (offset_is_exact(offset) || !offset.is_known) {
+        return offset.is_known;
+    }
+    if (delays ? !delay_by(&binder, time, offset, rows)
+               : !sort_by(&binder, time, offset.high_ms - offset.low_ms, rows)) {
+        return false;
+    }
+    rows->feed->time_sum = node_checksum(w->planner, 0, time);
+    for (size_t i = 0; i < rows->count; i++) {
+        column_set_offset(w->planner, &rows->columns[i], (struct time_offset){0});
+    }
+    return true;
 }
 
 /* The start of the tumbling window that has the time `back_ms` before the row's, plus `plus_ms`. */

@@ -237,6 +237,7 @@ static bool add_operator(struct ranked *r)
                                                         : RANKING_ROW_NUMBER;
     find_window(r);
     r->rows.is_updating = take_order(r);
+    options->is_final = !options->window && !r->rows.is_updating;
     options->changes.retracts &= r->rows.is_updating;
     if (!options->window && options->ranking != RANKING_ROW_NUMBER) {
         plan_error(planner, r->call->place,

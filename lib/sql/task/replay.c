@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/array.h"
+#include "base/crc32c.h"
 #include "base/json_reader.h"
 #include "lib/sql/task/task.h"
 
@@ -75,7 +76,8 @@ static void on_output(void *context, size_t stream, const struct batch *rows)
         json_object_end(json);
         json->failed |= buf_append(&json->out, "\n", 1) != STATUS_OK;
         replay->lines[replay->count] =
-            (struct line){batch_time(rows, row), replay->count, at, json->out.size - at};
+            (struct line){operator_clock(replay->plan->streams[stream].op, batch_time(rows, row)),
+                          replay->count, at, json->out.size - at};
         replay->count++;
     }
     if (replay->text.out.size > TEXT_BYTES) { /* one window may give more than there is memory */
@@ -129,7 +131,7 @@ const char *replay_error(const struct replay *replay)
 /* ---- lines in ---- */
 
 struct given {
-    struct bytes at, key, input, table, until, data, shard, sequence_number;
+    struct bytes at, key, input, table, until, data, shard, sequence_number, hash_first, hash_last;
 };
 
 static bool read_given(struct replay *replay, struct bytes line, struct given *out)
@@ -138,10 +140,16 @@ static bool read_given(struct replay *replay, struct bytes line, struct given *o
     const struct {
         const char *name;
         struct bytes *value;
-    } members[] = {{"at", &out->at},       {"key", &out->key},
-                   {"input", &out->input}, {"table", &out->table},
-                   {"until", &out->until}, {"data", &out->data},
-                   {"shard", &out->shard}, {"sequence_number", &out->sequence_number}};
+    } members[] = {{"at", &out->at},
+                   {"key", &out->key},
+                   {"input", &out->input},
+                   {"table", &out->table},
+                   {"until", &out->until},
+                   {"data", &out->data},
+                   {"shard", &out->shard},
+                   {"sequence_number", &out->sequence_number},
+                   {"hash_first", &out->hash_first},
+                   {"hash_last", &out->hash_last}};
     if (!json_take(&json, '{')) {
         return false;
     }
@@ -202,6 +210,21 @@ static bool put_table(struct replay *replay, const struct given *given)
     return true;
 }
 
+/* A shard that has only a name is one among an unknown number. */
+static bool find_range(struct replay *replay, const struct given *given, struct shard_range *out)
+{
+    if (given->hash_first.data || given->hash_last.data) {
+        const char *first = (const char *)arena_copy(&replay->texts, given->hash_first).data;
+        const char *last = (const char *)arena_copy(&replay->texts, given->hash_last).data;
+        return first && last && shard_range_parse(first, last, out);
+    }
+    if (given->shard.data) {
+        out->first = crc32c(0, given->shard.data, given->shard.size);
+        out->end = out->first + 1;
+    }
+    return true;
+}
+
 static bool put_record(struct replay *replay, const struct given *given)
 {
     struct task_record record = {.key = given->key,
@@ -221,6 +244,10 @@ static bool put_record(struct replay *replay, const struct given *given)
     }
     if (record.time_ms < task_time(replay->task)) {
         return fail(replay, "the records are not in time order: ", given->at);
+    }
+    if (task_needs_ranges(replay->task) && !find_range(replay, given, &record.range)) {
+        return fail(replay, "\"hash_first\" and \"hash_last\" must be the hash keys of a shard",
+                    bytes_of(NULL, 0));
     }
     task_put(replay->task, input, &record);
     return true;

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/formats.h"
+#include "base/hash_key.h"
 #include "lib/sql/operator/archive.h"
 #include "lib/sql/operator/standard.h"
 #include "lib/sql/store/pager.h"
@@ -62,6 +63,11 @@ bool task_wants_errors(const struct task *task)
         is_wanted |= plan->streams[plan->outputs[i].stream].kind == STREAM_ERRORS;
     }
     return is_wanted;
+}
+
+bool task_needs_ranges(const struct task *task)
+{
+    return task->watermark && task->plan->rules >= SQL_RULES_2;
 }
 
 static bool takes_runs(const struct task *task)
@@ -184,6 +190,21 @@ static void flush(struct feed *feed)
     }
 }
 
+bool shard_range_parse(const char *first, const char *last, struct shard_range *out)
+{
+    struct hash_range keys;
+    if (hash_key_from_decimal(first, &keys.first) != STATUS_OK ||
+        hash_key_from_decimal(last, &keys.last) != STATUS_OK ||
+        hash_key_compare(keys.first, keys.last) > 0) {
+        return false;
+    }
+    bool carries = keys.last.low == UINT64_MAX && (keys.last.high & 3) == 3;
+    *out = (struct shard_range){(int64_t)(keys.first.high >> 2),
+                                (int64_t)(keys.last.high >> 2) + carries};
+    out->end += out->end == out->first;
+    return true;
+}
+
 void task_record_stamp(const struct task_record *record, struct batch *batch)
 {
     size_t row = batch->count, hidden = batch->width - 2;
@@ -230,7 +251,9 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
     if (task->plan->flow.failed) {
         return;
     }
-    if (task->is_one_by_one && task->last && (task->last != feed || record->time_ms != task->now)) {
+    if (task->is_one_by_one && task->last &&
+        (task->last != feed || record->time_ms != task->now ||
+         !shard_range_equal(record->range, task->plan->flow.shard))) {
         flush(task->last);
     }
     task->last = feed;
@@ -238,6 +261,7 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
         advance(task, record->time_ms);
     }
     task->now = task->plan->flow.now = record->time_ms;
+    task->plan->flow.shard = record->range;
     if (record->is_foreign) {
         put_foreign(task, record);
         return;

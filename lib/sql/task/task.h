@@ -15,6 +15,7 @@ struct task_record {
     uint32_t origin; /* its place among the records of that time, from 1; 0: nobody asks */
     struct bytes key, data;
     struct bytes sequence_number, shard;
+    struct shard_range range; /* of that shard, if task_needs_ranges() */
     /* Makes the rows of `data`, in place of the input's format; NULL: that is used. */
     void (*read)(const void *context, struct bytes data, const struct record_sink *sink);
     const void *read_context;
@@ -23,6 +24,9 @@ struct task_record {
     unsigned event_side;
     int64_t event_ms;
 };
+
+/* From a shard's first and last hash key, in decimal. False: they are no such range. */
+bool shard_range_parse(const char *first, const char *last, struct shard_range *out);
 
 /* Sets the time, the key and the hidden columns of the next row of an input's batch. */
 void task_record_stamp(const struct task_record *record, struct batch *batch);
@@ -42,7 +46,7 @@ struct task_limits {
 struct task;
 
 /* `output` gets the rows of the streams that the plan exports; they are borrowed for the call. Rows of
- * one stream come in the order of their times. NULL: out of memory. */
+ * one stream come in the order of operator_clock(). NULL: out of memory. */
 struct task *task_new(struct plan *plan, const struct task_limits *limits,
                       void (*output)(void *context, size_t stream, const struct batch *rows),
                       void *context);
@@ -62,6 +66,9 @@ void task_turn(struct task *task, struct error_tally *tally);
 
 /* There will be no more: ends every window. */
 void task_finish(struct task *task);
+
+/* Whether it has a watermark for each shard. */
+bool task_needs_ranges(const struct task *task);
 
 /* Whether the error stream is read, or has an output. */
 bool task_wants_errors(const struct task *task);

@@ -110,7 +110,7 @@ SELECT *, ROWTIME, ROWTIME - 1772359200000 d FROM clicks WHERE ROWTIME > 1772359
 
 CREATE STREAM clicks (n INT, ms BIGINT) WITH (KAFKA_TOPIC='clicks', TIMESTAMP='ms');
 SELECT FROM_UNIXTIME(WINDOWSTART) w, SUM(n) n FROM clicks WINDOW TUMBLING (SIZE 1 MINUTE);
---> warning: without a GRACE PERIOD, each record that is out of order is a LATE_ROW
+--> warning: without a GRACE PERIOD, a record that is out of order may be a LATE_ROW
 --> w, n: 10:00:00, 1
 --> error: LATE_ROW
 --> w, n: 10:01:00, 2

@@ -78,6 +78,7 @@ static void send_records(struct sender *sender, size_t inputs)
         size_t size = 0;
         for (uint64_t rows = rng_between(&rng, 1, 4); rows > 0; rows--) {
             unsigned second = (unsigned)(arrival / 1000) - (unsigned)rng_below(&rng, 3);
+            second -= rng_once_in(&rng, 8) ? (unsigned)rng_below(&rng, 20) : 0;
             second += rng_once_in(&rng, 50) ? 7200 : rng_once_in(&rng, 30) ? 3 : 0;
             size += (size_t)snprintf(
                 text + size, sizeof(text) - size, "%c{\"k\":%u,\"n\":%u,\"%c\":%u,\"e\":%u000}",
@@ -85,8 +86,12 @@ static void send_records(struct sender *sender, size_t inputs)
                 (unsigned)rng_below(&rng, 9), rng_once_in(&rng, 50) ? 'x' : 't', second, second);
         }
         text[size++] = ']';
-        sender_put(sender, i / 2 % inputs, 0,
-                   &(struct task_record){.time_ms = arrival, .data = bytes_of(text, size)});
+        uint32_t shard = i / 400 % 2 ? 0 : i % 2; /* the second one is idle at times */
+        const struct shard_range range = {SHARD_RANGE_END / 2 * shard,
+                                          SHARD_RANGE_END / 2 * (shard + 1)};
+        sender_put(sender, i / 2 % inputs, shard,
+                   &(struct task_record){
+                       .time_ms = arrival, .range = range, .data = bytes_of(text, size)});
     }
     assert_true(sender_flush(sender, END_MS));
 }

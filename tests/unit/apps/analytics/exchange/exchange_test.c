@@ -22,7 +22,8 @@ static struct plan *plan_of(const char *more, const char *query, const char *key
         "CREATE STREAM o (a VARCHAR(8), b BIGINT); CREATE PUMP p AS INSERT INTO o SELECT STREAM %s;"
         "CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON %s;",
         more, query, key);
-    struct plan *plan = plan_new(bytes_of_string(code), &(struct plan_given){0}, &errors);
+    struct plan *plan =
+        plan_new(bytes_of_string(code), &(struct plan_given){.rules = SQL_RULES_1}, &errors);
     if (!plan) {
         fail_msg("%s: %s", query, errors.list[0].text);
     }

@@ -143,6 +143,10 @@ static bool take_round(struct worker *worker, uint64_t most)
         const struct query_record *record = &w->records[next][worker->at[next]++];
         struct task_record out = {.time_ms = record->arrival_ms,
                                   .data = bytes_of_string(record->text)};
+        if (next != 1 && task_needs_ranges(worker->course.task)) {
+            out.range.first = next == 0 ? 0 : SHARD_RANGE_END / 2;
+            out.range.end = out.range.first + SHARD_RANGE_END / 2;
+        }
         course_put(&worker->course, next, next % worker->plan->input_count, &out);
         tell(worker, next, i + 1 == most ? (int64_t)rng_below(&w->rng, 2) * 400 : 0);
     }
@@ -256,11 +260,16 @@ static size_t expect_same(const struct world *want, const struct world *got, uin
     return rows;
 }
 
+static uint64_t seed_count(void)
+{
+    const char *wanted = getenv("WEIR_SQL_SEEDS"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    return wanted ? strtoull(wanted, NULL, 10) : SEEDS;
+}
+
 TEST(any_rounds_and_any_restarts_give_the_same_rows)
 {
     static struct world alone, disturbed;
-    const char *wanted = getenv("WEIR_SQL_SEEDS"); /* NOLINT(concurrency-mt-unsafe): one thread */
-    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : SEEDS;
+    uint64_t seeds = seed_count();
     size_t rows = 0, runs = 0, partial = 0, attempts = 0;
     for (uint64_t n = 0; n <= seeds; n++) {
         uint64_t seed = n > 0 ? n : 626; /* the input ends just as a MONOTONIC window has begun */
@@ -294,9 +303,13 @@ TEST(standard_sql_gives_the_same_rows_after_restarts)
         "k, MEDIAN(v) AS x FROM a GROUP BY k, SESSION(t, INTERVAL '1' SECOND)",
         "k, SUM(v) AS x FROM a GROUP BY k",
         "a.k, b.v FROM a FULL JOIN b ON a.k = b.k AND b.t BETWEEN a.t AND a.t + INTERVAL '2' SECOND",
+        "k, MEDIAN(v) + COUNT(DISTINCT v) + SUM(DISTINCT v) FROM a GROUP BY k, HOP(t, INTERVAL '2' SECOND, INTERVAL '7' SECOND)",
+        "k, SUM(v) OVER (PARTITION BY k ORDER BY t RANGE INTERVAL '3' SECOND PRECEDING) FROM b",
+        "k, v FROM b ORDER BY t",
+        "a.k, COUNT(b.v) FROM a LEFT JOIN b ON a.k = b.k AND b.t BETWEEN a.t AND a.t + INTERVAL '2' SECOND GROUP BY a.k, TUMBLE(a.t, INTERVAL '5' SECOND)",
     };
     static struct world alone, disturbed;
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    for (uint64_t seed = 0; seed < seed_count(); seed++) {
         const char *idle = seed % 2 ? "IDLE INTERVAL '3' SECOND" : "";
         world_init(&alone, seed);
         (void)snprintf(
@@ -305,9 +318,9 @@ TEST(standard_sql_gives_the_same_rows_after_restarts)
             "CREATE TABLE b (k INT, v DOUBLE, t TIMESTAMP, WATERMARK FOR t AS t %s);"
             "CREATE STREAM o (k INT, x DOUBLE); CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;"
             "INSERT INTO o SELECT %s;",
-            idle, idle, selects[seed % 5]);
+            idle, idle, selects[seed / 2 % (sizeof(selects) / sizeof(selects[0]))]);
         disturbed = alone;
-        disturbed.is_tight = seed % 3 != 0;
+        disturbed.is_tight = seed % 5 != 0;
         run_alone(&alone);
         run_disturbed(&disturbed, 16);
         assert_true(expect_same(&alone, &disturbed, seed) > 0);

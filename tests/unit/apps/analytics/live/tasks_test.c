@@ -15,16 +15,8 @@
 #include "tests/support/sanitizer.h"
 #include "tests/support/test.h"
 
-enum {
-    APP = 1,
-    KEYS = 12,
-    SHARDS = 64,
-    WORKERS = 3,
-    THREADS = 24,
-    STREAMS = 8,
-    LAYOUTS = 512,
-    LANES = 32
-};
+enum { APP = 1, KEYS = 12, SHARDS = 64, STREAMS = 8 };
+enum { WORKERS = 3, THREADS = 24, LAYOUTS = 512, LANES = 32 };
 enum { BEGIN_MS = 1000000, TICK_MS = 250, TICKS = 700, CALM_TICKS = 600 };
 
 #define INPUT "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON;"
@@ -99,6 +91,7 @@ struct world {
     struct wanted_app wanted;
     struct weir_stream stream;
     struct weir_shard shards[SHARDS];
+    struct shard_range ranges[SHARDS];
     uint32_t shard_of_key[KEYS];
     struct journal inputs[SHARDS], log, snapshots, lanes[LAYOUTS][LANES];
     struct schedule schedule; /* up to date */
@@ -312,7 +305,8 @@ static void work(struct thread *t, uint64_t most)
             assert_int_equal(lane_advance(&s->lane), STATUS_OK);
         } else {
             const struct line *line = &s->journal->lines[s->at++];
-            record = (struct task_record){.time_ms = line->time_ms, .data = line->data};
+            record = (struct task_record){
+                .time_ms = line->time_ms, .data = line->data, .range = t->world->ranges[s->shard]};
         }
         course_put(course, next, 0, &record);
     }
@@ -435,21 +429,30 @@ static void run_worker(struct world *w, struct worker *worker)
 
 /* ---- the world ---- */
 
-/* Merges the shards of two keys, or splits the one that has both. */
+static void give_range(struct world *w, uint32_t shard, int64_t first, int64_t end)
+{
+    w->ranges[shard] = (struct shard_range){first, end};
+    w->shards[shard].takes_records = true;
+    for (int64_t key = 0; key < KEYS; key++) {
+        int64_t hash = SHARD_RANGE_END / KEYS * key + KEYS;
+        w->shard_of_key[key] = hash >= first && hash < end ? shard : w->shard_of_key[key];
+    }
+}
+
+/* Merges a key's shard with the next one, or splits it. */
 static void reshard(struct world *w)
 {
-    uint32_t a = w->shard_of_key[rng_below(&w->rng, KEYS)];
-    uint32_t b = rng_once_in(&w->rng, 2) ? a : w->shard_of_key[rng_below(&w->rng, KEYS)];
-    uint32_t first = w->stream.shard_count, children = a == b ? 2 : 1;
+    uint32_t a = w->shard_of_key[rng_below(&w->rng, KEYS)], b = a, child = w->stream.shard_count;
+    for (uint32_t i = rng_once_in(&w->rng, 2) ? child : 0; i < child; i++) {
+        b = w->shards[i].takes_records && w->ranges[i].first == w->ranges[a].end ? i : b;
+    }
+    uint32_t children = a == b ? 2 : 1;
+    int64_t first = w->ranges[a].first, width = (w->ranges[b].end - first) / children;
     w->shards[a].takes_records = w->shards[b].takes_records = false;
     for (uint32_t i = 0; i < children; i++) {
-        w->shards[w->stream.shard_count++] = (struct weir_shard){
-            .takes_records = true, .parent_count = 3 - children, .parents = {a, b}};
-    }
-    for (uint32_t key = 0, n = 0; key < KEYS; key++) {
-        if (w->shard_of_key[key] == a || w->shard_of_key[key] == b) {
-            w->shard_of_key[key] = first + n++ % children;
-        }
+        w->shards[w->stream.shard_count++] =
+            (struct weir_shard){.parent_count = 3 - children, .parents = {a, b}};
+        give_range(w, child + i, first + width * i, first + width * (i + 1));
     }
     seen.reshardings++;
 }
@@ -462,7 +465,8 @@ static void tick(struct world *w)
         unsigned key = (unsigned)rng_below(&w->rng, KEYS),
                  value = (unsigned)rng_below(&w->rng, 1000);
         (void)snprintf(text, sizeof(text), "{\"k\":%u,\"n\":%u,\"e\":%u%s", key, value,
-                       ((unsigned)time_ms / 2 - value * 2) / 500 * 500, fails(w, 50) ? "x" : "}");
+                       ((unsigned)time_ms / 2 - value * (value % 5 ? 2 : 12)) / 500 * 500,
+                       fails(w, 50) ? "x" : "}");
         time_ms += rng_once_in(&w->rng, 3) ? 30 : 0;
         append(w, &w->inputs[w->shard_of_key[key]], time_ms, bytes_of_string(text));
     }
@@ -523,9 +527,9 @@ static void run_seed(const char *code, const struct profile *profile, unsigned s
     w->now_ms = BEGIN_MS;
     w->wanted = (struct wanted_app){.id = APP, .version = 1};
     w->stream = (struct weir_stream){.shards = w->shards, .shard_count = profile->shards[0]};
-    for (uint32_t key = 0; key < KEYS; key++) {
-        w->shard_of_key[key] = key % w->stream.shard_count;
-        w->shards[w->shard_of_key[key]].takes_records = true;
+    for (uint32_t i = 0; i < w->stream.shard_count; i++) {
+        int64_t width = SHARD_RANGE_END / w->stream.shard_count;
+        give_range(w, i, width * i, width * (i + 1));
     }
     for (unsigned i = 0;
          i < TICKS || app_checkpoint(w->schedule.apps).time_ms < BEGIN_MS + (TICKS + 150) * TICK_MS;

@@ -269,6 +269,38 @@ TEST(batches_memory_and_snapshots_do_not_change_the_rows)
     }
 }
 
+/* No row is behind this watermark, so both rules give the same rows. */
+TEST(state_goes_on_under_newer_rules)
+{
+#define PATIENT "CREATE TABLE a (" COLUMNS ", WATERMARK FOR t AS t - INTERVAL '9' SECOND);"
+    static const char *const texts[] = {
+        PATIENT
+        "SELECT k, SUM(v), COUNT(DISTINCT g), MEDIAN(v), LISTAGG(CAST(v AS STRING), ',')" HOP,
+        PATIENT
+        "SELECT g, COUNT(DISTINCT v) FROM TABLE(CUMULATE(TABLE a, DESCRIPTOR(t), INTERVAL '2' SECOND, INTERVAL '14' SECOND)) GROUP BY g, window_start, window_end",
+        PATIENT "SELECT k, SUM(v) FROM a GROUP BY k, SESSION(t, INTERVAL '9' SECOND)",
+        PATIENT
+        "SELECT x.v, y.g FROM a x FULL JOIN a y ON x.k = y.k AND x.v < y.v AND y.t BETWEEN x.t AND x.t + INTERVAL '9' SECOND",
+    };
+    for (size_t seed = 0; seed < sizeof(texts) / sizeof(texts[0]); seed++) {
+        struct run run = run_of(texts[seed], seed);
+        run.rules = SQL_RULES_1;
+        start(&run, 0);
+        for (int i = 0; i < RECORDS; i++) {
+            put_record(&run);
+            if (i >= RECORDS / 2 && i % 500 == 0) {
+                struct buf snapshot = save(&run);
+                run.rules = SQL_RULES_2;
+                assert_int_equal(restore(&run, buf_bytes(&snapshot), 0), STATUS_OK);
+                buf_release(&snapshot);
+            }
+        }
+        task_finish(run.task);
+        stop(&run);
+        assert_int_equal(run.checksum, run_query(texts[seed], seed, 0, 0, 0).checksum);
+    }
+}
+
 TEST(keys_that_all_collide_do_not_change_the_rows)
 {
     for (uint64_t seed = 0; seed < QUERIES; seed++) {
