@@ -7,6 +7,6 @@ weir_library(archivist_cache SOURCES server/cache.c LINK base)
 weir_program(weir-archivist
     SOURCES server/brokers.c server/fetch_state.c server/lane.c server/main.c server/presence.c
             server/rounds.c server/serve.c server/shards.c server/store.c server/sync.c
-            server/compare_states.c server/lines.c server/state.c
+            server/compare_states.c server/lines.c server/rewind_state.c server/state.c
     LINK archivist_core archivist_cache objects worker PkgConfig::SQLITE PkgConfig::UV)
 target_compile_definitions(weir-archivist PRIVATE WEIR_VERSION="${PROJECT_VERSION}")

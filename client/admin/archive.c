@@ -6,6 +6,7 @@
 #include "client/admin/empty_shard.h"
 #include "client/handle/result.h"
 #include "proto/schema/archive.pb-c.h"
+#include "proto/schema/archive_rules.h"
 #include "proto/schema/common.pb-c.h"
 #include "proto/schema/in_arena.h"
 
@@ -159,7 +160,7 @@ enum weir_status admin_empty_shard(struct weir_client *client, const char *strea
     body.action = WEIR__ARCHIVE_CONTROL__ACTION__RECOVER_SHARD;
     body.stream = admin_text(stream);
     body.shard = shard;
-    body.before = UINT64_MAX;
+    body.before = ARCHIVE_BEFORE_ALL;
     body.recovery = &recovery;
     return recover(client, &body, flags, timeout_ms, out, error);
 }

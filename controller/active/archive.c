@@ -162,12 +162,16 @@ static bool has_first_state(const struct controller *c)
            !archive_settings(c)->has_objects;
 }
 
-/* A26: an adopted line that is being written, or 0. A single write may be a late request. */
+/* A26: an adopted line that is being written, or 0. A single write may be a late request, so
+ * it counts only while no subscriber has been called. */
 static uint64_t living_line(const struct controller *c)
 {
     const struct archive_neighbors seen = archive_neighbors(c);
-    return seen.is_old && seen.writes > 1 && archive_settings(c) != NULL &&
-                   archive_settings(c)->owns_old_lines && has_recoveries(c)
+    return seen.is_old &&
+                   (seen.writes > 1 ||
+                    archive_may_be_drill(archive_settings(c), controller_clock_ms(c))) &&
+                   archive_settings(c) != NULL && archive_settings(c)->owns_old_lines &&
+                   has_recoveries(c)
                ? seen.line
                : 0;
 }
@@ -385,6 +389,9 @@ void handle_archive_change(struct controller *c, struct session_call *call, Weir
         session_reply_error(call, STATUS_UNAVAILABLE, NULL,
                             "nothing expires until half of the brokers confirm the cluster time");
         return;
+    }
+    if (change.kind == ARCHIVE_MARK) { /* by the clock that workers compare it with */
+        in->time_ms = has_recoveries(c) ? controller_clock_ms(c) : 0;
     }
     Weir__CmdArchive archive = WEIR__CMD_ARCHIVE__INIT;
     archive.change = in;

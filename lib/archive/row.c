@@ -314,6 +314,9 @@ static bool mark(struct archive_row *row, const struct archive_change *change,
     row->lease = context->new_lease;
     row->mark = (struct archive_mark){
         .time_ms = context->now_ms, .lease = row->lease, .first = row->first, .head = row->head};
+    if (row->state == ARCHIVE_ACTIVE && change->time_ms != 0) { /* now_ms never goes back */
+        row->mark.time_ms = min_u64(context->now_ms, change->time_ms);
+    }
     return true;
 }
 

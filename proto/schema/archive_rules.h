@@ -9,6 +9,9 @@
 /* The version of commands that has recoveries, undoing and the generations of restores. */
 enum { ARCHIVE_RECOVERY_COMMAND = 5 };
 
+/* As `before` of a RECOVER_SHARD: all records are given up, and the shard starts empty. */
+#define ARCHIVE_BEFORE_ALL UINT64_MAX
+
 /* For how many hours records must not be deleted. That is more than the stream's retention `hours`
  * while its shortening can be undone. */
 static inline uint32_t archive_kept_hours(const Weir__ArchiveSettings *archive,
@@ -21,9 +24,16 @@ static inline uint32_t archive_kept_hours(const Weir__ArchiveSettings *archive,
                : hours;
 }
 
-/* A26: the cluster was restored as a whole and not adopted, so it calls no subscriber. */
-static inline bool archive_may_be_drill(const Weir__ArchiveSettings *archive)
+/* A26: the cluster was restored as a whole, and calls no subscriber. It is not adopted, or so new that
+ * a living original may not have shown itself: that uploads a state every five times `lag`, perhaps
+ * 15 s late, and workers look for one in each `lag`. The clocks may be behind the restored state. */
+static inline bool archive_may_be_drill(const Weir__ArchiveSettings *archive, uint64_t now_ms)
 {
-    return archive != NULL && archive->is_from_archive && archive->generation != 0 &&
-           archive->n_old_lines > 0 && !archive->owns_old_lines;
+    if (archive == NULL || !archive->is_from_archive || archive->generation == 0 ||
+        archive->n_old_lines == 0) {
+        return false;
+    }
+    uint64_t watch_ms = 6 * archive->longest_lag_ms + 15000;
+    return !archive->owns_old_lines ||
+           (now_ms < archive->restored_ms + watch_ms && archive->restored_ms < now_ms + watch_ms);
 }

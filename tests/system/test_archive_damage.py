@@ -141,6 +141,42 @@ def test_a_restore_passes_a_missing_head_and_pack(start):
     fetch_state(archive)
     restore(archive)
     skip_and_read(records, lost)
+    assert "LINE/packs/TIME-* from after TIME" in archive.cluster.log("archivist-1")
+
+
+def test_a_pack_stays_until_its_piece_was_read(start):
+    """The flipped byte is in a late piece, which the scrubber does not reach first."""
+    archive = start()
+    records = with_pieces(archive, 3)
+    ctl(archive, "stream archive s --local 24h")
+    records.put(100)
+    wait_safe(archive)
+    ctl(archive, "stream archive s --local 5s")
+    records.wait_dropped()
+    name, = holders(records, 350, ".piece")
+    line = records.line(350).encode()
+    archive.store.write(name, archive.store.read(name).replace(line, b"[" + line[1:]))
+    ctl(archive, "archive set --keep 4s")
+    archive.wait("the packs go", lambda: not holders(records, 350, "/packs/"))
+    records.check()
+
+
+def test_a_follower_repairs_the_archive(start):
+    archive = start()
+    cluster, records = archive.cluster, archive.create("s", local="1h")
+    cluster.local("term", "archivist-1")
+    records.put(25000)
+    cluster.local("start", "archivist-1")
+    archive.wait("a piece is committed", lambda: records.status()["pieces"])
+    cluster.local("term", "archivist-1")
+    [shard] = cluster.shards("s")
+    follower = next(row["broker"] for row in shard["replicas"] if row["broker"] != shard["leader"])
+    for name in sorted({row["broker"] for row in shard["replicas"]} - {follower}, key=lambda name: name == shard["leader"]):
+        cluster.local("kill", name)  # the leader last, so that there is no other
+    for name in holders(records, 50, ""):
+        archive.store.delete(name)
+    cluster.local("start", "archivist-1")
+    archive.wait("the piece is back", lambda: holders(records, 24999, ".piece") and not archive.status()["problems"])
 
 
 def test_a_restore_reports_a_lost_end_and_takes_it_back(start):
@@ -236,6 +272,28 @@ def test_a_restore_waits_for_a_withheld_pack(start):
     archive.way.rejects = lambda *_: None
     wait_restored(archive)
     assert read(records) == list(range(100))
+
+
+@needs_s3
+def test_an_undo_passes_withheld_packs_and_takes_them_back(start):
+    archive = start()
+    records, other = archive.create("s", local="24h"), archive.create("other", local="24h")
+    for one in other, records, records:
+        one.put(100)
+        wait_safe(archive)
+    name, = holders(records, 199, "/packs/")
+    lines = {n for n in range(200) if records.line(n).encode() in archive.store.read(name)}
+    archive.way.rejects = lambda method, path, port: 403 if path.endswith(name) else None
+    for stream in "s", "other":
+        archive.cluster.run("weirctl", "stream", "delete", stream)
+        ctl(archive, f"archive undo {stream}")
+    wait_restored(archive)
+    other.check()
+    records.put(10)
+    wait_reported(records, lines)
+    archive.way.rejects = lambda *_: None
+    wait_reported(records, set())
+    records.check()
 
 
 @needs_s3

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from archive_restore import (
+    Consumer,
     Delivery,
     data_of,
     digests,
@@ -223,6 +224,99 @@ def test_a_state_follows_other_streams_while_plaintext_stops_one(archive):
     assert before and packs.count(records.line(len(before) - 1).encode())
 
 
+@pytest.mark.cluster(analysts=1, keep="2s")
+def test_no_input_is_skipped_whose_output_was_stuck(archive, tmp_path):
+    """Plaintext stops the sink's uploads. One consumer is older than that, and one newer."""
+    cluster, source = archive.cluster, archive.create("source")
+    tables, keys = Administrator(cluster).dynamodb, {"kcl": "leaseKey", "other": "id"}
+    for name, key in keys.items():
+        tables.create_table(TableName=name, KeySchema=[{"AttributeName": key, "KeyType": "HASH"}], BillingMode="PAY_PER_REQUEST",
+                            AttributeDefinitions=[{"AttributeName": key, "AttributeType": "S"}])
+    cluster.create("sink", 1)
+    for verb in "encrypt", "decrypt":
+        ctl(archive, f"stream {verb} sink")
+    cluster.run("weir", "put", "sink", stdin='{"n": -1}\n')
+    (tmp_path / "copy.sql").write_text(COPY)
+
+    def rows():
+        return [json.loads(line)["n"] for line in cluster.run("weir", "get", "sink").stdout.splitlines()]
+
+    def consume(name):
+        consumer = Consumer(source, name)
+        Path(consumer.path).unlink(missing_ok=True)
+        consumer.start()
+        try:
+            archive.wait(f"{name} reads", lambda: source.count - 1 in consumer.lines())
+        finally:
+            consumer.process.terminate()  # it stores its checkpoints
+            consumer.process.wait()
+        return sorted(consumer.lines())
+
+    def work(*consumers):
+        source.put(50)
+        for name in consumers:
+            consume(name)
+        for name, key in keys.items():
+            tables.put_item(TableName=name, Item={key: {"S": "0"}, "checkpoint": {"N": str(source.count)}})
+
+    work("older")
+    wait_safe(archive)
+    for verb in "encrypt", "archive":
+        ctl(archive, f"stream {verb} sink")
+    ctl(archive, f"sql create copy {tmp_path}/copy.sql --from trim-horizon")
+    ctl(archive, "shard split source 0")
+    work("older", "newer")
+    archive.wait("SQL has copied them", lambda: 99 in rows())
+    noted_ms = time.time() * 1000 + 12000  # SQL stores its positions every 10 s
+    archive.wait("a state has its position", lambda: states(archive)[0]["time_ms"] > noted_ms, 120)
+    lose(cluster)()
+    assert "go back to their positions" in fetch_state(archive).stderr
+    restore(archive)
+    ctl(archive, "sql start copy")
+    ctl(archive, "shard merge source 1 2")  # so the last line is read last
+    source.put(1)
+    assert consume("older") == list(range(50, 101)) and consume("newer") == list(range(101))
+    archive.wait("each has its row", lambda: sorted(rows()) == list(range(101)))
+    assert [tables.scan(TableName=name)["Items"][0]["checkpoint"]["N"] for name in keys] == ["50", "100"]
+
+
+def test_packs_in_a_line_that_the_state_does_not_know(archive):
+    """Restored controllers have continued the log there."""
+    cluster, records = archive.cluster, archive.create("orders", local="24h")
+    records.put(50)
+    wait_safe(archive)
+    fetch_state(archive)
+    config = Path(cluster.dir, "controller-1", "config")
+    plain, line = config.read_text(), archive.status()["line"]
+    config.write_text(f"{plain}restore-file = {state_of(archive)}\n")
+    cluster.local("kill", "controller-1")
+    shutil.rmtree(data_of(cluster, "controller-1"))
+    cluster.local("start", "controller-1")
+    wait_restored(archive)
+    config.write_text(plain)
+    records.put(50)
+    wait_safe(archive)
+    assert archive.status()["line"] != line
+    lose(cluster)()
+    restore(archive)
+    put_and_check(records, range(100), 10)
+
+
+@pytest.mark.cluster(keep="2s")
+def test_sweeps_go_on_after_the_clocks_were_ahead(archive, set_clocks):
+    set_clocks("+2h")
+    archive.wait("the cluster's time is ahead", lambda: states(archive)[0]["time_ms"] > (time.time() + 3600) * 1000)
+    records = archive.create("orders")
+    records.put(10)
+    records.wait_dropped()
+    set_clocks("+0")
+    archive.wait("it is back", lambda: states(archive)[0]["time_ms"] < (time.time() + 3600) * 1000)
+    heads = set(records.objects(".head"))
+    records.put(10)
+    archive.wait("replaced heads go", lambda: not heads & set(records.objects()))
+    records.check()
+
+
 def test_the_newest_state_is_found_after_the_clocks_were_ahead(archive, set_clocks):
     wait_safe(archive)
     set_clocks("+2h")
@@ -302,7 +396,7 @@ def test_a_store_that_has_moved_and_an_old_disk_that_returns(bin_dir, tmp_path):
         records.compare(records.by_get(), "weir get")
 
 
-@pytest.mark.cluster(deliveries=1)
+@pytest.mark.cluster(deliveries=1, lag="3s")
 def test_a_drill_calls_nobody_and_deletes_nothing_while_the_original_lives(archive, bin_dir, subscriber):
     records, sns = archive.create("orders"), Administrator(archive.cluster).sns
     topic = sns.create_topic(Name="news")["TopicArn"]
@@ -317,18 +411,18 @@ def test_a_drill_calls_nobody_and_deletes_nothing_while_the_original_lives(archi
         archive.cluster.local("term", "archivist-1")  # so the original cannot be seen at first
         drill = restore_beside(archive, other)
         ctl(drill, "archive adopt --accept-loss")
+        Administrator(other).sns.publish(TopicArn=topic, Message="held")
         archive.cluster.local("start", "archivist-1")
         drill.wait("the adoption ends", lambda: drill.status()["needs_adoption"])
         assert f"still writes to line {line}" in rejection(drill, "archive adopt --accept-loss")
         ctl(drill, "archive set --keep 1s")
         ctl(drill, "stream delete orders")
-        Administrator(other).sns.publish(TopicArn=topic, Message="held")
         drill.wait("health says why", lambda: "until it is adopted" in json.dumps(drill.findings()), 120)
         assert len(subscriber.requests) == calls
         assert before.items() <= digests(archive, line).items()
 
         lose(archive.cluster)()
-        drill.wait("it may take the original's place", lambda: ctl(drill, "archive adopt --accept-loss") is not None)
+        drill.wait("it may take the original's place", lambda: ctl(drill, "archive adopt --accept-loss") is not None, 120)
         assert subscriber.next("Notification")["Message"] == "held"
         drill.wait("the deleted stream's objects go", lambda: not records.objects())
 
@@ -382,6 +476,7 @@ def test_a_deleted_stream_comes_back(archive):
     ctl(archive, "stream delete orders")
     dry_run, undo = page(UNDO)
     assert cluster.json(*dry_run)["shards"] == 3 and not archive.status()["streams"]
+    assert "all checkpoints" in cluster.run(*dry_run).stdout
     cluster.run(*undo)
     wait_restored(archive)
     [restored] = archive.status()["restored"]

@@ -20,8 +20,8 @@ static inline bool job_is_damage(enum status status)
 {
     return status == STATUS_NOT_FOUND || status == STATUS_CORRUPT || status == STATUS_DENIED;
 }
-/* CORRUPT: the tree has no piece at this offset. */
-enum status job_fail_hole(struct archive_job *job, uint64_t offset);
+/* CORRUPT: the tree has no piece at this offset. `after_ms`: of the batch before it, or 0. */
+enum status job_fail_hole(struct archive_job *job, uint64_t offset, uint64_t after_ms);
 /* Age 0 is the cluster's own line, and old_line_count the oldest. */
 static inline uint64_t job_line(const struct archive_view *view, size_t age)
 {
@@ -44,6 +44,8 @@ NODISCARD enum status job_change(struct archive_job *job, struct archive_change 
 bool job_parents_are_archived(const struct archive_job *job);
 /* Whether what a line has under the number of the job's shard is of this shard. */
 bool job_shard_is_in(const struct archive_job *job, uint64_t line);
+/* Whether it is the cluster's own line or an old one. */
+bool job_knows_line(const struct archive_job *job, uint64_t line);
 /* A26: whether it may write or delete there. */
 bool job_owns_line(const struct archive_job *job, uint64_t line);
 
@@ -114,8 +116,11 @@ NODISCARD enum status upload_piece(struct archive_job *job, struct chain *chain)
 /* Appends a pack's fragments, by its directory or else by its batches. */
 NODISCARD enum status pack_get_directory(struct archive_job *job, const char *name,
                                          struct buf *out);
-/* As archive_packs_load(), for the job's shard. It passes over packs that are withheld. */
+/* As archive_packs_load(), for the job's shard. Only in the lines that the cluster knows. */
 NODISCARD enum status packs_load_shard(struct archive_job *job, struct archive_packs *out);
+/* DENIED: a withheld pack may have the end of the job's shard. STALE: it is not withheld any more. */
+NODISCARD enum status packs_check_withheld(struct archive_job *job,
+                                           const struct archive_packs *packs);
 /* Appends as much of it as its pack has, unchecked. */
 NODISCARD enum status pack_get_fragment(struct archive_job *job, const struct archive_packs *packs,
                                         const struct archive_packed *packed, struct buf *out);
@@ -144,16 +149,16 @@ NODISCARD enum status ranges_clear(struct archive_job *job, uint64_t begin, uint
 
 /* ---- scrub.c ---- */
 
-/* Reads the pieces of a range. CORRUPT: something is damaged, and has been reported. */
-NODISCARD enum status scrub_range(struct archive_job *job, uint64_t begin, uint64_t end);
+/* Reads the pieces of a range, and widens it to them. CORRUPT: something is damaged, and has been
+ * reported. */
+NODISCARD enum status scrub_range(struct archive_job *job, struct archive_range *range);
 /* Reads the share that is due since the row's mark, from *offset on, which moves. */
 NODISCARD enum status scrub_share(struct archive_job *job, uint64_t *offset);
 
 /* ---- repair.c: with the lease. If `packs` is NULL, they are listed when they are needed ---- */
 
-/* Repairs all below the tip. `log` is the leader's, or NULL. */
-NODISCARD enum status repair_tree(struct archive_job *job, const struct archive_log *log,
-                                  const struct archive_packs *packs);
+/* Repairs all below the tip. Replicas are asked unless the row is RESTORING. */
+NODISCARD enum status repair_tree(struct archive_job *job, const struct archive_packs *packs);
 /* Moves the tip over what the store has up to `end`, which is UINT64_MAX in a restore. MORE: it had
  * to rebuild the head first; call it again. */
 NODISCARD enum status repair_extend(struct archive_job *job, uint64_t end,

@@ -6,9 +6,13 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "lib/archive/row.h"
 
 enum { ARCHIVE_NAME_BYTES = 160 };
+
+/* A `replica` is the shard's leader, or one of its voters, counted from 1. */
+enum { ARCHIVE_LEADER = 0, ARCHIVE_REPLICAS = 1 + REPLICAS_PER_SHARD };
 
 /* A range of an object that is fetched and cached as one. */
 struct archive_block {
@@ -62,8 +66,11 @@ struct archive_io {
 
     /* Appends committed batches as they are stored, from the one that holds `offset`; none at the
      * end. EXPIRED: the replica's log begins later. */
-    enum status (*fetch)(void *context, uint64_t shard, uint64_t offset, uint32_t max_bytes,
-                         struct buf *out, struct error *error);
+    enum status (*fetch)(void *context, uint64_t shard, uint32_t replica, uint64_t offset,
+                         uint32_t max_bytes, struct buf *out, struct error *error);
+    /* The committed offsets that the replica has. */
+    enum status (*extent)(void *context, uint64_t shard, uint32_t replica,
+                          struct archive_range *out, struct error *error);
     /* Tells the leader the row's tip; with a `probe` it only asks whether the log has that one. */
     enum status (*tell)(void *context, const struct archive_row *row,
                         const struct archive_tip *probe, struct archive_log *out,

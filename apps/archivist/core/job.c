@@ -1,6 +1,9 @@
 /* The steps that jobs are made of: leases, uploads that are read back, and chains of batches. */
+#include <stdio.h>
+
 #include "apps/archivist/core/internal.h"
 #include "base/check.h"
+#include "base/date.h"
 #include "base/sha256.h"
 
 enum status job_fail(struct archive_job *job, enum status status, const char *name)
@@ -14,13 +17,20 @@ enum status job_fail(struct archive_job *job, enum status status, const char *na
                          : error_set(&job->error, status, "%s: %s", name, status_text(status));
 }
 
-enum status job_fail_hole(struct archive_job *job, uint64_t offset)
+/* Nothing records which of the two kinds had the offset. */
+enum status job_fail_hole(struct archive_job *job, uint64_t offset, uint64_t after_ms)
 {
+    char date[32], when[96] = "";
+    if (after_ms != 0) {
+        date_write(date, sizeof(date), "%Y-%m-%d %H:%M:%S UTC", after_ms);
+        (void)snprintf(when, sizeof(when), " from after TIME %llu (%s)",
+                       (unsigned long long)after_ms, date);
+    }
     return error_set(&job->error, STATUS_CORRUPT,
-                     "the object */%u/%u/BEGIN-END-*.piece with offset %012llx is missing or "
-                     "damaged",
-                     (uint32_t)(job->row.shard >> 32), (uint32_t)job->row.shard,
-                     (unsigned long long)offset);
+                     "the object with offset %012llx is missing or damaged: either "
+                     "LINE/packs/TIME-*%s, or LINE/%u/%u/BEGIN-END-*.piece",
+                     (unsigned long long)offset, when, (uint32_t)(job->row.shard >> 32),
+                     (uint32_t)job->row.shard);
 }
 
 /* ---- the row ---- */
@@ -83,13 +93,18 @@ bool job_shard_is_in(const struct archive_job *job, uint64_t line)
     return true;
 }
 
-bool job_owns_line(const struct archive_job *job, uint64_t line)
+bool job_knows_line(const struct archive_job *job, uint64_t line)
 {
     bool is_old = false;
     for (size_t i = 0; i < job->view.old_line_count; i++) {
         is_old = is_old || job->view.old_lines[i] == line;
     }
-    return line == job->view.line || (is_old && job->view.owns_old_lines);
+    return line == job->view.line || is_old;
+}
+
+bool job_owns_line(const struct archive_job *job, uint64_t line)
+{
+    return line == job->view.line || (job->view.owns_old_lines && job_knows_line(job, line));
 }
 
 /* ---- objects ---- */
@@ -216,8 +231,8 @@ enum status chain_fetch(struct archive_job *job, struct chain *chain, uint64_t e
     while (!chain->is_full && chain->tip.end < end) {
         size_t from = chain->batches.size;
         uint32_t size = (uint32_t)min_u64(ARCHIVE_FETCH_BYTES, archive_piece_room() - from + 1);
-        enum status status = io->fetch(io->context, job->row.shard, chain->tip.end, size,
-                                       &chain->batches, &job->error);
+        enum status status = io->fetch(io->context, job->row.shard, ARCHIVE_LEADER, chain->tip.end,
+                                       size, &chain->batches, &job->error);
         if (status != STATUS_OK || chain->batches.size == from) {
             return status;
         }

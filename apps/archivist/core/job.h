@@ -23,6 +23,8 @@ struct archive_view {
     uint64_t flush_ms;     /* a state waits for the records from before this time; 0: none does */
     uint32_t generation;   /* that this worker has claimed for a whole restore, or 0 (A31) */
     bool has_siblings;     /* the store has lines that are neither this cluster's nor old ones */
+    uint64_t
+        packed_end; /* of a RESTORING shard: how far this worker had uploaded it; 0: not known */
 };
 
 /* What a sweep leaves for the next mark. */
@@ -43,6 +45,7 @@ struct archive_tenure {
     uint64_t ranges_hash;          /* of the ranges that it has left */
     bool is_repair_whole;          /* it has looked everywhere */
     struct archive_swept swept;
+    uint64_t replaced_mark_ms; /* of the mark before its last one */
 };
 
 struct archive_job {
@@ -71,14 +74,15 @@ struct archive_packs {
         size_t pack;
     } * fragments; /* by shard and begin */
     size_t fragment_count, fragment_capacity;
-    uint64_t bytes; /* of the packs that they are in */
+    uint64_t bytes;               /* of the packs that they are in */
+    struct archive_name withheld; /* the newest that could not be read; or "" */
 };
-/* Only those that RESTORING rows lack. It needs no row or tenure. DENIED: a pack is withheld. */
+/* Only those that RESTORING rows lack, from all lines. It needs no row or tenure. */
 NODISCARD enum status archive_packs_load(struct archive_job *job, struct archive_packs *out);
 void archive_packs_release(struct archive_packs *packs);
 
 /* Brings a BEHIND or RESTORING row up to the store, and ends that state (A22, A24). `packs` is only
- * read, and only for RESTORING. */
+ * read, and only for RESTORING. DENIED: it waits for a withheld pack. STALE: load them again. */
 NODISCARD enum status archive_restore(struct archive_job *job, const struct archive_packs *packs);
 
 /* ---- packs: no tenure ---- */

@@ -5,7 +5,11 @@
 #include "apps/archivist/core/internal.h"
 #include "base/array.h"
 
-enum { DIRECTORY_GUESS_BYTES = 64 * 1024, CACHED_BYTES_MAX = 32 * 1024 * 1024 };
+enum {
+    DIRECTORY_GUESS_BYTES = 64 * 1024,
+    CACHED_BYTES_MAX = 32 * 1024 * 1024,
+    ROUND_MS_MAX = 3600 * 1000, /* a pack has no batch from so long after the time in its name */
+};
 
 /* ---- writing ---- */
 
@@ -64,8 +68,9 @@ enum status archive_pack_add(struct archive_job *job, struct archive_pack *pack,
     }
     uint64_t begin = chain.tip.end;
     for (size_t from = 0;; from = chain.batches.size) {
-        enum status status = job->io->fetch(job->io->context, row->shard, chain.tip.end,
-                                            ARCHIVE_PIECE_BYTES_MIN, &chain.batches, &job->error);
+        enum status status =
+            job->io->fetch(job->io->context, row->shard, ARCHIVE_LEADER, chain.tip.end,
+                           ARCHIVE_PIECE_BYTES_MIN, &chain.batches, &job->error);
         if (status != STATUS_OK) {
             return status;
         }
@@ -223,7 +228,6 @@ static bool is_lacked(const struct loading *loading, const struct archive_fragme
            row.state == ARCHIVE_RESTORING && fragment->end > row.tip.end;
 }
 
-/* A restore waits for a pack that is withheld: it may have the end of any shard. */
 static enum status load_pack(void *context, const char *name, uint64_t bytes)
 {
     const struct loading *loading = context;
@@ -232,10 +236,12 @@ static enum status load_pack(void *context, const char *name, uint64_t bytes)
     enum status status = archive_name_time(name) == 0 || strlen(name) >= ARCHIVE_NAME_BYTES
                              ? STATUS_NOT_FOUND
                              : pack_get_directory(loading->job, name, &directory);
+    if (status == STATUS_DENIED && job_knows_line(loading->job, archive_name_line(name)) &&
+        archive_name_time(name) > archive_name_time(all->withheld.text)) {
+        memcpy(all->withheld.text, name, strlen(name) + 1);
+    }
     if (status != STATUS_OK) {
-        return status == STATUS_NOT_FOUND || (job_is_damage(status) && !loading->is_restore)
-                   ? STATUS_OK
-                   : status;
+        return job_is_damage(status) ? STATUS_OK : status;
     }
     if (!ARRAY_ROOM(all->packs, all->pack_count, all->pack_capacity)) {
         return job_fail(loading->job, STATUS_NO_MEMORY, name);
@@ -267,14 +273,31 @@ static int compare_fragments(const void *left, const void *right)
                                   : (a->end > b->end) - (a->end < b->end);
 }
 
+static enum status load_line(struct loading *loading, uint64_t line)
+{
+    const struct archive_io *io = loading->job->io;
+    return io->list(io->context, archive_line_prefix(line, "packs", "").text, load_pack, loading,
+                    &loading->job->error);
+}
+
+/* Controllers that were restored after the state was taken have continued its logs there (A22). */
+static enum status load_foreign_line(void *context, const char *name, uint64_t bytes)
+{
+    (void)bytes;
+    struct loading *loading = context;
+    uint64_t line = archive_name_line(name);
+    return line == 0 || job_knows_line(loading->job, line) ? STATUS_OK : load_line(loading, line);
+}
+
 static enum status load(struct archive_job *job, bool is_restore, struct archive_packs *out)
 {
     struct loading loading = {.job = job, .out = out, .is_restore = is_restore};
     enum status status = STATUS_OK;
     for (size_t i = 0; i <= job->view.old_line_count && status == STATUS_OK; i++) {
-        const struct archive_name prefix =
-            archive_line_prefix(job_line(&job->view, i), "packs", "");
-        status = job->io->list(job->io->context, prefix.text, load_pack, &loading, &job->error);
+        status = load_line(&loading, job_line(&job->view, i));
+    }
+    if (status == STATUS_OK && is_restore && job->view.old_line_count > 0) {
+        status = job->io->list_lines(job->io->context, load_foreign_line, &loading, &job->error);
     }
     if (status != STATUS_OK) {
         archive_packs_release(out);
@@ -291,4 +314,30 @@ enum status archive_packs_load(struct archive_job *job, struct archive_packs *ou
 enum status packs_load_shard(struct archive_job *job, struct archive_packs *out)
 {
     return load(job, false, out);
+}
+
+/* Below a known end, a withheld pack only leaves a hole, which a repair fills when it is back. */
+enum status packs_check_withheld(struct archive_job *job, const struct archive_packs *packs)
+{
+    const struct archive_row *row = &job->row;
+    const char *withheld = packs->withheld.text;
+    uint64_t newest_ms = row->tip.last_ms;
+    ARRAY_SEARCH(size_t, at, packs->fragment_count,
+                 packs->fragments[at].fragment.shard < row->shard);
+    for (; at < packs->fragment_count && packs->fragments[at].fragment.shard == row->shard; at++) {
+        const char *name = packs->packs[packs->fragments[at].pack].name.text;
+        if (archive_name_line(name) == archive_name_line(withheld)) {
+            newest_ms = max_u64(newest_ms, archive_name_time(name));
+        }
+    }
+    if (withheld[0] == '\0' || row->tip.is_sealed || job->view.packed_end != 0 ||
+        (archive_name_time(withheld) + ROUND_MS_MAX < newest_ms && newest_ms <= job->view.now_ms)) {
+        return STATUS_OK;
+    }
+    AUTO(buf_release) struct buf directory = {0};
+    enum status status = pack_get_directory(job, withheld, &directory);
+    return status == STATUS_OK || status == STATUS_NOT_FOUND
+               ? error_set(&job->error, STATUS_STALE, "the object %s is not withheld any more",
+                           withheld)
+               : status;
 }

@@ -248,7 +248,7 @@ static enum status check_hole_before(struct tree *tree, struct archive_reading *
         return STATUS_OK;
     }
     reading->damage = (struct archive_range){ARCHIVE_DAMAGED, begin, end};
-    (void)job_fail_hole(tree->job, begin);
+    (void)job_fail_hole(tree->job, begin, 0);
     return pass_damage(tree->job, reading, out);
 }
 
@@ -265,7 +265,7 @@ static enum status read_tree(struct tree *tree, struct archive_reading *reading,
     reading->next = status == STATUS_OK ? found->object.begin : job->row.tip.end;
     if (!is_seek && reading->next > reading->offset) {
         reading->damage = (struct archive_range){ARCHIVE_DAMAGED, reading->offset, reading->next};
-        (void)job_fail_hole(job, reading->offset);
+        (void)job_fail_hole(job, reading->offset, 0);
         return pass_damage(job, reading, out);
     }
     if (status == STATUS_MORE) {

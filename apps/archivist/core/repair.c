@@ -67,11 +67,17 @@ static enum status note_holes(struct repair *r, size_t first, uint64_t begin, ui
     return STATUS_OK;
 }
 
-static enum status report_holes(struct repair *r)
+/* `last_ms`: of the batch before all that was collected, or 0. */
+static enum status report_holes(struct repair *r, uint64_t last_ms)
 {
+    const struct salvage *s = &r->salvage;
+    size_t at = 0;
     enum status status = STATUS_OK;
     for (size_t i = 0; i < r->hole_count && status == STATUS_OK; i++) {
-        (void)job_fail_hole(r->job, r->holes[i].begin);
+        for (; at < s->count && s->pieces[at].object.end <= r->holes[i].begin; at++) {
+            last_ms = s->pieces[at].last_ms;
+        }
+        (void)job_fail_hole(r->job, r->holes[i].begin, last_ms);
         status = ranges_report_loss(r->job, r->holes[i].begin, r->holes[i].end);
     }
     return status;
@@ -169,18 +175,32 @@ static enum status repair_next(struct repair *r, uint64_t *offset)
     return fill(r, begin, *offset, NULL);
 }
 
-enum status repair_tree(struct archive_job *job, const struct archive_log *log,
-                        const struct archive_packs *packs)
+/* A follower may have what the leader has dropped, never had, or cannot read. */
+static void add_logs(struct salvage *s)
+{
+    struct archive_job *job = s->job;
+    uint32_t count = ARCHIVE_MUTANT(REPAIR_WITHOUT_FOLLOWERS) ? 1 : ARCHIVE_REPLICAS;
+    for (uint32_t i = 0; i < count && !ARCHIVE_MUTANT(REPAIR_WITHOUT_BROKERS); i++) {
+        struct archive_range has;
+        if (job->io->extent(job->io->context, job->row.shard, i, &has, &job->error) == STATUS_OK) {
+            s->logs[i] = (struct copy){.kind = COPY_LOG, .next = has.begin, .object.end = has.end};
+        } else {
+            s->has_log_failed = true;
+        }
+    }
+}
+
+enum status repair_tree(struct archive_job *job, const struct archive_packs *packs)
 {
     const struct archive_row *row = &job->row;
+    bool has_brokers = row->state != ARCHIVE_RESTORING;
     AUTO(repair_release) struct repair r = {.job = job};
     enum status status = repair_open(&r, row->first.offset);
     if (status == STATUS_OK && packs != NULL) {
         status = copies_add_packs(&r.salvage.copies, packs);
     }
-    if (log != NULL && !ARCHIVE_MUTANT(REPAIR_WITHOUT_BROKERS)) {
-        r.salvage.log =
-            (struct copy){.kind = COPY_LOG, .next = log->start.end, .object.end = log->commit};
+    if (status == STATUS_OK && has_brokers) {
+        add_logs(&r.salvage);
     }
     for (uint64_t offset = row->first.offset; status == STATUS_OK && offset < row->tip.end;) {
         status = repair_next(&r, &offset);
@@ -193,9 +213,9 @@ enum status repair_tree(struct archive_job *job, const struct archive_log *log,
         r.tree->head.has_holes = false;
         status = commit(&r, tip, (struct archive_range){0});
     }
-    status = status == STATUS_OK ? report_holes(&r) : status;
+    status = status == STATUS_OK ? report_holes(&r, 0) : status;
     status = status == STATUS_OK ? clear_between_holes(&r) : status;
-    job->tenure->is_repair_whole = status == STATUS_OK && log != NULL && !r.salvage.has_log_failed;
+    job->tenure->is_repair_whole = status == STATUS_OK && has_brokers && !r.salvage.has_log_failed;
     return status;
 }
 
@@ -205,7 +225,7 @@ enum status repair_tree(struct archive_job *job, const struct archive_log *log,
  * and readable once their object is. A LINEAGE follows, which needs no checksum to continue. */
 static void add_known_end(const struct salvage *s, struct archive_tip *tip)
 {
-    uint64_t end = max_u64(s->known_end, s->copies.newest.end);
+    uint64_t end = max_u64(max_u64(s->known_end, s->copies.newest.end), s->job->view.packed_end);
     if (end > tip->end && !tip->is_sealed && !ARCHIVE_MUTANT(RESTORE_FORGETS_END)) {
         tip->end = end;
         tip->crc = 0;
@@ -221,7 +241,7 @@ enum status repair_extend(struct archive_job *job, uint64_t end, const struct ar
     struct salvage *s = &r.salvage;
     enum status status = repair_open(&r, before.end);
     if (status == STATUS_OK && r.is_headless) {
-        status = repair_tree(job, NULL, packs);
+        status = repair_tree(job, packs);
         return status == STATUS_OK ? STATUS_MORE : status;
     }
     if (status == STATUS_OK && packs != NULL) {
@@ -250,5 +270,5 @@ enum status repair_extend(struct archive_job *job, uint64_t end, const struct ar
     }
     status = note_holes(&r, 0, max_u64(before.end, job->row.first.offset), tip.end);
     status = status == STATUS_OK ? commit(&r, tip, s->chain.lineage) : status;
-    return status == STATUS_OK ? report_holes(&r) : status;
+    return status == STATUS_OK ? report_holes(&r, before.last_ms) : status;
 }

@@ -238,6 +238,7 @@ enum status archive_restore(struct archive_job *job, const struct archive_packs 
     if (job->row.state != ARCHIVE_BEHIND && job->row.state != ARCHIVE_RESTORING) {
         return STATUS_OK;
     }
-    status = job->row.since_ms != 0 ? adopt(job) : STATUS_OK;
+    status = job->row.since_ms != 0 ? packs_check_withheld(job, packs) : STATUS_OK;
+    status = status == STATUS_OK && job->row.since_ms != 0 ? adopt(job) : status;
     return status == STATUS_OK && job->row.state == ARCHIVE_RESTORING ? resume(job, packs) : status;
 }

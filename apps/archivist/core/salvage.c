@@ -72,6 +72,13 @@ static bool is_of_abandoned_log(const struct salvage *s, const struct batch_head
            (lineage != NULL && (h->control_type != BATCH_LINEAGE || batch_end(h) > lineage->end));
 }
 
+/* A22: only checksums tell that a foreign line has the same log. */
+static bool is_of_same_log(const struct salvage *s, const struct batch_header *h)
+{
+    const struct archive_tip *tip = &s->chain.tip;
+    return h->base_offset == tip->end && h->prev_crc == tip->crc;
+}
+
 static enum status take_batch(struct salvage *s, const struct batch_header *h, const uint8_t *data)
 {
     struct chain *chain = &s->chain;
@@ -111,11 +118,14 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
             copy->next = ARCHIVE_MUTANT(SALVAGE_ENDS_AT_DAMAGE) ? copy->next : h.base_offset;
             return STATUS_OK;
         }
+        if (copy->is_foreign && !is_of_same_log(s, &h)) {
+            return STATUS_OK;
+        }
         if (begins_here(s, h.base_offset) && batch_end(&h) <= s->end) {
             status = take_batch(s, &h, body.data + place);
         }
     }
-    if (copy->kind == COPY_FRAGMENT && seen_end < copy->object.end) {
+    if (copy->kind == COPY_FRAGMENT && !copy->is_foreign && seen_end < copy->object.end) {
         s->known_end = max_u64(s->known_end, copy->object.end);
     }
     return status;
@@ -170,7 +180,8 @@ static enum status fetch(struct salvage *s, const struct copy *copy, struct buf 
     struct archive_job *job = s->job;
     const struct archive_io *io = job->io;
     if (copy->kind == COPY_LOG) {
-        return io->fetch(io->context, job->row.shard, s->at, ARCHIVE_FETCH_BYTES, out, &job->error);
+        return io->fetch(io->context, job->row.shard, (uint32_t)(copy - s->logs), s->at,
+                         ARCHIVE_FETCH_BYTES, out, &job->error);
     }
     if (copy->kind == COPY_FRAGMENT) {
         return pack_get_fragment(job, s->copies.packs, copy->packed, out);
@@ -213,11 +224,12 @@ static uint64_t line_of(const struct salvage *s, const struct copy *copy)
                : copy->object.line;
 }
 
-/* The first offset at which it may help; UINT64_MAX: none. */
+/* The first offset at which it may help; UINT64_MAX: none. A foreign one needs a batch to continue. */
 static uint64_t useful_at(const struct salvage *s, const struct copy *copy)
 {
     uint64_t at = max_u64(s->at, copy->next);
     bool is_useless = (copy->kind == COPY_PAGE && !s->trusts_pages) ||
+                      (copy->is_foreign && (at != s->chain.tip.end || s->chain.tip.crc == 0)) ||
                       (s->skips_own_line && line_of(s, copy) == s->job->view.line);
     return at < copy->object.end && !is_useless ? at : UINT64_MAX;
 }
@@ -238,7 +250,10 @@ static bool is_better(const struct salvage *s, const struct copy *a, const struc
 
 static struct copy *choose(struct salvage *s)
 {
-    struct copy *best = &s->log, *all = s->copies.all;
+    struct copy *best = s->logs, *all = s->copies.all;
+    for (size_t i = 1; i < ARCHIVE_REPLICAS; i++) {
+        best = is_better(s, &s->logs[i], best) ? &s->logs[i] : best;
+    }
     while (s->spent < s->copies.count &&
            max_u64(s->at, all[s->spent].next) >= all[s->spent].object.end) {
         s->spent++;

@@ -10,7 +10,8 @@ struct copy {
     enum copy_kind { COPY_PAGE, COPY_PIECE, COPY_LOG, COPY_FRAGMENT } kind;
     struct archive_object object;        /* as listed; of the last two kinds only the offsets */
     const struct archive_packed *packed; /* of a fragment */
-    uint64_t next;                       /* it has nothing more to give below this offset */
+    bool is_foreign; /* a fragment in a line that the cluster does not know, perhaps a drill's */
+    uint64_t next;   /* it has nothing more to give below this offset */
 };
 
 struct copies {
@@ -43,9 +44,9 @@ bool copy_is_newer(const struct archive_view *view, const struct archive_object 
 struct salvage {
     struct archive_job *job; /* with the lease */
     struct copies copies;
-    struct copy log;           /* the leader's; zero: it is not asked */
-    struct archive_head *head; /* takes the producers of batches beyond its tip */
-    bool trusts_pages;         /* a piece that a page lists is taken unread */
+    struct copy logs[ARCHIVE_REPLICAS]; /* zero: that replica is not asked */
+    struct archive_head *head;          /* takes the producers of batches beyond its tip */
+    bool trusts_pages;                  /* a piece that a page lists is taken unread */
     bool skips_own_line;
 
     struct archive_entry *pieces; /* without bytes_before and pieces_before */

@@ -8,6 +8,7 @@ struct scrub {
     struct tree *tree;
     const struct copies *listed; /* pieces are looked for here; NULL: they are read */
     uint64_t offset, bytes;      /* where it is, and how much it has passed */
+    uint64_t begin;              /* is lowered to that of the first piece */
 };
 
 /* OK: what is at the offset is sound. Damage: it is not. It moves on after both. */
@@ -25,6 +26,7 @@ static enum status check_next(struct scrub *scrub)
     }
     if (status == STATUS_OK && piece->object.begin <= begin) {
         scrub->offset = piece->object.end;
+        scrub->begin = min_u64(scrub->begin, piece->object.begin);
         scrub->bytes += piece->object.bytes;
         if (scrub->listed == NULL) {
             status = job_get_object(job, ARCHIVE_PIECE, &piece->object, false, &body);
@@ -35,7 +37,7 @@ static enum status check_next(struct scrub *scrub)
         }
     } else if (status == STATUS_OK || status == STATUS_MORE) {
         scrub->offset = status == STATUS_OK ? piece->object.begin : job->row.tip.end;
-        status = job_fail_hole(job, begin);
+        status = job_fail_hole(job, begin, 0);
     }
     enum status reported =
         job_is_damage(status) ? ranges_report_loss(job, begin, scrub->offset) : STATUS_OK;
@@ -64,9 +66,13 @@ static enum status check(struct scrub *scrub, uint64_t end, uint64_t bytes)
     return status == STATUS_OK && !is_sound ? STATUS_CORRUPT : status;
 }
 
-enum status scrub_range(struct archive_job *job, uint64_t begin, uint64_t end)
+enum status scrub_range(struct archive_job *job, struct archive_range *range)
 {
-    return check(&(struct scrub){.job = job, .offset = begin}, end, UINT64_MAX);
+    struct scrub scrub = {.job = job, .offset = range->begin, .begin = range->begin};
+    enum status status = check(&scrub, range->end, UINT64_MAX);
+    range->begin = scrub.begin;
+    range->end = max_u64(range->end, scrub.offset);
+    return status;
 }
 
 enum status scrub_share(struct archive_job *job, uint64_t *offset)

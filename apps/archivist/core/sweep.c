@@ -1,8 +1,11 @@
 /* Deleting (A16 to A18). A sweep compares a listing with the row's mark, which is at
  * least `keep` old. It needs no lease: what a mark does not reach stays garbage for good. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "apps/archivist/core/internal.h"
+#include "base/idmap.h"
+#include "base/list.h"
 
 bool archive_sweep_is_due(const struct archive_row *row, const struct archive_view *view)
 {
@@ -69,7 +72,8 @@ static enum status sweep_object(void *context, const char *name, uint64_t bytes)
             sweep->tree == NULL ? STATUS_CORRUPT : find_entry(sweep, &object, &entry);
         if (status == STATUS_OK && entry == NULL && kind == ARCHIVE_PIECE &&
             !ARCHIVE_MUTANT(LAST_COPY_SWEPT)) {
-            status = scrub_range(job, object.begin, object.end);
+            status =
+                scrub_range(job, &(struct archive_range){.begin = object.begin, .end = object.end});
         }
         if (status != STATUS_OK || entry != NULL) {
             return job_is_damage(status) ? STATUS_OK : status;
@@ -143,10 +147,75 @@ static bool is_in_pieces(const struct archive_job *job, const struct archive_fra
            !ranges_have_loss(&row, fragment->begin, fragment->end);
 }
 
+/* What a sweep has read of a shard: hundreds of packs share one piece. */
+struct verified {
+    struct idmap_node by_shard;
+    struct buf ranges; /* of struct archive_range */
+};
+
+struct pack_sweep {
+    struct archive_job *job;
+    struct idmap verified;
+};
+
+static void pack_sweep_release(struct pack_sweep *sweep)
+{
+    IDMAP_FOR_EACH (node, &sweep->verified) {
+        struct verified *verified = CONTAINER_OF(node, struct verified, by_shard);
+        idmap_remove(&sweep->verified, node);
+        buf_release(&verified->ranges);
+        free(verified);
+    }
+}
+
+/* NULL: out of memory. */
+static struct buf *verified_ranges(struct pack_sweep *sweep, uint64_t shard)
+{
+    struct idmap_node *node = idmap_find(&sweep->verified, shard);
+    if (node != NULL) {
+        return &CONTAINER_OF(node, struct verified, by_shard)->ranges;
+    }
+    struct verified *verified = calloc(1, sizeof(*verified));
+    if (verified == NULL) {
+        return NULL;
+    }
+    verified->by_shard.key = shard;
+    if (!idmap_add(&sweep->verified, &verified->by_shard)) {
+        free(verified);
+        return NULL;
+    }
+    return &verified->ranges;
+}
+
+/* A30: reads the pieces that replace a fragment. CORRUPT: one is damaged, and has been reported. */
+static enum status verify_pieces(struct pack_sweep *sweep, const struct archive_fragment *fragment)
+{
+    struct archive_job *job = sweep->job;
+    struct archive_range range = {.begin = fragment->begin, .end = fragment->end};
+    struct buf *ranges = verified_ranges(sweep, fragment->shard);
+    if (ranges == NULL) {
+        return job_fail(job, STATUS_NO_MEMORY, "a sweep");
+    }
+    const struct archive_range *sound = (const void *)ranges->data;
+    for (size_t i = ranges->size / sizeof(*sound); i-- > 0;) {
+        if (sound[i].begin <= range.begin && range.end <= sound[i].end) {
+            return STATUS_OK;
+        }
+    }
+    if (!job->io->find_row(job->io->context, fragment->shard, &job->row) ||
+        ARCHIVE_MUTANT(PACK_SWEPT_UNREAD)) {
+        return STATUS_OK;
+    }
+    enum status status = scrub_range(job, &range);
+    return status == STATUS_OK ? job_fail(job, buf_append(ranges, &range, sizeof(range)), "a sweep")
+                               : status;
+}
+
 static enum status sweep_pack(void *context, const char *name, uint64_t bytes)
 {
     (void)bytes;
-    struct archive_job *job = context;
+    struct pack_sweep *sweep = context;
+    struct archive_job *job = sweep->job;
     uint64_t time_ms = archive_name_time(name);
     if (time_ms == 0 || time_ms + job->view.keep_ms > job->view.now_ms) {
         return sweep_unfinished(job, name);
@@ -159,12 +228,16 @@ static enum status sweep_pack(void *context, const char *name, uint64_t bytes)
             return STATUS_OK;
         }
     }
+    for (size_t i = 0; status == STATUS_OK && i < directory.size / sizeof(*fragments); i++) {
+        status = verify_pieces(sweep, &fragments[i]);
+    }
     return status == STATUS_OK ? job_remove(job, name) : job_is_damage(status) ? STATUS_OK : status;
 }
 
 struct states {
     struct archive_job *job;
-    struct archive_name newest; /* in the cluster's own line */
+    struct archive_name newest;     /* in the cluster's own line */
+    struct archive_name consistent; /* ditto, of those that are not ahead of their records (A23) */
 };
 
 static enum status note_state(void *context, const char *name, uint64_t bytes)
@@ -173,6 +246,10 @@ static enum status note_state(void *context, const char *name, uint64_t bytes)
     struct states *states = context;
     if (archive_state_is_newer(name, states->newest.text)) {
         (void)snprintf(states->newest.text, sizeof(states->newest.text), "%s", name);
+    }
+    if (strstr(name, ARCHIVE_STATE_AHEAD) == NULL &&
+        archive_state_is_newer(name, states->consistent.text)) {
+        (void)snprintf(states->consistent.text, sizeof(states->consistent.text), "%s", name);
     }
     return STATUS_OK;
 }
@@ -184,7 +261,8 @@ static enum status sweep_state(void *context, const char *name, uint64_t bytes)
     struct archive_job *job = states->job;
     uint64_t time_ms = archive_name_time(name);
     bool is_replaced = archive_name_line(name) == job->view.line
-                           ? archive_state_is_newer(states->newest.text, name)
+                           ? archive_state_is_newer(states->newest.text, name) &&
+                                 strcmp(name, states->consistent.text) != 0
                            : states->newest.text[0] != '\0';
     bool is_old = time_ms != 0 && is_replaced && time_ms + job->view.keep_ms / 2 < job->view.now_ms;
     return is_old ? job_remove(job, name) : sweep_unfinished(job, name);
@@ -195,6 +273,7 @@ enum status archive_sweep_cluster(struct archive_job *job)
     const struct archive_io *io = job->io;
     const struct archive_view *view = &job->view;
     struct states states = {.job = job};
+    AUTO(pack_sweep_release) struct pack_sweep packs = {.job = job};
     if (view->is_restoring || view->state_ms == 0) {
         return STATUS_OK;
     }
@@ -207,7 +286,7 @@ enum status archive_sweep_cluster(struct archive_job *job)
                           &states, &job->error);
         if (status == STATUS_OK) {
             status = io->list(io->context, archive_line_prefix(line, "packs", "").text, sweep_pack,
-                              job, &job->error);
+                              &packs, &job->error);
         }
         if (status == STATUS_OK && i > 0) {
             status = job_remove(job, archive_marker_name(line).text);

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/idmap.h"
 
-enum { PIECE_MS_MAX = 6 * 3600 * 1000, REPAIR_MS_MAX = 3600 * 1000 };
+enum { PIECE_MS_MAX = 6 * 3600 * 1000, REPAIR_MS_MAX = 3600 * 1000, MARK_AHEAD_MS = 60000 };
 
 static const struct bytes none = {0};
 
@@ -55,8 +55,8 @@ static enum status learn_pending_ms(struct archive_job *job)
     }
     AUTO(buf_release) struct buf batch = {0};
     struct batch_header h;
-    enum status status =
-        job->io->fetch(job->io->context, job->row.shard, job->row.tip.end, 1, &batch, &job->error);
+    enum status status = job->io->fetch(job->io->context, job->row.shard, ARCHIVE_LEADER,
+                                        job->row.tip.end, 1, &batch, &job->error);
     bool is_known = status == STATUS_OK && batch_header_decode(buf_bytes(&batch), &h) == STATUS_OK;
     tenure->pending_from = job->row.tip.end;
     tenure->pending_ms = is_known ? min_u64(h.append_ms, job->view.now_ms) : 0;
@@ -239,7 +239,6 @@ static bool repair_is_due(const struct archive_job *job)
 static enum status repair(struct archive_job *job)
 {
     struct archive_tenure *tenure = job->tenure;
-    struct archive_log log;
     if (hash_losses(&job->row) == 0 || !repair_is_due(job)) {
         return STATUS_OK;
     }
@@ -249,12 +248,19 @@ static enum status repair(struct archive_job *job)
     if (hash_losses(&job->row) != tenure->ranges_hash || job->view.now_ms < tenure->damage_ms) {
         tenure->damage_ms = job->view.now_ms;
     }
-    bool has_log =
-        job->io->tell(job->io->context, &job->row, &job->row.tip, &log, &job->error) == STATUS_OK;
-    enum status status = repair_tree(job, has_log ? &log : NULL, NULL);
+    enum status status = repair_tree(job, NULL);
     tenure->repair_ms = job->view.now_ms;
     tenure->ranges_hash = hash_losses(&job->row);
     return status;
+}
+
+/* The clocks were set back, so its sweep would be late by as much. Older controllers give the next
+ * mark the same time. A dropped row waits, because its deletion can be undone for as long (A32). */
+static bool mark_is_ahead(const struct archive_job *job)
+{
+    uint64_t mark_ms = job->row.mark.time_ms;
+    return job->row.state == ARCHIVE_ACTIVE && mark_ms > job->view.now_ms + MARK_AHEAD_MS &&
+           mark_ms != job->tenure->replaced_mark_ms;
 }
 
 static enum status mark(struct archive_job *job)
@@ -262,7 +268,7 @@ static enum status mark(struct archive_job *job)
     const struct archive_row *row = &job->row;
     struct archive_swept *swept = &job->tenure->swept;
     bool is_swept = swept->is_done && swept->mark_ms == row->mark.time_ms;
-    if (!is_swept &&
+    if (!is_swept && !mark_is_ahead(job) &&
         (row->mark.time_ms != 0 || (row->chain_ms == 0 && row->state == ARCHIVE_ACTIVE))) {
         return STATUS_OK;
     }
@@ -273,7 +279,9 @@ static enum status mark(struct archive_job *job)
                                           .is_empty = is_swept && swept->is_empty,
                                           .scrub_offset =
                                               is_swept ? swept->scrub_offset : row->scrub_offset};
+    uint64_t mark_ms = row->mark.time_ms;
     enum status status = job_change(job, change, none);
+    job->tenure->replaced_mark_ms = status == STATUS_OK ? mark_ms : 0;
     swept->is_done = swept->is_done && status != STATUS_OK;
     return status;
 }

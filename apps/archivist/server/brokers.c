@@ -1,4 +1,4 @@
-/* A lane's calls to a shard's leader. The lane waits while the client's loop makes them. */
+/* A lane's calls to a shard's replicas. The lane waits while the client's loop makes them. */
 #include "apps/archivist/server/worker.h"
 #include "base/cleanup.h"
 #include "lib/archive/wire.h"
@@ -6,19 +6,20 @@
 
 enum { DIAL_MS = 1000, DIAL_LOOK_MS = 20 };
 
-struct leader_call {
+struct replica_call {
     struct net_mail mail;
     struct net_timer timer;
     struct session_request request;
     struct waiter waiter;
     struct weir_client *client;
     uint64_t shard, until_ms;
+    uint32_t replica;
     enum rpc_method method;
     const ProtobufCMessage *body;
     struct buf *reply, *attachment; /* appended to; NULL: not wanted */
 };
 
-static void finish(struct leader_call *call, enum status status, const char *text)
+static void finish(struct replica_call *call, enum status status, const char *text)
 {
     struct weir_error error;
     (void)handle_error(&error, status, "%s", text);
@@ -27,7 +28,7 @@ static void finish(struct leader_call *call, enum status status, const char *tex
 
 static void on_reply(struct session_request *request, const struct session_reply *reply)
 {
-    struct leader_call *call = CONTAINER_OF(request, struct leader_call, request);
+    struct replica_call *call = CONTAINER_OF(request, struct replica_call, request);
     struct buf *to = call->reply != NULL ? call->reply : call->attachment;
     struct bytes part = call->reply != NULL ? reply->body : reply->attachment;
     if (reply->status != STATUS_OK) {
@@ -37,14 +38,24 @@ static void on_reply(struct session_request *request, const struct session_reply
     }
 }
 
+/* 0: there is none. */
+static uint32_t broker_of(const struct route_shard *row, uint32_t replica)
+{
+    if (row == NULL || replica > row->config.count) {
+        return 0;
+    }
+    return replica == ARCHIVE_LEADER ? row->leader_broker : row->config.broker[replica - 1];
+}
+
 static void on_timer(struct net_timer *timer)
 {
-    struct leader_call *call = CONTAINER_OF(timer, struct leader_call, timer);
+    struct replica_call *call = CONTAINER_OF(timer, struct replica_call, timer);
     struct cluster *cluster = call->client->cluster;
     const struct route_shard *row = route_shard(cluster_metadata(cluster), call->shard);
-    uint32_t serial, leader = row == NULL ? 0 : row->leader_broker;
+    uint32_t serial, broker = broker_of(row, call->replica);
+    bool is_leader = call->replica == ARCHIVE_LEADER;
     uint64_t now_ms = net_now_ms(call->client->loop);
-    struct session *session = leader == 0 ? NULL : cluster_replica(cluster, row, leader, &serial);
+    struct session *session = broker == 0 ? NULL : cluster_replica(cluster, row, broker, &serial);
     call->until_ms = call->until_ms != 0 ? call->until_ms : now_ms + DIAL_MS;
     if (session != NULL) {
         enum status status =
@@ -53,23 +64,25 @@ static void on_timer(struct net_timer *timer)
         if (status != STATUS_OK) {
             finish(call, status, status_text(status));
         }
-    } else if (leader == 0) {
-        finish(call, STATUS_UNAVAILABLE, "the shard has no leader");
-    } else if (cluster_broker_trouble(cluster, leader)[0] != '\0' || now_ms >= call->until_ms ||
+    } else if (broker == 0) {
+        finish(call, STATUS_UNAVAILABLE,
+               is_leader ? "the shard has no leader" : "the shard lacks a replica");
+    } else if (cluster_broker_trouble(cluster, broker)[0] != '\0' || now_ms >= call->until_ms ||
                net_timer_start(call->client->loop, timer, now_ms + DIAL_LOOK_MS, on_timer) !=
                    STATUS_OK) {
-        finish(call, STATUS_UNAVAILABLE, "the shard's leader cannot be reached");
+        finish(call, STATUS_UNAVAILABLE,
+               is_leader ? "the shard's leader cannot be reached" : "a replica cannot be reached");
     }
 }
 
 static void on_mail(struct net_mail *mail)
 {
-    on_timer(&CONTAINER_OF(mail, struct leader_call, mail)->timer);
+    on_timer(&CONTAINER_OF(mail, struct replica_call, mail)->timer);
 }
 
 /* What a broker lacks or cannot read is not what the jobs mean by these statuses. */
-static enum status call_leader(const struct lane *lane, struct leader_call *call,
-                               struct error *error)
+static enum status call_replica(const struct lane *lane, struct replica_call *call,
+                                struct error *error)
 {
     struct weir_error why = {0};
     call->client = lane->worker->client;
@@ -83,16 +96,45 @@ static enum status call_leader(const struct lane *lane, struct leader_call *call
     return status == STATUS_OK ? status : error_set(error, status, "%s", why.text);
 }
 
-static enum status fetch(void *context, uint64_t shard, uint64_t offset, uint32_t max_bytes,
-                         struct buf *out, struct error *error)
+static enum status fetch(void *context, uint64_t shard, uint32_t replica, uint64_t offset,
+                         uint32_t max_bytes, struct buf *out, struct error *error)
 {
     Weir__Read read = WEIR__READ__INIT;
     read.shard = shard;
     read.offset = offset;
     read.max_bytes = max_bytes;
-    struct leader_call call = {
-        .shard = shard, .method = RPC_ARCHIVE_FETCH, .body = &read.base, .attachment = out};
-    return call_leader(context, &call, error);
+    struct replica_call call = {.shard = shard,
+                                .replica = replica,
+                                .method = RPC_ARCHIVE_FETCH,
+                                .body = &read.base,
+                                .attachment = out};
+    return call_replica(context, &call, error);
+}
+
+/* A fetch beyond the end returns no batches. */
+static enum status extent(void *context, uint64_t shard, uint32_t replica,
+                          struct archive_range *out, struct error *error)
+{
+    AUTO(buf_release) struct buf body = {0};
+    Weir__Read read = WEIR__READ__INIT;
+    read.shard = shard;
+    read.offset = BATCH_OFFSET_MAX;
+    struct replica_call call = {.shard = shard,
+                                .replica = replica,
+                                .method = RPC_ARCHIVE_FETCH,
+                                .body = &read.base,
+                                .reply = &body};
+    enum status status = call_replica(context, &call, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    Weir__ReadReply *reply = weir__read_reply__unpack(NULL, body.size, body.data);
+    if (reply == NULL) {
+        return error_set(error, STATUS_INTERNAL, "a broker's reply cannot be decoded");
+    }
+    *out = (struct archive_range){.begin = reply->log_start, .end = reply->commit};
+    weir__read_reply__free_unpacked(reply, NULL);
+    return STATUS_OK;
 }
 
 static enum status tell(void *context, const struct archive_row *row,
@@ -110,10 +152,10 @@ static enum status tell(void *context, const struct archive_row *row,
     message.gaps = gaps;
     message.n_gaps = archive_row_gaps(row, gaps);
     message.is_probe = probe != NULL || row->chain_ms == 0;
-    struct leader_call call = {
+    struct replica_call call = {
         .shard = row->shard, .method = RPC_ARCHIVE_TELL, .body = &message.base, .reply = &reply};
     enum status status = message.tip == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory")
-                                             : call_leader(context, &call, error);
+                                             : call_replica(context, &call, error);
     if (status != STATUS_OK) {
         return status;
     }
@@ -134,5 +176,6 @@ static enum status tell(void *context, const struct archive_row *row,
 void brokers_connect(struct archive_io *io)
 {
     io->fetch = fetch;
+    io->extent = extent;
     io->tell = tell;
 }

@@ -16,6 +16,7 @@
 #include "base/date.h"
 #include "base/hex.h"
 #include "base/json.h"
+#include "base/minmax.h"
 #include "base/sha256.h"
 #include "lib/archive/location.h"
 #include "lib/objects/credentials.h"
@@ -365,6 +366,72 @@ static const struct found *fetch(struct search *s, const char *name, struct buf 
     return NULL;
 }
 
+/* Gives the head the size and the hash of a changed database. */
+static enum status rewrite_head(struct buf *state, struct error *error)
+{
+    uint8_t hash[SHA256_BYTES];
+    char old[STATE_HEAD_BYTES + 1] = "", head[2 * STATE_HEAD_BYTES], hex[2 * SHA256_BYTES + 1] = "";
+    memcpy(old, state->data, STATE_HEAD_BYTES);
+    const char *from = strstr(old, "\nbytes "), *to = strstr(old, "\ntime ");
+    if (from == NULL || to == NULL) {
+        return error_set(error, STATUS_CORRUPT, "the state's head cannot be understood");
+    }
+    sha256_of(database_of(state), hash);
+    hex_write(hash, sizeof(hash), hex);
+    int size = snprintf(head, sizeof(head), "%.*s\nbytes %zu\nsha256 %s%s", (int)(from - old), old,
+                        database_of(state).size, hex, to);
+    memset(state->data, '\n', STATE_HEAD_BYTES);
+    memcpy(state->data, head, min_u64((uint64_t)size, STATE_HEAD_BYTES));
+    return STATUS_OK;
+}
+
+/* The newest whole state before `ahead` that has all its records. NOT_FOUND: there is none. */
+static enum status fetch_consistent(struct search *s, const struct found *ahead,
+                                    const struct found **out, struct buf *body)
+{
+    for (*out = ahead + 1; *out < s->states.items + s->states.count; (*out)++) {
+        enum status status = is_ahead(*out) ? STATUS_NOT_FOUND : download(s, *out, body);
+        if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND && status != STATUS_DENIED) {
+            return status;
+        }
+    }
+    return STATUS_NOT_FOUND;
+}
+
+static enum status rewind_positions(struct search *s, const struct found *ahead, struct buf *body)
+{
+    AUTO(buf_release) struct buf old = {0};
+    AUTO(buf_release) struct buf joined = {0};
+    const struct found *consistent = NULL;
+    enum status status = fetch_consistent(s, ahead, &consistent, &old);
+    if (status == STATUS_NOT_FOUND) {
+        (void)fprintf(stderr,
+                      "warning: some shard could not be uploaded before this state or any older "
+                      "one, so consumers and SQL may not repeat what they had put there\n");
+        return STATUS_OK;
+    }
+    if (status == STATUS_OK && buf_append(&joined, body->data, STATE_HEAD_BYTES) != STATUS_OK) {
+        status = error_set(&s->error, STATUS_NO_MEMORY, "out of memory");
+    }
+    status = status == STATUS_OK
+                 ? rewind_state(database_of(body), database_of(&old), &joined, &s->error)
+                 : status;
+    status = status == STATUS_OK ? rewrite_head(&joined, &s->error) : status;
+    if (status == STATUS_OK) {
+        char when[TIME_BYTES];
+        date_write(when, sizeof(when), TIME_FORMAT, archive_name_time(consistent->key));
+        (void)fprintf(stderr,
+                      "note: some shard could not be uploaded before this state, so consumers "
+                      "and SQL go back to their positions of %s\n",
+                      when);
+        json_string(&s->json, "positions_of", name_of(consistent));
+        buf_release(body);
+        *body = joined;
+        joined = (struct buf){0};
+    }
+    return status;
+}
+
 static enum status write_file(const char *out, struct bytes body, struct error *error)
 {
     char path[4096];
@@ -403,7 +470,7 @@ static enum status take_state(struct search *s)
     const struct options *o = s->options;
     AUTO(buf_release) struct buf body = {0};
     const struct found *state = fetch(s, o->state, &body);
-    if (state == NULL ||
+    if (state == NULL || (is_ahead(state) && rewind_positions(s, state, &body) != STATUS_OK) ||
         (!o->dry_run && write_file(o->out, buf_bytes(&body), &s->error) != STATUS_OK)) {
         return s->error.status;
     }
@@ -411,12 +478,6 @@ static enum status take_state(struct search *s)
     if (!o->json) {
         (void)printf("%s: %" PRIu64 " bytes from ", o->dry_run ? "dry run" : o->out, state->bytes);
         describe(stdout, s, state);
-    }
-    if (is_ahead(state)) {
-        (void)fprintf(stderr, "warning: some shard could not be uploaded before this state, so "
-                              "consumers and SQL may not repeat what they had put there. --list "
-                              "shows older states; those without " ARCHIVE_STATE_AHEAD
-                              " have all their records\n");
     }
     return o->dry_run ? count_loss(s, state, &body) : STATUS_OK;
 }

@@ -50,6 +50,7 @@ struct slot *slot_update(struct worker *worker, const struct archive_row *row)
         if (row->state == ARCHIVE_RESTORING && slot->row.state != ARCHIVE_RESTORING) {
             worker->restores++;
             worker->view.is_restoring = true;
+            slot->packed_end = slot->cursor.chain_ms == row->chain_ms ? slot->cursor.end : 0;
             slot->cursor = (struct archive_pack_cursor){0};
         }
         slot->row = *row;
@@ -151,6 +152,7 @@ static enum status restore(struct worker *worker, struct archive_job *job)
     status = archive_restore(job, &worker->packs);
     (void)pthread_mutex_lock(&worker->packs_lock);
     worker->packs_users--;
+    worker->packs_restores = status == STATUS_STALE ? 0 : worker->packs_restores;
     (void)pthread_mutex_unlock(&worker->packs_lock);
     return status;
 }
@@ -196,6 +198,11 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
         return; /* it was removed meanwhile, and its lease goes with it (A3) */
     }
     slot->is_busy = false;
+    if (tenure.safe_ms != slot->tenure.safe_ms && slot->is_mine && slot->cursor.end == 0) {
+        /* It needs no pack, and no earlier worker's goes further. */
+        slot->cursor =
+            (struct archive_pack_cursor){job.row.chain_ms, job.row.tip.end, job.row.tip.crc};
+    }
     slot->tenure = tenure;
     log_result(slot, status, &job);
     if (status == STATUS_IO || status == STATUS_DENIED || status == STATUS_UNSUPPORTED) {

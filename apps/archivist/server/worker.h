@@ -61,6 +61,7 @@ struct slot {
     struct archive_pack_cursor cursor;
     uint64_t first_pack;    /* the attempt of the oldest pack with batches between tip and cursor */
     uint64_t packed_ms;     /* all that was committed before is in pieces or packs */
+    uint64_t packed_end;    /* the end of the cursor when the row became RESTORING */
     uint64_t confirmed_end; /* its tip when the marker was last seen */
     uint64_t audit_ms, audited_end; /* steady: when it is due; the tip at the last one */
     enum status failure;
@@ -270,6 +271,12 @@ void serve_prefetch(struct lane *lane);
 
 /* weir-archivist fetch-state. Returns the exit code. */
 int fetch_state_main(int argc, char **argv);
+
+/* ---- rewind_state.c ---- */
+
+/* Appends the database `ahead` with the consumers' positions of the other. CORRUPT. */
+NODISCARD enum status rewind_state(struct bytes ahead, struct bytes consistent, struct buf *out,
+                                   struct error *error);
 
 /* ---- compare_states.c ---- */
 

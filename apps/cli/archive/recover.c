@@ -17,6 +17,12 @@ static bool starts_empty(const struct program *program)
     return args_given(&program->args, "--empty", 0) != NULL;
 }
 
+/* Of the results with shards, only that of a deletion has a time limit. */
+static bool loses_checkpoints(const struct weir_archive_recovered *result)
+{
+    return result->shards > 0 && result->until_ms != 0;
+}
+
 static unsigned flags_of(const struct program *program)
 {
     return (is_dry_run(program) ? WEIR_ARCHIVE_DRY_RUN : 0U) |
@@ -39,6 +45,7 @@ static int print_json(struct program *program, const char *stream,
     } else {
         json_number(&json, "lost_records", result->lost_records);
     }
+    json_bool(&json, "loses_checkpoints", loses_checkpoints(result));
     json_number(&json, "until_ms", result->until_ms);
     json_object_end(&json);
     return program_print_json(program, &json);
@@ -54,6 +61,11 @@ static void print_loss(const struct weir_archive_recovered *result)
         (void)printf("lost       %" PRIu64 " records as of the last reports", result->lost_records);
     }
     (void)printf(result->safe_ms != 0 ? ", and none from before %s\n" : "%.0s\n", when);
+    if (loses_checkpoints(result)) {
+        (void)printf(
+            "           all checkpoints of native consumers and deliveries: they begin again at\n"
+            "           their start position\n");
+    }
 }
 
 static int print(struct program *program, const char *stream,

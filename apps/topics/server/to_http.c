@@ -264,8 +264,10 @@ void to_http(struct send *send)
     struct error error = {0};
     CHECK(send->count == 1);
     const struct route *metadata = cluster_metadata(topics_of(source)->client->cluster);
-    if (archive_may_be_drill(route_settings(metadata)->archive)) {
-        send_later(send, "this cluster was restored, and calls no subscriber until it is adopted");
+    if (archive_may_be_drill(route_settings(metadata)->archive,
+                             worker_time_ms(topics_of(source)->options.process))) {
+        send_later(send, "this cluster was restored, and calls no subscriber until it is adopted, "
+                         "and six times the archive's lag have passed");
         return;
     }
     if (update_endpoint(source, &error) != STATUS_OK) {

@@ -153,6 +153,8 @@ void archive_take_generation(struct db *db, Weir__ClusterSettings *settings, uin
     }
     archive->generation = (uint32_t)min_u64(generation, BATCH_GENERATION_MAX);
     archive->generation_line = archive->line;
+    archive->restored_ms = db_meta(db)->time_ms; /* workers watch the old lines from now on (A26) */
+    archive->longest_lag_ms = max_u64(archive->longest_lag_ms, archive->lag_ms);
     settings->definitions_revision++;
     db_settings_put(db, settings);
     uint32_t first_run = archive_first_run(db);

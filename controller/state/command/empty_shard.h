@@ -3,11 +3,12 @@
 #pragma once
 
 #include "controller/state/command/command.h"
+#include "proto/schema/archive_rules.h"
 
-/* The request is a RECOVER_SHARD that gives up the records before the greatest offset. */
 static inline bool empty_shard_is_requested(const Weir__ArchiveControl *in)
 {
-    return in->action == WEIR__ARCHIVE_CONTROL__ACTION__RECOVER_SHARD && in->before == UINT64_MAX;
+    return in->action == WEIR__ARCHIVE_CONTROL__ACTION__RECOVER_SHARD &&
+           in->before == ARCHIVE_BEFORE_ALL;
 }
 
 /* A PLAN_SHARD without a row. Changes nothing. False: *result has the reason. */

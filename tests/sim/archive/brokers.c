@@ -1,7 +1,7 @@
 #include "base/array.h"
 #include "tests/sim/archive/world.h"
 
-enum { EMPTY_SHIFT = 40 };
+enum { EMPTY_SHIFT = 40, SLOW_BATCHES = 10 };
 
 /* ---- batches ---- */
 
@@ -78,11 +78,17 @@ uint32_t log_find(const struct log *log, uint64_t offset)
     return at;
 }
 
+uint32_t log_start_of(const struct log *log, uint32_t replica)
+{
+    uint32_t more = replica == SLOW_FOLLOWER ? SLOW_BATCHES : 0;
+    return log->start > log->installed + more ? log->start - more : log->installed;
+}
+
 static void begin_at(uint32_t shard, uint64_t offset)
 {
     struct log *log = &world.logs[shard];
     log->batches[0] = keep(&(struct batch){.h = {.shard = shard_id(shard), .base_offset = offset}});
-    log->start = log->commit = log->end = 0;
+    log->installed = log->start = log->commit = log->end = 0;
 }
 
 void log_create(uint32_t shard)
@@ -138,6 +144,7 @@ void log_trim(uint32_t shard)
 static void write_lineage(uint32_t shard)
 {
     world.logs[shard].generation++;
+    world.logs[shard].installed = world.logs[shard].start;
     append(shard, BATCH_LINEAGE);
     log_commit(shard);
 }
@@ -182,7 +189,7 @@ void log_resume(const struct archive_row *row)
          batch = batch->before) {
         log->commit++;
     }
-    log->start = log->commit;
+    log->installed = log->start = log->commit;
     for (uint32_t at = log->commit; tip != NULL; tip = tip->before) {
         log->batches[at--] = batch_at(row->shard, batch_end(&tip->h), tip->h.header_crc);
     }
@@ -199,14 +206,14 @@ void log_resume(const struct archive_row *row)
 
 /* ---- calls ---- */
 
-static enum status fetch(void *context, uint64_t shard, uint64_t offset, uint32_t max_bytes,
-                         struct buf *out, struct error *error)
+static enum status fetch(void *context, uint64_t shard, uint32_t replica, uint64_t offset,
+                         uint32_t max_bytes, struct buf *out, struct error *error)
 {
     const struct log *log = &world.logs[(uint32_t)shard];
     if (!task_send(context, error)) {
         return STATUS_UNAVAILABLE;
     }
-    if (!log->is_up || offset < offset_at(log, log->start)) {
+    if (!log->is_up || offset < offset_at(log, log_start_of(log, replica))) {
         return task_receive(context, log->is_up ? STATUS_EXPIRED : STATUS_UNAVAILABLE, error);
     }
     uint64_t end = archive_fetch_end(offset_at(log, log->commit), offset_at(log, log->end));
@@ -216,6 +223,18 @@ static enum status fetch(void *context, uint64_t shard, uint64_t offset, uint32_
         const struct batch *batch = log->batches[at];
         CHECK(buf_append(out, batch->bytes, batch_bytes(&batch->h)) == STATUS_OK);
     }
+    return task_receive(context, STATUS_OK, error);
+}
+
+static enum status extent(void *context, uint64_t shard, uint32_t replica,
+                          struct archive_range *out, struct error *error)
+{
+    const struct log *log = &world.logs[(uint32_t)shard];
+    if (!task_send(context, error) || !log->is_up) {
+        return task_receive(context, STATUS_UNAVAILABLE, error);
+    }
+    *out = (struct archive_range){.begin = offset_at(log, log_start_of(log, replica)),
+                                  .end = offset_at(log, log->commit)};
     return task_receive(context, STATUS_OK, error);
 }
 
@@ -247,6 +266,7 @@ static enum status tell(void *context, const struct archive_row *row,
 void brokers_connect(struct archive_io *io)
 {
     io->fetch = fetch;
+    io->extent = extent;
     io->tell = tell;
 }
 

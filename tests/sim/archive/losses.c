@@ -90,7 +90,8 @@ static void note_survivors(void)
         }
     }
     for (const struct log *log = world.logs; log < world.logs + SHARDS; log++) {
-        for (uint32_t at = log->start + 1; log->is_up && at <= log->commit; at++) {
+        for (uint32_t at = log_start_of(log, SLOW_FOLLOWER) + 1; log->is_up && at <= log->commit;
+             at++) {
             log->batches[at]->survival = SOUND_COPY;
         }
     }
@@ -230,11 +231,13 @@ static void skip(void)
     for_each_batch(check_not_passed);
 }
 
-/* Readers find what no listing shows. A pack is kept only for damage that is known, so none is
- * deleted until they have. */
+/* Readers find what no listing shows. Sweeps may come first. */
 static void repair(void)
 {
-    world.denies_deletes = true;
+    world.denies_deletes = once_in(2);
+    if (!world.denies_deletes) {
+        settle();
+    }
     for (uint32_t round = 0; round < 3; round++) {
         for_each_batch(read_only);
         world.is_quiet = round > 0;

@@ -31,6 +31,7 @@ enum {
     LAG_MS = 1000,
     KEEP_MS = 8000,
     LOCAL_MS = 3000,
+    SLOW_FOLLOWER = 2, /* the replica that drops its batches later */
 };
 
 /* A worker's lanes. The first ones upload a shard each. */
@@ -50,6 +51,7 @@ struct batch {
 struct log {
     struct batch *batches[LOG_BATCHES]; /* also those that were dropped */
     uint32_t start, commit, end;
+    uint32_t installed; /* no replica has ever had what is before */
     uint32_t epoch, generation;
     uint64_t told_end;
     bool is_up, is_sealed;
@@ -210,6 +212,7 @@ void brokers_connect(struct archive_io *io);
 struct batch *batch_at(uint64_t shard, uint64_t end, uint32_t crc);
 /* The position of the first batch that ends above `offset`, or commit + 1. */
 uint32_t log_find(const struct log *log, uint64_t offset);
+uint32_t log_start_of(const struct log *log, uint32_t replica);
 void log_create(uint32_t shard);
 void log_append(uint32_t shard);
 void log_commit(uint32_t shard);
