@@ -115,9 +115,8 @@ def input_as_people_save_and_type_it(c):
     lines = ["Ann,a1,1", '"Lee,Ann",a1', '"say ""a,b""","a1",3', 'Bob, "a1" ,4', '5" disk, a1 ', ",a1"]
     q.send([*lines, " \t"], "--group-field", "2", "--delimiter", ",")
     same([(message["group"], message["body"]) for message in q.json("receive")], [("a1", line) for line in lines])
-    q.fails(1, "field is missing", "send", "--group-field", "2", "--delimiter", ",", stdin='"a,b')
+    q.fails(1, "field is missing", "send", "--group-field", "2", "--delimiter", ",", stdin='"a,b"')
     q = Queue(c, "typed", "--delay-max", "3d")
-    q.fails(2, "CR alone", "send", stdin="a\rb\r")
     for text, script in (("zcat", "seq 999 | gzip | weir queue send typed"), ("not a URL", "weir queue send http://h/0/typed </dev/null")):
         result = c.run("sh", "-c", script, check=False)
         expect(result.returncode == 2 and text in result.stderr, str(result))

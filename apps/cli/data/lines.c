@@ -92,6 +92,96 @@ static enum lines_got begin(struct lines *lines)
     return got;
 }
 
+/* ---- CSV ---- */
+
+bool lines_is_json(struct bytes line)
+{
+    size_t at = 1;
+    while (at < line.size && line.data[at] == ' ') {
+        at++;
+    }
+    return at < line.size && line.data[0] == '{' && line.data[at] == '"';
+}
+
+static size_t skip_spaces(struct bytes text, size_t at, uint8_t delimiter)
+{
+    while (at < text.size && text.data[at] == ' ' && delimiter != ' ') {
+        at++;
+    }
+    return at;
+}
+
+/* Where the quoted field at `from` ends; SIZE_MAX if its quote is still open. If it is not quoted, or
+ * text follows the closing quote, `from`: a stray quote must not join lines. */
+static size_t skip_quoted(struct bytes text, size_t from, uint8_t delimiter)
+{
+    size_t at = skip_spaces(text, from, delimiter);
+    if (at == text.size || text.data[at] != '"' || delimiter == '"' || lines_is_json(text)) {
+        return from;
+    }
+    while (at < text.size && text.data[at] == '"') {
+        const uint8_t *quote = memchr(text.data + at + 1, '"', text.size - at - 1);
+        if (quote == NULL) {
+            return SIZE_MAX;
+        }
+        at = (size_t)(quote - text.data) + 1;
+    }
+    at = skip_spaces(text, at, delimiter);
+    uint8_t next = at < text.size ? text.data[at] : delimiter;
+    return next == delimiter || next == '\r' || next == '\n' ? at : from;
+}
+
+/* ---- line ends ---- */
+
+static bool is_too_long(const struct lines *lines)
+{
+    return lines->end - lines->begin > lines->bytes_max + 1;
+}
+
+/* Where the next line ends with this byte; SIZE_MAX: not in what has been read. */
+static size_t find_end(const struct lines *lines, uint8_t line_end)
+{
+    if (lines->begin == lines->end) {
+        return SIZE_MAX;
+    }
+    if (lines->delimiter == '\0' || lines->skipping) {
+        const uint8_t *found =
+            memchr(lines->data + lines->seen, line_end, lines->end - lines->seen);
+        return found == NULL ? SIZE_MAX : (size_t)(found - lines->data);
+    }
+    struct bytes text = bytes_of(lines->data + lines->begin, lines->end - lines->begin);
+    for (size_t at = 0; at < text.size; at++) {
+        size_t quoted = skip_quoted(text, at, lines->delimiter);
+        if (quoted == SIZE_MAX && !lines->over && !is_too_long(lines)) {
+            break;
+        }
+        at = quoted == SIZE_MAX ? at : quoted;
+        while (at < text.size && text.data[at] != lines->delimiter && text.data[at] != line_end &&
+               text.data[at] != '\r') {
+            at++;
+        }
+        if (at < text.size && text.data[at] == line_end) {
+            return lines->begin + at;
+        }
+    }
+    return SIZE_MAX;
+}
+
+/* The first line that ends decides how all do. */
+static size_t find_first_end(struct lines *lines)
+{
+    uint8_t line_end = '\n';
+    size_t end = find_end(lines, line_end);
+    if (end == SIZE_MAX && (lines->over || is_too_long(lines))) {
+        lines->seen = lines->begin;
+        line_end = '\r';
+        end = find_end(lines, line_end);
+        end = end == lines->end - 1 && !lines->over ? SIZE_MAX : end; /* LF may follow */
+    }
+    lines->line_end = end == SIZE_MAX ? '\0' : line_end;
+    return end;
+}
+
 enum lines_got lines_next(struct lines *lines, struct bytes *out)
 {
     enum lines_got ready = lines->begun ? LINES_ONE : begin(lines);
@@ -99,15 +189,13 @@ enum lines_got lines_next(struct lines *lines, struct bytes *out)
         return ready;
     }
     for (;;) {
-        const uint8_t *at = lines->seen == lines->end
-                                ? NULL
-                                : memchr(lines->data + lines->seen, '\n', lines->end - lines->seen);
-        if (at != NULL) {
-            size_t end = (size_t)(at - lines->data);
+        size_t end =
+            lines->line_end != '\0' ? find_end(lines, lines->line_end) : find_first_end(lines);
+        if (end != SIZE_MAX) {
             return take(lines, end, end + 1, out);
         }
         lines->seen = lines->end;
-        if (lines->end - lines->begin > lines->bytes_max + 1) {
+        if (is_too_long(lines)) {
             lines->skipping = true;
             lines->begin = lines->end;
         }
@@ -125,8 +213,7 @@ enum lines_got lines_next(struct lines *lines, struct bytes *out)
 
 bool lines_has_next(const struct lines *lines)
 {
-    return lines->seen < lines->end &&
-           memchr(lines->data + lines->seen, '\n', lines->end - lines->seen) != NULL;
+    return lines->line_end != '\0' && find_end(lines, lines->line_end) != SIZE_MAX;
 }
 
 void lines_release(struct lines *lines)
@@ -135,11 +222,9 @@ void lines_release(struct lines *lines)
     lines->data = NULL;
 }
 
-struct bytes lines_field(struct bytes line, uint64_t n, char delimiter)
+struct bytes lines_field(struct bytes line, uint64_t n, uint8_t delimiter)
 {
-    const char *at = (const char *)line.data;
-    const char *end = at + line.size;
-    const char *stop = at;
+    const uint8_t *at = line.data, *end = at + line.size, *stop = at;
     for (uint64_t i = 0; i < n; i++) {
         at = i == 0 ? at : stop + (delimiter != '\0' && stop < end);
         while (delimiter == '\0' && at < end && (*at == ' ' || *at == '\t')) {
@@ -148,7 +233,9 @@ struct bytes lines_field(struct bytes line, uint64_t n, char delimiter)
         if (at >= end) {
             return bytes_of(NULL, 0);
         }
-        stop = at;
+        size_t quoted =
+            delimiter == '\0' ? SIZE_MAX : skip_quoted(line, (size_t)(at - line.data), delimiter);
+        stop = quoted == SIZE_MAX ? at : line.data + quoted;
         while (stop < end &&
                (delimiter != '\0' ? *stop != delimiter : *stop != ' ' && *stop != '\t')) {
             stop++;

@@ -11,7 +11,7 @@
 
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/signals.h"
-#include "apps/cli/data/lines.h"
+#include "apps/cli/data/input.h"
 #include "apps/status/judge.h"
 #include "base/clock.h"
 #include "base/limits.h"
@@ -29,8 +29,7 @@ enum {
 struct put {
     const struct program *program;
     struct weir_producer *producer;
-    uint64_t key_field; /* from 1; 0: not by field */
-    char delimiter;     /* '\0': runs of blanks */
+    struct input input;
     struct weir_producer_options options;
     FILE *log;
     uint64_t begin_ms;
@@ -215,10 +214,10 @@ struct together {
 static void add_line(struct put *put, struct together *some, uint64_t number, struct bytes line)
 {
     struct bytes key;
-    if (put->key_field != 0) {
-        key = lines_field(line, put->key_field, put->delimiter);
-        if (key.size == 0) {
-            fail_line(put, number, WEIR_INVALID, "it has no such field, so no key");
+    if (put->input.field != NULL) {
+        const char *wrong = input_key(&put->input, line, &key);
+        if (wrong != NULL) {
+            fail_line(put, number, WEIR_INVALID, wrong);
             return;
         }
     } else if (put->program->key != NULL) {
@@ -234,7 +233,7 @@ static void add_line(struct put *put, struct together *some, uint64_t number, st
                                                         .context = (void *)(uintptr_t)number};
 }
 
-/* `read`: the number of the last line. False: no further line can be put either. */
+/* `read`: the lines so far that are not blank. False: no further line can be put either. */
 static bool put_together(struct put *put, struct together *some, uint64_t read)
 {
     bool go_on = true;
@@ -246,7 +245,7 @@ static bool put_together(struct put *put, struct together *some, uint64_t read)
             fail_line(put, number, status,
                       status == WEIR_TOO_LARGE ? too_large : weir_status_text(status));
             go_on = status == WEIR_INVALID || status == WEIR_TOO_LARGE;
-            read = go_on ? read : number;
+            read -= go_on ? 0 : some->count - (at + taken + 1);
         }
     }
     some->count = 0;
@@ -259,40 +258,26 @@ static bool put_together(struct put *put, struct together *some, uint64_t read)
 /* Puts all lines; the exit code so far. */
 static int put_lines(struct put *put)
 {
-    struct lines lines = {
-        .fd = STDIN_FILENO, .stop = signals_open_pipe(), .bytes_max = RECORD_BYTES_MAX};
+    struct input *input = &put->input;
     struct together some = {0};
     struct bytes line;
-    enum lines_got got = LINES_END;
+    enum lines_got got;
     bool go_on = true;
-    uint64_t number = 0;
-    while (go_on && (signals_received() == 0 || some.count > 0)) {
-        got = lines_next(&lines, &line);
-        if (got != LINES_ONE && got != LINES_TOO_LONG) {
-            break;
-        }
-        number++;
+    uint64_t read = 0;
+    while (go_on && (signals_received() == 0 || some.count > 0) &&
+           (got = input_next(input, &line)) != LINES_END) {
+        read += got == LINES_TOO_LONG || line.size > 0;
         if (got == LINES_TOO_LONG) {
-            fail_line(put, number, WEIR_TOO_LARGE, too_large);
-        } else {
-            add_line(put, &some, number, line);
+            fail_line(put, input->number, WEIR_TOO_LARGE, too_large);
+        } else if (line.size > 0) {
+            add_line(put, &some, input->number, line);
         }
-        if (some.count == LINES_AT_ONCE || !lines_has_next(&lines)) {
-            go_on = put_together(put, &some, number);
+        if (some.count == LINES_AT_ONCE || !lines_has_next(&input->lines)) {
+            go_on = put_together(put, &some, read);
         }
     }
-    int failure = errno;
-    lines_release(&lines);
-    if (go_on && got == LINES_FAILED) {
-        return program_fail(put->program, WEIR_IO, "standard input cannot be read: %s",
-                            strerror(failure));
-    }
-    if (got == LINES_UTF16) {
-        return program_fail(put->program, WEIR_INVALID,
-                            "standard input is UTF-16, as PowerShell's > writes it: convert it "
-                            "first (iconv -f UTF-16 -t UTF-8)");
-    }
-    return go_on ? EXIT_CODE_OK : EXIT_CODE_FAILED;
+    input_release(input);
+    return go_on ? input->code : EXIT_CODE_FAILED;
 }
 
 /* ---- the command ---- */
@@ -344,13 +329,6 @@ NODISCARD static enum status take_options(struct put *put, const struct program 
     if (program->key != NULL && program->key[0] == '\0') {
         return error_set(error, STATUS_INVALID, "--key must not be empty");
     }
-    if (program->delimiter != NULL) {
-        bool is_tab = strcmp(program->delimiter, "\\t") == 0;
-        if (!is_tab && strlen(program->delimiter) != 1) {
-            return error_set(error, STATUS_INVALID, "--delimiter must be one character, or \\t");
-        }
-        put->delimiter = is_tab ? '\t' : program->delimiter[0];
-    }
     if (program->give_up != NULL) {
         enum status given =
             args_duration(program->give_up, "--give-up", &put->options.delivery_timeout_ms, error);
@@ -358,14 +336,7 @@ NODISCARD static enum status take_options(struct put *put, const struct program 
             return given;
         }
     }
-    enum status status = take_encoding(program, &put->options, error);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    if (program->key_field != NULL) {
-        return args_number(program->key_field, "--key-field", 1, 100000, &put->key_field, error);
-    }
-    return STATUS_OK;
+    return take_encoding(program, &put->options, error);
 }
 
 static int summary(struct put *put, int code)
@@ -440,6 +411,12 @@ int run_put(struct program *program, const char *const *words)
     if (take_options(&put, program, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
+    struct values values = {.program = program};
+    input_init(&put.input, &values, "--key-field", RECORD_BYTES_MAX);
+    int code = values_finish(&values);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
     random_fill(&put.random, sizeof(put.random));
     if (program->ack_log != NULL) {
         put.log = fopen(program->ack_log, "we");
@@ -450,7 +427,6 @@ int run_put(struct program *program, const char *const *words)
     the_put = &put;
     (void)pthread_mutex_init(&put.lock, NULL);
     (void)pthread_cond_init(&put.news, NULL);
-    int code;
     if (open_producer(&put, words[0], &error) != WEIR_OK) {
         code = program_error(program, &error);
     } else {

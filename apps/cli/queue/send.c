@@ -1,6 +1,4 @@
 /* weir queue send: every line of standard input becomes a message. */
-#include <ctype.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -8,7 +6,7 @@
 
 #include "apps/cli/common/signals.h"
 #include "apps/cli/common/values.h"
-#include "apps/cli/data/lines.h"
+#include "apps/cli/data/input.h"
 #include "apps/cli/queue/queue.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -26,8 +24,8 @@ struct send {
     struct weir_queue_attribute attributes[WEIR_QUEUE_ATTRIBUTES_MAX];
     char attribute_names[WEIR_QUEUE_ATTRIBUTES_MAX][ATTRIBUTE_NAME_MAX + 1];
     char id_prefix[QUEUE_ID_BYTES]; /* "": no deduplication IDs */
-    char delimiter;
-    uint64_t group_field, due_ms;
+    struct input input;
+    uint64_t due_ms;
     atomic_uint_least64_t sent, duplicates, failed;
 };
 
@@ -69,69 +67,6 @@ static void on_sent(const struct weir_queue_result *result, void *line, void *co
     }
 }
 
-static struct bytes trim(struct bytes text)
-{
-    while (text.size > 0 && isspace(text.data[0])) {
-        text = bytes_of(text.data + 1, text.size - 1);
-    }
-    while (text.size > 0 && isspace(text.data[text.size - 1])) {
-        text.size--;
-    }
-    return text;
-}
-
-/* Removes and returns the first field. As in CSV, one that starts with a quote may contain the
- * delimiter. Spaces and quotes around it are dropped, so that its spelling does not split a group. */
-static struct bytes take_field(struct bytes *line, uint8_t delimiter)
-{
-    size_t end = 0;
-    while (end < line->size && line->data[end] == ' ' && delimiter != ' ') {
-        end++;
-    }
-    bool is_quoted = end < line->size && line->data[end] == '"', is_inside = false;
-    for (; end < line->size && (is_inside || line->data[end] != delimiter); end++) {
-        is_inside ^= is_quoted && line->data[end] == '"';
-    }
-    struct bytes field = trim(bytes_of(line->data, end));
-    end += end < line->size;
-    *line = bytes_of(line->data + end, line->size - end);
-    return is_quoted && field.size >= 2 && field.data[field.size - 1] == '"'
-               ? trim(bytes_of(field.data + 1, field.size - 2))
-               : field;
-}
-
-static struct bytes group_of(const struct send *send, struct bytes line)
-{
-    if (send->delimiter == '\0') {
-        return lines_field(line, send->group_field, '\0');
-    }
-    for (uint64_t i = 1; i < send->group_field && line.size > 0; i++) {
-        (void)take_field(&line, (uint8_t)send->delimiter);
-    }
-    return take_field(&line, (uint8_t)send->delimiter);
-}
-
-/* Why an input with this first line does not consist of lines, or NULL. */
-static const char *wrong_format(struct bytes line, bool has_line_feed)
-{
-    static const struct {
-        const char *magic, *text;
-    } formats[] = {
-        {"\x1f\x8b\x08", "is compressed: pipe it through zcat"},
-        {"\x28\xb5\x2f\xfd", "is compressed: pipe it through zstdcat"},
-        {"PK\x03\x04", "is a ZIP file or a workbook: unpack it, or save it as CSV"},
-    };
-    for (size_t i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
-        size_t size = strlen(formats[i].magic);
-        if (line.size >= size && memcmp(line.data, formats[i].magic, size) == 0) {
-            return formats[i].text;
-        }
-    }
-    return !has_line_feed && line.size > 1 && memchr(line.data, '\r', line.size - 1) != NULL
-               ? "has lines that end with CR alone: pipe it through tr '\\r' '\\n'"
-               : NULL;
-}
-
 /* Returns false if the sender has failed. */
 static bool send_line(struct send *send, uint64_t number, struct bytes line)
 {
@@ -140,10 +75,11 @@ static bool send_line(struct send *send, uint64_t number, struct bytes line)
     char group[QUEUE_ID_BYTES], id[QUEUE_ID_BYTES];
     entry.body = line.data;
     entry.body_size = line.size;
-    if (send->group_field > 0) {
-        struct bytes field = group_of(send, line);
-        if (field.size == 0) {
-            fail_line(send, number, WEIR_INVALID, "the group's field is missing");
+    if (send->input.field != NULL) {
+        struct bytes field;
+        const char *wrong = input_key(&send->input, line, &field);
+        if (wrong != NULL) {
+            fail_line(send, number, WEIR_INVALID, wrong);
             return true;
         }
         (void)snprintf(group, sizeof(group), "%.*s", (int)field.size, (const char *)field.data);
@@ -165,34 +101,21 @@ static bool send_line(struct send *send, uint64_t number, struct bytes line)
 
 static int send_lines(struct send *send)
 {
-    struct lines lines = {
-        .fd = STDIN_FILENO, .stop = signals_open_pipe(), .bytes_max = WEIR_QUEUE_MESSAGE_BYTES_MAX};
+    struct input *input = &send->input;
     struct bytes line;
-    int code = EXIT_CODE_OK;
+    enum lines_got got;
     if (isatty(STDIN_FILENO) != 0 && !send->program->quiet) {
         (void)fputs("Each line that you type becomes a message; Ctrl-D ends.\n", stderr);
     }
-    for (uint64_t number = 1; code == EXIT_CODE_OK && signals_received() == 0; number++) {
-        enum lines_got got = lines_next(&lines, &line);
-        const char *wrong =
-            got == LINES_ONE && number == 1 ? wrong_format(line, !lines.over) : NULL;
-        if (wrong != NULL) {
-            code = program_fail(send->program, WEIR_INVALID, "standard input %s", wrong);
-        } else if (got == LINES_TOO_LONG) {
-            fail_line(send, number, WEIR_TOO_LARGE, "a message has at most 1 MiB");
-        } else if (got == LINES_FAILED) {
-            code = program_fail(send->program, WEIR_IO, "standard input cannot be read: %s",
-                                strerror(errno));
-        } else if (got == LINES_UTF16) {
-            code = program_fail(
-                send->program, WEIR_INVALID,
-                "standard input is UTF-16: convert it first (iconv -f UTF-16 -t UTF-8)");
-        } else if (got != LINES_ONE || (trim(line).size > 0 && !send_line(send, number, line))) {
+    while (signals_received() == 0 && (got = input_next(input, &line)) != LINES_END) {
+        if (got == LINES_TOO_LONG) {
+            fail_line(send, input->number, WEIR_TOO_LARGE, "a message has at most 1 MiB");
+        } else if (line.size > 0 && !send_line(send, input->number, line)) {
             break;
         }
     }
-    lines_release(&lines);
-    return code;
+    input_release(input);
+    return input->code;
 }
 
 static void read_attributes(struct values *values, struct send *send)
@@ -233,17 +156,10 @@ static int read_options(struct send *send, enum weir_queue_kind kind)
     }
     values_require(&values, program->at == NULL || send->due_ms > clock_unix_ms(),
                    "--at is in the past; for a duration from now, use --delay");
-    send->group_field = values_number(&values, "--group-field", 1, 100000, 0);
-    values_require(&values,
-                   kind != WEIR_QUEUE_FIFO || send->entry.group != NULL || send->group_field > 0,
-                   "a FIFO queue needs --group or --group-field");
-    if (program->delimiter != NULL) {
-        bool is_tab = strcmp(program->delimiter, "\\t") == 0;
-        values_require(&values,
-                       send->group_field > 0 && (is_tab || strlen(program->delimiter) == 1),
-                       "--delimiter must be one character or \\t, and needs --group-field");
-        send->delimiter = is_tab ? '\t' : program->delimiter[0];
-    }
+    input_init(&send->input, &values, "--group-field", WEIR_QUEUE_MESSAGE_BYTES_MAX);
+    values_require(
+        &values, kind != WEIR_QUEUE_FIFO || send->entry.group != NULL || send->input.field != NULL,
+        "a FIFO queue needs --group or --group-field");
     if (prefix != NULL) {
         values_require(&values, prefix[0] != '\0' && strlen(prefix) <= ID_PREFIX_MAX,
                        "--deduplication-id has 1 to %d characters", ID_PREFIX_MAX);

@@ -1,0 +1,138 @@
+#include "apps/cli/data/input.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "apps/cli/common/signals.h"
+#include "lib/record/path.h"
+
+enum { POSITION_MAX = 100000 };
+
+void input_init(struct input *input, struct values *values, const char *option, size_t bytes_max)
+{
+    const char *field = values_text(values, option), *delimiter = values->program->delimiter;
+    *input = (struct input){.program = values->program,
+                            .option = option,
+                            .field = field,
+                            .lines = {.fd = STDIN_FILENO, .stop = -1, .bytes_max = bytes_max}};
+    if (delimiter != NULL) {
+        bool is_tab = strcmp(delimiter, "\\t") == 0;
+        values_require(values, is_tab || strlen(delimiter) == 1,
+                       "--delimiter must be one character, or \\t");
+        input->lines.delimiter = is_tab ? '\t' : (uint8_t)delimiter[0];
+    }
+    if (field == NULL || field[strspn(field, "0123456789+-")] == '\0') {
+        input->position = values_number(values, option, 1, POSITION_MAX, 0);
+        return;
+    }
+    values_require(values, path_is_valid(bytes_of_string(field)),
+                   "%s must be a number or a JSON field, such as user.id", option);
+    values_require(values, delimiter == NULL, "with --delimiter, %s must be a number", option);
+}
+
+void input_release(struct input *input)
+{
+    lines_release(&input->lines);
+    arena_release(&input->keys);
+}
+
+/* ---- lines ---- */
+
+static struct bytes trim(struct bytes text)
+{
+    while (text.size > 0 && isspace(text.data[0]) != 0) {
+        text = bytes_of(text.data + 1, text.size - 1);
+    }
+    while (text.size > 0 && isspace(text.data[text.size - 1]) != 0) {
+        text.size--;
+    }
+    return text;
+}
+
+/* Why an input with this first line does not consist of lines, or NULL. */
+static const char *wrong_format(struct bytes line)
+{
+    static const struct {
+        const char *magic, *text;
+    } formats[] = {
+        {"\x1f\x8b\x08", "is compressed: pipe it through zcat"},
+        {"\x28\xb5\x2f\xfd", "is compressed: pipe it through zstdcat"},
+        {"PK\x03\x04", "is a ZIP file or a workbook: unpack it, or save it as CSV"},
+    };
+    for (size_t i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
+        size_t size = strlen(formats[i].magic);
+        if (line.size >= size && memcmp(line.data, formats[i].magic, size) == 0) {
+            return formats[i].text;
+        }
+    }
+    return NULL;
+}
+
+enum lines_got input_next(struct input *input, struct bytes *out)
+{
+    static const char utf16[] =
+        "is UTF-16, as PowerShell's > writes it: convert it first (iconv -f UTF-16 -t UTF-8)";
+    if (input->number == 0) {
+        input->lines.stop = signals_open_pipe();
+    }
+    if (input->keys.taken > 0 && !lines_has_next(&input->lines)) {
+        arena_reuse(&input->keys);
+    }
+    enum lines_got got = lines_next(&input->lines, out);
+    const char *wrong = got == LINES_UTF16                       ? utf16
+                        : got == LINES_ONE && input->number == 0 ? wrong_format(*out)
+                                                                 : NULL;
+    if (wrong != NULL) {
+        input->code = program_fail(input->program, WEIR_INVALID, "standard input %s", wrong);
+    } else if (got == LINES_FAILED) {
+        input->code = program_fail(input->program, WEIR_IO, "standard input cannot be read: %s",
+                                   strerror(errno));
+    } else if (got == LINES_ONE || got == LINES_TOO_LONG) {
+        input->number++;
+        out->size = trim(*out).size > 0 ? out->size : 0;
+        return got;
+    }
+    return LINES_END;
+}
+
+/* ---- keys ---- */
+
+/* Spaces and quotes around a field are dropped, so that its spelling does not change the key. */
+static struct bytes unquote(struct input *input, struct bytes field)
+{
+    field = trim(field);
+    if (field.size < 2 || field.data[0] != '"' || field.data[field.size - 1] != '"') {
+        return field;
+    }
+    uint8_t *text = arena_take_bytes(&input->keys, field.size);
+    size_t size = 0;
+    for (size_t i = 1; text != NULL && i + 1 < field.size; i++) {
+        text[size++] = field.data[i];
+        i += field.data[i] == '"' && field.data[i + 1] == '"';
+    }
+    return trim(bytes_of(text, size));
+}
+
+const char *input_key(struct input *input, struct bytes line, struct bytes *out)
+{
+    uint8_t delimiter = input->lines.delimiter;
+    enum status status = STATUS_OK;
+    if (input->position == 0) {
+        status = path_text(bytes_of_string(input->field), line, &input->keys, out);
+    } else {
+        *out = lines_field(line, input->position, delimiter);
+        *out = delimiter == '\0' || lines_is_json(line) ? *out : unquote(input, *out);
+        if (!input->has_warned && delimiter != '"' && lines_is_json(line)) {
+            input->has_warned = true;
+            (void)fprintf(stderr,
+                          "%s: warning: the input is JSON: give %s a name, such as user.id\n",
+                          input->program->name, input->option);
+        }
+    }
+    return input->keys.failed                      ? "out of memory"
+           : status == STATUS_INVALID              ? "it is not JSON, so its fields have no names"
+           : status != STATUS_OK || out->size == 0 ? "the chosen field is missing or empty"
+                                                   : NULL;
+}

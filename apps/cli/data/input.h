@@ -1,0 +1,30 @@
+/* Standard input as records or messages: how `weir put` and `weir queue send` split it, and find
+ * the key or group of each line. One thread. */
+#pragma once
+
+#include "apps/cli/common/values.h"
+#include "apps/cli/data/lines.h"
+#include "base/arena.h"
+
+struct input {
+    const struct program *program;
+    struct lines lines;
+    const char *option; /* that chooses the field */
+    const char *field;  /* its value: a number or a JSON path; NULL: there is none */
+    uint64_t position;  /* that number, from 1; 0 for a path */
+    uint64_t number;    /* of the last line, from 1; blank lines count */
+    int code;           /* the exit code; a failure has been printed */
+    bool has_warned;
+    struct arena keys; /* those that are no plain part of their line */
+};
+
+/* Reads `option` and --delimiter. `bytes_max` is the limit of a line. */
+void input_init(struct input *input, struct values *values, const char *option, size_t bytes_max);
+void input_release(struct input *input);
+
+/* LINES_ONE, with an empty text for a blank line; LINES_TOO_LONG; or LINES_END, also at a signal or
+ * a failure. Lines and their keys stay valid over this call if lines_has_next() was true. */
+enum lines_got input_next(struct input *input, struct bytes *out);
+
+/* Finds the chosen field of a line. Returns why there is none, or NULL. */
+const char *input_key(struct input *input, struct bytes line, struct bytes *out);
