@@ -167,10 +167,10 @@ def narrow_columns_in_postgres(cluster, lake):
         cluster.run("weirctl", "delivery", "target", "create", "narrow", "--postgres", f"postgresql://weir@127.0.0.1:{database.port}/postgres")
         deliver(cluster, "narrow", [f'{{"fits": {fits}, "c{n}": {case[3 - fits]}}}' for n, case in enumerate(cases) for fits in (0, 1)],
                 "--target", "narrow", "--table", "narrow", "--columns", f"fits boolean, {columns}", "--backup", "lake", "--error-prefix", "narrow/")
-        wait_until(lambda: database.ask("SELECT fits, count(*) FROM narrow GROUP BY 1") == f"t|{len(cases)}", 30,
+        wait_until(lambda: database.ask("SELECT count(*), max(c0) FROM narrow") == f"{2 * len(cases)}|20.00", 30,
                    lambda: database.ask("SELECT * FROM narrow"))
-        wait_until(lambda: sum("would round" in text for text in error_messages(lake, "narrow")) == len(cases), 30,
-                   lambda: error_messages(lake, "narrow"))
+        wait_until(lambda: cluster.json("weirctl", "delivery", "describe", "narrow")["rounded"] == len(cases), 30,
+                   lambda: cluster.json("weirctl", "delivery", "describe", "narrow"))
         cluster.run("weirctl", "delivery", "test", "narrow")
         for wrong in ("c7 bigint", "c3 array<date>"):
             cluster.run("weirctl", "delivery", "update", "narrow", "--columns", wrong)

@@ -33,6 +33,7 @@ static void add_report(const struct weir_report *from, struct view *to)
     to->sum.objects += one.objects;
     to->sum.object_bytes += one.object_bytes;
     to->sum.gaps += one.gaps;
+    to->sum.rounded += one.rounded;
     to->sum.behind_records += one.behind_records;
     to->sum.behind_bytes += one.behind_bytes;
     to->sum.behind_ms = one.behind_ms > to->sum.behind_ms ? one.behind_ms : to->sum.behind_ms;
@@ -137,6 +138,7 @@ static void write_view(const struct weir_definition *row, const struct view *vie
     json_key(json, bytes_of_string("report"));
     report_write(&view->sum, json);
     json_number(json, "gaps", view->sum.gaps);
+    json_number(json, "rounded", view->sum.rounded);
     unmatched_write(&view->unmatched, "unmatched", json);
     json_object_end(json);
 }
@@ -259,6 +261,10 @@ static void print_view(const struct weir_definition *row, const struct view *vie
         (void)printf("  behind      ?\n");
     }
     print_unmatched(&view->unmatched);
+    if (sum->rounded > 0) {
+        (void)printf("  rounded     %llu values, by the table's columns\n",
+                     (unsigned long long)sum->rounded);
+    }
     if (sum->gaps > 0) {
         (void)printf(
             "  gaps        %llu: records had expired or were lost; see the workers' logs\n",

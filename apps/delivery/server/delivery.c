@@ -369,6 +369,7 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
                          .bytes = atomic_load(&delivery->bytes),
                          .objects = atomic_load(&delivery->objects),
                          .object_bytes = atomic_load(&delivery->object_bytes),
+                         .rounded = atomic_load(&delivery->rounded),
                          .gaps = atomic_load(&delivery->gaps)};
     struct weir_error source = {.status = WEIR_OK};
     if (delivery->consumer != NULL) {

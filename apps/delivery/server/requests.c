@@ -302,6 +302,9 @@ enum sent send_records(const struct sending *s, size_t number)
         place_drop(place);
         if (status == STATUS_OK) {
             transfer_count_unmatched(t, &p->receipt.unmatched);
+            if (t->lane != NULL) {
+                atomic_fetch_add(&t->lane->delivery->rounded, p->receipt.rounded);
+            }
             atomic_store(&t->has_written, true);
             return SENT;
         }

@@ -108,8 +108,9 @@ struct delivery {
     uint64_t shards, shards_at_ms; /* of its stream, as of then; 0: not known */
     struct report told;            /* and when, to the controllers */
     uint64_t told_ms;
-    struct unmatched unmatched;   /* members without a column; worker.lock */
-    atomic_uint released_version; /* windows of earlier versions may move on: release_order */
+    atomic_uint_least64_t rounded; /* values, by a table's columns */
+    struct unmatched unmatched;    /* members without a column; worker.lock */
+    atomic_uint released_version;  /* windows of earlier versions may move on: release_order */
 
     pthread_mutex_t lock;
     uint32_t run;

@@ -40,6 +40,7 @@ struct receipt {
     uint8_t *states;   /* borrowed: the parcel's, which the sink brings up to date */
     size_t settled;    /* records that are no longer pending */
     size_t refused;    /* lines in `failed` */
+    size_t rounded;    /* values that a table stores with fewer digits */
     struct buf failed; /* a line for each that was refused: apps/delivery/record/failure.h */
     bool is_open;      /* sink_commit() makes them visible */
     bool is_absent;    /* a database has shown that no earlier attempt has stored them */

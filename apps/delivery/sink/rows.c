@@ -271,8 +271,8 @@ static enum status add_string(struct rows_column in_table, const struct cell *ce
     return add_escaped(cell->text, out);
 }
 
-/* Why the server would store another value than the record has; NULL: it would not. */
-static const char *why_changed(const struct column *column, struct rows_column in_table,
+/* Why the server would misread the value; NULL: it would not. */
+static const char *why_misread(const struct column *column, struct rows_column in_table,
                                const struct cell *cell)
 {
     if (in_table.is_time && column->type == COLUMN_STRING && cell->is_set) {
@@ -282,9 +282,7 @@ static const char *why_changed(const struct column *column, struct rows_column i
             return why; /* it would read 01/02/2026 by its DateStyle */
         }
     }
-    return pg_type_rounds(in_table.type, column, cell)
-               ? "the table's column has less precision, and would round it"
-               : NULL;
+    return NULL;
 }
 
 /* VALIDATION. */
@@ -292,7 +290,7 @@ static enum status check_values(const struct columns *columns, const struct rows
                                 const struct cell *cells, struct error *error)
 {
     for (size_t i = 0; table != NULL && i < columns->count; i++) {
-        const char *why = why_changed(&columns->column[i], table[i], &cells[i]);
+        const char *why = why_misread(&columns->column[i], table[i], &cells[i]);
         if (why != NULL) {
             struct bytes shown = utf8_cut(cells[i].text, SHOWN_BYTES);
             return error_set(error, STATUS_VALIDATION,
@@ -376,6 +374,7 @@ static enum status add_cells(const struct columns *columns, const struct cell *c
             rows->table != NULL ? rows->table[i] : (struct rows_column){0};
         status = i == 0 ? STATUS_OK : buf_append(&rows->text, "\t", 1);
         if (status == STATUS_OK && cells[i].is_set) {
+            rows->rounded += pg_type_rounds(in_table.type, &columns->column[i], &cells[i]);
             status = add_cell(&columns->column[i], in_table, &cells[i], scratch, &rows->text);
         } else if (status == STATUS_OK) {
             status = add_null(rows, i, in_table.has_default && cells[i].member == NULL);

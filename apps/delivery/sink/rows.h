@@ -33,6 +33,7 @@ struct rows {
     struct bytes *records;
     const struct item **items;
     size_t count, capacity;
+    size_t rounded;        /* values that the table stores with fewer digits */
     struct rows_gap *gaps; /* in the order of `text` */
     size_t gap_count, gap_capacity;
 };

@@ -195,6 +195,7 @@ enum status table_make_rows(struct sql *sql, const struct target *target,
     out->unmatched = &receipt->unmatched;
     out->table = table.columns;
     status = rows_make(parcel, out, receipt);
+    receipt->rounded = out->rounded;
     out->table = NULL;
     if (status != STATUS_OK) {
         return no_memory(error);

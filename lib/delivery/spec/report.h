@@ -14,15 +14,16 @@ struct report {
     uint64_t objects, object_bytes;        /* written */
     uint64_t behind_records, behind_bytes; /* not delivered yet */
     uint64_t behind_ms;                    /* age of the oldest of them, about */
-    uint64_t gaps;   /* places where records had expired or were lost before they were read */
-    uint64_t gap_ms; /* since the last of them, at least 1; 0: unknown */
+    uint64_t gaps;    /* places where records had expired or were lost before they were read */
+    uint64_t gap_ms;  /* since the last of them, at least 1; 0: unknown */
+    uint64_t rounded; /* values that a table stored with fewer digits */
     char trouble[REPORT_TROUBLE_BYTES]; /* what is tried again, and why; "" */
     char worker[REPORT_WORKER_BYTES];   /* the id of its process */
 };
 
-/* One object, without the gaps. */
+/* One object, without the gaps and rounded values. */
 void report_write(const struct report *report, struct json *json);
-/* For the controllers: the gaps follow in a second object. */
+/* For the controllers: those follow in a second object. */
 void report_write_whole(const struct report *report, struct json *json);
 /* INVALID, NO_MEMORY. */
 NODISCARD enum status report_parse(struct bytes body, struct report *out);
