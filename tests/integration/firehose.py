@@ -181,8 +181,9 @@ def expressions(rig):
     expect("256 MiB" in failed()[7] and failed()[9] == "no" and "5 seconds" in failed()[8], failed())
     refused("InvalidArgumentException", "uses env", create, name="x", value="{kind: env.HOME, size: 1}")
     refused("InvalidArgumentException", "no function nothing", create, name="x", value="{kind: .a | nothing, size: .n}")
-    create("wrong", "{kind: .a | ltrimstr, size: .n}")
-    wait_until(lambda: "ltrimstr/0 is not defined" in rig.cluster.run("weirctl", "delivery", "list").stdout, 20,
+    refused("InvalidArgumentException", "cannot compile", create, name="x", value="{kind: .a size: .n}")
+    create("wrong", "{kind: (def f(x): x; f), size: .n}")
+    wait_until(lambda: "f/0 is not defined" in rig.cluster.run("weirctl", "delivery", "list").stdout, 20,
                "nobody says that jq does not understand an expression")
     for name in "sorted", "wrong":
         rig.firehose.delete_delivery_stream(DeliveryStreamName=name)

@@ -51,7 +51,7 @@ def test_queries_mean_what_they_mean_to_jq(rig):
     record = b'{"user": "ann", "n": 1.0, "env": "prod", "detail": {"name": "bob", "first name": "cy"}}'
     cases = {"{\r\n\tk :\t.user\r\n}": "ann", "{user} | {k: .user}": "ann", ".detail | {k: .name}": "bob", "{env, k: .env}": "prod",
              '# who\n{"k": .detail["first name"]}': "cy", "{k: .user, k: .env}": "prod", "{k: (.n | tostring)}": "1",
-             f"{{k: (now - {int(time.time())} | fabs < 3600)}}": "true"}
+             f"{{k: (now - {int(time.time())} | fabs < 3600)}}": "true", "{\r\n\tuser, # who\r\n\tk: .env[0:2]\r\n}": "pr"}
     for number, text in enumerate(cases):
         create(rig, f"q{number}", "!{partitionKeyFromQuery:k}/", [query(text)])
         put(rig, f"q{number}", record)

@@ -215,6 +215,9 @@ static bool begin(jq_state *jq, struct buf *text, struct buf *out)
     if (!read_text(text)) {
         return false;
     }
+    for (size_t i = 0; i < text->size; i++) { /* jq 1.6 does not take CR for white space */
+        text->data[i] = text->data[i] == '\r' ? '\n' : text->data[i];
+    }
     jq_set_error_cb(jq, keep_message, &why);
     limit_time(SECONDS);
     bool good = jq_compile(jq, (const char *)text->data) != 0;

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "lib/delivery/spec/jq_syntax.h"
 #include "lib/delivery/spec/path.h"
 
 enum { DEPTH_MAX = 64 };
@@ -27,28 +28,6 @@ static const char *const outside[] = {"localtime",
                                       "input_line_number",
                                       "get_search_list",
                                       "$__prog_args"};
-
-/* Keywords, and the built-in functions of jq 1.6 to 1.8; each between blanks. */
-static const char known[] =
-    " and as break catch def elif else end false foreach if label null or reduce then true try "
-    "IN INDEX JOIN abs acos acosh add all any arrays ascii_downcase ascii_upcase asin asinh "
-    "atan atan2 atanh booleans bsearch builtins capture cbrt ceil combinations contains "
-    "copysign cos cosh debug del delpaths drem empty endswith env erf erfc error exp exp10 exp2 "
-    "explode expm1 fabs fdim finites first flatten floor fma fmax fmin fmod format frexp "
-    "from_entries fromdate fromdateiso8601 fromjson fromstream gamma get_jq_origin "
-    "get_prog_origin get_search_list getpath gmtime group_by gsub halt halt_error has "
-    "have_decnum have_literal_numbers hypot implode in index indices infinite input "
-    "input_filename input_line_number inputs inside isempty isfinite isinfinite isnan isnormal "
-    "iterables j0 j1 jn join keys keys_unsorted last ldexp leaf_paths length lgamma lgamma_r "
-    "limit localtime log log10 log1p log2 logb ltrim ltrimstr map map_values match max max_by "
-    "min min_by mktime modf modulemeta nan nearbyint nextafter nexttoward normals not now nth "
-    "nulls numbers objects path paths pick pow pow10 range recurse recurse_down remainder "
-    "repeat reverse rindex rint round rtrim rtrimstr scalars scalars_or_empty scalb scalbln "
-    "scan select setpath significand sin sinh skip sort sort_by split splits sqrt startswith "
-    "stderr strflocaltime strftime strings strptime sub tan tanh test tgamma to_entries "
-    "toboolean todate todateiso8601 tojson tonumber tostream tostring transpose trim trimstr "
-    "trunc truncate_stream type unique unique_by until utf8bytelength values walk while "
-    "with_entries y0 y1 yn ";
 
 /* What is open, the innermost last: the bracket that ends it, '"' for a text, and 'i' for an
  * expression in a text, which ends with a bracket. */
@@ -89,7 +68,7 @@ static bool step(const char **at, struct nest *nest)
         return c != '"' || leave(nest, '"');
     }
     if (c == '#') {
-        *at += strcspn(*at, "\n");
+        *at += strcspn(*at, "\r\n");
     }
     return c == '"'                           ? enter(nest, '"')
            : c == '('                         ? enter(nest, ')')
@@ -116,10 +95,18 @@ size_t expression_length(const char *text)
     return nest.depth == 0 ? (size_t)(at - text) : SIZE_MAX;
 }
 
-/* The first keyword, function, variable or number that `matches`; empty if there is none. Names of
+static bool looks_outside(struct bytes word)
+{
+    bool found = false;
+    for (size_t i = 0; i < sizeof(outside) / sizeof(outside[0]); i++) {
+        found |= bytes_equal(word, bytes_of_string(outside[i]));
+    }
+    return found;
+}
+
+/* The first keyword, function, variable or number that looks outside; empty if there is none. Names of
  * fields and of @formats are skipped. */
-static struct bytes find_word(const char *text,
-                              bool (*matches)(const char *text, struct bytes word))
+static struct bytes find_outside(const char *text)
 {
     struct nest nest = {0};
     char before = '\0'; /* the last character that is no blank and in no word */
@@ -139,7 +126,7 @@ static struct bytes find_word(const char *text,
         }
         bool is_name = nest.depth > 0 && nest.open[nest.depth - 1] == '}' &&
                        (before == '{' || before == ',') && *at != '$'; /* {env: .a}, {env} */
-        if (!is_name && matches(text, bytes_of(at, length))) {
+        if (!is_name && looks_outside(bytes_of(at, length))) {
             return bytes_of(at, length);
         }
         before = '\0';
@@ -148,48 +135,9 @@ static struct bytes find_word(const char *text,
     return (struct bytes){0};
 }
 
-static bool looks_outside(const char *text, struct bytes word)
+enum status expression_check_program(const char *text, struct error *error)
 {
-    (void)text;
-    bool found = false;
-    for (size_t i = 0; i < sizeof(outside) / sizeof(outside[0]); i++) {
-        found |= bytes_equal(word, bytes_of_string(outside[i]));
-    }
-    return found;
-}
-
-/* Whether the first `size` bytes of the text have the word, with or without a $ before it. */
-static bool has_word(const char *text, size_t size, struct bytes word)
-{
-    for (size_t at = 1; at + word.size <= size; at++) {
-        if (memcmp(text + at, word.data, word.size) == 0 && !is_word(text[at + word.size]) &&
-            (text[at - 1] == '$' || !is_word(text[at - 1]))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Scopes are ignored: the name and the parameters of any `def` count everywhere. */
-static bool is_undefined(const char *text, struct bytes word)
-{
-    bool is_defined = isalpha(word.data[0]) == 0 || has_word(known, sizeof(known) - 1, word);
-    for (const char *at = strstr(text, "def"); at != NULL && !is_defined;
-         at = strstr(at + 1, "def")) {
-        is_defined = isspace((unsigned char)at[3]) != 0 && has_word(at, strcspn(at, ":"), word);
-    }
-    return !is_defined;
-}
-
-enum status expression_check_functions(const char *text, struct error *error)
-{
-    struct bytes word =
-        path_check(text, NULL) == STATUS_OK ? (struct bytes){0} : find_word(text, is_undefined);
-    const char *name = (const char *)word.data;
-    return word.size == 0 ? STATUS_OK
-                          : error_set(error, STATUS_INVALID,
-                                      "jq has no function %.*s (a field is written .%.*s), in '%s'",
-                                      (int)word.size, name, (int)word.size, name, text);
+    return path_check(text, NULL) == STATUS_OK ? STATUS_OK : jq_syntax_check(text, error);
 }
 
 enum status expression_check(const char *text, struct error *error)
@@ -203,7 +151,7 @@ enum status expression_check(const char *text, struct error *error)
                          "'%s' is not a jq expression, such as .user.id or .ts|strftime(\"%%Y\")",
                          text);
     }
-    struct bytes word = find_word(text, looks_outside);
+    struct bytes word = find_outside(text);
     return word.size == 0
                ? STATUS_OK
                : error_set(error, STATUS_INVALID,

@@ -15,5 +15,5 @@ size_t expression_length(const char *text);
  * sentence. Whether jq understands it is for the worker to say. */
 NODISCARD enum status expression_check(const char *text, struct error *error);
 
-/* INVALID, naming it, if the expression calls a function that neither it nor jq defines. */
-NODISCARD enum status expression_check_functions(const char *text, struct error *error);
+/* INVALID if it has a syntax error, or calls a function that neither it nor jq defines. */
+NODISCARD enum status expression_check_program(const char *text, struct error *error);

@@ -106,9 +106,9 @@ static enum status check_name(const struct spec *spec, enum spec_prefix which, b
 enum status spec_check_usable(const struct spec *spec, struct error *error)
 {
     enum status status = check_keys(spec, error);
-    status = status == STATUS_OK ? expression_check_functions(spec->query, error) : status;
+    status = status == STATUS_OK ? expression_check_program(spec->query, error) : status;
     for (size_t i = 0; i < spec->key_count && status == STATUS_OK; i++) {
-        status = expression_check_functions(spec->keys[i].path, error);
+        status = expression_check_program(spec->keys[i].path, error);
     }
     for (int which = 0; which <= SPEC_PREFIX_BACKUP && status == STATUS_OK; which++) {
         status = check_name(spec, (enum spec_prefix)which, false, error);

@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "lib/delivery/spec/jq_syntax.h"
 #include "tests/support/test.h"
 
 TEST(an_expression_ends_at_a_comma_of_its_own)
@@ -56,10 +57,30 @@ TEST(undefined_functions_are_found)
                                       "def lowered: .; .default | lower"};
     struct error error;
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-        assert_int_equal(expression_check_functions(good[i], &error), STATUS_OK);
+        assert_int_equal(expression_check_program(good[i], &error), STATUS_OK);
     }
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        assert_int_equal(expression_check_functions(bad[i], &error), STATUS_INVALID);
+        assert_int_equal(expression_check_program(bad[i], &error), STATUS_INVALID);
         assert_non_null(strstr(error.text, "no function lower "));
+    }
+}
+
+TEST(what_jq_cannot_compile_is_rejected)
+{
+    static const char *const good[] = {
+        "{\r\n\tregion, # why\r\n\tyear: .time[0:4],\r\n}",
+        "try (.a.\"b c\"[-1]? // .5) catch \"x\"",
+        "reduce .[] as [$a] (0; . + $a) | @text \"\\(.)\"",
+        "label $out | if . then . elif .end then 1 else break $out end"};
+    static const char *const bad[] = {
+        "{a: .a b: .b}", ".a |",      "{a: 'x'}", "if .a then 1 else 2",
+        ".a && .b",      "$.user.id", "$user",    ".a | ltrimstr",
+        "test(\"\\d\")", ".a.",       "{a = .a}"};
+    struct error error;
+    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+        assert_int_equal(jq_syntax_check(good[i], &error), STATUS_OK);
+    }
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        assert_int_equal(jq_syntax_check(bad[i], &error), STATUS_INVALID);
     }
 }
