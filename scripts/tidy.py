@@ -144,7 +144,7 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
 # Further public headers of other folders.
 PUBLIC = ("lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
-          "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/state/db/restored.h",
+          "client/admin/empty_shard.h", "controller/active/sizes.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",

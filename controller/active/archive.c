@@ -13,6 +13,8 @@
 #include "base/random.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive/wire.h"
+#include "proto/schema/archive_rules.h"
+#include "proto/schema/command_version.h"
 
 enum {
     GONE_MS = 3000,
@@ -43,7 +45,7 @@ static struct archive *own(const struct controller *c)
 
 static bool has_recoveries(const struct controller *c)
 {
-    return watch_settings(c->watch)->command_version >= ARCHIVE_RECOVERY_COMMAND;
+    return watch_settings(c->watch)->command_version >= COMMAND_VERSION_5;
 }
 
 const struct archive_worker *archive_workers(const struct controller *c, size_t *out_count)

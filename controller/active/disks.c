@@ -9,6 +9,7 @@
 #include "base/minmax.h"
 #include "controller/active/duty.h"
 #include "controller/state/row.h"
+#include "proto/schema/command_version.h"
 
 enum {
     COMMAND_WITH_GROUPS = 4,
@@ -265,7 +266,7 @@ static void record_low_disks(struct controller *c)
     size_t count = 0;
     const struct db_broker *rows = watch_brokers(c->watch, &count);
     AUTO(free_pointer) uint64_t *entries = calloc(count * DISKS_MAX + 1, sizeof(*entries));
-    if (entries == NULL || settings == NULL || settings->command_version < PLACEMENT_COMMAND) {
+    if (entries == NULL || settings == NULL || settings->command_version < COMMAND_VERSION_5) {
         return;
     }
     Weir__CmdLowDisks low = WEIR__CMD_LOW_DISKS__INIT;

@@ -8,6 +8,7 @@
 #include "controller/state/keyring.h"
 #include "controller/state/secret/secret.h"
 #include "lib/access/keys.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 enum {
@@ -16,7 +17,6 @@ enum {
     KEYS_AT_ONCE = 100,
     PASSES = 4,
     DROP_WEIGHT = 5000,
-    AVOIDING_COMMAND = 5, /* the version of commands that has avoided_ledgers */
 };
 
 /* A pass over the rows begins when the ring changes, and is repeated until it finds
@@ -50,7 +50,7 @@ void queues_prepare(const struct controller *c, Weir__CmdQueue *command)
         command->topic->subscriptions_max = topics->subscriptions_max;
         command->topic->bytes_max = topics->bytes;
     }
-    if (command_version_is_known(c, AVOIDING_COMMAND)) {
+    if (command_version_is_known(c, COMMAND_VERSION_5)) {
         command->avoided_ledgers = ledgers_damaged(c, &command->n_avoided_ledgers);
     }
     command->seed = random_u64();
@@ -115,7 +115,7 @@ static void retry_keys(struct controller *c, struct key_pass *pass)
     command.retry_keys = ids;
     command.topic = pass->of_topics ? &topic : NULL;
     command.follow_aliases = pass->follows_aliases;
-    if (pass->follows_aliases && watch_settings(c->watch)->command_version < KEYS_COMMAND) {
+    if (pass->follows_aliases && watch_settings(c->watch)->command_version < COMMAND_VERSION_5) {
         return;
     }
     if (!pass->is_running && (pass->is_needed || pass->ring_version != ring_version)) {

@@ -9,6 +9,7 @@
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/core/lag/lag.h"
+#include "proto/schema/command_version.h"
 
 enum {
     EVERY_MS = 2000,
@@ -291,7 +292,7 @@ static uint64_t tick(struct controller *c)
     struct topic_space *all = duty_state(c, DUTY_TOPIC_SPACE);
     /* A stream that a backup shows as abandoned may have got new topics since. */
     if (db_topic_totals(c->db)->bytes == 0 || controller_awaits_escrow(c) ||
-        watch_settings(c->watch)->command_version < COMMAND_TOPIC_SPACE_SINCE ||
+        watch_settings(c->watch)->command_version < COMMAND_VERSION_5 ||
         !expiry_clock_is_confirmed(c, controller_clock_ms(c))) {
         return controller_now(c) + EVERY_MS;
     }

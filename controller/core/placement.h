@@ -15,8 +15,6 @@
 #include "base/limits.h"
 #include "base/status.h"
 
-enum { PLACEMENT_COMMAND = 5 }; /* the version of commands since which it knows free space */
-
 /* A new shard goes to a disk only if none with a lower value would do. */
 enum placement_space { PLACEMENT_AMPLE, PLACEMENT_LOW, PLACEMENT_FULL };
 

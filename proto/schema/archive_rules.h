@@ -6,9 +6,6 @@
 
 #include "proto/schema/metadata.pb-c.h"
 
-/* The version of commands that has recoveries, undoing and the generations of restores. */
-enum { ARCHIVE_RECOVERY_COMMAND = 5 };
-
 /* As `before` of a RECOVER_SHARD: all records are given up, and the shard starts empty. */
 #define ARCHIVE_BEFORE_ALL UINT64_MAX
 

@@ -13,7 +13,6 @@
 enum {
     KEY_LABEL_BYTES = 512,
     FOREIGN_KEYS_MAX = 64, /* of a part; ANY_KEY stands for further ones */
-    KEYS_COMMAND = 5,      /* the version of commands since which rows record former keys */
 };
 #define ANY_KEY "*"
 

@@ -4,13 +4,13 @@
 #include "base/cleanup.h"
 #include "base/trace.h"
 #include "broker/cluster/controllers/internal.h"
+#include "proto/schema/command_version.h"
 
 enum {
     POLL_TIMEOUT_MS = 30000,
     REJECTED_MS = 1000,
     FAILED_MS = 10000,
     SLACK_BYTES = 1024 * 1024, /* of replaced rows, besides the size of a new copy */
-    ESCROW_COMMAND = 5,        /* the version of commands whose controllers know ESCROW */
 };
 
 static struct net_loop *loop_of(const struct escrow *e)
@@ -130,7 +130,7 @@ void escrow_poll(struct escrow *e)
     }
     /* A restore is offered all that has arrived. */
     bool is_due = settings->escrow_above != 0 ? e->unwritten_count == 0
-                                              : settings->command_version >= ESCROW_COMMAND &&
+                                              : settings->command_version >= COMMAND_VERSION_5 &&
                                                     e->unwritten_count < ESCROW_UNWRITTEN_MAX &&
                                                     net_now_ms(loop_of(e)) >= e->not_before_ms;
     if (session == NULL || e->polled != NULL || !is_due) {

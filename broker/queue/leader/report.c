@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "broker/queue/leader/internal.h"
 #include "lib/access/keys.h"
+#include "proto/schema/command_version.h"
 
 enum {
     REPORT_TIMEOUT_MS = 3000,
@@ -119,7 +120,7 @@ static void add_keys(struct report *r, const struct catalog_part *part,
     }
     uint32_t count = (uint32_t)min_u64(state->foreign_key_count - listed, KEYS_MAX - r->key_count);
     Weir__QueueLoads__Part *entry =
-        (has_news || count > 0) && route_settings(route)->command_version >= KEYS_COMMAND
+        (has_news || count > 0) && route_settings(route)->command_version >= COMMAND_VERSION_5
             ? entry_for(r, part->queue, part->id)
             : NULL;
     if (entry != NULL) {
@@ -186,7 +187,7 @@ static void add_empty_entrance(struct report *r, const struct catalog_part *part
         catalog_topic_get(r->leadership->set->options.catalog, part->row->topic);
     bool has_room = r->message->n_parts < PARTS_MAX / 2; /* the rest is for orders */
     bool is_understood =
-        route_settings(r->leadership->set->options.route)->command_version >= KEYS_COMMAND;
+        route_settings(r->leadership->set->options.route)->command_version >= COMMAND_VERSION_5;
     Weir__QueueLoads__Part *entry =
         has_room && is_understood && topic != NULL && topic->deleted_ms != 0
             ? entry_for(r, part->queue, part->id)

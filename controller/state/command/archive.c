@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "controller/state/command/attributes.h"
 #include "lib/archive/wire.h"
+#include "proto/schema/command_version.h"
 
 static bool read_change(const Weir__ArchiveChange *in, struct archive_change *out,
                         struct db_result *result)
@@ -32,7 +33,8 @@ static struct archive_context context_of(struct db *db, const Weir__ArchiveSetti
         .keep_ms = archive->keep_ms,
         .retention_ms = (uint64_t)archive_stream_kept_hours(db, &stream) * 3600 * 1000,
         .new_lease = raises_lease ? db_lease_number_take(db) : 0,
-        .repairs_lost = change->kind == ARCHIVE_REPAIRED && command_has_reached(db, 5),
+        .repairs_lost =
+            change->kind == ARCHIVE_REPAIRED && command_has_reached(db, COMMAND_VERSION_5),
     };
 }
 
@@ -112,7 +114,7 @@ static void change_row(struct db *db, Weir__ClusterSettings *settings,
         return;
     }
     archive_take_generation(db, settings, change.generation);
-    if (row.state == ARCHIVE_RESTORING && settings->command_version >= ARCHIVE_RECOVERY_COMMAND) {
+    if (row.state == ARCHIVE_RESTORING && settings->command_version >= COMMAND_VERSION_5) {
         archive_check_seal(db, &row);
     }
     if (change.kind == ARCHIVE_RESUME && !archive_resume(db, &row, settings->archive, in, result)) {

@@ -8,6 +8,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "lib/delivery/spec/target.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 enum { BUCKET_MAX = 255, LOCAL_S_MAX = COMMAND_RETENTION_HOURS_MAX * 3600 };
@@ -142,7 +143,7 @@ static void set(struct request *r)
         (moves && is_in_use(r, "the archive's target, bucket and prefix cannot change"))) {
         return;
     }
-    if (old->n_old_lines > 0 && r->settings->command_version >= ARCHIVE_RECOVERY_COMMAND) {
+    if (old->n_old_lines > 0 && r->settings->command_version >= COMMAND_VERSION_5) {
         next.longest_lag_ms = max_u64(old->longest_lag_ms, old->lag_ms);
     }
     if (moves) { /* nothing of its lines is at the new place */
@@ -247,7 +248,7 @@ static void stream_on(struct request *r)
         return;
     }
     Weir__StreamAttributes__Plaintext before = a->archive_plaintext;
-    if ((is_new || r->in->allow_clear) && command_has_reached(r->db, KEYS_COMMAND)) {
+    if ((is_new || r->in->allow_clear) && command_has_reached(r->db, COMMAND_VERSION_5)) {
         a->archive_plaintext = r->in->allow_clear ? WEIR__STREAM_ATTRIBUTES__PLAINTEXT__ALLOWED
                                                   : WEIR__STREAM_ATTRIBUTES__PLAINTEXT__REFUSED;
     }

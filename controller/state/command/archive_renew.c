@@ -12,6 +12,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/place.h"
 #include "lib/delivery/spec/target.h"
+#include "proto/schema/command_version.h"
 #include "proto/wire/batch.h"
 
 enum { RUNS_PER_GENERATION = 10000 };
@@ -121,7 +122,7 @@ void archive_renew(struct db *db)
         pause_definitions(db);
         settings->definitions_revision++;
     }
-    if (settings->command_version >= ARCHIVE_RECOVERY_COMMAND) {
+    if (settings->command_version >= COMMAND_VERSION_5) {
         archive->restored_index = db_meta(db)->applied_index - DB_RENEW_ENTRIES;
         if (is_whole) {
             db_archive_lose_disks(db);

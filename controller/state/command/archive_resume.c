@@ -9,6 +9,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/empty_shard.h"
 #include "controller/state/command/place.h"
+#include "proto/schema/command_version.h"
 #include "proto/wire/batch.h"
 
 enum { EMPTY_SHIFT = 40, EMPTY_GENERATION_MAX = 255 };
@@ -168,7 +169,7 @@ bool archive_resume(struct db *db, struct archive_row *row, const Weir__ArchiveS
     CHECK(shard.phase != DB_SHARD_DELETED && shard.cfg.voter_count == 0);
     const struct db_resume resume = {
         .shard = shard.id, .is_closed = stays_closed(&shard, &row->tip), .is_restored = true};
-    bool has_recoveries = command_has_reached(db, ARCHIVE_RECOVERY_COMMAND);
+    bool has_recoveries = command_has_reached(db, COMMAND_VERSION_5);
     if (has_recoveries && db_stream_has_drops(db, (uint32_t)(shard.id >> 32))) {
         command_refuse(result, STATUS_UNAVAILABLE, "brokers are still removing the old replicas");
         return false;

@@ -13,6 +13,8 @@
 #include "controller/state/command/place.h"
 #include "lib/archive/wire.h"
 #include "lib/delivery/spec/spec.h"
+#include "proto/schema/archive_rules.h"
+#include "proto/schema/command_version.h"
 #include "proto/wire/batch.h"
 
 /* ---- retention ---- */
@@ -36,7 +38,7 @@ bool archive_note_retention(struct db *db, const struct db_stream *stream,
                             Weir__StreamAttributes *attributes, uint32_t hours)
 {
     if (attributes->archive_local_s == 0 || hours >= stream->retention_hours ||
-        !command_has_reached(db, ARCHIVE_RECOVERY_COMMAND)) {
+        !command_has_reached(db, COMMAND_VERSION_5)) {
         return false;
     }
     attributes->archive_former_hours = archive_stream_kept_hours(db, stream);
@@ -113,7 +115,7 @@ static void raise_run(const struct db_application *application, void *context)
 void archive_save_stream(struct db *db, const struct db_stream *stream)
 {
     if (archive_stream_since_ms(db, stream->id) == 0 ||
-        !command_has_reached(db, ARCHIVE_RECOVERY_COMMAND)) {
+        !command_has_reached(db, COMMAND_VERSION_5)) {
         return;
     }
     AUTO(arena_release) struct arena arena = {0};

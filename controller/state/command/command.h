@@ -46,7 +46,6 @@ enum {
     COMMAND_CHECKPOINT_ITEMS_MAX = 1000,
 
     COMMAND_TOPIC_SLICES_MAX = 64,
-    COMMAND_TOPIC_SPACE_SINCE = 5, /* the version with CmdTopic.free, and streams for archives */
     COMMAND_TOPIC_SHARDS_MAX = 64, /* of a new stream */
     COMMAND_QUEUE_PARTS_MAX = 32,  /* of a layout */
     COMMAND_QUEUE_CLOCK_MS = 500,  /* by how much a broker's clock may differ from cluster time */

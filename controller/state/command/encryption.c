@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "controller/state/command/stream_control.h"
 #include "controller/state/keyring.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 /* A key whose successor is so old encrypts no record that is still kept. Only an archived stream has
@@ -92,7 +93,7 @@ static bool is_same_key(struct control *c, const Weir__RingKey *key)
 static bool keep_key_name(struct control *c)
 {
     const Weir__StreamAttributes *a = c->attributes;
-    size_t count = command_has_reached(c->db, KEYS_COMMAND) ? a->n_data_keys : 0;
+    size_t count = command_has_reached(c->db, COMMAND_VERSION_5) ? a->n_data_keys : 0;
     for (size_t i = 0; i < count; i++) {
         if (a->data_keys[i]->key_name[0] == '\0' &&
             !text_set(&a->data_keys[i]->key_name, a->key_id)) {
@@ -106,7 +107,7 @@ static bool may_stop(struct control *c)
 {
     if (c->attributes->archive_local_s == 0 ||
         c->attributes->archive_plaintext == WEIR__STREAM_ATTRIBUTES__PLAINTEXT__ALLOWED ||
-        !command_has_reached(c->db, KEYS_COMMAND)) {
+        !command_has_reached(c->db, COMMAND_VERSION_5)) {
         return true;
     }
     command_refuse(

@@ -9,6 +9,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
 #include "controller/state/row.h"
+#include "proto/schema/command_version.h"
 
 static void add_alive(const struct db_broker *broker, void *context)
 {
@@ -118,7 +119,7 @@ static void take_turn(const struct placement_broker *broker, struct placement_di
 
 void place_load_evenly(struct db *db, struct place *place)
 {
-    bool takes_turns = command_has_reached(db, PLACEMENT_COMMAND);
+    bool takes_turns = command_has_reached(db, COMMAND_VERSION_5);
     load_brokers(db, place);
     for (uint32_t i = 0; i < place->count && !place->failed; i++) {
         struct placement_disks *disks = &place->disks[i];

@@ -7,6 +7,7 @@
 #include "controller/state/command/place.h"
 #include "controller/state/command/queues.h"
 #include "controller/state/keyring.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 enum {
@@ -231,7 +232,7 @@ bool queue_layout_add(struct queue_change *c, Weir__QueueRow *row, uint32_t part
     layout->dedicated = parts > 0;
     kind.queue = layout->dedicated ? row->id : 0;
     bool makes_way = strcmp(newest_ledger(c, row).key, kind.key) != 0 &&
-                     command_has_reached(c->db, KEYS_COMMAND);
+                     command_has_reached(c->db, COMMAND_VERSION_5);
     if (!may_add(c, row, count, makes_way) || !add_parts(c, layout, &kind, count)) {
         return false;
     }

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 enum { SQS_NAME_MAX = 80 };
@@ -256,7 +257,7 @@ static void create(struct queue_change *c, Weir__QueueResult *out)
 
 void queue_keep_key_name(struct queue_change *c, char **key_name, const char *former)
 {
-    if ((*key_name)[0] == '\0' && command_has_reached(c->db, KEYS_COMMAND)) {
+    if ((*key_name)[0] == '\0' && command_has_reached(c->db, COMMAND_VERSION_5)) {
         *key_name = queue_text(c, former);
     }
 }

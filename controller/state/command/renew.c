@@ -13,7 +13,6 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
 #include "controller/state/command/internal.h"
-#include "controller/state/db/restored.h"
 
 /* Who has no replica any more must not make an empty one (R14). */
 static void all_made(struct db_config *cfg)

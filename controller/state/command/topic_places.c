@@ -8,13 +8,14 @@
 #include "controller/state/command/place.h"
 #include "controller/state/command/topics.h"
 #include "controller/state/keyring.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 enum {
     ALL_SLICES_MAX = 256, /* of all streams: each is an application */
     ARCHIVES_MAX = 128,   /* streams with `archive_of`, beside those */
     PLACES_MAX = 512,     /* of a topic */
-    OLD_PLACES_MAX = 16,  /* before KEYS_COMMAND */
+    OLD_PLACES_MAX = 16,  /* before COMMAND_VERSION_5 */
     SPARE_HOURS = 1,      /* for dead letters, after the retention */
     ENTRANCE_RETENTION_S = 14 * 24 * 3600,
     ENTRANCE_MESSAGE_BYTES = 2 * 1024 * 1024,
@@ -71,7 +72,7 @@ static bool has_room_for_archive(struct queue_change *c)
          s = db_topic_stream_seek(c->db, s->stream + 1, &c->arena)) {
         count += s->archive_of != 0;
     }
-    if (count >= ARCHIVES_MAX || !command_has_reached(c->db, COMMAND_TOPIC_SPACE_SINCE)) {
+    if (count >= ARCHIVES_MAX || !command_has_reached(c->db, COMMAND_VERSION_5)) {
         return false;
     }
     place_load(c->db, &alive);
@@ -174,7 +175,7 @@ bool topic_place(struct queue_change *c, Weir__TopicRow *row, uint32_t slices, b
             ALL_SLICES_MAX);
     }
     bool moves = row->n_places == 0 || row->places[row->n_places - 1]->stream != stream->stream;
-    int places_max = command_has_reached(c->db, KEYS_COMMAND) ? PLACES_MAX : OLD_PLACES_MAX;
+    int places_max = command_has_reached(c->db, COMMAND_VERSION_5) ? PLACES_MAX : OLD_PLACES_MAX;
     if (moves && row->n_places >= (size_t)places_max) {
         return QUEUE_REJECT(
             c, STATUS_LIMIT,

@@ -29,6 +29,7 @@
 #include "controller/state/db/file.h"
 #include "controller/state/db/queues.h"
 #include "controller/state/db/rights.h"
+#include "controller/state/db/secrets.h"
 #include "controller/state/db/topics.h"
 #include "lib/dynamodb/key.h"
 #include "proto/schema/balance.pb-c.h"
@@ -42,10 +43,7 @@ enum {
     DB_REQUESTS_MAX = 65536,                 /* results kept for retries … */
     DB_REQUEST_AGE_MS = 24 * 60 * 60 * 1000, /* … and for how long, in cluster time */
     DB_PRODUCER_BLOCK = 1 << 20,             /* producer ids given out at a time */
-    DB_KEY_ID_BYTES = 33,                    /* of access keys, with their zero */
-    DB_KEY_NAME_BYTES = 65,
-    DB_SEALED_MAX = 160,       /* an encrypted secret */
-    DB_LEASE_NAME_BYTES = 129, /* of applications and workers, with their zero */
+    DB_LEASE_NAME_BYTES = 129,               /* of applications and workers, with their zero */
     DB_INCARNATION_BYTES = 16,
 };
 
@@ -137,6 +135,9 @@ bool db_is_to_be_renewed(const struct db *db);
  * backup is restored a second time. */
 void db_renew_numbers(struct db *db);
 uint32_t db_renewed_epoch(const struct db *db, uint32_t epoch); /* after `epoch` */
+/* The same for db_lease_number_take(), 2^16 for every second; before db_escrow_take_due(). False, and
+ * nothing is done: a release up to bc0af23f has restored the backup, and its entry applies as it did. */
+bool db_renew_lease_numbers(struct db *db);
 
 /* No shard has been led since the restore: brokers may still tell which replicas have moved since
  * the backup. */
@@ -359,35 +360,6 @@ bool db_restored_waits(struct db *db, uint32_t broker, uint64_t *out_version);
 void db_restored_told(struct db *db, uint32_t broker);
 /* Up to `max` of them, ascending; returns how many. */
 size_t db_restored_each(struct db *db, uint32_t *out_brokers, size_t max);
-
-/* Not in the image: brokers ask for what is derived from them. */
-struct db_key {
-    char id[DB_KEY_ID_BYTES], name[DB_KEY_NAME_BYTES];
-    bool enabled;
-    uint64_t created_ms;
-    uint8_t sealed[DB_SEALED_MAX];
-    uint32_t sealed_bytes;
-};
-bool db_key_get(struct db *db, const char *id, struct db_key *out);
-void db_key_put(struct db *db, const struct db_key *key);
-bool db_key_delete(struct db *db, const char *id); /* whether it was there */
-uint64_t db_key_count(struct db *db);
-/* Ascending by id. */
-void db_key_each(struct db *db, void (*visit)(const struct db_key *key, void *context),
-                 void *context);
-void db_token_key_add(struct db *db, struct bytes sealed);
-/* The key ring. NULL: there is no such key, or memory ran out (then db_commit() will not commit).
- */
-Weir__RingKey *db_ring_get(struct db *db, const char *id);
-void db_ring_put(struct db *db, const Weir__RingKey *key);
-void db_ring_delete(struct db *db, const char *id);
-/* Ascending by id. The visitor must not use the ring. */
-void db_ring_each(struct db *db, void (*visit)(const Weir__RingKey *key, void *context),
-                  void *context);
-/* Newest first. */
-void db_token_key_each(struct db *db,
-                       void (*visit)(uint32_t id, struct bytes sealed, void *context),
-                       void *context);
 
 /* ---- consumer leases (docs/using/leases.md) ---- */
 

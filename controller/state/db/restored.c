@@ -1,7 +1,5 @@
 /* What is left to be learnt after a backup was restored (db_renew()), and the settings of automatic
  * balancing: rows that no other row refers to. */
-#include "controller/state/db/restored.h"
-
 #include "controller/state/db/internal.h"
 
 const char *const db_schema_balance =

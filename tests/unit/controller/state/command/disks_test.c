@@ -1,6 +1,7 @@
 /* Brokers with several disks, as rows: R14 and R16 for each disk. */
 
 #include "controller/state/command/place.h"
+#include "proto/schema/command_version.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/rows.h"
 
@@ -219,7 +220,7 @@ TEST_IN(set_up, rows_tear_down, restored_shards_take_turns_on_the_disks_that_are
     uint32_t turns[5] = {0};
     Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
     Weir__CmdLowDisks low = WEIR__CMD_LOW_DISKS__INIT;
-    reached.version = PLACEMENT_COMMAND;
+    reached.version = COMMAND_VERSION_5;
     low.disks = &full;
     low.n_disks = 1;
     assert_int_equal(START(1, 3, {1, 2, 1}, {2, 2, 2}, {3, 0, 0}, {4, 0, 0}), STATUS_OK);

@@ -1,0 +1,42 @@
+/* Keys, and all else that is sealed under a cluster key: a part of db.h. */
+#pragma once
+
+#include "base/bytes.h"
+#include "proto/schema/keyring.pb-c.h"
+
+enum {
+    DB_KEY_ID_BYTES = 33, /* of access keys, with their zero */
+    DB_KEY_NAME_BYTES = 65,
+    DB_SEALED_MAX = 160, /* an encrypted secret */
+};
+
+struct db;
+
+/* Not in the image: brokers ask for what is derived from them. */
+struct db_key {
+    char id[DB_KEY_ID_BYTES], name[DB_KEY_NAME_BYTES];
+    bool enabled;
+    uint64_t created_ms;
+    uint8_t sealed[DB_SEALED_MAX];
+    uint32_t sealed_bytes;
+};
+bool db_key_get(struct db *db, const char *id, struct db_key *out);
+void db_key_put(struct db *db, const struct db_key *key);
+bool db_key_delete(struct db *db, const char *id); /* whether it was there */
+uint64_t db_key_count(struct db *db);
+/* Ascending by id. */
+void db_key_each(struct db *db, void (*visit)(const struct db_key *key, void *context),
+                 void *context);
+void db_token_key_add(struct db *db, struct bytes sealed);
+/* The key ring. NULL: there is no such key, or memory ran out (then db_commit() will not commit).
+ */
+Weir__RingKey *db_ring_get(struct db *db, const char *id);
+void db_ring_put(struct db *db, const Weir__RingKey *key);
+void db_ring_delete(struct db *db, const char *id);
+/* Ascending by id. The visitor must not use the ring. */
+void db_ring_each(struct db *db, void (*visit)(const Weir__RingKey *key, void *context),
+                  void *context);
+/* Newest first. */
+void db_token_key_each(struct db *db,
+                       void (*visit)(uint32_t id, struct bytes sealed, void *context),
+                       void *context);

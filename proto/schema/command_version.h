@@ -1,0 +1,6 @@
+/* A value of ClusterSettings.command_version (`command` in base/formats.h). */
+#pragma once
+
+/* The first after release bc0af23f. What controllers of that release would apply differently, or do
+ * not serve, waits until the cluster has reached it. */
+enum { COMMAND_VERSION_5 = 5 };
