@@ -199,6 +199,12 @@ static void make_way(struct queue_change *c, Weir__QueueRow *row)
     }
 }
 
+/* It may exceed ALL_PARTS_MAX: a lost part can keep the others from ever being dropped. */
+static bool is_giving_up(const struct queue_change *c)
+{
+    return c->command->lost_ledger != 0;
+}
+
 static bool may_add(struct queue_change *c, const Weir__QueueRow *row, uint32_t count,
                     bool makes_way)
 {
@@ -215,7 +221,7 @@ static bool may_add(struct queue_change *c, const Weir__QueueRow *row, uint32_t 
         return QUEUE_REJECT(c, STATUS_LIMIT, "A queue changes its layout at most %d times.",
                             LAYOUT_NUMBER_MAX);
     }
-    return all <= ALL_PARTS_MAX ||
+    return all <= ALL_PARTS_MAX || is_giving_up(c) ||
            QUEUE_REJECT(
                c, STATUS_LIMIT,
                "A queue has at most %d parts, closed ones included. Those are dropped when "
@@ -242,7 +248,9 @@ bool queue_layout_add(struct queue_change *c, Weir__QueueRow *row, uint32_t part
         layout->first_shard = db_stream_get(c->db, row->stream, &stream) ? stream.shard_count : 0;
     }
     queue_list_insert(c, &row->layouts, &row->n_layouts, row->n_layouts, layout);
-    make_way(c, row);
+    if (!is_giving_up(c)) {
+        make_way(c, row);
+    }
     return true;
 }
 
@@ -339,11 +347,8 @@ bool queue_part_give_up(struct queue_change *c, Weir__QueueRow *row, size_t layo
                             goes_whole ? "give it another key first" : "enable it first");
     }
     /* Sequence numbers rise only in a new layout. */
-    if (layout->closed_ms == 0) {
-        if (!queue_layout_add(c, row, command_queue_parts(row))) {
-            return false;
-        }
-        layout_index = row->n_layouts - 2; /* older ones may have made way */
+    if (layout->closed_ms == 0 && !queue_layout_add(c, row, command_queue_parts(row))) {
+        return false;
     }
     if (!goes_whole) {
         return replace_part(c, row, layout, index, lost);
