@@ -81,23 +81,16 @@ static bool is_less_loaded(const struct placement_broker *a, const struct placem
                                         : a->preferred < b->preferred;
 }
 
-static bool leads_better(const struct placement_broker *a, const struct placement_broker *b)
-{
-    return (a->space == PLACEMENT_FULL) != (b->space == PLACEMENT_FULL)
-               ? b->space == PLACEMENT_FULL
-               : a->preferred < b->preferred;
-}
-
 /* The next replica: the least crowded zone first, then the least loaded broker; among equals the
  * one that prefers to lead least, so that neighbours in the list do not always travel together;
- * then the lowest id. */
+ * then the lowest id. UINT32_MAX: all others are full. */
 static uint32_t choose_one(const struct placement_broker *brokers, uint32_t count,
                            const uint32_t *chosen, uint32_t chosen_count)
 {
     uint32_t best = UINT32_MAX, best_crowd = UINT32_MAX;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t c = crowd(brokers, i, chosen, chosen_count);
-        if (c == UINT32_MAX) {
+        if (c == UINT32_MAX || brokers[i].space == PLACEMENT_FULL) {
             continue;
         }
         const struct placement_broker *a = &brokers[i];
@@ -107,8 +100,31 @@ static uint32_t choose_one(const struct placement_broker *brokers, uint32_t coun
             best_crowd = c;
         }
     }
-    CHECK(best != UINT32_MAX);
     return best;
+}
+
+/* After check_possible(), only full brokers can be in the way. */
+static enum status check_space(const struct placement_broker *brokers, uint32_t count,
+                               bool fewer_zones, struct error *error)
+{
+    uint32_t chosen[REPLICAS_PER_SHARD] = {0};
+    for (uint32_t r = 0; r < REPLICAS_PER_SHARD; r++) {
+        chosen[r] = choose_one(brokers, count, chosen, r);
+        if (chosen[r] != UINT32_MAX && (fewer_zones || crowd(brokers, chosen[r], chosen, r) == 0)) {
+            continue;
+        }
+        for (uint32_t i = 0; i < count; i++) {
+            if (brokers[i].space == PLACEMENT_FULL &&
+                (fewer_zones || crowd(brokers, i, chosen, r) == 0)) {
+                return error_set(
+                    error, STATUS_PLACEMENT,
+                    "broker-%u is full: free space (weirctl space), or add a broker in zone %s",
+                    brokers[i].id, brokers[i].zone);
+            }
+        }
+        UNREACHABLE();
+    }
+    return STATUS_OK;
 }
 
 static struct placement_choice choose_shard(struct placement_broker *brokers, uint32_t count)
@@ -117,8 +133,9 @@ static struct placement_choice choose_shard(struct placement_broker *brokers, ui
     uint32_t leader = 0;
     for (uint32_t r = 0; r < REPLICAS_PER_SHARD; r++) {
         chosen[r] = choose_one(brokers, count, chosen, r);
+        CHECK(chosen[r] != UINT32_MAX);
         brokers[chosen[r]].replicas++;
-        if (leads_better(&brokers[chosen[r]], &brokers[chosen[leader]])) {
+        if (brokers[chosen[r]].preferred < brokers[chosen[leader]].preferred) {
             leader = r;
         }
     }
@@ -135,6 +152,9 @@ enum status placement_choose(struct placement_broker *brokers, uint32_t broker_c
                              struct placement_choice *out_choices, struct error *error)
 {
     enum status status = check_possible(brokers, broker_count, fewer_zones, error);
+    if (status == STATUS_OK) {
+        status = check_space(brokers, broker_count, fewer_zones, error);
+    }
     if (status != STATUS_OK) {
         return status;
     }

@@ -15,7 +15,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 
-/* A new shard goes to a disk only if none with a lower value would do. */
+/* A new shard goes to a disk only if none with a lower value would do, and never to a full one. */
 enum placement_space { PLACEMENT_AMPLE, PLACEMENT_LOW, PLACEMENT_FULL };
 
 /* An entry of ClusterSettings.low_disks. */
@@ -42,7 +42,7 @@ struct placement_choice {
 /* One choice for each of `shard_count` shards. `brokers` are those that are alive, ascending by id;
  * their counts are raised by what was chosen.
  *
- * PLACEMENT  too few brokers or domains: the sentence says what is missing and what there is. With
+ * PLACEMENT  too few brokers or domains that are not full: the sentence says what is missing. With
  *            `fewer_zones` replicas may share a domain (as few as possible do), never a broker.
  * On error the counts and the choices are untouched. */
 NODISCARD enum status placement_choose(struct placement_broker *brokers, uint32_t broker_count,

@@ -244,6 +244,9 @@ static void carry_out(struct request *r, const struct reshard_step *step, uint32
                            RESHARD_SHARDS_EVER_MAX);
             return;
         }
+        if (reshard_lacks_space(r->db, r->stream.id, step, r->result)) {
+            return;
+        }
         r->stream.state = DB_STREAM_UPDATING;
         db_reshard_put(r->db, r->stream.id, step->last ? 0 : target);
         if (!reshard_begin_step(r->db, &r->stream, step, r->result)) {

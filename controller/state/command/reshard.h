@@ -19,3 +19,6 @@ void open_shards_release(struct open_shards *open);
  * its new number of shards and is put. False: out of memory, which is the result then. */
 NODISCARD bool reshard_begin_step(struct db *db, struct db_stream *stream,
                                   const struct reshard_step *step, struct db_result *result);
+/* To be asked before it. True, and refused with the reason: a child would get a full disk. */
+bool reshard_lacks_space(struct db *db, uint32_t stream, const struct reshard_step *step,
+                         struct db_result *result);

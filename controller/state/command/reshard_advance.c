@@ -47,6 +47,38 @@ void open_shards_release(struct open_shards *open)
 
 /* ---- a step ---- */
 
+bool reshard_lacks_space(struct db *db, uint32_t stream, const struct reshard_step *step,
+                         struct db_result *result)
+{
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    AUTO(place_release) struct place place = {0};
+    if (settings == NULL || settings->n_low_disks == 0) {
+        return false;
+    }
+    place_load(db, &place);
+    if (place.failed ||
+        placement_choose(place.broker, place.count, 0, false, NULL, NULL) == STATUS_OK) {
+        return false;
+    }
+    struct db_shard parent;
+    for (size_t i = 0; i < step->count &&
+                       db_shard_get(db, db_shard_id(stream, step->child[i].parent[0]), &parent);
+         i++) {
+        for (uint32_t v = 0; v < parent.cfg.voter_count; v++) {
+            const struct db_replica *voter = &parent.cfg.voter[v];
+            if (placement_space_of(settings->low_disks, settings->n_low_disks, voter->broker,
+                                   voter->disk_gen) == PLACEMENT_FULL) {
+                command_refuse(
+                    result, STATUS_PLACEMENT,
+                    "new shards need a disk of broker-%u that is full: free space (weirctl space), or drain it",
+                    voter->broker);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool reshard_begin_step(struct db *db, struct db_stream *stream, const struct reshard_step *step,
                         struct db_result *result)
 {
@@ -236,7 +268,11 @@ static bool finish(struct db *db, struct db_stream *stream, uint32_t target,
         (command_waits_for_held(db, &waits) || archive_holds_stream(db, stream->id, &waits))) {
         return false; /* command_held_told() or the stream's last RESUME comes here again */
     }
-    if (step.count > 0) {
+    if (step.count > 0 && reshard_lacks_space(db, stream->id, &step, &waits)) {
+        /* Waiting would keep it UPDATING, and its retention could not be shortened. */
+        db_event(db, DB_TOPIC_STREAM, stream->name, "resharding of %s ended early: %s",
+                 stream->name, waits.text);
+    } else if (step.count > 0) {
         db_reshard_put(db, stream->id, step.last ? 0 : target);
         return reshard_begin_step(db, stream, &step, result);
     }

@@ -104,7 +104,8 @@ void command_scale(struct db *db, const Weir__Command *command, struct db_result
         result->status = STATUS_NO_MEMORY;
         return;
     }
-    if (!fill(&scale, in) || stream.shard_count > RESHARD_SHARDS_EVER_MAX - scale.step.count) {
+    if (!fill(&scale, in) || stream.shard_count > RESHARD_SHARDS_EVER_MAX - scale.step.count ||
+        reshard_lacks_space(db, stream.id, &scale.step, &waits)) {
         return;
     }
     stream.state = DB_STREAM_UPDATING;
