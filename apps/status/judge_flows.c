@@ -1,6 +1,7 @@
 /* The state of a flow in words, with advice. No command that it names changes any data. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "apps/status/archive.h"
 #include "apps/status/flows.h"
@@ -228,12 +229,41 @@ static void add_state(struct judge *judge, const struct phrases *p, enum flow_st
     }
 }
 
+/* False: it is a worker's role. */
+static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
+{
+    if (strcmp(flow->detail, FLOW_ROLE_RESHARD) == 0) {
+        judge_add(
+            judge, ABOUT("shards_without_children", "stream", flow->name, "weirctl shard list "),
+            PROBLEM,
+            "restore a newer backup; or split each such shard again, which gives up the records of its former children",
+            "%s (%u such shard%s)", flow->error, flow->lanes, flow->lanes == 1 ? "" : "s");
+    } else if (strcmp(flow->detail, FLOW_ROLE_ESCROW) == 0) {
+        judge_add(
+            judge, ABOUT("escrow_failing", "broker", flow->name, "weirctl broker list"), WARNING,
+            "check its disks; it retries by itself. A restore of the controllers needs these copies",
+            "%s", flow->error);
+    } else if (strcmp(flow->detail, FLOW_ROLE_RESEAL) == 0) {
+        judge_add(
+            judge, ABOUT("former_cluster_key_needed", "cluster", "", "weirctl cluster status"),
+            WARNING,
+            "keep all lines of cluster-key-file, and run every controller with the same file and release",
+            "%s", flow->error);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_archive *archive)
 {
     enum flow_state state = flow_state(flow);
     struct phrases p;
     if (flow->kind == FLOW_KIND(ARCHIVE) && flow->name[0] == '\0' && archive != NULL) {
         judge_uploads(judge, archive, state);
+        return;
+    }
+    if (flow->kind == FLOW_KIND(WORKER) && state == FLOW_FAILING && add_own_work(judge, flow)) {
         return;
     }
     write_phrases(flow, &p);

@@ -161,6 +161,16 @@ static void answered(struct session_request *request, const struct session_reply
     CONTAINER_OF(request, struct loads, request)->is_asked = false;
 }
 
+/* After a restore the controllers may take a sealed shard for open. */
+static void report_unknown_seal(const struct loads *l, const struct shard *shard)
+{
+    const struct route_shard *row =
+        shard->sealed ? route_shard(l->orders->options.route, shard->id) : NULL;
+    if (row != NULL && row->open && !row->sealing) {
+        orders_sealed(l->orders, shard, shard->seal_end, shard->last_ms);
+    }
+}
+
 /* Of the next shards that are led here; of the first ones again after the last. */
 static void add_sizes(struct loads *l, struct traffic *t)
 {
@@ -177,6 +187,7 @@ static void add_sizes(struct loads *l, struct traffic *t)
             l->sizes_from = passed - 1;
             return;
         }
+        report_unknown_seal(l, shard);
         Weir__ShardSize *out = &t->size[t->message.n_sizes];
         weir__shard_size__init(out);
         out->shard = shard->id;

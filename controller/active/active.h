@@ -10,9 +10,6 @@ struct metrics;
 struct plan_output;
 
 /* What sealed secrets are bound to. */
-#define PURPOSE_ACCESS_KEY "access key"
-#define PURPOSE_RING_KEY   "ring key"
-#define PURPOSE_TOKEN_KEY  "token key"
 
 /* False: out of memory; duties_close() follows all the same. */
 NODISCARD bool duties_open(struct controller *c);
@@ -77,6 +74,9 @@ char *topics_last_error(const struct controller *c, const uint8_t *subscription,
 uint32_t sealing_closed(const struct controller *c);
 /* True: answered, nothing may be sealed here for that. */
 bool sealing_refuses(const struct controller *c, struct session_call *call);
+/* StateHash.cluster_key: ours, and that of another controller. Also while we are not active. */
+uint64_t reseal_first_key(const struct controller *c);
+void reseal_heard(struct controller *c, uint32_t controller, uint64_t first_key);
 
 /* ---- the key ring ---- */
 

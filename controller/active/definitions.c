@@ -19,10 +19,7 @@ enum {
     REPORT_BYTES_MAX = 64 * 1024,
     REPORTS_MAX = 10000,
     LISTED_MAX = 4000,
-    SECRET_NAME_BYTES = 200
 };
-
-#define PURPOSE_DEFINITION "definition"
 
 /* ---- reports, in memory ---- */
 
@@ -152,21 +149,15 @@ static void reply_release(struct reply *reply)
     free((void *)reply->report_list);
 }
 
-static void secret_name(const Weir__Definition *row, const char *secret,
-                        char out[SECRET_NAME_BYTES])
-{
-    (void)snprintf(out, SECRET_NAME_BYTES, "%s/%s/%s", row->kind, row->name, secret);
-}
-
 /* In place: what is opened is shorter. */
 static enum status open_secrets(const struct controller *c, Weir__Definition *row)
 {
     for (size_t i = 0; i < row->n_secrets; i++) {
         ProtobufCBinaryData *value = &row->secrets[i]->value;
         uint8_t plain[SECRET_PLAIN_MAX];
-        char name[SECRET_NAME_BYTES];
+        char name[DB_SECRET_NAME_BYTES];
         size_t size = 0;
-        secret_name(row, row->secrets[i]->name, name);
+        db_secret_name(row, row->secrets[i]->name, name);
         enum status status = c->options.secrets == NULL
                                  ? STATUS_UNSUPPORTED
                                  : secret_open(c->options.secrets, PURPOSE_DEFINITION, name,
@@ -357,12 +348,12 @@ static enum status seal_secret(const struct controller *c, const Weir__Definitio
                                Weir__DefinitionSecret *secret)
 {
     uint8_t sealed[SECRET_SEALED_MAX];
-    char name[SECRET_NAME_BYTES];
+    char name[DB_SECRET_NAME_BYTES];
     size_t size = 0;
     if (secret->value.len > SECRET_PLAIN_MAX) {
         return STATUS_TOO_LARGE;
     }
-    secret_name(row, secret->name, name);
+    db_secret_name(row, secret->name, name);
     enum status status =
         secret_seal(c->options.secrets, PURPOSE_DEFINITION, name,
                     bytes_of(secret->value.data, secret->value.len), sealed, &size);

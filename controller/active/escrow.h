@@ -24,6 +24,7 @@ static inline bool escrow_has_room(const struct escrow_rows *rows)
 }
 
 void escrow_add_key(struct escrow_rows *rows, struct db *db, const char *id);
+void escrow_add_shard(struct escrow_rows *rows, const struct controller *c, uint64_t id);
 void escrow_add_stream(struct escrow_rows *rows, const struct controller *c, uint32_t id);
 /* Adds queues, topics and subscriptions above a revision. Returns the one that it has reached. */
 uint64_t escrow_add_since(struct escrow_rows *rows, struct db *db, uint64_t revision);
@@ -31,6 +32,11 @@ uint64_t escrow_add_since(struct escrow_rows *rows, struct db *db, uint64_t revi
 void escrow_sign(const struct controller *c, Weir__EscrowPage *page, struct arena *arena);
 /* Whether it is signed with any of the cluster keys. */
 bool escrow_is_authentic(const struct controller *c, const Weir__EscrowPage *page);
+
+/* ---- escrow_feed.c ---- */
+
+/* Every copy is written anew. */
+void escrow_feed_restart(struct controller *c);
 
 /* ---- escrow_return.c ---- */
 

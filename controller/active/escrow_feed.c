@@ -1,6 +1,6 @@
 /* ESCROW: each broker gets all rows, and then their changes as soon as they are applied.
  *
- * Queues, topics and subscriptions have revisions. Streams and keys have none, so a list in memory
+ * Queues, topics and subscriptions have revisions. The other rows have none, so a list in memory
  * names all of them, and then each one that changes. With a new list every copy begins anew. */
 #include <stdio.h>
 
@@ -12,11 +12,14 @@
 #include "base/random.h"
 #include "base/stream_name.h"
 #include "controller/active/escrow.h"
+#include "controller/active/flows.h"
 
 enum { POLL_MS = 10000, CHANGES_MAX = 100000 };
 
+/* One of them is set. */
 struct change {
-    uint32_t stream; /* 0: it is a key */
+    uint64_t shard;
+    uint32_t stream;
     char key[DB_RING_ID_BYTES];
 };
 
@@ -24,6 +27,11 @@ struct poll {
     struct session_call *call;
     Weir__EscrowPosition position;
     uint64_t until_ms;
+};
+
+struct failure {
+    uint32_t broker;
+    struct error why;
 };
 
 struct escrow_feed {
@@ -34,6 +42,8 @@ struct escrow_feed {
     size_t staying_keys;             /* of the former ones */
     struct poll *polls;
     size_t poll_count, poll_capacity;
+    struct failure *failures;
+    size_t failure_count, failure_capacity;
 };
 
 static struct escrow_feed *own(const struct controller *c)
@@ -52,13 +62,19 @@ static void note(struct escrow_feed *feed, struct change change)
     }
 }
 
-static void note_stream(const struct controller *c, uint32_t id, bool for_shard)
+static bool is_of_hidden_stream(const struct controller *c, uint64_t shard)
 {
-    const struct db_stream *stream = watch_stream(c->watch, id);
-    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, id);
-    if ((stream != NULL && stream_is_hidden(stream->name)) ||
-        (!for_shard && (attributes == NULL || attributes->data_key_version != 0))) {
-        note(own(c), (struct change){.stream = id});
+    const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(shard >> 32));
+    return stream != NULL && stream_is_hidden(stream->name);
+}
+
+/* A backup that has the stream has all its other shards. */
+static void note_if_resharded(const struct controller *c, const struct db_shard *shard)
+{
+    if (shard != NULL &&
+        (shard->lineage.parent_count > 0 || shard->lineage.state != DB_SHARD_OPEN) &&
+        !is_of_hidden_stream(c, shard->id)) {
+        note(own(c), (struct change){.shard = shard->id});
     }
 }
 
@@ -121,7 +137,11 @@ static void make_list(const struct controller *c)
     feed->count = feed->keys.count = 0;
     note_keys(c);
     for (size_t i = 0; i < count; i++) {
-        note_stream(c, streams[i].id, false);
+        note(feed, (struct change){.stream = streams[i].id});
+    }
+    const struct db_shard *shards = watch_shards(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        note_if_resharded(c, &shards[i]);
     }
     feed->first_count = feed->count;
 }
@@ -134,15 +154,53 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
         return;
     }
     for (size_t i = 0; i < changes->streams.count; i++) {
-        note_stream(c, (uint32_t)changes->streams.id[i], false);
+        note(feed, (struct change){.stream = (uint32_t)changes->streams.id[i]});
     }
     for (size_t i = 0; i < changes->shards.count; i++) {
-        if (i == 0 || changes->shards.id[i] >> 32 != changes->shards.id[i - 1] >> 32) {
-            note_stream(c, (uint32_t)(changes->shards.id[i] >> 32), true);
+        uint64_t id = changes->shards.id[i];
+        note_if_resharded(c, watch_shard(c->watch, id));
+        if ((i == 0 || id >> 32 != changes->shards.id[i - 1] >> 32) && is_of_hidden_stream(c, id)) {
+            note(feed, (struct change){.stream = (uint32_t)(id >> 32)});
         }
     }
     if (changes->for_archive) {
         note_keys(c);
+    }
+}
+
+void escrow_feed_restart(struct controller *c)
+{
+    own(c)->id = 0;
+    controller_wake(c);
+}
+
+/* ---- brokers that cannot store it ---- */
+
+static void note_failure(struct escrow_feed *feed, uint32_t broker, const char *error)
+{
+    for (size_t i = feed->failure_count; i-- > 0;) {
+        if (feed->failures[i].broker == broker) {
+            feed->failures[i] = feed->failures[--feed->failure_count];
+        }
+    }
+    if (error[0] != '\0' &&
+        ARRAY_ROOM(feed->failures, feed->failure_count, feed->failure_capacity)) {
+        struct failure *failure = &feed->failures[feed->failure_count++];
+        failure->broker = broker;
+        (void)error_set(&failure->why, STATUS_IO,
+                        "broker-%u cannot store its copy of the metadata: %s", broker, error);
+    }
+}
+
+void flows_sample_escrow(struct flows *all)
+{
+    const struct escrow_feed *feed = own(all->c);
+    for (size_t i = 0; i < feed->failure_count; i++) {
+        char name[NODE_NAME_BYTES];
+        (void)snprintf(name, sizeof(name), "broker-%u", feed->failures[i].broker);
+        if (brokers_client(all->c, feed->failures[i].broker) != NULL) {
+            flows_add_failure(all, FLOW_ROLE_ESCROW, name, 0, feed->failures[i].why.text);
+        }
     }
 }
 
@@ -185,7 +243,9 @@ static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
     }
     for (; at->change < feed->count && escrow_has_room(rows); at->change++) {
         const struct change *change = &feed->changes[at->change];
-        if (change->stream != 0) {
+        if (change->shard != 0) {
+            escrow_add_shard(rows, c, change->shard);
+        } else if (change->stream != 0) {
             escrow_add_stream(rows, c, change->stream);
         } else {
             escrow_add_key(rows, c->db, change->key);
@@ -246,6 +306,7 @@ void handle_escrow(struct controller *c, struct session_call *call, Weir__Escrow
 {
     struct escrow_feed *feed = own(c);
     const Weir__EscrowHead head = current_head(c);
+    note_failure(feed, call->caller.id, in->error);
     if (controller_awaits_escrow(c)) {
         escrow_return_poll(c, call, in);
     } else if (in->stored != NULL &&
@@ -281,6 +342,7 @@ static void end(struct controller *c)
     free(feed->changes);
     free(feed->keys.id);
     free(feed->polls);
+    free(feed->failures);
     *feed = (struct escrow_feed){0};
 }
 

@@ -112,8 +112,19 @@ static Weir__EscrowShard *describe_shard(const struct db_shard *from, struct sha
                             .n_parents = from->lineage.parent_count,
                             .parents = to->parents,
                             .final_offset = from->lineage.final_offset,
-                            .closed_ms = from->lineage.closed_ms};
+                            .closed_ms = from->lineage.closed_ms,
+                            .has_expired = from->phase == DB_SHARD_DELETED};
     return &to->message;
+}
+
+void escrow_add_shard(struct escrow_rows *rows, const struct controller *c, uint64_t id)
+{
+    const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(id >> 32));
+    const struct db_shard *shard = watch_shard(c->watch, id);
+    struct shard_message message;
+    if (shard != NULL && stream != NULL && stream->state != DB_STREAM_DELETING) {
+        add(rows, ROW(SHARD, shard, describe_shard(shard, &message)));
+    }
 }
 
 static void describe_hidden(const struct controller *c, struct db_stream *from, struct arena *arena,
@@ -125,7 +136,6 @@ static void describe_hidden(const struct controller *c, struct db_stream *from, 
     to->info->retention_hours = from->retention_hours;
     to->info->shard_count = from->shard_count;
     to->topics = db_topic_stream_get(c->db, from->id, arena);
-    to->is_resharding = db_reshard_get(c->db, from->id, &to->reshard_target);
     to->shards = arena_take(arena, from->shard_count * sizeof(Weir__EscrowShard *));
     for (uint32_t i = 0; to->shards != NULL && i < from->shard_count; i++) {
         const struct db_shard *shard = watch_shard(c->watch, db_shard_id(from->id, i));
@@ -156,6 +166,7 @@ void escrow_add_stream(struct escrow_rows *rows, const struct controller *c, uin
         abridged.n_tags = abridged.n_consumers = 0;
         abridged.policy = none;
         info.attributes = &abridged;
+        message.is_resharding = db_reshard_get(c->db, id, &message.reshard_target);
         if (stream_is_hidden(stream.name)) {
             describe_hidden(c, &stream, &rows->arena, &message);
         }

@@ -138,6 +138,8 @@ static uint64_t id_of(const Weir__EscrowRow *row)
     switch ((unsigned)row->kind_case) {
     case WEIR__ESCROW_ROW__KIND_KEY:
         return hash_name(bytes_of_string(row->key->id));
+    case WEIR__ESCROW_ROW__KIND_SHARD:
+        return row->shard->replicas != NULL ? row->shard->replicas->shard : 0;
     case WEIR__ESCROW_ROW__KIND_STREAM:
         return row->stream->info != NULL ? row->stream->info->id : 0;
     case WEIR__ESCROW_ROW__KIND_QUEUE:

@@ -71,6 +71,8 @@ static bool is_visible(struct controller *c, const struct session_call *call,
     case FLOW_KIND(WORKER):
         return rights_probe(c, call, ACCESS_weir_DescribeCluster, access_cluster) &&
                strcmp(flow->detail, FLOWS_KEY_RING) != 0 && /* it names any resource */
+               (flow->kind != FLOW_KIND(WORKER) || strcmp(flow->detail, FLOW_ROLE_RESHARD) != 0 ||
+                rights_see(c, call, name, NULL)) &&
                (flow->kind != FLOW_KIND(TOPICS) || flow->detail[0] == '\0' ||
                 may(c, call, ACCESS_sns_ListSubscriptionsByTopic, ARN_TOPIC, flow->detail));
     default:
@@ -161,6 +163,14 @@ void flows_metrics(const struct controller *c, struct metrics *m)
 
 /* ---- the duty ---- */
 
+void flows_add_failure(struct flows *all, const char *role, const char *name, uint64_t lane,
+                       const char *sentence)
+{
+    flow_track_lane(
+        &all->tracker, flow_track(&all->tracker, FLOW_KIND(WORKER), name, role),
+        &(struct flow_lane){.id = lane, .error = sentence, .is_failing = true, .is_lasting = true});
+}
+
 static void log_changes(const struct flow_tracker *tracker)
 {
     size_t logged = 0;
@@ -189,6 +199,9 @@ static uint64_t tick(struct controller *c)
     flows_sample_topics(all);
     flows_sample_queues(all);
     flows_sample_keys(all);
+    flows_sample_escrow(all);
+    flows_sample_seals(all);
+    flows_sample_reseal(all);
     db_reads_end(c->db);
     flow_tracker_end(&all->tracker);
     flows_prune_settings(all);

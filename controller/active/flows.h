@@ -45,6 +45,13 @@ void flows_sample_topics(struct flows *all);
 void flows_sample_queues(struct flows *all);
 void flows_sample_archive(struct flows *all);
 void flows_sample_keys(struct flows *all);
+void flows_sample_escrow(struct flows *all);
+void flows_sample_seals(struct flows *all);
+void flows_sample_reseal(struct flows *all);
+
+/* A finding at once. `role` is a FLOW_ROLE_. */
+void flows_add_failure(struct flows *all, const char *role, const char *name, uint64_t lane,
+                       const char *sentence);
 
 /* Frees what this round has not used. */
 void flows_prune_settings(struct flows *all);

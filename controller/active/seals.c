@@ -2,13 +2,23 @@
  * them until they have. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/cleanup.h"
 #include "controller/active/archive.h"
 #include "controller/active/duty.h"
+#include "controller/active/flows.h"
 
 enum { RESEND_MS = 100, AT_ONCE_MAX = 4000 };
 
+/* Its log is sealed, but its row is open: a restore has lost its children. */
+struct childless {
+    uint64_t shard;
+    uint32_t generation;
+};
+
 struct seals {
+    struct childless *childless; /* by shard */
+    size_t count, capacity;
     uint64_t asked; /* the last shard that its leader was asked again to close */
 };
 
@@ -90,11 +100,51 @@ static void applied(struct controller *c, const struct db_changes *changes)
     }
 }
 
+static void note_childless(struct seals *s, const struct db_shard *row)
+{
+    ARRAY_SEARCH(size_t, at, s->count, s->childless[at].shard < row->id);
+    if ((at == s->count || s->childless[at].shard != row->id) &&
+        ARRAY_ROOM(s->childless, s->count, s->capacity)) {
+        memmove(s->childless + at + 1, s->childless + at,
+                (s->count++ - at) * sizeof(*s->childless));
+        s->childless[at] = (struct childless){row->id, row->generation};
+    }
+}
+
+void flows_sample_seals(struct flows *all)
+{
+    struct seals *s = own(all->c);
+    size_t kept = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        uint64_t id = s->childless[i].shard;
+        const struct db_shard *row = watch_shard(all->c->watch, id);
+        const struct db_stream *stream = watch_stream(all->c->watch, (uint32_t)(id >> 32));
+        if (row != NULL && stream != NULL && row->lineage.state == DB_SHARD_OPEN &&
+            row->generation == s->childless[i].generation) {
+            struct error why;
+            (void)error_set(
+                &why, STATUS_SEALED,
+                "shard %u of %s takes no records: it was split or merged after the restored backup",
+                (uint32_t)id, stream->name);
+            flows_add_failure(all, FLOW_ROLE_RESHARD, stream->name, id, why.text);
+            s->childless[kept++] = s->childless[i];
+        }
+    }
+    s->count = kept;
+}
+
+static void end(struct controller *c)
+{
+    free(own(c)->childless);
+    *own(c) = (struct seals){0};
+}
+
 const struct duty seals_duty = {
     .state_bytes = sizeof(struct seals),
     .begin = tick,
     .tick = tick,
     .applied = applied,
+    .end = end,
 };
 
 void handle_shards_sealed(struct controller *c, struct client *client, Weir__ShardsSealed *in)
@@ -108,6 +158,10 @@ void handle_shards_sealed(struct controller *c, struct client *client, Weir__Sha
     size_t count = 0;
     for (size_t i = 0; counts && items != NULL && pointers != NULL && i < in->n_shards; i++) {
         const struct db_shard *row = watch_shard(c->watch, in->shards[i]->shard);
+        if (row != NULL && row->lineage.state == DB_SHARD_OPEN &&
+            row->epoch == in->shards[i]->epoch && !controller_awaits_escrow(c)) {
+            note_childless(own(c), row);
+        }
         if (row != NULL && awaits_first_seal(row) && !resumes_needs_seal(c, row)) {
             weir__cmd_shards_sealed__shard__init(&items[count]);
             items[count].shard = in->shards[i]->shard;

@@ -53,6 +53,8 @@ static bool changes_escrowed_rows(const Weir__Command *command)
 {
     Weir__Command__KindCase kind = command->kind_case;
     return kind == WEIR__COMMAND__KIND_RING || kind == WEIR__COMMAND__KIND_DATA_KEY ||
+           kind == WEIR__COMMAND__KIND_RESHARD || kind == WEIR__COMMAND__KIND_SCALE ||
+           (kind == WEIR__COMMAND__KIND_ARCHIVE && command->archive->change != NULL) ||
            (kind == WEIR__COMMAND__KIND_QUEUE && command->queue->escrow == NULL) ||
            (kind == WEIR__COMMAND__KIND_STREAM_CONTROL &&
             command->stream_control->control->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION);

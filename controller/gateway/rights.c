@@ -12,8 +12,7 @@
 #include "controller/state/secret/secret.h"
 #include "lib/aws/xml.h"
 
-#define PURPOSE_ACCESS_KEY "access key"
-#define NAMESPACE          "https://iam.amazonaws.com/doc/2010-05-08/"
+#define NAMESPACE "https://iam.amazonaws.com/doc/2010-05-08/"
 
 /* ---- answers ---- */
 

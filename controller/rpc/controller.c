@@ -385,6 +385,9 @@ enum status controller_open(struct controller *c, struct error *error)
     if (status == STATUS_OK) {
         status = raft_node_start(c->engine->raft, error);
     }
+    if (status == STATUS_OK && hashes_start(c) != STATUS_OK) {
+        status = error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
     return status;
 }
 

@@ -18,6 +18,7 @@
 enum {
     VERDICT_PATH_BYTES = 4096,
     STRETCH_BYTES = 256 * 1024,
+    FIRST_MS = 1000,
     RESEND_MS = 5000, /* what is sent may get lost, and a link may be down for a while */
 };
 
@@ -96,13 +97,11 @@ static void judge(struct controller *c)
 static void send_newest(struct controller *c)
 {
     const struct agreement_mark *mark = agreement_newest(&c->node->agreement);
-    if (mark == NULL) {
-        return;
-    }
     Weir__StateHash message;
     weir__state_hash__init(&message);
-    message.index = mark->index;
-    message.rows = mark->rows;
+    message.index = mark != NULL ? mark->index : 0;
+    message.rows = mark != NULL ? mark->rows : 0;
+    message.cluster_key = reseal_first_key(c);
     message.format = db_digest_format();
     raft_node_tell(c->engine->raft, RPC_STATE_HASH, &message.base);
 }
@@ -114,6 +113,12 @@ static void resend_fired(struct net_timer *timer)
     status_ignore(
         net_timer_start(c->options.loop, timer, controller_now(c) + RESEND_MS, resend_fired),
         "the timer has had its place in the heap");
+}
+
+enum status hashes_start(struct controller *c)
+{
+    return net_timer_start(c->options.loop, &c->node->hashes_timer, controller_now(c) + FIRST_MS,
+                           resend_fired);
 }
 
 static void job_run(uv_work_t *work)
@@ -181,6 +186,7 @@ void hashes_applied(struct controller *c, uint64_t before)
 void handle_state_hash(struct controller *c, struct client *client, Weir__StateHash *in)
 {
     struct agreement_mark mark = {.index = in->index, .rows = in->rows};
+    reseal_heard(c, session_peer(client->session)->id, in->cluster_key);
     if (in->format == db_digest_format()) { /* else one of us is being upgraded */
         agreement_heard(&c->node->agreement, session_peer(client->session)->id, &mark);
         judge(c);

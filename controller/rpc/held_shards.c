@@ -12,8 +12,18 @@ enum { STREAMS_MAX = 4000 /* of one message */ };
 static bool is_news(const struct controller *c, const Weir__HeldStream *held)
 {
     const struct db_stream *stream = watch_stream(c->watch, held->stream);
-    return stream != NULL && held->number >= stream->shard_count &&
-           !(stream_is_hidden(stream->name) && controller_awaits_escrow(c));
+    return stream != NULL && held->number >= stream->shard_count && !controller_awaits_escrow(c);
+}
+
+/* Their numbers are used up only if the escrow lacks them, so reports do not count until then. */
+static bool waits_for_children(struct controller *c, const Weir__HeldShards *in)
+{
+    for (size_t i = 0; i < in->n_streams; i++) {
+        const struct db_stream *stream = watch_stream(c->watch, in->streams[i]->stream);
+        c->node->expects_children |= stream != NULL && !stream_is_hidden(stream->name) &&
+                                     in->streams[i]->number >= stream->shard_count;
+    }
+    return c->node->expects_children && controller_awaits_escrow(c);
 }
 
 static bool has_moved(const struct controller *c, const Weir__HeldConfig *held)
@@ -110,7 +120,8 @@ static void take(struct controller *c, struct client *client, const Weir__HeldSh
     uint64_t version = 0;
     bool counts = broker_counts(client, in->boot);
     bool waits = counts && db_restored_waits(c->db, client->broker, &version);
-    bool last = waits && !in->more && in->version >= version && completes(c, client, in);
+    bool last = waits && !waits_for_children(c, in) && !in->more && in->version >= version &&
+                completes(c, client, in);
     if (!counts || (!last && !any_news(c, in))) {
         reply_empty(call);
     } else {

@@ -40,7 +40,8 @@ struct node {
     struct agreement agreement; /* on what the state is */
     struct hash_job *hash_job;  /* under way on another thread, or NULL */
     struct net_timer hashes_timer;
-    uint64_t differs_at; /* the last index whose difference was logged */
+    bool expects_children; /* held_shards.c: brokers have some that the escrow may bring back */
+    uint64_t differs_at;   /* the last index whose difference was logged */
 };
 
 /* dispatch.c: what a session says, by calls.def. */
@@ -83,6 +84,8 @@ void members_disown(struct session *session);
 NODISCARD enum status hashes_open(struct controller *c, struct error *error);
 /* An entry has been applied; `before` is the index that was applied before it. */
 void hashes_applied(struct controller *c, uint64_t before);
+/* From now on the others are told our newest digest and our first cluster key. NO_MEMORY. */
+NODISCARD enum status hashes_start(struct controller *c);
 
 /* features.c: the first use of a feature waits for all brokers to know it. `what` names it. */
 enum broker_feature { FEATURE_QUEUES /* and topics */, FEATURE_ARCHIVE };

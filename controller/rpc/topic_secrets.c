@@ -9,9 +9,6 @@
 #include "base/trace.h"
 #include "controller/rpc/topics.h"
 
-#define PURPOSE_SIGNING_KEY "topic signing key"
-#define PURPOSE_PASSWORD    "subscriber password"
-
 enum { PIECES = SECRET_PEM_BYTES / SECRET_PLAIN_MAX };
 
 /* ---- the signing key ---- */

@@ -8,6 +8,11 @@
 
 #define FLOW_KIND(name) WEIR__FLOW__KIND__##name
 
+/* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
+#define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */
+#define FLOW_ROLE_RESHARD "reshard" /* a stream */
+#define FLOW_ROLE_RESEAL  "reseal"  /* none */
+
 enum {
     FLOW_KINDS = FLOW_KIND(WORKER) + 1,
     FLOW_FAILING_MS = 10 * 1000,  /* what fails for less is only retried */

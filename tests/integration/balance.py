@@ -3,7 +3,6 @@
 load and without a loss; what is switched off is only told. And after the restore of a backup no shard's number is used twice.
 
 usage: balance.py --bin DIR"""
-import json
 import os
 import shutil
 import sys
@@ -98,7 +97,7 @@ def numbers_of(cluster):
 
 
 def restored_numbers(bin_dir):
-    """Split after the backup; the older state comes back; a split again must not give out the lost numbers."""
+    """Split after the backup; the older state comes back, and no broker has a copy; a split again must not give out the lost numbers."""
     with Cluster(bin_dir, settings=("quarantine-after=2s",)) as c:
         c.create("kept", 1)
         c.run("weir", "put", "kept", stdin="".join(f"old {i}\n" for i in range(100)))
@@ -114,18 +113,17 @@ def restored_numbers(bin_dir):
             os.mkdir(os.path.join(c.dir, f"controller-{i}", "data"))
             with open(os.path.join(c.dir, f"controller-{i}", "config"), "a", encoding="utf-8") as config:
                 config.write(f"restore-file = {file}\n")
-        c.local("kill", "broker-3")
+        for name in ("broker-1", "broker-2", "broker-3"):
+            c.local("kill", name)
+            os.unlink(os.path.join(c.dir, name, "data", "escrow"))
+            c.local("start", name)
         for i in (1, 2, 3):
             c.local("start", f"controller-{i}")
 
-        def waits():
-            result = c.run("weirctl", "balance", "status", "--json", check=False)
-            return [] if result.returncode != 0 else json.loads(result.stdout)["restored_wait"]
-        wait_until(lambda: waits() == [3], 40, lambda: f"only broker-3 should be missing: {waits()}", every=0.3)
-        refused = c.run("weirctl", "shard", "split", "kept", "0", check=False)
-        expect(refused.returncode != 0 and "broker-3 must first report" in refused.stderr, f"split: {refused}")
-        c.local("start", "broker-3")
-        wait_for("broker-3 reports what it holds", 40, lambda: not c.json("weirctl", "balance", "status")["restored_wait"])
+        def health():
+            return " ".join(c.run("weirctl", "health", check=False).stdout.split())
+        wait_until(lambda: "shard 0 of kept takes no records" in health(), 60, health, every=1)
+        wait_for("the brokers report what they hold", 40, lambda: not c.json("weirctl", "balance", "status")["restored_wait"])
         c.run("weirctl", "shard", "split", "kept", "0")
         numbers = numbers_of(c)
         open_now = [s["id"][-1] for s in c.shards("kept") if s["takes_records"]]
@@ -136,6 +134,7 @@ def restored_numbers(bin_dir):
         expect(sorted(got) == wanted, f"{len(got)} lines; those that were lost are not among them: {sorted(set(got) ^ set(wanted))[:5]}")
         wait_for("the lost children are in quarantine", 30,
                  lambda: all(b["quarantined"] >= 2 for b in c.json("weirctl", "broker", "list")["brokers"]))
+        wait_until(lambda: "takes no records" not in health(), 30, health)
         for b in c.json("weirctl", "broker", "list")["brokers"]:
             expect(b["reclaimed"] == 0, f"{b['name']} thinks that somebody wants them again")
         c.no_reports()

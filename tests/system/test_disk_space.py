@@ -38,7 +38,18 @@ def test_only_what_fits_goes_to_a_disk(cluster, admin, mounts):
     wait_for("the disk is full", 30, lambda: "is full" in cluster.run("weirctl", "events").stdout)
     cluster.create("small", 4)
     assert disks(cluster) == [("full", 1), ("ok", 5)]
-    (second / "ballast").unlink()
+    cluster.run("fallocate", "-l", str(shutil.disk_usage(third).free - (30 << 20)), f"{third}/ballast")
+
+    def is_rejected(*command):
+        return "is full: free space" in cluster.run("weirctl", *command, check=False).stderr
+
+    def takes_no_stream():
+        cluster.run("weirctl", "stream", "delete", "probe", check=False)
+        return is_rejected("stream", "create", "probe")
+    wait_for("its zone is full", 30, takes_no_stream)
+    assert is_rejected("shard", "split", "small", "0")
+    for disk in mounts:
+        (disk / "ballast").unlink()
 
     def large_one_waits():
         return disks(cluster)[0] == ("ok", 5) and "no room" in cluster.json("weirctl", "moves", "list")["waits_for"]

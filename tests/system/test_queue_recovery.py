@@ -259,6 +259,120 @@ def test_a_restore_waits_for_more_than_an_old_copy(site):
     assert len(site.admin.sqs.list_queues()["QueueUrls"]) == 122
 
 
+@pytest.mark.parametrize("restarted", [(), BROKERS])
+def test_a_restore_keeps_the_reshards_since(site, restarted):
+    def put():
+        lines.extend(str(number) for number in range(len(lines), len(lines) + 50))
+        site.cluster.run("weir", "put", "clicks", stdin="\n".join(lines[-50:]))
+
+    def shards():
+        return (attempt(site.admin.kinesis.list_shards, StreamName="clicks") or {}).get("Shards")
+
+    lines = []
+    site.cluster.create("clicks", 2)
+    site.queue("create", "clicks/work")
+    put()
+    site.back_up()
+    for count in "5", "3":
+        site.ctl("stream", "reshard", "clicks", count)
+        put()
+        before = shards()
+        site.restore(lambda: site.each("term", *restarted))
+        site.each("start", *restarted)
+        site.wait_restored()
+        wait_for("the brokers have reported", 60, lambda: not site.cluster.json("weirctl", "balance", "status")["restored_wait"])
+        put()
+        assert shards() == before
+        assert sorted(site.cluster.run("weir", "get", "clicks").stdout.split()) == sorted(lines)
+    assert sorted(site.queue("receive", "clicks/work", "--count", str(len(lines)), "--wait", "20s").stdout.split()) == sorted(lines)
+    site.wait_healthy()
+
+
+@pytest.mark.parametrize("unfinished_in", ["backup", "copy"])
+def test_a_restore_finishes_a_reshard(site, unfinished_in):
+    def is_done():
+        summary = (attempt(site.admin.kinesis.describe_stream_summary, StreamName="clicks") or {}).get("StreamDescriptionSummary", {})
+        return (summary.get("StreamStatus"), summary.get("OpenShardCount")) == ("ACTIVE", 3)
+
+    site.cluster.create("clicks", 2)
+    site.cluster.run("weir", "put", "clicks", stdin="before\n")
+    if unfinished_in == "copy":
+        site.back_up()
+    site.each("kill", *BROKERS[1:])
+    site.ctl("stream", "reshard", "clicks", "3", "--no-wait")
+    if unfinished_in == "backup":
+        site.back_up()
+        site.each("start", *BROKERS[1:])
+        wait_for("it is resharded", 60, is_done)
+    site.restore(lambda: site.each("start", *BROKERS[1:] if unfinished_in == "copy" else ()))
+    site.wait_restored()
+    wait_for("it is resharded", 60, is_done)
+    site.cluster.run("weir", "put", "clicks", stdin="after\n")
+    assert sorted(site.cluster.run("weir", "get", "clicks").stdout.split()) == ["after", "before"]
+    site.wait_healthy()
+
+
+def test_a_restore_passes_shards_that_have_expired_since(site, monkeypatch):
+    site.cluster.create("clicks", 1)
+    site.back_up()
+    for shard in "0", "1":
+        site.ctl("shard", "split", "clicks", shard)
+    site.each("term", *site.cluster.names())
+    for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
+        monkeypatch.setenv(name, value)
+    site.each("start", *site.cluster.names())
+    wait_for("the parents are deleted", 120, lambda: len(site.cluster.paths("broker-1", "shards/[0-9]*")) == 3)
+    lines = [str(number) for number in range(10, 60)]
+    site.cluster.run("weir", "put", "clicks", stdin="\n".join(lines))
+    site.restore()
+    site.wait_restored()
+    assert sorted(site.cluster.run("weir", "get", "clicks").stdout.split()) == lines
+    site.wait_healthy()
+
+
+def test_no_shard_is_split_until_every_broker_has_reported(site):
+    site.cluster.create("clicks", 1)
+    site.back_up()
+    site.ctl("shard", "split", "clicks", "0")
+    site.cluster.run("weir", "put", "clicks", stdin="child\n")
+    site.restore(lambda: site.each("kill", "broker-3"))
+    site.wait_restored()
+    assert "broker-3 must first report" in site.ctl("shard", "split", "clicks", "1", check=False).stderr
+    assert site.cluster.run("weir", "get", "clicks").stdout == "child\n"
+
+
+def test_the_copy_moves_to_a_disk_that_takes_it(site):
+    def wait_stored(disk, queue):
+        site.queue("create", queue)
+        wait_for(f"{disk} has {queue}", 60, lambda: (disk / "escrow").is_file() and queue.encode() in (disk / "escrow").read_bytes())
+
+    first, second = site.dir / "broker-1/data", site.dir / "broker-1/second"
+    site.back_up()
+    site.cluster.configure("broker-1", f"data-dir = {first}, {second}\ngroups-per-dir = 1")
+    wait_stored(first, "earliest")
+    for disk in first, second:
+        (disk / "escrow.new").mkdir()
+    (first / "escrow").unlink()
+    site.queue("create", "unstored")
+    wait_until(lambda: "broker-1 cannot store its copy" in site.health(), 60, site.health, every=1)
+    (first / "escrow.new").rmdir()
+    wait_stored(first, "earlier")
+    site.wait_healthy()
+    (second / "escrow.new").rmdir()
+    first.rename(site.dir / "dead")
+    wait_stored(second, "later")
+
+    def leave_only_that_copy():
+        site.each("term", *BROKERS)
+        for broker in BROKERS[1:]:
+            (site.dir / broker / "data/escrow").unlink()
+
+    site.restore(leave_only_that_copy)
+    site.each("start", *BROKERS)
+    site.wait_restored()
+    assert "later" in site.queue("list").stdout
+
+
 def crc32c(data):
     crc = 0xffffffff
     for byte in data:
@@ -360,6 +474,17 @@ def test_parts_are_given_up(site):
     site.wait_healthy()
 
 
+def test_a_part_is_given_up_at_the_limit_of_parts(site):
+    site.queue("create", "jobs")
+    site.send("jobs", "kept")
+    for parts in "32", "16", "8", "4", "1", "2":
+        site.ctl("queue", "parts", "jobs", parts)
+    assert "at most 64 parts" in site.ctl("queue", "parts", "jobs", "1", check=False).stderr
+    site.ctl("queue", "give-up", site.ledgers()[-1]["name"], "--all", "--accept-loss")
+    site.send("jobs", "after")
+    site.expect("jobs", "kept", "after")
+
+
 def test_shards_without_a_survivor_start_empty(site):
     def carry(body):
         site.cluster.run("weir", "put", "plain", stdin=f"{body}\n")
@@ -438,6 +563,45 @@ def test_a_fifo_topic_does_not_wait_for_a_former_stream_that_was_lost(site):
 
 
 # ---- former keys ----
+
+@pytest.mark.cluster(deliveries=1)
+def test_a_former_cluster_key_is_retired(site, subscriber):
+    def restart(*names):
+        site.each("term", *names)
+        site.each("start", *names)
+
+    def health():
+        return " ".join(site.health().split())
+
+    sns, path, new = site.admin.sns, site.dir / "cluster-key", "ab" * 32 + "\n"
+    site.queue("create", "jobs")
+    site.send("jobs", "encrypted")
+    site.ctl("delivery", "target", "create", "store", "--s3", subscriber.url.removesuffix("/hook"),
+             env=site.cluster.env | {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret"})
+    subscriber.url = subscriber.url.replace("//", "//name:word@")
+    subscriber.subscribe(sns, sns.create_topic(Name="news")["TopicArn"])
+
+    path.write_text(new + path.read_text())
+    site.each("term", "controller-3")
+    restart("controller-1", "controller-2")
+    wait_until(lambda: "controller-3 does not run with the same first key" in health(), 60, health, every=1)
+    for kind in "access keys", "token keys", "ring keys", "definitions", "topic signing keys", "subscriber passwords":
+        assert f"of {kind}" in health()
+    site.each("start", "controller-3")
+    wait_for("all is sealed anew", 60, lambda: "no secret needs a former cluster key" in site.ctl("events").stdout)
+    site.back_up()
+    site.queue("create", "later")
+    site.send("later", "from the copy")
+
+    path.write_text(new)
+    site.restore(lambda: site.each("term", *BROKERS, "delivery-1"))
+    site.each("start", *BROKERS, "delivery-1")
+    site.expect("jobs", "encrypted")
+    site.expect("later", "from the copy")
+    site.publish("news", "signed")
+    assert "bmFtZTp3b3Jk" in str(subscriber.next("Notification")["headers"])
+    site.wait_healthy()
+
 
 def test_nothing_needs_a_former_key_without_messages(site, monkeypatch):
     names = "news", "orders.fifo"

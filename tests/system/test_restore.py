@@ -126,6 +126,27 @@ def test_restores_of_one_backup_replace_no_object(archive):
     assert set(delivery.lines()) == set(range(records.count))
 
 
+def test_children_since_the_backup_come_back_with_their_archive(archive):
+    cluster, records = archive.cluster, archive.create("orders", 2, key="alias/aws/kinesis")
+    records.put(100)
+    ctl(archive, f"controller backup --out {state_of(archive)}")
+    ctl(archive, "stream reshard orders 4")
+    records.put(200)
+    records.wait_dropped()
+    cluster.local("kill", "controller-1")
+    shutil.rmtree(data_of(cluster, "controller-1"))
+    with Path(cluster.dir, "controller-1", "config").open("a", encoding="utf-8") as config:
+        config.write(f"restore-file = {state_of(archive)}\n")
+    cluster.local("start", "controller-1")
+    wait_restored(archive)
+    put_and_check(records, range(records.count))
+    ctl(archive, "archive adopt --accept-loss")
+    records.wait_dropped()
+    records.check()
+    no_problems(archive)
+    archive.wait_healthy()
+
+
 # ---- whole restores ----
 
 

@@ -18,6 +18,36 @@ static struct net_loop *loop_of(const struct escrow *e)
     return e->controllers->options.loop;
 }
 
+/* ---- disks ---- */
+
+static const struct disks *disks_of(const struct escrow *e)
+{
+    return e->controllers->options.disks;
+}
+
+/* The present one if no other is in service. */
+static uint32_t next_disk(const struct escrow *e)
+{
+    uint32_t next = e->disk;
+    do {
+        next = (next + 1) % disks_of(e)->count;
+    } while (next != e->disk && disks_is_out(disks_of(e), next));
+    return next;
+}
+
+static void leave_disk(struct escrow *e, const char *why)
+{
+    (void)error_set(&e->failure, STATUS_IO, "%.140s/escrow: %s", e->file.target, why);
+    if (++e->failures <= disks_of(e)->count) {
+        trace(TRACE_WARNING, "escrow", "cannot write %s", e->failure.text);
+    } else {
+        e->not_before_ms = net_now_ms(loop_of(e)) + FAILED_MS;
+    }
+    e->has_failed = e->is_poll_outdated = true;
+    e->disk = next_disk(e);
+    e->file.target = disks_of(e)->disk[e->disk].path;
+}
+
 /* ---- writing ---- */
 
 static void write_next(struct escrow *e);
@@ -32,20 +62,24 @@ static void write_page(uv_work_t *work)
 {
     struct escrow_write *write = CONTAINER_OF(work, struct escrow_write, work);
     write->error = escrow_file_write(&write->file, write->page);
+    for (size_t i = 0; i < DISKS_MAX && write->error == 0 && write->page->head != NULL; i++) {
+        if (write->outdated[i] != NULL) {
+            escrow_file_remove(write->outdated[i]); /* it may have keys that are destroyed later */
+        }
+    }
 }
 
 static void on_written(uv_work_t *work, int code)
 {
     (void)code; /* it is never cancelled */
     struct escrow *e = CONTAINER_OF(work, struct escrow, write.work);
-    if (e->write.error != 0 && !e->has_failed) {
-        trace(TRACE_WARNING, "escrow", "%s/escrow cannot be written: %s", e->file.directory,
-              uv_strerror(-e->write.error));
-    }
     e->file = e->write.file;
-    e->has_failed = e->write.error != 0;
-    if (e->has_failed) {
-        e->not_before_ms = net_now_ms(loop_of(e)) + FAILED_MS;
+    e->has_failed = false;
+    if (e->write.error != 0) {
+        leave_disk(e, uv_strerror(-e->write.error));
+    } else if (e->write.page->head != NULL && e->failures > 0) {
+        e->failures = 0;
+        e->is_poll_outdated = true;
     }
     drop_first(e);
     write_next(e);
@@ -59,6 +93,12 @@ static void write_next(struct escrow *e)
     }
     if (e->unwritten_count > 0) {
         e->write = (struct escrow_write){.file = e->file, .page = e->unwritten[0]->page};
+        bool is_new = e->write.page->number == 0 || e->file.first_bytes == 0;
+        for (uint32_t i = 0; is_new && i < disks_of(e)->count; i++) {
+            if (i != e->disk && !disks_is_out(disks_of(e), i)) {
+                e->write.outdated[i] = disks_of(e)->disk[i].path;
+            }
+        }
         int code = uv_queue_work(net_loop_uv(loop_of(e)), &e->write.work, write_page, on_written);
         CHECK(code == 0);
         net_loop_hold(loop_of(e));
@@ -123,8 +163,12 @@ void escrow_poll(struct escrow *e)
     const struct controllers *c = e->controllers;
     const Weir__ClusterSettings *settings = route_settings(c->options.view.route);
     struct session *session = c->closing ? NULL : controllers_session(c);
-    if (session != NULL && e->polled != NULL && e->polled != session) {
-        e->polled = session; /* cancelled once */
+    if (e->unwritten_count == 0 && disks_is_out(disks_of(e), e->disk) && next_disk(e) != e->disk) {
+        leave_disk(e, "the disk is out of service");
+    }
+    if (session != NULL && e->polled != NULL && !e->is_poll_cancelled &&
+        (e->polled != session || e->is_poll_outdated)) {
+        e->is_poll_cancelled = true;
         session_cancel(&e->poll);
         return;
     }
@@ -141,6 +185,8 @@ void escrow_poll(struct escrow *e)
     poll.position = begins_anew ? NULL : &e->position;
     poll.page = e->wanted != WEIR__ESCROW_REPLY__WANTED__NONE ? read_wanted(e, &arena) : NULL;
     poll.stored = e->file.head.version != 0 ? &e->file.head : NULL;
+    poll.error = e->failures >= disks_of(e)->count ? e->failure.text : poll.error;
+    e->is_poll_outdated = e->is_poll_cancelled = false;
     if (session_call(session, RPC_ESCROW, (struct session_payload){.body = &poll.base},
                      POLL_TIMEOUT_MS, &e->poll, on_poll_reply) == STATUS_OK) {
         e->polled = session;
@@ -150,5 +196,13 @@ void escrow_poll(struct escrow *e)
 void escrow_open(struct escrow *e, struct controllers *controllers)
 {
     *e = (struct escrow){.controllers = controllers};
-    escrow_file_open(&e->file, controllers->options.disks->disk[0].path);
+    for (uint32_t i = 0; i < disks_of(e)->count; i++) {
+        struct escrow_file file;
+        escrow_file_open(&file, disks_of(e)->disk[i].path);
+        if (i == 0 ||
+            file.head.version + file.head.revision > e->file.head.version + e->file.head.revision) {
+            e->file = file;
+            e->disk = i;
+        }
+    }
 }

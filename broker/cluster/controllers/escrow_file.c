@@ -15,9 +15,9 @@
 
 enum { HEADER_BYTES = 8 };
 
-static int open_directory(const struct escrow_file *file)
+static int open_directory(const char *path)
 {
-    return open(file->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
 static void take_head(struct escrow_file *file, const Weir__EscrowHead *head)
@@ -30,7 +30,7 @@ Weir__EscrowPage *escrow_file_read(const struct escrow_file *file, uint64_t *off
                                    struct arena *arena)
 {
     uint8_t header[HEADER_BYTES];
-    AUTO(close_fd) int directory = open_directory(file);
+    AUTO(close_fd) int directory = open_directory(file->directory);
     AUTO(close_fd) int fd = directory < 0 ? -1 : openat(directory, NAME, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || pread(fd, header, HEADER_BYTES, (off_t)*offset) != HEADER_BYTES) {
         return NULL;
@@ -49,7 +49,7 @@ void escrow_file_open(struct escrow_file *file, const char *directory)
 {
     AUTO(arena_release) struct arena arena = {0};
     const Weir__EscrowPage *page;
-    *file = (struct escrow_file){.directory = directory};
+    *file = (struct escrow_file){.directory = directory, .target = directory};
     for (uint64_t offset = 0; (page = escrow_file_read(file, &offset, &arena)) != NULL;) {
         if (page->head != NULL) {
             take_head(file, page->head);
@@ -80,7 +80,7 @@ int escrow_file_write(struct escrow_file *file, const Weir__EscrowPage *page)
         flags |= O_CREAT | O_TRUNC;
     }
     bool is_new = file->first_bytes == 0;
-    AUTO(close_fd) int directory = open_directory(file);
+    AUTO(close_fd) int directory = open_directory(file->target);
     if (directory < 0) {
         return errno;
     }
@@ -96,7 +96,17 @@ int escrow_file_write(struct escrow_file *file, const Weir__EscrowPage *page)
                                           fsync(directory) != 0))) {
         return errno;
     }
+    file->directory = file->target;
     file->first_bytes = is_new ? file->bytes : file->first_bytes;
     take_head(file, page->head);
     return 0;
+}
+
+void escrow_file_remove(const char *directory)
+{
+    AUTO(close_fd) int fd = open_directory(directory);
+    if (fd >= 0) {
+        (void)unlinkat(fd, NAME, 0);
+        (void)unlinkat(fd, NEW_NAME, 0);
+    }
 }

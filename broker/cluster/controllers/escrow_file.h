@@ -8,7 +8,8 @@
 #include "proto/schema/escrow.pb-c.h"
 
 struct escrow_file {
-    const char *directory;       /* borrowed */
+    const char *directory;       /* of the copy; borrowed */
+    const char *target;          /* that is written to. The copy moves there with its first head */
     Weir__EscrowHead head;       /* that is durable; version 0: there is no copy */
     uint64_t bytes, first_bytes; /* written to this copy; up to its first head, or 0 */
 };
@@ -20,3 +21,5 @@ Weir__EscrowPage *escrow_file_read(const struct escrow_file *file, uint64_t *off
                                    struct arena *arena);
 /* Returns 0 or an errno. After opening and after an error, the next page must be number 0. */
 int escrow_file_write(struct escrow_file *file, const Weir__EscrowPage *page);
+/* Deletes the copy in this directory, if it can. */
+void escrow_file_remove(const char *directory);

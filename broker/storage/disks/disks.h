@@ -70,3 +70,5 @@ void disks_on_registered(const struct disks *disks, uint32_t group);
 
 /* Copies what a group reports of itself. Its disk_state must have static storage. */
 void disks_note_beat(struct disks *disks, uint32_t group, const Weir__BrokerBeat *beat);
+/* By its last beat. */
+bool disks_is_out(const struct disks *disks, uint32_t group);

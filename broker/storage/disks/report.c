@@ -166,3 +166,9 @@ void disks_fill_beat(struct disks *disks, Weir__BrokerBeat *beat)
         }
     }
 }
+
+bool disks_is_out(const struct disks *disks, uint32_t group)
+{
+    const char *state = disks->disk[group].beat.disk_state;
+    return state != NULL && strcmp(state, "out") == 0;
+}

@@ -1,5 +1,5 @@
 /* Private to controller/state/command: the brokers' copy (proto/schema/escrow.proto) replaces a
- * restored backup's rows on queues, topics and keys. */
+ * restored backup's rows on queues, topics, keys and reshards. */
 #pragma once
 
 #include "controller/state/command/queues.h"
@@ -13,6 +13,8 @@ void escrow_restore(struct queue_change *c);
 
 /* ---- escrow_streams.c ---- */
 
+/* In the order of their IDs, and before their stream. */
+void escrow_restore_shard(struct queue_change *c, const Weir__EscrowShard *in);
 void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in);
 /* After all rows: removes the hidden streams that were deleted since the backup. */
 void escrow_finish_streams(struct queue_change *c);

@@ -1,4 +1,5 @@
-/* The streams in the brokers' copy. No hidden stream has had an election since the restore. */
+/* The streams in the brokers' copy. No hidden stream has had an election since the restore. The
+ * others are in service, so the shards that the backup has only move on in their lineage. */
 #include <stdio.h>
 
 #include "base/array.h"
@@ -6,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
+#include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
 #include "controller/state/command/reshard.h"
@@ -21,6 +23,24 @@ static void expire_shard(struct queue_change *c, uint64_t id)
     db_shard_lineage_put(c->db, &row);
 }
 
+static bool is_shard_well_formed(const Weir__EscrowShard *in)
+{
+    return in->replicas != NULL && in->hash_first.len == HASH_KEY_BYTES &&
+           in->hash_last.len == HASH_KEY_BYTES && in->n_parents <= DB_PARENTS_MAX &&
+           in->state <= DB_SHARD_CLOSED;
+}
+
+static struct db_lineage lineage_of(const Weir__EscrowShard *in)
+{
+    struct db_lineage lineage = {.state = (enum db_shard_state)in->state,
+                                 .final_offset = in->final_offset,
+                                 .closed_ms = in->closed_ms};
+    for (size_t i = 0; i < in->n_parents; i++) {
+        lineage.parent[lineage.parent_count++] = in->parents[i];
+    }
+    return lineage;
+}
+
 static void restore_shard(struct db *db, const Weir__EscrowShard *in)
 {
     struct db_shard row = {.id = in->replicas->shard, .preferred = in->preferred};
@@ -34,12 +54,7 @@ static void restore_shard(struct db *db, const Weir__EscrowShard *in)
     row.epoch = (uint32_t)max_u64(row.epoch, db_renewed_epoch(db, in->epoch));
     row.generation = (uint32_t)max_u64(row.generation, in->generation);
     row.granted = in->granted;
-    row.lineage = (struct db_lineage){.state = (enum db_shard_state)in->state,
-                                      .final_offset = in->final_offset,
-                                      .closed_ms = in->closed_ms};
-    for (size_t i = 0; i < in->n_parents; i++) {
-        row.lineage.parent[row.lineage.parent_count++] = in->parents[i];
-    }
+    row.lineage = lineage_of(in);
     db_shard_put(db, &row);
     db_shard_lineage_put(db, &row);
     if (command_take_replicas(db, row, in->replicas) && !in->granted &&
@@ -51,15 +66,64 @@ static void restore_shard(struct db *db, const Weir__EscrowShard *in)
     }
 }
 
+static int stage_of(struct db_lineage lineage)
+{
+    return lineage.state == DB_SHARD_WAITING ? -1 : (int)lineage.state;
+}
+
+static void advance_shard(struct db *db, struct db_shard row, const Weir__EscrowShard *in)
+{
+    if (row.phase != DB_SHARD_DELETED && stage_of(lineage_of(in)) > stage_of(row.lineage)) {
+        row.granted = row.granted || row.lineage.state == DB_SHARD_WAITING;
+        row.created_s = in->created_s;
+        row.lineage = lineage_of(in);
+        db_shard_put(db, &row);
+        db_shard_lineage_put(db, &row);
+    }
+    command_recall(db, in->replicas);
+}
+
+/* A worker finds its objects in the former lines (A22). */
+static void restore_archive_row(struct db *db, uint64_t id)
+{
+    uint64_t since_ms = archive_stream_since_ms(db, (uint32_t)(id >> 32));
+    struct db_shard shard;
+    if (since_ms != 0 && db_shard_get(db, id, &shard)) {
+        struct archive_row row = archive_new_row(&shard);
+        archive_row_start(&row, since_ms, db_lease_number_take(db));
+        archive_row_restore(&row, shard.cfg.voter_count == 0);
+        db_archive_put(db, &row);
+    }
+}
+
+void escrow_restore_shard(struct queue_change *c, const Weir__EscrowShard *in)
+{
+    struct db_stream stream;
+    struct db_shard row;
+    uint64_t id = is_shard_well_formed(in) ? in->replicas->shard : 0;
+    if (!db_stream_get(c->db, (uint32_t)(id >> 32), &stream) ||
+        stream.state == DB_STREAM_DELETING || (uint32_t)id > stream.shard_count) {
+        return;
+    }
+    if (db_shard_get(c->db, id, &row)) {
+        advance_shard(c->db, row, in);
+    } else {
+        restore_shard(c->db, in);
+        restore_archive_row(c->db, id);
+        stream.shard_count++;
+        db_stream_put(c->db, &stream);
+    }
+    if (in->has_expired) {
+        expire_shard(c, id);
+    }
+}
+
 /* ---- streams ---- */
 
 static bool is_well_formed(const Weir__EscrowStream *in)
 {
     for (size_t i = 0; i < in->n_shards; i++) {
-        const Weir__EscrowShard *shard = in->shards[i];
-        if (shard->replicas == NULL || shard->hash_first.len != HASH_KEY_BYTES ||
-            shard->hash_last.len != HASH_KEY_BYTES || shard->n_parents > DB_PARENTS_MAX ||
-            shard->state > DB_SHARD_CLOSED) {
+        if (!is_shard_well_formed(in->shards[i])) {
             return false;
         }
     }
@@ -110,7 +174,8 @@ static void restore_hidden(struct queue_change *c, const Weir__EscrowStream *in)
 static void restore_encryption(struct db *db, uint32_t stream, const Weir__StreamAttributes *from)
 {
     AUTO(attributes_free) Weir__StreamAttributes *old = db_attributes_get(db, stream);
-    if (old != NULL && from->data_key_version >= old->data_key_version) {
+    if (old != NULL && from->data_key_version != 0 &&
+        from->data_key_version >= old->data_key_version) {
         Weir__StreamAttributes merged = *old;
         merged.encrypted = from->encrypted;
         merged.key_id = from->key_id;
@@ -118,6 +183,20 @@ static void restore_encryption(struct db *db, uint32_t stream, const Weir__Strea
         merged.n_data_keys = from->n_data_keys;
         merged.data_key_version = from->data_key_version;
         db_attributes_put(db, stream, &merged);
+    }
+}
+
+/* Goes on with the copy's reshard, or ends the backup's. */
+static void restore_reshard(struct queue_change *c, struct db_stream stream,
+                            const Weir__EscrowStream *in)
+{
+    uint32_t target;
+    if (stream.state != DB_STREAM_DELETING &&
+        (in->is_resharding || db_reshard_get(c->db, stream.id, &target))) {
+        stream.state = stream.state == DB_STREAM_ACTIVE ? DB_STREAM_UPDATING : stream.state;
+        db_stream_put(c->db, &stream);
+        db_reshard_put(c->db, stream.id, in->reshard_target);
+        command_reshard_advance(c->db, stream.id, c->result);
     }
 }
 
@@ -131,6 +210,7 @@ void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
         restore_hidden(c, in);
     } else if (db_stream_get(c->db, in->info->id, &stream)) {
         restore_encryption(c->db, stream.id, in->info->attributes);
+        restore_reshard(c, stream, in);
     }
 }
 

@@ -53,6 +53,7 @@
     X(queue, QUEUE)                           \
     X(archive, ARCHIVE)                       \
     X(low_disks, LOW_DISKS)                   \
+    X(reseal, RESEAL)                         \
     X(noted, NOTED)                           \
     X(version_reached, VERSION_REACHED)
 

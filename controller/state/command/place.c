@@ -229,8 +229,15 @@ enum status place_hidden(struct db *db, struct place *place, uint32_t shards,
     if (place->failed) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    return placement_choose(place->broker, place->count, shards, place_has_few_zones(db), out,
-                            error);
+    bool fewer_zones = place_has_few_zones(db);
+    if (place->frees_space &&
+        placement_choose(place->broker, place->count, 0, fewer_zones, NULL, NULL) != STATUS_OK) {
+        for (uint32_t i = 0; i < place->count; i++) {
+            struct placement_broker *broker = &place->broker[i];
+            broker->space = broker->space == PLACEMENT_FULL ? PLACEMENT_LOW : PLACEMENT_AMPLE;
+        }
+    }
+    return placement_choose(place->broker, place->count, shards, fewer_zones, out, error);
 }
 
 void place_hidden_stream(struct db *db, const struct place *place,

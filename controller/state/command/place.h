@@ -9,7 +9,8 @@ struct place {
     struct placement_broker *broker; /* what placement_choose() takes, and counts in */
     struct placement_disks *disks;   /* place_shard() counts in */
     uint32_t count, capacity;
-    bool failed; /* out of memory */
+    bool frees_space; /* for place_hidden(): it replaces a stream with a longer retention */
+    bool failed;      /* out of memory */
 };
 
 void place_load(struct db *db, struct place *place);
@@ -32,7 +33,8 @@ void place_loads(struct db *db, const struct place *place);
 bool place_has_few_zones(struct db *db);
 
 /* placement_choose() for ledgers and streams of topics. Their replicas share a zone only in a cluster
- * that has too few, not because one is down. */
+ * that has too few, not because one is down. Only what frees space may get a full disk, if it must:
+ * otherwise the disk would stay full. */
 NODISCARD enum status place_hidden(struct db *db, struct place *place, uint32_t shards,
                                    struct placement_choice *out, struct error *error);
 /* Puts such a stream, without attributes. The caller has filled in its shards and retention. */

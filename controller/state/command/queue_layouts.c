@@ -103,9 +103,9 @@ static uint32_t choose_shared(struct queue_change *c, struct db_ledger *chosen)
 
 /* In ledgers like `kind`. A shared one that exists will do if no new one can be placed. */
 static bool add_parts(struct queue_change *c, Weir__QueueLayout *layout,
-                      const struct db_ledger *kind, uint32_t count)
+                      const struct db_ledger *kind, uint32_t count, bool frees_space)
 {
-    AUTO(place_release) struct place alive = {0};
+    AUTO(place_release) struct place alive = {.frees_space = frees_space};
     struct placement_choice choices[COMMAND_QUEUE_PARTS_MAX];
     struct error error = {0};
     struct db_ledger ledger = *kind;
@@ -239,7 +239,8 @@ bool queue_layout_add(struct queue_change *c, Weir__QueueRow *row, uint32_t part
     kind.queue = layout->dedicated ? row->id : 0;
     bool makes_way = strcmp(newest_ledger(c, row).key, kind.key) != 0 &&
                      command_has_reached(c->db, COMMAND_VERSION_5);
-    if (!may_add(c, row, count, makes_way) || !add_parts(c, layout, &kind, count)) {
+    if (!may_add(c, row, count, makes_way) ||
+        !add_parts(c, layout, &kind, count, kind.keep_s < newest_ledger(c, row).keep_s)) {
         return false;
     }
     if (row->n_layouts > 0) {
@@ -322,7 +323,7 @@ static bool replace_part(struct queue_change *c, Weir__QueueRow *row, Weir__Queu
     struct db_ledger kind = *lost;
     kind.parts = 0;
     kind.is_restored = false;
-    if (!add_parts(c, layout, &kind, 1)) {
+    if (!add_parts(c, layout, &kind, 1, false)) {
         return false;
     }
     drop_part(c, row, layout, layout->parts[index]);

@@ -187,6 +187,9 @@ bool topic_place(struct queue_change *c, Weir__TopicRow *row, uint32_t slices, b
             return QUEUE_REJECT(c, STATUS_INVALID, "topic-shards is out of range.");
         }
         place_load(c->db, &alive);
+        alive.frees_space =
+            row->n_places > 0 &&
+            stream->retention_hours < stream_of(c, row->places[row->n_places - 1])->retention_hours;
         if (place_hidden(c->db, &alive, shards, choices, &error) != STATUS_OK) {
             return QUEUE_REJECT(c, error.status, "The topic needs a new stream: %s", error.text);
         }

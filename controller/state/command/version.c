@@ -57,6 +57,7 @@ static const struct since {
     {&weir__archive_settings__descriptor, 32 /* restored_index */, 5},
     {&weir__archive_settings__descriptor, 33 /* longest_lag_ms */, 5},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_LOW_DISKS, 5},
+    {&weir__command__descriptor, WEIR__COMMAND__KIND_RESEAL, 5},
     {&weir__cmd_queue__descriptor, 14 /* follow_aliases */, 5},
     {&weir__cmd_queue__descriptor, 520 /* escrow */, 5},
     {&weir__cmd_queue__descriptor, 521 /* avoided_ledgers */, 5},

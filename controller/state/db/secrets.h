@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "proto/schema/definition.pb-c.h"
 #include "proto/schema/keyring.pb-c.h"
 
 enum {
@@ -40,3 +41,30 @@ void db_ring_each(struct db *db, void (*visit)(const Weir__RingKey *key, void *c
 void db_token_key_each(struct db *db,
                        void (*visit)(uint32_t id, struct bytes sealed, void *context),
                        void *context);
+
+/* ---- all secrets ---- */
+
+/* For secret_seal(). A new kind of secret must be added to db_secrets_each(). */
+#define PURPOSE_ACCESS_KEY  "access key"
+#define PURPOSE_TOKEN_KEY   "token key"
+#define PURPOSE_RING_KEY    "ring key"
+#define PURPOSE_DEFINITION  "definition"
+#define PURPOSE_SIGNING_KEY "topic signing key"
+#define PURPOSE_PASSWORD    "subscriber password"
+
+enum { DB_SECRET_NAME_BYTES = 200, DB_SECRET_TAG_BYTES = 16 };
+
+/* The name under which a secret of a definition is sealed. */
+void db_secret_name(const Weir__Definition *row, const char *secret,
+                    char out[DB_SECRET_NAME_BYTES]);
+
+/* Borrowed for the visit. */
+struct db_secret {
+    const char *purpose, *name;
+    struct bytes sealed;
+    struct bytes tag; /* its last bytes, which tell it from all others */
+};
+/* Returns NULL, or in a transaction as many bytes to replace it. No revision changes by that. */
+typedef const uint8_t *db_secret_visitor(const struct db_secret *secret, void *context);
+/* One purpose after the other. */
+void db_secrets_each(struct db *db, db_secret_visitor *visit, void *context);

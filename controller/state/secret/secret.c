@@ -266,6 +266,18 @@ static const struct ring_key *find_key(const struct secret_ring *ring, const uin
     return NULL;
 }
 
+bool secret_has_former_keys(const struct secret_ring *ring)
+{
+    return ring->count > 1;
+}
+
+bool secret_needs_former_key(const struct secret_ring *ring, struct bytes sealed)
+{
+    const struct ring_key *key =
+        sealed.size < SECRET_OVERHEAD ? NULL : find_key(ring, sealed.data + 1);
+    return key != NULL && key != &ring->key[0];
+}
+
 enum status secret_open(const struct secret_ring *ring, const char *purpose, const char *name,
                         struct bytes sealed, uint8_t out[SECRET_PLAIN_MAX], size_t *out_size)
 {

@@ -50,6 +50,10 @@ NODISCARD enum status secret_open(const struct secret_ring *ring, const char *pu
                                   const char *name, struct bytes sealed,
                                   uint8_t out[SECRET_PLAIN_MAX], size_t *out_size);
 
+/* Whether the ring has keys after its first, and whether one of those has sealed this. */
+bool secret_has_former_keys(const struct secret_ring *ring);
+bool secret_needs_former_key(const struct secret_ring *ring, struct bytes sealed);
+
 /* Fresh ones, from the system's randomness: "WEIR" and 16 of A-Z2-7; 40 of base64's characters. */
 void secret_access_key(char out_id[SECRET_ACCESS_KEY_TEXT + 1],
                        char out_secret[SECRET_ACCESS_SECRET_TEXT + 1]);

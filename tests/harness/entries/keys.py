@@ -5,7 +5,7 @@ import shutil
 import signal
 import time
 
-from ..base import expect, patient
+from ..base import expect, patient, wait_for
 from ..clients import client, unique
 from ..network import address, number
 from ..site import WORKER_KINDS
@@ -75,10 +75,18 @@ def replace_authority(s):
 
 
 def rotate_cluster_key(s):
-    """The old line stays, as security.md demands: no command encrypts the old secrets again."""
-    s.site.write("", "cluster-key", secrets.token_hex(32), *pathlib.Path(s.site.dir, "cluster-key").read_text().split())
-    pathlib.Path(s.site.dir, "cluster-key").chmod(0o600)
-    s.site.restart(*s.site.names_of("controller"))
+    def run_with(*keys):
+        s.site.write("", "cluster-key", *keys)
+        path.chmod(0o600)
+        s.site.restart(*s.site.names_of("controller"))
+
+    def confirmations():
+        return {str(event) for event in s.site.json("weirctl", "events")["events"] if "no secret needs" in str(event)}
+
+    path, new, earlier = pathlib.Path(s.site.dir, "cluster-key"), secrets.token_hex(32), confirmations()
+    run_with(new, *path.read_text().split())
+    wait_for("the secrets are under the new key", 60, lambda: confirmations() - earlier)
+    run_with(new)
     rotate_ring_keys(s)
 
 

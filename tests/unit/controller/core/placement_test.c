@@ -139,7 +139,7 @@ TEST(replicas_share_a_zone_only_when_allowed_and_needed)
     }
 }
 
-TEST(a_full_broker_is_chosen_only_for_its_zone_and_never_leads)
+TEST(a_full_broker_is_never_chosen)
 {
     struct placement_broker brokers[] = {
         {.id = 1, .zone = "a", .space = PLACEMENT_FULL},
@@ -147,8 +147,16 @@ TEST(a_full_broker_is_chosen_only_for_its_zone_and_never_leads)
         {.id = 3, .zone = "c"},
         {.id = 4, .zone = "a", .replicas = 100, .space = PLACEMENT_LOW}};
     struct placement_choice choices[6];
+    struct error error;
+    assert_int_equal(placement_choose(brokers, 4, 6, true, choices, NULL), STATUS_PLACEMENT);
+    brokers[0].space = PLACEMENT_AMPLE;
+    assert_int_equal(placement_choose(brokers, 4, 6, false, choices, &error), STATUS_PLACEMENT);
+    assert_non_null(strstr(error.text, "broker-2 is full"));
+    assert_int_equal(placement_choose(brokers, 4, 6, true, choices, NULL), STATUS_OK);
+    assert_int_equal(brokers[1].replicas, 0);
+    brokers[0].space = PLACEMENT_FULL;
+    brokers[1].space = PLACEMENT_AMPLE;
     assert_int_equal(placement_choose(brokers, 4, 6, false, choices, NULL), STATUS_OK);
-    assert_int_equal(brokers[0].replicas, 0);
-    assert_int_equal(brokers[1].replicas, 6);
-    assert_int_equal(brokers[1].preferred, 0);
+    assert_int_equal(brokers[0].replicas, 6);
+    assert_int_equal(brokers[3].replicas, 112);
 }
