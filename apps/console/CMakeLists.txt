@@ -4,7 +4,7 @@ weir_require(PCRE2 libpcre2-8>=10.36)
 add_subdirectory(web)
 
 weir_library(console_request
-    SOURCES request/command_line.c request/condition.c request/filter.c request/guard.c
+    SOURCES request/command_line.c request/condition.c request/current.c request/filter.c request/guard.c
             request/reply.c request/routes.c
     LINK aws delivery_spec http iam weir_headers PkgConfig::PCRE2 gzip m)
 

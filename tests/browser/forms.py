@@ -185,15 +185,28 @@ def sql_application(page):
     page.fill({"SQL": "SELECT STREAM cents FROM payments WHERE WHERE"})
     page.see("Line 1:")
     page.wait(lambda: page.js("document.querySelector('.underlined')?.textContent") == "WHERE", "the error is not underlined")
-    page.fill({"SQL": """SELECT STREAM cents * 2 AS "twice" FROM payments WHERE ';' <> '--'; -- a comment"""})
+    page.fill({"SQL": """SELECT STREAM cents, cents * 2 AS "twice" FROM payments WHERE ';' <> '--'; -- a comment"""})
     page.click("button", "Keep running")
     page.fill({"Name": "doubled", "Existing stream for the rows": "returns", "Start at": "trim-horizon"})
     page.submit("Create")
     page.see("Running", "region", "doubled")
     row = page.cluster.run("weir", "get", "returns", "--follow", "--count", "1").stdout
-    expect(json.loads(row) == {"twice": 14}, f"the application wrote {row}")
+    expect(json.loads(row) == {"CENTS": 7, "twice": 14}, f"the application wrote {row}")
     page.change("Stop")
     page.see("Stopped", "region", "doubled")
+
+
+def sql_totals(page):
+    page.cluster.create("visits", 1)
+    page.cluster.run("weir", "put", "visits", stdin='{"land": "DE"}\n' * 2000 + '{"land": "FR"}\n')
+    page.go("/sql")
+    page.fill({"SQL": "SELECT land, COUNT(*) AS n FROM visits GROUP BY land"})
+    page.click("button", "Run")
+    page.see_row("Rows", {"land": "DE", "n": "2000"})
+    page.cluster.run("weir", "put", "visits", stdin='{"land": "DE"}\n')
+    page.see_row("Rows", {"land": "DE", "n": "2001"})
+    expect([row["land"] for row in page.rows("Rows")] == ["DE", "FR"], f"the rows are {page.rows('Rows')}")
+    page.click("button", "Stop")
 
 
 def deliveries(page):
@@ -241,8 +254,8 @@ def main():
     alone()
     with Cluster(arguments.bin, controllers=1, console=True) as cluster, Browser(cluster) as page:
         shop.build(cluster)
-        return run_all(page.cases(streams, times_are_the_users, queues_and_topics, life_of_a_topic, kcl_and_fan_out, sql_application, deliveries, access,
-                                  archive, brokers), arguments.only)
+        return run_all(page.cases(streams, times_are_the_users, queues_and_topics, life_of_a_topic, kcl_and_fan_out, sql_application, sql_totals,
+                                  deliveries, access, archive, brokers), arguments.only)
 
 
 if __name__ == "__main__":

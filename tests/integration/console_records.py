@@ -123,6 +123,20 @@ def queries_report_progress_and_skip_floods(world):
         expect(closes and closes % 3600000 == 0 and abs(closes / 1000 - time.time()) < 3660, f"the window closes at {closes}")
 
 
+def queries_show_current_rows(world):
+    world.cluster.create("votes", 1)
+    fill(world, "votes", [f'{{"n": {n}, "odd": {n % 2}}}' for n in range(3001)])
+    with Live(world.admin) as live:
+        def current(sql):
+            last = live.events("rows", live.finish("queries", sql=sql, until_now=True)[1]["watch"])[-1]
+            return sorted(int(row["values"][0]) for row in last["rows"]), last["skipped"]
+        same(current("SELECT COUNT(*) FROM votes GROUP BY odd"), ([1500, 1501], 0), "totals")
+        same(current("SELECT COUNT(*) FROM votes GROUP BY odd HAVING COUNT(*) <= 1500"), ([1500], 0), "a group that leaves")
+        same(current("SELECT COUNT(*), ROWTIME FROM votes GROUP BY odd"), ([1500, 1501], 0), "totals that cannot be retracted")
+        same(current("SELECT n FROM votes QUALIFY ROW_NUMBER() OVER (ORDER BY n DESC) <= 2"), ([2999, 3000], 0), "the top")
+        same(current("SELECT COUNT(*) FROM votes WHERE n > 0 GROUP BY MOD(n, 1500)"), ([2] * 1000, 500), "more than a page shows")
+
+
 def a_repeated_put_is_stored_once(world):
     world.cluster.create("once", 1)
     same(put(world, "once", "k", b"a", "id"), put(world, "once", "k", b"a", "id"), "the position")
@@ -383,6 +397,7 @@ def lists_are_sorted_and_paged(world):
 if __name__ == "__main__":
     sys.exit(run_cases(__doc__, (rounds_reuse_their_connections, a_new_tab_does_not_wait_for_the_next_round,
                                  hostile_records, large_records, hostile_names_and_sql, queries_report_progress_and_skip_floods,
+                                 queries_show_current_rows,
                                  a_repeated_put_is_stored_once, searches_find_each_record_once, figures_agree_through_changes_of_leaders,
                                  a_kcl_application_beside_a_native_one_of_its_name, the_hot_key_is_named_first, lists_are_sorted_and_paged,
                                  looking_is_not_counted, fan_out_consumers_show_their_lag, queues_are_listed_without_a_call_each,

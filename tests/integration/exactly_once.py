@@ -18,7 +18,8 @@ from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_until
 from harness.feeder import Feeder
 
 KILLS = 36
-OUTPUTS = ("windows", "running", "large", "small", "by_event", "error_stream", "by_key", "recent", "last_rows", "hops")
+INPUTS = ("events", "rates")
+OUTPUTS = ("windows", "running", "large", "small", "by_event", "error_stream", "by_key", "recent", "last_rows", "hops", "priced", "quoted")
 IN_ONE_ORDER = """
 CREATE INPUT events ("k" VARCHAR(8), "n" BIGINT) FROM STREAM 'events' FORMAT JSON;
 CREATE STREAM windows (k VARCHAR(8), rows_of_it BIGINT, total BIGINT, ended TIMESTAMP);
@@ -72,16 +73,30 @@ CREATE STREAM hops AS SELECT k, window_end, SUM(n) AS total
     FROM TABLE(HOP(TABLE events, DESCRIPTOR(e), INTERVAL '1' SECOND, INTERVAL '3' SECOND)) GROUP BY k, window_start, window_end;
 CREATE OUTPUT FROM hops TO STREAM 'hops' FORMAT JSON;
 """
+WITH_A_TABLE = """
+CREATE TABLE events (k STRING, n BIGINT, t BIGINT, e AS TO_TIMESTAMP_LTZ(t * 10, 3), WATERMARK FOR e AS e - INTERVAL '1' SECOND);
+CREATE TABLE rates (k STRING PRIMARY KEY, rate BIGINT, t BIGINT, e AS TO_TIMESTAMP_LTZ(t, 3), WATERMARK FOR e AS e IDLE INTERVAL '1' SECOND);
+CREATE STREAM priced AS SELECT n, rate FROM events s LEFT JOIN rates FOR SYSTEM_TIME AS OF s.e AS r ON s.k = r.k WHERE MOD(n, 4) = 0;
+CREATE STREAM quoted AS SELECT n, rate FROM events s JOIN rates FOR SYSTEM_TIME AS OF PROCTIME() AS r ON s.k = r.k WHERE MOD(n, 4) = 1;
+CREATE OUTPUT FROM priced TO STREAM 'priced' FORMAT JSON;
+CREATE OUTPUT FROM quoted TO STREAM 'quoted' FORMAT JSON;
+"""
 A_WINDOW = """CREATE STREAM counts (n BIGINT);
 CREATE PUMP q AS INSERT INTO counts SELECT STREAM COUNT(*) FROM small GROUP BY STEP(small.ROWTIME BY INTERVAL '1' SECOND);
 """
-APPLICATIONS = {"app": IN_ONE_ORDER, "by-shard": BY_SHARD, "by-event-time": BY_EVENT_TIME, "by-key": BY_KEY, "by-watermark": BY_WATERMARK}
+APPLICATIONS = {"app": IN_ONE_ORDER, "by-shard": BY_SHARD, "by-event-time": BY_EVENT_TIME, "by-key": BY_KEY, "by-watermark": BY_WATERMARK,
+                "with-a-table": WITH_A_TABLE}
 WORKERS = ("analyst-1", "analyst-2")
 
 
 def record(n):
     """Its time runs at a tenth of the clock's pace, so a window is open far longer than it is long. Some are out of order, some late."""
     return f'{{"k":"k{n % 17}","n":{n},"t":{n // 4 - (n % 7 == 0) * 100 - (n % 97 == 0) * 900}}}'
+
+
+def rate(n):
+    """Some keys are set only once, some never, and some are deleted now and then."""
+    return json.dumps({"k": f"k{n if n < 15 else n % 11}", "rate": n, "t": n * 100, "__deleted": n % 23 == 22})
 
 
 def size_of(streams):
@@ -96,7 +111,7 @@ class Tests:
         os.mkdir(self.folder)
         self.version, self.changes, self.killed = 0, 0, 0
         self.layouts = {name: [] for name in APPLICATIONS}  # the stages of its tasks, each time that they were seen to change
-        self.wanted = {stream: 2 for stream in ("events", *OUTPUTS)}
+        self.wanted = {stream: 2 for stream in (*INPUTS, *OUTPUTS)}
 
     def write(self, name, text):
         path = os.path.join(self.folder, name)
@@ -106,7 +121,7 @@ class Tests:
 
     def change_something(self):
         """A stream gets other shards, or an application another text that gives the same. Controllers may be away."""
-        stream = self.random.choice(["events", "events", "windows", "running", "small", "by_event", "by_key", None])
+        stream = self.random.choice(["events", "events", "rates", "priced", "windows", "running", "small", "by_event", "by_key", None])
         if stream is None:
             self.version += 1
             name = self.random.choice(list(APPLICATIONS))
@@ -162,32 +177,37 @@ class Tests:
     def stored(self):
         return {stream: collections.Counter(self.c.run("weir", "get", stream).stdout.splitlines()) for stream in OUTPUTS}
 
-    def undisturbed(self):
-        """The rows that a replay of the records gives, each at the time at which it arrived."""
-        records = [json.loads(line) for line in self.c.run("weir", "get", "events", "--json").stdout.splitlines()]
+    def arrivals(self, stream):
+        """Its records as lines of a replay."""
+        records = [json.loads(line) for line in self.c.run("weir", "get", stream, "--json").stdout.splitlines()]
         records.sort(key=lambda r: (r["arrival_ms"], int(r["shard"][8:]), int(r["sequence_number"])))
-        lines, ranges = [], self.c.hash_ranges("events")
+        ranges = self.c.hash_ranges(stream)
         for r in records:
             at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(r["arrival_ms"] // 1000)) + f".{r['arrival_ms'] % 1000:03d}"
-            lines.append(json.dumps({"at": at, "key": r["partition_key"], "data": r["data"], **ranges[r["shard"]]}) + "\n")
-        lines.append('{"until": "9999-01-01 00:00:00.000"}\n')  # the last windows by event time stay open
-        path = self.write("events.jsonl", "".join(lines))
+            yield {"at": at, "input": stream, "key": r["partition_key"], "data": r["data"], **ranges[r["shard"]]}
+
+    def undisturbed(self):
+        """The rows that a replay of the records gives, each at the time at which it arrived."""
+        records, rates = (list(self.arrivals(stream)) for stream in INPUTS)
+        end = {"until": "9999-01-01 00:00:00.000"}  # the last windows by event time stay open
         rows = {stream: collections.Counter() for stream in OUTPUTS}
         for text in APPLICATIONS.values():
+            lines = sorted(records + rates * (text == WITH_A_TABLE), key=lambda line: line["at"])
+            path = self.write("events.jsonl", "".join(json.dumps(line) + "\n" for line in [*lines, end]))
             for row in map(json.loads, self.c.run("weir", "sql", "replay", self.write("app.sql", text), path).stdout.splitlines()):
                 if f"OUTPUT FROM {row['stream'].lower()} " in text:
                     rows[row["stream"].lower()][json.dumps(row["row"], separators=(",", ":"))] += 1
         return len(records), rows
 
     def each_row_is_stored_once(self):
-        for stream in ("events", *OUTPUTS):
+        for stream in (*INPUTS, *OUTPUTS):
             self.c.create(stream, 2)
         for name, text in APPLICATIONS.items():
             self.c.run("weirctl", "sql", "create", name, self.write("app.sql", text))
             self.c.run("weirctl", "sql", "scale", name, "2+2")
         wait_until(lambda: len(self.watch_layouts()) == len(APPLICATIONS) and all(len(seen[-1]) > 1 for seen in self.layouts.values()),
                    60, lambda: f"not all are divided: {self.layouts}", every=0.5)
-        with Feeder(self.c, "events", 400, record, pause=0.05) as feeder:
+        with Feeder(self.c, "events", 400, record, pause=0.05) as feeder, Feeder(self.c, "rates", 10, rate, pause=0.05):
             self.kill(self.kills)
         count, wanted = self.undisturbed()
         expect(count == feeder.count, f"{count} of {feeder.count} records are there")

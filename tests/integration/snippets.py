@@ -83,6 +83,7 @@ TYPED = [
     Typed("docs/using/sql.md", "SELECT id, ship", '(?s)"tag":"gift".*Bonn', run=ON_SALES),
     Typed("docs/using/sql.md", "CREATE STREAM", '"id":3', "weirctl stream create large-sales",
           run="cat typed >>sales.sql; weirctl sql create large sales.sql --from trim-horizon; weir get large-sales --follow --count 2"),
+    Typed("docs/using/sql-tables.md", "CREATE TABLE", run="weir sql check typed"),
     Typed("docs/using/analytics.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/using/analytics.md", "weir sql -c", "ACME", TRADES, ends=False),
     Typed("docs/using/analytics.md", "weirctl sql create", "minutes", QUERY),

@@ -4,10 +4,9 @@
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
 #include "base/crc32c.h"
-#include "base/text.h"
+#include "lib/sql/task/output.h"
 
 enum {
-    KEY_BYTES_MAX = 256,
     IDENTITY_BYTES = 1024,
     ROWS_AT_ONCE = 64,
     BYTES_AT_ONCE = 1024 * 1024,
@@ -17,7 +16,6 @@ enum {
 struct output {
     const struct plan_output *plan;
     const struct plan_stream *stream;
-    struct record_writer *writer;
     struct weir_producer *producer;
     /* Of shards that are read by themselves, by number; NULL: none yet. */
     struct weir_producer **own;
@@ -34,7 +32,6 @@ struct outputs {
     struct weir_stream *exchange; /* of a reader */
     uint64_t put, unflushed_bytes;
     struct json text;
-    struct buf key;
     pthread_mutex_t lock;
     struct weir_error error; /* under the lock: of the first record that could not be put */
 };
@@ -83,8 +80,6 @@ static bool open_output(struct outputs *outputs, size_t number, struct weir_erro
     uint32_t sum = live_output_sum(options->plan, options->generations, number);
     output->plan = &options->plan->outputs[number];
     output->stream = &options->plan->streams[output->plan->stream];
-    output->writer = record_writer_new(&outputs->arena, &output->plan->format,
-                                       output->stream->columns, output->stream->count);
     (void)snprintf(output->name, sizeof(output->name), "%.*s", (int)output->plan->target.size,
                    (const char *)output->plan->target.data);
     for (size_t i = 0; i < SCHEDULE_STREAMS_MAX; i++) {
@@ -178,29 +173,6 @@ static struct weir_producer *producer_of(struct outputs *outputs, struct output 
     return *own;
 }
 
-/* The columns of KEY, else what the rows are grouped by or the record's; never empty. */
-static struct bytes key_of(struct outputs *outputs, const struct output *output,
-                           const struct batch *rows, size_t row)
-{
-    const struct column *own = &rows->columns[COLUMN_KEY];
-    struct bytes key = own->nulls[row] ? bytes_of(NULL, 0) : own->cells[row].text;
-    outputs->key.size = 0;
-    for (size_t i = 0; i < output->plan->key_count; i++) {
-        size_t place = output->plan->key[i];
-        const struct column *column = &rows->columns[COLUMN_FIRST + place];
-        char room[CELL_TEXT_BYTES];
-        struct bytes part = column->nulls[row] ? bytes_of(NULL, 0)
-                                               : cell_text(output->stream->columns[place].type,
-                                                           column->cells[row], room);
-        bool has_room = buf_append(&outputs->key, "|", i > 0) == STATUS_OK &&
-                        buf_append(&outputs->key, part.data, part.size) == STATUS_OK;
-        outputs->text.failed |= !has_room;
-        key = buf_bytes(&outputs->key);
-    }
-    key = key.size > KEY_BYTES_MAX ? utf8_cut(key, KEY_BYTES_MAX) : key;
-    return key.size > 0 && utf8_is_valid(key) ? key : bytes_of_string(output->name);
-}
-
 /* Their data and keys lie one behind the other in outputs->text. Returns how many it has taken. */
 static size_t write_rows(struct outputs *outputs, const struct output *output,
                          const struct batch *rows, size_t first,
@@ -212,11 +184,10 @@ static size_t write_rows(struct outputs *outputs, const struct output *output,
     for (; count < ROWS_AT_ONCE && first + count < rows->count && text->size < BYTES_AT_ONCE;
          count++) {
         size_t before = text->size;
-        record_write(output->writer, rows, first + count, COLUMN_FIRST, &outputs->text);
-        struct bytes key = key_of(outputs, output, rows, first + count);
+        size_t key_size =
+            output_write(outputs->options->plan, output->plan, rows, first + count, &outputs->text);
         out[count] = (struct weir_record){
-            .data_size = text->size - before, .key_size = key.size, .context = outputs};
-        outputs->text.failed |= buf_append(text, key.data, key.size) != STATUS_OK;
+            .data_size = text->size - before - key_size, .key_size = key_size, .context = outputs};
     }
     for (size_t i = 0, at = 0; i < count && !outputs->text.failed; i++) {
         out[i].data = text->data + at;
@@ -353,7 +324,6 @@ void outputs_close(struct outputs *outputs)
         }
         weir_stream_free(outputs->exchange);
         json_release(&outputs->text);
-        buf_release(&outputs->key);
         arena_release(&outputs->arena);
         (void)pthread_mutex_destroy(&outputs->lock);
         free(outputs);

@@ -143,11 +143,14 @@ static bool find_range(struct shard *shard)
 
 static enum weir_from start_of(const struct live_options *options, size_t input)
 {
-    if (options->has_from) {
-        return options->from.from;
+    const struct plan_input *own = &options->plan->inputs[input];
+    if (own->is_table && own->start == START_LAST) {
+        return WEIR_TRIM_HORIZON;
     }
-    return options->plan->inputs[input].start == START_TRIM_HORIZON ? WEIR_TRIM_HORIZON
-                                                                    : WEIR_LATEST;
+    return options->has_from                  ? options->from.from
+           : own->start == START_TRIM_HORIZON ? WEIR_TRIM_HORIZON
+           : own->start == START_AT_TIME      ? WEIR_AT_TIMESTAMP
+                                              : WEIR_LATEST;
 }
 
 int64_t shards_floor(const struct live_options *options)
@@ -166,6 +169,9 @@ static struct weir_reader_options from_of(const struct live *live, size_t input)
     struct weir_reader_options from = options->from;
     from.from = start_of(options, input);
     int64_t begin = from.from == WEIR_LATEST ? options->since_ms : 0;
+    if (from.from == WEIR_AT_TIMESTAMP && !options->has_from) {
+        begin = options->plan->inputs[input].start_ms;
+    }
     if (options->resume_ms != 0 && options->resume_ms - live->reach_ms > begin) {
         begin = options->resume_ms - live->reach_ms;
     }

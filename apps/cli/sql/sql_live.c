@@ -90,7 +90,10 @@ static enum status describe(void *context, struct statement *input, struct arena
 
 struct plan_given sql_given(struct program *program)
 {
-    return (struct plan_given){.describe = describe, .context = program};
+    return (struct plan_given){.describe = describe,
+                               .context = program,
+                               .wants_retractions =
+                                   program->json && args_given(&program->args, "--changes", 0)};
 }
 
 static int print_columns(const struct program *program, struct sample *sample, struct bytes sql)
@@ -177,6 +180,8 @@ static int check_as_json(const struct program *program, struct bytes code,
     }
     json_array_end(&json);
     json_bool(&json, "has_output", plan && plan->output_count > 0);
+    json_bool(&json, "is_kinesis_select",
+              plan && plan->select != SIZE_MAX && !plan->is_select_standard);
     json_object_end(&json);
     plan_free(plan);
     int exit_code = program_print_json(program, &json);

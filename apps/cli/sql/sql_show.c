@@ -18,7 +18,7 @@ struct show {
     bool is_cut;          /* nobody reads what is printed */
     size_t stream;        /* whose heading stands above */
     unsigned since_heading;
-    bool as_json, has_several, is_terminal, is_quiet;
+    bool as_json, has_several, is_terminal, is_quiet, marks_changes;
 };
 
 struct show *show_new(const struct program *program, const struct plan *plan, enum show_mode mode,
@@ -36,6 +36,7 @@ struct show *show_new(const struct program *program, const struct plan *plan, en
     show->is_terminal = isatty(STDOUT_FILENO) != 0;
     show->as_json = program->json || !show->is_terminal;
     show->is_quiet = program->quiet;
+    show->marks_changes = args_given(&program->args, "--changes", 0) != NULL;
     show->has_several = plan->select == SIZE_MAX;
     show->out.compact = true;
     show->writers =
@@ -72,12 +73,28 @@ static void put_line_end(struct show *show)
 
 /* ---- JSON ---- */
 
+static void mark_change(struct show *show, const struct plan_stream *of, const struct batch *rows,
+                        size_t row)
+{
+    const struct column *key = &rows->columns[COLUMN_KEY];
+    if (of->retraction) {
+        json_string(&show->out, "change",
+                    rows->columns[of->retraction].cells[row].integer ? "remove" : "add");
+    } else if (of->is_updating && of->has_key) {
+        json_string(&show->out, "change", "replace");
+        json_text(&show->out, "key", key->nulls[row] ? bytes_of("", 0) : key->cells[row].text);
+    }
+}
+
 static void show_json(struct show *show, size_t stream, const struct batch *rows, size_t row)
 {
     char time[TIME_TEXT_BYTES];
     (void)time_print(TYPE_TIMESTAMP, batch_time(rows, row), time);
     show->out.needs_comma = false;
     json_object_begin(&show->out, NULL);
+    if (show->marks_changes) {
+        mark_change(show, &show->plan->streams[stream], rows, row);
+    }
     if (show->has_several) {
         json_text(&show->out, "stream", show->plan->streams[stream].name);
     }

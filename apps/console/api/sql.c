@@ -2,6 +2,8 @@
 #include "apps/analytics/definition/definition.h"
 #include "apps/console/api/live.h"
 #include "apps/console/core/subprocess.h"
+#include "apps/console/request/current.h"
+#include "base/hash.h"
 #include "base/json_reader.h"
 #include "base/minmax.h"
 
@@ -53,7 +55,8 @@ struct query {
     struct json rows; /* that are not sent yet, without their brackets */
     uint64_t allowance, skipped;
     struct watch_progress progress;
-    bool has_progress;
+    struct current current; /* of updating results */
+    bool has_progress, has_changes;
     size_t noted; /* bytes of standard error that were sent */
 };
 
@@ -106,15 +109,59 @@ static void write_row(struct bytes line, struct arena *arena, struct json *json)
     json_object_end(json);
 }
 
+static void take_change(struct query *query, struct bytes line, struct arena *arena)
+{
+    struct bytes change = member_of(line, "change", arena);
+    bool has_key = bytes_are(change, "\"replace\"");
+    uint64_t id = hash_bytes(hash_begin(), member_of(line, "stream", arena));
+    id = hash_end(hash_bytes(id, member_of(line, has_key ? "key" : "row", arena)));
+    if (!bytes_are(change, "\"add\"") && !current_remove(&query->current, id) && !has_key) {
+        query->current.left_out -= query->current.left_out > 0;
+    }
+    if (!bytes_are(change, "\"remove\"")) {
+        current_add(&query->current, id, line);
+        query->progress.found++;
+    }
+    query->has_changes = true;
+}
+
+static void send_current(struct query *query)
+{
+    if (!query->has_changes) {
+        return;
+    }
+    AUTO(arena_release) struct arena arena = {0};
+    struct json *event = watch_event_begin(query->watch, "rows");
+    json_array_begin(event, "rows");
+    for (size_t i = 0; i < query->current.count; i++) {
+        if (query->current.rows[i].text.size > 0) {
+            write_row(buf_bytes(&query->current.rows[i].text), &arena, event);
+        }
+    }
+    json_array_end(event);
+    json_number(event, "skipped", query->current.left_out);
+    json_bool(event, "is_current", true);
+    watch_event_send(query->watch);
+    query->has_changes = false;
+}
+
 static void take_line(struct query *query, struct bytes line)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct bytes rest = line;
-    if (bytes_are(bytes_split(&rest, ':'), "{\"progress\"")) {
+    struct bytes first = bytes_split(&rest, ':');
+    if (bytes_are(first, "{\"change\"")) {
+        take_change(query, line, &arena);
+        return;
+    }
+    if (bytes_are(first, "{\"progress\"")) {
         (void)number_parse(member_of(rest, "records", &arena), &query->progress.records);
         (void)number_parse(member_of(rest, "window_closes_ms", &arena),
                            &query->progress.window_closes_ms);
         query->has_progress = true;
+        if (!watch_is_congested(query->watch)) { /* here no change is half done */
+            send_current(query);
+        }
         return;
     }
     query->progress.found++;
@@ -184,6 +231,7 @@ static void follow(struct query *query)
     if (!watch_is_over(query->watch)) {
         subprocess_finish(child, query->watch->call);
     }
+    send_current(query);
     send_news(query);
 }
 
@@ -200,8 +248,9 @@ static void run_query(struct watch *watch, struct call *call)
             params.list[params.count++] = *param;
         }
     }
-    if (command_line_build("weir sql - --json --progress --uncounted --memory=64 --disk=0 <{sql}",
-                           &params, &call->arena, &line, &error) != STATUS_OK) {
+    if (command_line_build(
+            "weir sql - --json --progress --changes --uncounted --memory=64 --disk=0 <{sql}",
+            &params, &call->arena, &line, &error) != STATUS_OK) {
         call_fail(call, FAULT_INVALID, "%s", error.text);
     } else if (subprocess_start(&query.child, call, &line, QUERY_REQUEST_MS)) {
         call_reply(call);
@@ -209,6 +258,7 @@ static void run_query(struct watch *watch, struct call *call)
     }
     subprocess_release(&query.child);
     json_release(&query.rows);
+    current_release(&query.current);
 }
 
 void handle_query(struct call *call)

@@ -30,6 +30,7 @@ struct flow_fault {
     enum fault fault;
     const struct batch *batch;
     size_t row;
+    const char *text; /* what is wrong; NULL: `fault` says it */
     int64_t late_ms;  /* LATE_ROW: by how much; 0: it is not said */
     int64_t ahead_ms; /* INVALID_ARGUMENT: its time is so far in the future */
     bool lacks_time;  /* INVALID_ARGUMENT: what should be its time is NULL, or no time */

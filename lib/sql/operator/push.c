@@ -164,6 +164,24 @@ void operator_push(struct op *op, unsigned side, const struct batch *batch)
     }
 }
 
+/* They all stem from one row, since trials hold far less. */
+static void refuse_rows(const struct op *op, const struct batch *batch)
+{
+    const struct op at = {.kind = op->kind,
+                          .flow = op->flow,
+                          .pump = op->pump,
+                          .line = op->line,
+                          .own_time = op->own_time || op->sets_time};
+    struct flow_fault fault = {
+        .at = &at,
+        .fault = FAULT_TEXT,
+        .batch = batch,
+        .text = "the row exceeds the limit of 256 MiB of computed text in all queries together"};
+    for (; fault.row < batch->count; fault.row++) {
+        op->flow->fault(op->flow->context, &fault);
+    }
+}
+
 void operator_emit(struct op *op, const struct batch *batch)
 {
     struct flow *flow = op->flow;
@@ -171,11 +189,8 @@ void operator_emit(struct op *op, const struct batch *batch)
     op->rows_out += batch->count;
     flow->texts += held;
     if (flow->texts > (size_t)FLOW_TEXT_MIB_MAX << 20) {
-        flow_fail(flow,
-                  "the queries up to line %u hold more than the limit of %d MiB of computed text",
-                  op->line, FLOW_TEXT_MIB_MAX);
-    }
-    if (op->next) {
+        refuse_rows(op, batch);
+    } else if (op->next) {
         operator_push(op->next, op->side, batch);
     }
     flow->texts -= held;

@@ -16,6 +16,8 @@ struct watermark_side {
     int64_t idle_ms;         /* of arrival time without a row, until it is idle; 0: never */
     int64_t future_ms;       /* how far an event time may be ahead of its arrival; 0: any */
     struct op *next;         /* gets its rows, as side 0 */
+    /* It only holds the watermark back, until it is idle. Its rows are neither kept nor passed on. */
+    bool is_table;
 };
 
 /* The event clock of an application. It sorts the rows of all sides by event time, which becomes
@@ -30,6 +32,9 @@ enum { WATERMARK_SIDES_MAX = 16 };
 struct op *watermark_new(struct arena *arena);
 /* Sides are numbered from 0, in the order of the calls. False: the arena has failed. */
 bool watermark_add_side(struct arena *arena, struct op *op, const struct watermark_side *side);
+
+/* When the row arrived that has waited longest; TIME_NEVER: none waits. */
+int64_t watermark_oldest_arrival(struct op *op);
 
 /* NULL: `op` is no watermark, or has fewer sides. */
 const struct watermark_side *watermark_side_at(const struct op *op, unsigned side);

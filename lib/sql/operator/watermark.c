@@ -40,7 +40,7 @@ static int64_t idle_offset(const struct watermark *w)
 {
     int64_t last = INT64_MIN, offset = 0;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
-        if (s->latest != INT64_MIN && idle_from(s) > last) {
+        if (s->latest != INT64_MIN && !s->side.is_table && idle_from(s) > last) {
             last = idle_from(s);
             offset = s->latest - s->side.lateness_ms - s->last_arrival;
         }
@@ -48,16 +48,24 @@ static int64_t idle_offset(const struct watermark *w)
     return offset;
 }
 
-static int64_t watermark_now(const struct watermark *w)
+/* Of the tables, or of the streams, that are not idle; TIME_NEVER: there is none. */
+static int64_t lowest_of(const struct watermark *w, bool tables)
 {
     int64_t lowest = TIME_NEVER;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
-        if (w->now < idle_from(s)) {
+        if (s->side.is_table == tables && w->now < idle_from(s)) {
             lowest =
                 time_earlier(lowest, time_before(s->frontier.reached.time, s->side.lateness_ms));
         }
     }
-    return lowest != TIME_NEVER ? lowest : w->now + idle_offset(w);
+    return lowest;
+}
+
+static int64_t watermark_now(const struct watermark *w)
+{
+    int64_t streams = lowest_of(w, false);
+    return time_earlier(streams != TIME_NEVER ? streams : w->now + idle_offset(w),
+                        lowest_of(w, true));
 }
 
 /* From which arrival time on the input decides watermark_now(). */
@@ -74,7 +82,7 @@ static bool is_running(const struct watermark *w)
 {
     bool has_rows = false;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
-        has_rows |= s->latest != INT64_MIN;
+        has_rows |= s->latest != INT64_MIN && !s->side.is_table;
     }
     return has_rows && w->reorder.watermark != TIME_NEVER - 1;
 }
@@ -188,7 +196,7 @@ static int64_t watermark_next(struct op *op)
         if (w->now < idle_from(&w->sources[i])) {
             next = time_earlier(next, idle_from(&w->sources[i]));
             next = time_earlier(next, w->sources[i].frontier.next);
-            is_idle = false;
+            is_idle &= w->sources[i].side.is_table;
         }
     }
     int64_t due =
@@ -196,7 +204,8 @@ static int64_t watermark_next(struct op *op)
     if (due == TIME_NEVER) {
         return next;
     }
-    return (due > w->reorder.watermark ? due : w->reorder.watermark + 1) - idle_offset(w);
+    due = due > w->reorder.watermark ? due : w->reorder.watermark + 1;
+    return due > lowest_of(w, true) ? next : time_earlier(next, due - idle_offset(w));
 }
 
 static void hold_row(struct watermark *w, unsigned side, const struct batch *batch, size_t row,
@@ -227,6 +236,18 @@ static bool push_straggler(struct watermark *w, struct source *source, const str
     return straggler->is_late;
 }
 
+/* Its errors are the join's to report. */
+static void note_table_row(struct watermark *w, struct source *source,
+                           const struct flow_fault *fault, int64_t time)
+{
+    if (fault->fault != FAULT_INVALID_ARGUMENT) {
+        note_time(w, source, time);
+    }
+    if (is_running(w)) {
+        release_rows(w, watermark_now(w));
+    }
+}
+
 static void watermark_rows(struct op *op, unsigned side, const struct rows *given)
 {
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
@@ -248,6 +269,10 @@ static void watermark_rows(struct op *op, unsigned side, const struct rows *give
         /* A late row ends idleness, too: else a source that has fallen behind stays late for ever. */
         if (fault.fault != FAULT_INVALID_ARGUMENT) {
             source->last_arrival = w->now;
+        }
+        if (source->side.is_table) {
+            note_table_row(w, source, &fault, time);
+            continue;
         }
         bool is_straggler = fault.fault == FAULT_LATE_ROW && source->side.next->gets_stragglers;
         if (fault.fault == FAULT_NONE) {
@@ -371,6 +396,11 @@ const struct watermark_side *watermark_side_at(const struct op *op, unsigned sid
 {
     const struct watermark *w = (const struct watermark *)op;
     return op->kind == &kind && side < w->count ? &w->sources[side].side : NULL;
+}
+
+int64_t watermark_oldest_arrival(struct op *op)
+{
+    return reorder_oldest(&CONTAINER_OF(op, struct watermark, op)->reorder);
 }
 
 int64_t watermark_time_of(const struct op *op, unsigned side, const struct rows *rows)

@@ -1,13 +1,15 @@
 /* CREATE TABLE … WITH (…), with the options of Flink's and ksqlDB's connectors. A table that is
  * inserted into is a stream with an output; one that is only read is an input or a reference table. */
 
+#include "lib/record/times.h"
 #include "lib/sql/plan/internal.h"
 
 struct connector {
     struct planner *planner;
     struct statement *table;
     bool is_file, is_internal;
-    const struct table_option *time, *time_format, *idle; /* NULL: not given */
+    const struct table_option *time, *time_format, *idle, *start,
+        *partitioner; /* NULL: not given */
 };
 
 /* The text behind the first `mark`, or all of it. */
@@ -64,14 +66,56 @@ static bool take_header(struct connector *c, const struct table_option *option)
 static bool take_start(struct connector *c, const struct table_option *option)
 {
     bool is_oldest = is_among(option->value, " trim_horizon earliest-offset ");
-    c->table->start = is_oldest ? START_TRIM_HORIZON : START_NOW;
-    return is_oldest || is_among(option->value, " latest latest-offset ");
+    bool is_time = is_among(option->value, " at_timestamp ");
+    c->start = option;
+    c->table->start = is_oldest ? START_TRIM_HORIZON : is_time ? START_AT_TIME : START_NOW;
+    return is_oldest || is_time || is_among(option->value, " latest latest-offset ");
+}
+
+static bool take_start_time(struct connector *c, const struct table_option *option)
+{
+    int64_t *ms = &c->table->start_ms;
+    bool is_time =
+        time_parse(TYPE_TIMESTAMP, option->value, ms) || times_read_epoch_ms(option->value, ms);
+    *ms = *ms > 0 ? *ms : 1;
+    return is_time;
+}
+
+/* Inputs read either form. */
+static bool take_time_standard(struct connector *c, const struct table_option *option)
+{
+    if (c->planner->plan->rules < SQL_RULES_2) {
+        return true;
+    }
+    c->table->format.has_iso_times = is_among(option->value, " iso-8601 ");
+    return is_among(option->value, " iso-8601 sql ");
+}
+
+static bool take_partitioner(struct connector *c, const struct table_option *option)
+{
+    c->partitioner = option;
+    c->table->format.partitioner =
+        is_among(option->value, " random ") ? PARTITIONER_RANDOM : PARTITIONER_FIXED;
+    return is_among(option->value, " random fixed ");
+}
+
+static bool take_key_delimiter(struct connector *c, const struct table_option *option)
+{
+    c->table->format.key_delimiter = option->value.size > 0 ? option->value : bytes_of("", 0);
+    return true;
+}
+
+static bool take_false(struct connector *c, const struct table_option *option)
+{
+    (void)c;
+    return is_among(option->value, " false ");
 }
 
 static bool take_idle(struct connector *c, const struct table_option *option)
 {
     struct event_time *clause = &c->table->event_time;
     c->idle = option;
+    clause->has_idle = true;
     return sql_parse_duration(option->value, &clause->idle_ms) && clause->idle_ms >= 0;
 }
 
@@ -100,12 +144,63 @@ static const struct {
     {" csv.field-delimiter value_delimiter ", take_delimiter, "write ';', for example"},
     {" csv.header ", take_header, "write 'true' or 'false'"},
     {" scan.stream.initpos source.init.position scan.startup.mode ", take_start,
-     "use 'TRIM_HORIZON' or 'LATEST'; weir sql --from also takes a time"},
+     "use 'TRIM_HORIZON', 'LATEST' or 'AT_TIMESTAMP'"},
+    {" scan.stream.initpos-timestamp source.init.timestamp ", take_start_time,
+     "write '2026-03-01T10:00:00Z', or seconds since 1970"},
+    {" json.timestamp-format.standard ", take_time_standard, "use 'SQL' or 'ISO-8601'"},
+    {" json.fail-on-missing-field ", take_false, "declare the columns NOT NULL"},
+    {" sink.partitioner ", take_partitioner, "use 'random' or 'fixed', or PARTITIONED BY (k)"},
+    {" sink.partitioner-field-delimiter ", take_key_delimiter, NULL},
     {" scan.watermark.idle-timeout ", take_idle, "write '1 min'"},
     {" timestamp timestamp_format ", take_time,
      "write TIMESTAMP = 'column', TIMESTAMP_FORMAT = 'yyyy-MM-dd HH:mm:ss'"},
     {" key_format ", take_key_format, "remove it: a partition key is plain text"},
 };
+
+/* Whether it concerns only how another engine reaches its streams, or what Weir does anyway. */
+static bool has_no_effect(struct bytes name)
+{
+    static const char *const parts[] = {"aws.",
+                                        "sink.batch.",
+                                        "sink.flush-buffer.",
+                                        "sink.http-client.",
+                                        "sink.producer.",
+                                        "sink.requests.",
+                                        "scan.list.",
+                                        "scan.shard.",
+                                        "scan.stream.describe",
+                                        "scan.stream.efo.",
+                                        "streamconsumer.",
+                                        "source.efo.",
+                                        "source.reader.",
+                                        "source.shard."};
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        if (behind(name, parts[i]).size < name.size) {
+            return true;
+        }
+    }
+    return is_among(
+        name, " partitions replicas json.ignore-parse-errors csv.ignore-parse-errors "
+              "sink.fail-on-error sink.parallelism scan.stream.recordpublisher shard-assigner "
+              "scan.stream.initpos-timestamp-format source.init.timestamp.format ");
+}
+
+/* Once in a file, so that there is room for warnings that matter more. */
+static void warn_of_no_effect(struct planner *planner, const struct table_option *option)
+{
+    for (const struct statement *s = planner->statements; s; s = s->next) {
+        for (const struct table_option *other = s->options; other && plan_spend(planner, 1);
+             other = other->next) {
+            if (other == option) {
+                plan_warn(planner->plan, option->place, "remove it",
+                          "the option '%.*s' has no effect in Weir", NAME_ARGUMENTS(option->name));
+            }
+            if (bytes_equal(other->name, option->name)) {
+                return;
+            }
+        }
+    }
+}
 
 static void take_option(struct connector *c, const struct table_option *option)
 {
@@ -120,11 +215,8 @@ static void take_option(struct connector *c, const struct table_option *option)
         }
         return;
     }
-    if (behind(option->name, "aws.").size < option->name.size ||
-        is_among(option->name,
-                 " partitions replicas json.timestamp-format.standard json.ignore-parse-errors ")) {
-        plan_warn(c->planner->plan, option->place, "remove it",
-                  "the option '%.*s' has no effect in Weir", NAME_ARGUMENTS(option->name));
+    if (has_no_effect(option->name)) {
+        warn_of_no_effect(c->planner, option);
     } else {
         plan_error(
             c->planner, option->place,
@@ -172,6 +264,18 @@ static void set_event_time(const struct connector *c)
 
 /* ---- what the table is ---- */
 
+/* As in Flink, they are not written. A KEY column would have to be, so it stays and is refused. */
+static void drop_computed_columns(struct statement *table)
+{
+    for (struct definition **at = &table->columns; *at;) {
+        if ((*at)->computed && (!(*at)->is_metadata || (*at)->is_virtual)) {
+            *at = (*at)->next;
+        } else {
+            at = &(*at)->next;
+        }
+    }
+}
+
 static void make_sink(const struct connector *c)
 {
     struct statement *table = c->table;
@@ -187,6 +291,11 @@ static void make_sink(const struct connector *c)
     }
     if (!is_selected_from(c->planner, table->name)) {
         table->event_time.time = NULL; /* a WATERMARK concerns only readers */
+        drop_computed_columns(table);
+    }
+    if (c->partitioner && table->partition.count + table->names.count > 0) {
+        plan_error(c->planner, c->partitioner->place, "remove it",
+                   "PARTITIONED BY or the PRIMARY KEY sets the partition key already");
     }
     bool has_output =
         !c->is_internal &&
@@ -198,10 +307,42 @@ static void make_sink(const struct connector *c)
         *output = *table;
         output->kind = STATEMENT_OUTPUT;
         output->select = NULL;
+        output->names = table->partition.count > 0 ? table->partition : table->names;
         table->next = output;
     }
     if (table->kind != STATEMENT_VIEW) {
         table->kind = STATEMENT_STREAM;
+        table->has_primary_key = table->names.count > 0;
+    }
+}
+
+/* Records of JSON can delete a row, unless the table has its own use for that field. */
+static void allow_deletions(const struct connector *c)
+{
+    struct statement *table = c->table;
+    struct bytes name = bytes_of_string(DELETED_FIELD);
+    struct definition **end = &table->columns;
+    while (*end && !is_same_in_any_case((*end)->name, name)) {
+        end = &(*end)->next;
+    }
+    if (!*end && table->columns && (*end = plan_take(c->planner, sizeof(**end))) != NULL) {
+        **end = (struct definition){
+            .place = table->name_place, .name = name, .type = type_of(TYPE_BOOLEAN)};
+        table->format.has_tombstones = true;
+    }
+}
+
+/* ksqlDB's delimited records have no field for the key. */
+static void take_key_from_record(const struct connector *c)
+{
+    const struct node *name = c->table->names.list[0];
+    const struct node key = {
+        .kind = NODE_NAME, .place = name->place, .name = bytes_of_string("PARTITION_KEY")};
+    for (struct definition *d = c->table->columns; d; d = d->next) {
+        if (bytes_equal(d->name, name->name)) {
+            d->computed = made_call(c->planner, d->place, "CAST", made_node(c->planner, key), NULL);
+            d->computed->type = d->type;
+        }
     }
 }
 
@@ -211,11 +352,16 @@ static void make_source(const struct connector *c, bool has_queries)
     struct statement *table = c->table;
     bool is_read = is_selected_from(c->planner, table->name) ||
                    statement_find(c->planner, STATEMENT_OUTPUT, table->name);
-    if (is_read && !c->is_file && table->names.count > 0) {
-        plan_error(
-            c->planner, table->names.list[0]->place,
-            "remove it, and take each key's latest row with QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY ROWTIME DESC) = 1; a table to join comes from a file: WITH ('path' = …)",
-            "an input cannot have a PRIMARY KEY");
+    table->has_primary_key = !c->is_file && table->names.count > 0;
+    if (table->has_primary_key && table->format.kind == RECORD_JSON && !c->is_internal) {
+        allow_deletions(c);
+    } else if (table->has_primary_key && table->names.count == 1 && c->planner->script->is_ksqldb) {
+        take_key_from_record(c);
+    }
+    if (c->start && table->start == START_AT_TIME && table->start_ms == 0) {
+        plan_error(c->planner, c->start->place,
+                   "add 'source.init.timestamp' = '2026-03-01T10:00:00Z'",
+                   "AT_TIMESTAMP needs a time");
     }
     const struct statement *view = statement_find(c->planner, STATEMENT_VIEW, table->target);
     if (is_read && view && view->is_materialized && !view->options) {

@@ -76,6 +76,21 @@ static void compute_time_column(struct planner *planner, struct input_rows *inpu
     input->event_time = *clause;
 }
 
+/* A row that has waited in the watermark still reads a table as of its arrival. */
+static void keep_arrival_time(struct planner *planner, const struct statement *input,
+                              struct relation *rows)
+{
+    const struct statement *table = planner->statements;
+    while (table && !(table->kind == STATEMENT_INPUT && table->has_primary_key)) {
+        table = table->next;
+    }
+    const struct item item = {.value = made_row_time(planner, input->place, 0),
+                              .alias = bytes_of_string(ARRIVAL_COLUMN)};
+    if (table && !input->has_primary_key && extend_input(planner, rows, &item)) {
+        rows->columns[rows->count - 1].is_hidden = true;
+    }
+}
+
 void input_declare(struct planner *planner, const struct statement *input)
 {
     const struct plan *plan = planner->plan;
@@ -85,6 +100,7 @@ void input_declare(struct planner *planner, const struct statement *input)
         add_computed(planner, input->columns, &own->rows) && input->event_time.time) {
         (input->event_time.is_option ? compute_time_column : find_time_column)(planner, own,
                                                                                &input->event_time);
+        keep_arrival_time(planner, input, &own->rows);
     }
     if (own->event_time.lateness_ms < planner->script->grace_ms) { /* inputs share one watermark */
         own->event_time.lateness_ms = planner->script->grace_ms;
@@ -133,6 +149,8 @@ bool relation_of_input(struct planner *planner, const struct plan_stream *stream
         i++;
     }
     struct input_rows *input = &planner->inputs[i];
+    *(planner->table_use == TABLE_NONE ? &planner->stream_inputs : &planner->table_inputs) |= 1U
+                                                                                              << i;
     *out = input->rows;
     out->columns = plan_take(planner, (out->count + 1) * sizeof(*out->columns));
     if (!out->columns || !input->rows.columns) {
@@ -200,7 +218,7 @@ static struct type *stored_types(struct planner *planner, const struct relation 
     return types;
 }
 
-static bool add_side(struct planner *planner, size_t index, unsigned number)
+static bool add_side(struct planner *planner, size_t index, unsigned number, bool is_table)
 {
     struct plan *plan = planner->plan;
     const struct input_rows *input = &planner->inputs[index];
@@ -213,7 +231,8 @@ static bool add_side(struct planner *planner, size_t index, unsigned number)
         .lateness_ms = clause->lateness_ms,
         .idle_ms = clause->idle_ms,
         .future_ms = clause->future_ms,
-        .next = input->sorted};
+        .next = input->sorted,
+        .is_table = is_table};
     if (!side.types || !side.time) {
         return false;
     }
@@ -239,12 +258,28 @@ static bool require_time(struct planner *planner, size_t index)
             stream_op_require_time(&plan->arena, op, time));
 }
 
+/* Prepares the side of an input that only joins read by event time. False: it is no such input. */
+static bool await_table(struct planner *planner, size_t index)
+{
+    enum { TABLE_IDLE_MS = 10 * MS_SECOND };
+    struct input_rows *input = &planner->inputs[index];
+    struct event_time *clause = &input->event_time;
+    if (!(planner->awaited_inputs >> index & 1) || input->sorted || !planner->watermark) {
+        return false;
+    }
+    clause->idle_ms = clause->has_idle ? clause->idle_ms : TABLE_IDLE_MS;
+    clause->lateness_ms++; /* further versions of the watermark's own time may come */
+    input->sorted = stream_op_new(&planner->plan->arena, SIZE_MAX);
+    return plan_add(planner, input->sorted, true);
+}
+
 void connect_watermark(struct planner *planner)
 {
     unsigned count = 0;
     for (size_t i = 0; i < planner->plan->input_count; i++) {
+        bool is_table = await_table(planner, i);
         if (planner->inputs[i].sorted) {
-            planner->failed |= !add_side(planner, i, count++);
+            planner->failed |= !add_side(planner, i, count++, is_table);
             follow(planner->inputs[i].sorted, planner->watermark);
         }
     }

@@ -39,6 +39,9 @@ struct visible {
     bool
         is_event_time; /* `rising` and `offset` hold only behind the watermark: see note_time_use() */
     struct bytes spelling; /* {NULL, 0}: as `name` */
+    size_t key_part;       /* which column of its relation's key it is, from 1; 0: none */
+    size_t copy_of; /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
+    bool is_rank;   /* of top N */
 };
 
 /* Where rows come from: a stream, or the last operator of a query within. */
@@ -60,6 +63,8 @@ struct relation {
     const struct join_part *parts; /* of a join whose streams all have OVER; else NULL */
     bool is_updating;              /* later rows replace earlier ones */
     size_t retraction;             /* the column that marks retractions; 0: none are sent */
+    bool has_key;                  /* a row replaces the earlier one with the same key */
+    size_t key_count;              /* columns of that, of which not all need be selected */
 };
 
 struct parameter { /* of a function that is being put in place */
@@ -102,6 +107,13 @@ struct demand {
     bool is_unread; /* a view is only checked: a later reader may limit its rank */
 };
 
+/* How a join reads the table that is being planned. */
+enum table_use {
+    TABLE_NONE,
+    TABLE_RESULT,  /* as an updating result */
+    TABLE_CHANGES, /* as all rows that come: the join itself finds each key's latest */
+};
+
 struct planner {
     struct plan *plan;
     const struct plan_given *given; /* NULL: there is no cluster */
@@ -114,7 +126,9 @@ struct planner {
     size_t expressions; /* so far: BETWEEN and IN repeat what stands before them */
     const struct script *script;
     struct input_rows *inputs; /* as plan.inputs */
-    struct op *watermark;      /* NULL: no query needs event time yet */
+    /* As bits: those that are read as streams; as tables; as tables by event time. */
+    uint32_t stream_inputs, table_inputs, awaited_inputs;
+    struct op *watermark; /* NULL: no query needs event time yet */
     const struct select
         *only_result; /* nothing else leaves the application; NULL: something does */
     bool has_unix_seconds, has_unix_ms; /* some UNIX_TIMESTAMP has this unit */
@@ -126,6 +140,7 @@ struct planner {
     bool has_event_time;   /* inputs with a WATERMARK are read behind it */
     unsigned view_depth, source_depth;
     struct demand demand;
+    enum table_use table_use;
 };
 
 struct binder {
@@ -277,6 +292,27 @@ struct bounds {
 void bounds_take(struct bounds *bounds, struct planner *planner, const struct relation *left,
                  const struct relation *right, const struct node *condition);
 
+/* Describes the rows of the join. */
+bool join_columns(struct planner *planner, const struct source *source, const struct relation *left,
+                  const struct relation *right, struct relation *out);
+
+/* ---- tables that change ---- */
+
+#define ARRIVAL_COLUMN "ARRIVAL TIME" /* hidden, of inputs with event time beside such a table */
+
+/* NULL: no table of this name has a PRIMARY KEY and a stream. */
+const struct statement *keyed_table_find(const struct planner *planner, struct bytes name);
+/* `rows` are those of the stream with this name, which may have a PRIMARY KEY. */
+bool relation_apply_key(struct planner *planner, struct bytes name, struct relation *rows);
+/* The key of a SELECT's result is `count` columns from `first` on, and their copies before them. */
+void relation_set_key(struct relation *rows, size_t first, size_t count);
+/* Whether the right side of a join is such a table, or claims to be. */
+bool source_is_changing(struct planner *planner, struct source *source,
+                        const struct select *select);
+/* `stream` is the join's left side. */
+bool plan_table_join(struct planner *planner, const struct source *source,
+                     const struct select *select, struct relation *stream, struct relation *out);
+
 /* ---- queries ---- */
 
 /* What a SELECT gives: its columns get the types and places of `target`, or their own when it is
@@ -306,6 +342,10 @@ bool plan_window_source(struct planner *planner, const struct source *source,
 void resolve_connectors(struct planner *planner, struct statement *statements);
 /* Plans all pumps, views and SELECTs. */
 void plan_queries(struct planner *planner);
+/* Plans it on trial, and notes in it what that shows. */
+void plan_try_source(struct planner *planner, struct source *source, const struct select *select);
+/* Whether there is an OUTPUT FROM "SELECT". */
+bool select_has_output(const struct planner *planner);
 /* Whether a query has the name in FROM. */
 bool is_selected_from(const struct planner *planner, struct bytes name);
 const struct statement *statement_find(const struct planner *planner, enum statement_kind kind,

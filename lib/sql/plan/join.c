@@ -15,14 +15,12 @@ struct joining {
     size_t key_count;
 };
 
-/* The columns of both sides in the rows that come out. */
-static bool both_columns(struct joining *join)
+bool join_columns(struct planner *planner, const struct source *source, const struct relation *left,
+                  const struct relation *right, struct relation *out)
 {
-    struct relation *left = &join->left, *right = &join->right, *out = join->out;
     out->width = COLUMN_FIRST + left->width + right->width;
-    out->types = plan_take(join->planner, out->width * sizeof(struct type));
-    out->columns =
-        plan_take(join->planner, (left->count + right->count + 1) * sizeof(struct visible));
+    out->types = plan_take(planner, out->width * sizeof(struct type));
+    out->columns = plan_take(planner, (left->count + right->count + 1) * sizeof(struct visible));
     if (!out->types || !out->columns || !left->types || !right->types) {
         return false;
     }
@@ -39,8 +37,8 @@ static bool both_columns(struct joining *join)
         bool is_left = i < left->count;
         struct visible column = is_left ? left->columns[i] : right->columns[i - left->count];
         column.offset.is_known |= column.index == COLUMN_TIME;
-        for (size_t k = 0; !is_left && k < join->source->using.count; k++) {
-            column.is_hidden |= mentions_name(join->source->using.list[k], column.name);
+        for (size_t k = 0; !is_left && k < source->using.count; k++) {
+            column.is_hidden |= mentions_name(source->using.list[k], column.name);
         }
         column.index += COLUMN_FIRST + (is_left ? 0 : left->width);
         if (!right->table && column.rising) { /* a side's time is not that of the pair */
@@ -340,8 +338,14 @@ bool plan_join(struct planner *planner, const struct source *source, const struc
     *join =
         (struct joining){.planner = planner, .source = source, .where = select->where, .out = out};
     *out = (struct relation){.stream = SIZE_MAX, .is_join = true};
-    if (!plan_source(planner, source->left, select, &join->left) ||
-        !plan_source(planner, source->right, select, &join->right) || !both_columns(join)) {
+    if (!plan_source(planner, source->left, select, &join->left)) {
+        return false;
+    }
+    if (source_is_changing(planner, source->right, select)) {
+        return plan_table_join(planner, source, select, &join->left, out);
+    }
+    if (!plan_source(planner, source->right, select, &join->right) ||
+        !join_columns(planner, source, &join->left, &join->right, out)) {
         return false;
     }
     out->own_time = join->left.own_time || join->right.own_time;

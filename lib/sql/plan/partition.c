@@ -76,7 +76,7 @@ static bool keeps_key_order(const struct walk *walk, const struct plan_output *o
     for (size_t i = 0; i < output->key_count; i++) {
         has_value |= marks[COLUMN_FIRST + output->key[i]];
     }
-    return has_value;
+    return has_value && output->format.partitioner == PARTITIONER_ROW;
 }
 
 static bool is_partition(struct walk *walk)

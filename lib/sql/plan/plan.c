@@ -105,6 +105,7 @@ static struct record_column *columns_of(struct planner *planner, const struct st
                                    .reading = reading,
                                    .shapes = planner->script->shapes,
                                    .not_null = d->not_null,
+                                   .is_instant = d->is_instant,
                                    .path = d->mapping,
                                    .any_case = d->is_unquoted};
         for (size_t k = 0; k < i; k++) {
@@ -283,6 +284,7 @@ static void add_input(struct planner *planner, const struct statement *given, bo
     if (is_found || s->dialect == DIALECT_STANDARD) {
         leave_unread(stream);
     }
+    stream->any_case |= select_has_output(planner); /* as in the ad hoc query that it was */
     struct record_reader *reader = new_reader(planner, s, stream->columns, stream->count);
     plan->inputs[plan->input_count++] =
         (struct plan_input){.stream = (size_t)(stream - plan->streams),
@@ -290,6 +292,7 @@ static void add_input(struct planner *planner, const struct statement *given, bo
                             .source_place = s->target_place,
                             .format = s->format,
                             .start = s->start,
+                            .start_ms = s->start_ms,
                             .reader = reader};
     input_declare(planner, s);
 }
@@ -374,7 +377,7 @@ size_t *places_of(struct planner *planner, const struct plan_stream *stream,
 static void add_output(struct planner *planner, const struct statement *s)
 {
     struct plan *plan = planner->plan;
-    const struct plan_stream *stream = plan_stream_find(plan, s->name);
+    struct plan_stream *stream = plan_stream_find(plan, s->name);
     if (!stream || plan->output_count == PLAN_INPUTS_MAX) {
         plan_error(planner, s->name_place, NULL,
                    stream ? "there are too many outputs" : "there is no stream \"%.*s\"",
@@ -388,13 +391,16 @@ static void add_output(struct planner *planner, const struct statement *s)
     for (size_t i = 0; i < stream->count; i++) {
         stream->columns[i].is_unused = false;
     }
-    plan->outputs[plan->output_count++] =
-        (struct plan_output){.stream = (size_t)(stream - plan->streams),
-                             .target = s->target,
-                             .target_place = s->target_place,
-                             .format = s->format,
-                             .key = places_of(planner, stream, &s->names),
-                             .key_count = s->names.count};
+    plan->outputs[plan->output_count] = (struct plan_output){
+        .next = stream->outputs,
+        .writer = record_writer_new(&plan->arena, &s->format, stream->columns, stream->count),
+        .stream = (size_t)(stream - plan->streams),
+        .target = s->target,
+        .target_place = s->target_place,
+        .format = s->format,
+        .key = places_of(planner, stream, &s->names),
+        .key_count = s->names.count};
+    stream->outputs = &plan->outputs[plan->output_count++];
 }
 
 /* As Kinesis Data Analytics has it. */

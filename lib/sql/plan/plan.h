@@ -23,9 +23,12 @@ struct plan_stream {
     struct op *op;
     size_t writers;
     bool is_read, own_time;
-    bool any_case;    /* its columns were found in records: names need no quotes */
-    bool is_standard; /* declared in standard SQL: its name matches in any case */
-    bool is_updating; /* later rows replace earlier ones */
+    bool any_case;     /* its columns were found in records: names need no quotes */
+    bool is_standard;  /* declared in standard SQL: its name matches in any case */
+    bool is_updating;  /* later rows replace earlier ones */
+    bool has_key;      /* those with the same COLUMN_KEY */
+    size_t retraction; /* a further column, true where a row is withdrawn; 0: none */
+    const struct plan_output *outputs;
 };
 
 struct plan_input {
@@ -34,10 +37,14 @@ struct plan_input {
     struct place source_place;
     struct record_format format;
     enum start start;
+    int64_t start_ms; /* of START_AT_TIME */
+    bool is_table;    /* only joins read it, as a table: they need all that it retains */
     struct record_reader *reader;
 };
 
 struct plan_output {
+    const struct plan_output *next; /* of the same stream */
+    struct record_writer *writer;
     size_t stream;
     struct bytes target;
     struct place target_place;
@@ -72,11 +79,12 @@ struct plan {
     size_t stream_count, input_count, output_count, table_count;
     struct op **operators; /* whoever gives rows comes before who gets them */
     size_t operator_count;
-    size_t select;          /* the stream of a bare SELECT; SIZE_MAX: there is none */
-    bool needs_order;       /* ways meet: rows must come one by one */
-    bool has_state;         /* some row depends on another one: all shards are read in one order */
-    enum input_order order; /* what the text asks for */
-    int64_t window_ms;      /* the longest window; what came before has no part in later results */
+    size_t select;           /* the stream of a bare SELECT; SIZE_MAX: there is none */
+    bool is_select_standard; /* its dialect */
+    bool needs_order;        /* ways meet: rows must come one by one */
+    bool has_state;          /* some row depends on another one: all shards are read in one order */
+    enum input_order order;  /* what the text asks for */
+    int64_t window_ms;       /* the longest window; what came before has no part in later results */
     /* Results of GROUP BY are due at multiples of this arrival time; the longest such. 0: none are. */
     int64_t tumble_ms;
     bool needs_sequence_numbers;
@@ -95,6 +103,7 @@ struct plan_given {
     /* Whether the plan may keep so many bytes; if not, it sets *error. May be NULL. */
     bool (*may_take)(void *context, size_t bytes, struct error *error);
     void *context;
+    bool wants_retractions; /* in results that are only printed, where the query allows them */
     /* The text was stored by a release that checked less, and must go on running: formats of times
      * are not checked before the rows come, and CSV may have more fields and other encodings. */
     bool is_lenient;

@@ -77,6 +77,9 @@ bool plan_query_over(struct planner *planner, const struct select *select,
 bool plan_top(struct planner *planner, const struct select *select, const struct target *target,
               struct relation *out, bool *out_is_one);
 
+/* Finds the key of the result, if it has one. */
+void query_pass_key(const struct query *query, struct relation *out);
+
 /* SELECT DISTINCT, on the rows of the result. */
 bool query_distinct(struct query *query, const struct rising *rising, struct relation *out);
 

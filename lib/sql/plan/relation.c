@@ -173,7 +173,7 @@ bool relation_require_appends(struct planner *planner, const struct relation *re
     if (relation->is_updating) {
         plan_error(
             planner, place,
-            "give the inner query a window, so that its rows are final: GROUP BY window_start, window_end, or PARTITION BY them",
+            "give the inner query a window, so that its rows are final: GROUP BY window_start, window_end, or PARTITION BY them; a table with a PRIMARY KEY belongs on the right of a join",
             "%s cannot read rows that are updated later", what);
     }
     return !relation->is_updating;

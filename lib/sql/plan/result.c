@@ -432,5 +432,6 @@ bool query_result(struct query *query, struct relation *out)
                                                   .index = COLUMN_TIME,
                                                   .is_hidden = true,
                                                   .is_rowtime = true};
+    query_pass_key(query, out);
     return !query->select->distinct || query_distinct(query, rising, out);
 }

@@ -144,8 +144,9 @@ static bool from_name(struct planner *planner, const struct source *source, stru
     if (status != STATUS_OK) {
         return status == STATUS_NOT_FOUND && unknown_source(planner, source);
     }
-    return stream->kind == STREAM_INPUT ? relation_of_input(planner, stream, out)
-                                        : relation_of_stream(planner, stream, out);
+    bool is_good = stream->kind == STREAM_INPUT ? relation_of_input(planner, stream, out)
+                                                : relation_of_stream(planner, stream, out);
+    return is_good && relation_apply_key(planner, source->name, out);
 }
 
 static bool source_rows(struct planner *planner, const struct source *source, struct relation *out)
@@ -159,11 +160,9 @@ static bool source_rows(struct planner *planner, const struct source *source, st
     bool is_good = source->query  ? plan_query(planner, source->query, NULL, out)
                    : source->call ? plan_table_function(planner, source->call, out)
                                   : from_name(planner, source, out);
-    if (is_good && source->is_temporal && !out->table) {
-        plan_error(
-            planner, source->place,
-            "join a table from a file, or bound the times: ON … AND b.t BETWEEN a.t - INTERVAL '1' HOUR AND a.t",
-            "FOR SYSTEM_TIME is supported only for reference tables");
+    if (is_good && source->as_of && !out->table && planner->table_use == TABLE_NONE) {
+        plan_error(planner, source->place, "write FROM s JOIN t FOR SYSTEM_TIME AS OF s.time ON …",
+                   "FOR SYSTEM_TIME belongs to the right side of a join");
         return false;
     }
     return is_good && (source->columns.count == 0 || rename_columns(planner, source, out));

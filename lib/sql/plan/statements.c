@@ -47,6 +47,15 @@ bool is_selected_from(const struct planner *planner, struct bytes name)
     return s != NULL;
 }
 
+static bool has_statement(const struct planner *planner, enum statement_kind kind)
+{
+    const struct statement *s = planner->statements;
+    while (s && s->kind != kind) {
+        s = s->next;
+    }
+    return s != NULL;
+}
+
 /* ---- trials ---- */
 
 /* Drops the operators from `first` on, but for the streams of inputs that were discovered. */
@@ -69,25 +78,61 @@ static void discard_operators(struct plan *plan, size_t first)
     plan->operator_count = kept;
 }
 
+static struct planner trial_of(const struct planner *planner, struct sql_errors *errors)
+{
+    struct planner trial = *planner;
+    trial.errors = errors;
+    trial.is_trial = trial.is_checking = true;
+    trial.failed = trial.needs_event_time = trial.has_event_time = false;
+    return trial;
+}
+
+/* What a trial changes in the plan. */
+struct before_trial {
+    size_t operator_count, warning_count;
+    bool needs_order, has_unbounded;
+    int64_t window_ms;
+};
+
+static struct before_trial trial_begin(const struct plan *plan)
+{
+    return (struct before_trial){plan->operator_count, plan->warnings.count, plan->needs_order,
+                                 plan->has_unbounded, plan->window_ms};
+}
+
+static void trial_end(struct plan *plan, const struct before_trial *before)
+{
+    discard_operators(plan, before->operator_count);
+    plan->needs_order = before->needs_order;
+    plan->has_unbounded = before->has_unbounded;
+    plan->window_ms = before->window_ms;
+    plan->warnings.count = before->warning_count;
+}
+
 /* Plans the query and discards the result: whether it is valid. Sets needs_event_time. */
 static bool try_query(struct planner *planner, const struct select *select,
                       struct sql_errors *errors)
 {
-    struct plan *plan = planner->plan;
-    const struct plan before = *plan;
-    struct planner trial = *planner;
+    const struct before_trial before = trial_begin(planner->plan);
+    struct planner trial = trial_of(planner, errors);
     struct relation rows;
-    trial.errors = errors;
-    trial.is_trial = trial.is_checking = true;
-    trial.failed = trial.needs_event_time = trial.has_event_time = false;
     bool is_valid = plan_query(&trial, select, NULL, &rows) && !trial.failed;
     planner->needs_event_time = trial.needs_event_time;
-    discard_operators(plan, before.operator_count);
-    plan->needs_order = before.needs_order;
-    plan->has_unbounded = before.has_unbounded;
-    plan->window_ms = before.window_ms;
-    plan->warnings.count = before.warnings.count;
+    trial_end(planner->plan, &before);
     return is_valid;
+}
+
+void plan_try_source(struct planner *planner, struct source *source, const struct select *select)
+{
+    const struct before_trial before = trial_begin(planner->plan);
+    struct planner trial = trial_of(planner, plan_take(planner, sizeof(struct sql_errors)));
+    struct relation rows;
+    trial.table_use = TABLE_RESULT;
+    source->is_tried = true;
+    source->is_updating =
+        trial.errors && plan_source(&trial, source, select, &rows) && rows.is_updating;
+    source->needs_event_time = trial.needs_event_time;
+    trial_end(planner->plan, &before);
 }
 
 static bool has_watermarks(const struct planner *planner)
@@ -112,6 +157,11 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
         planner->is_standard =
             planner->script->has_standard || !try_query(planner, s->select, &ignored);
     }
+    planner->demand.retractions = !target && planner->given && planner->given->wants_retractions &&
+                                  !has_statement(planner, STATEMENT_OUTPUT);
+    if (planner->demand.retractions) {
+        planner->demand.retractions = try_query(planner, s->select, &ignored);
+    }
     planner->has_event_time = has_watermarks(planner);
     if (planner->has_event_time && planner->is_standard &&
         !(target && is_selected_from(planner, s->target))) {
@@ -121,6 +171,7 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
     bool before = planner->failed;
     planner->failed = false; /* one statement's errors do not hide another's */
     bool is_planned = plan_query(planner, s->select, target, out);
+    planner->demand.retractions = false;
     planner->failed |= before || !is_planned;
     return is_planned;
 }
@@ -157,6 +208,7 @@ static void plan_pump(struct planner *planner, const struct statement *s)
     if (plan_statement(planner, s, &target, &rows)) {
         stream->is_updating |= rows.is_updating;
         stream->own_time |= rows.own_time;
+        stream->has_key = rows.has_key && stream->writers == 0;
         stream->writers++;
         plan->needs_order |= stream->writers > 1;
         (void)relation_connect(planner, &rows, stream->op, 0);
@@ -180,11 +232,13 @@ static size_t add_result(struct planner *planner, const struct statement *s, str
                                    .place = s->name_place,
                                    .is_standard = s->kind == STATEMENT_VIEW,
                                    .is_updating = rows.is_updating,
+                                   .has_key = rows.has_key,
+                                   .retraction = rows.retraction,
                                    .own_time = rows.own_time,
                                    .kind = STREAM_INNER,
                                    .width = rows.width,
                                    .types = rows.types,
-                                   .count = rows.width - COLUMN_FIRST,
+                                   .count = rows.width - COLUMN_FIRST - (rows.retraction != 0),
                                    .writers = 1};
     stream->columns = plan_take(planner, (stream->count + 1) * sizeof(struct record_column));
     stream->op = stream_op_new(&plan->arena, SIZE_MAX);
@@ -206,15 +260,6 @@ static size_t add_result(struct planner *planner, const struct statement *s, str
     return SIZE_MAX;
 }
 
-static bool has_statement(const struct planner *planner, enum statement_kind kind)
-{
-    const struct statement *s = planner->statements;
-    while (s && s->kind != kind) {
-        s = s->next;
-    }
-    return s != NULL;
-}
-
 /* It gets operators of its own only if its rows leave the application. */
 static void plan_view(struct planner *planner, const struct statement *s)
 {
@@ -234,6 +279,12 @@ static void plan_view(struct planner *planner, const struct statement *s)
     }
 }
 
+bool select_has_output(const struct planner *planner)
+{
+    return has_statement(planner, STATEMENT_SELECT) &&
+           statement_find(planner, STATEMENT_OUTPUT, bytes_of_string("SELECT"));
+}
+
 static void plan_select(struct planner *planner, const struct statement *s)
 {
     if (planner->plan->select != SIZE_MAX) {
@@ -241,7 +292,11 @@ static void plan_select(struct planner *planner, const struct statement *s)
                    "only one SELECT is allowed outside of pumps");
     } else if (!planner->failed) {
         planner->only_result = has_statement(planner, STATEMENT_OUTPUT) ? NULL : s->select;
-        planner->plan->select = add_result(planner, s, bytes_of_string("SELECT"));
+        struct bytes name = bytes_of_string("SELECT");
+        bool is_stored = select_has_output(planner) && !plan_stream_find(planner->plan, name);
+        size_t stream = add_result(planner, s, name);
+        planner->plan->select = is_stored ? SIZE_MAX : stream;
+        planner->plan->is_select_standard = planner->is_standard;
     }
 }
 
@@ -299,5 +354,9 @@ void plan_queries(struct planner *planner)
         if (s->kind == STATEMENT_SELECT) {
             plan_select(planner, s);
         }
+    }
+    for (size_t i = 0; i < planner->plan->input_count; i++) {
+        planner->plan->inputs[i].is_table =
+            (planner->table_inputs & ~planner->stream_inputs) >> i & 1;
     }
 }

@@ -17,6 +17,7 @@ struct ranked {
     struct top_options options;
     struct relation rows;
     size_t first_term; /* in rows.columns */
+    bool is_versioned; /* a join by event time wants all rows, and finds the latest itself */
 };
 
 static bool is_rank(const struct node *node)
@@ -210,6 +211,15 @@ static bool take_order(struct ranked *r)
     return order || r->rows.is_updating;
 }
 
+static bool gives_versions(const struct ranked *r)
+{
+    const struct order *order = r->over->order;
+    const struct visible *first = &r->rows.columns[r->first_term + r->options.key_count];
+    return r->planner->table_use == TABLE_CHANGES && r->options.limit == 1 && !r->options.window &&
+           !r->rows.retraction && order && !order->next && order->descending &&
+           first->is_event_time && offset_is_exact(first->offset);
+}
+
 static bool add_operator(struct ranked *r)
 {
     struct planner *planner = r->planner;
@@ -236,6 +246,10 @@ static bool add_operator(struct ranked *r)
                        : is_call(r->call, "DENSE_RANK") ? RANKING_DENSE_RANK
                                                         : RANKING_ROW_NUMBER;
     find_window(r);
+    r->is_versioned = gives_versions(r);
+    if (r->is_versioned) {
+        return true;
+    }
     r->rows.is_updating = take_order(r);
     options->is_final = !options->window && !r->rows.is_updating;
     options->changes.retracts &= r->rows.is_updating;
@@ -264,20 +278,24 @@ static bool describe_result(struct ranked *r)
     struct relation *rows = &r->rows;
     const struct terms *window = r->options.window;
     size_t rank = rows->width, count = rows->count;
-    if (!relation_append(r->planner, rows, type_of(TYPE_BIGINT)) ||
-        !relation_append(r->planner, rows, type_of(TYPE_BOOLEAN))) {
+    if (!r->is_versioned && (!relation_append(r->planner, rows, type_of(TYPE_BIGINT)) ||
+                             !relation_append(r->planner, rows, type_of(TYPE_BOOLEAN)))) {
         return false;
     }
     rows->count = count;
-    rows->retraction = r->options.changes.retracts ? rank + 1 : 0;
+    rows->retraction = r->options.changes.retracts && !r->is_versioned ? rank + 1 : 0;
+    rows->has_key = false;
+    if (r->options.limit == 1 && !window) {
+        relation_set_key(rows, r->first_term, r->options.key_count);
+    }
     for (size_t i = 0; i + 1 < count; i++) {
         struct visible *column = &rows->columns[i];
         if (i >= r->first_term) {
             column->is_hidden = true;
         }
-        bool is_the_rank =
+        column->is_rank =
             i + 2 == count || (r->item && is_same_in_any_case(column->name, r->item->alias));
-        if (is_the_rank && r->options.shows_rank) {
+        if (column->is_rank && r->options.shows_rank) {
             column->index = rank;
         }
         if (rows->is_updating || (window && !window->keeps_time)) {

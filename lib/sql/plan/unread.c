@@ -38,10 +38,11 @@ static bool window_names(const struct window *window, struct bytes name)
 
 static bool source_names(const struct source *source, struct bytes name)
 {
-    return source && ((source->columns.count > 0 && !source->array) ||
-                      mentions_name(source->on, name) || mentions_name(source->array, name) ||
-                      (source->window && mentions_name(source->window->time, name)) ||
-                      source_names(source->left, name) || source_names(source->right, name));
+    return source &&
+           ((source->columns.count > 0 && !source->array) || mentions_name(source->on, name) ||
+            mentions_name(source->as_of, name) || mentions_name(source->array, name) ||
+            (source->window && mentions_name(source->window->time, name)) ||
+            source_names(source->left, name) || source_names(source->right, name));
 }
 
 static bool has_over(const struct node *node)

@@ -120,6 +120,10 @@ void record_reader_read_table(struct record_reader *reader)
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
 {
     record = record.data ? utf8_unmarked(record) : bytes_of("", 0);
+    if (reader->format.has_tombstones &&
+        (record.size == 0 || bytes_equal(record, bytes_of_string("null")))) {
+        record = bytes_of_string("{\"" DELETED_FIELD "\":true}");
+    }
     if (reader->format.kind == RECORD_CSV) {
         csv_record(reader, record, sink);
     } else {

@@ -15,6 +15,7 @@ struct record_column {
     struct bytes name;
     struct type type;
     bool not_null;
+    bool is_instant;   /* as in struct definition */
     struct bytes path; /* "$.price"; {NULL, 0}: "$." and the name */
     bool any_case;     /* without a path: a member of this name in another case will do */
     bool is_unused;    /* nobody looks at it: it stays NULL, whatever records have there */

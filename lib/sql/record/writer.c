@@ -7,6 +7,7 @@ struct record_writer {
     const struct record_column *columns;
     size_t count;
     struct bytes *keys; /* of JSON: `{"name":`, `,"name":` */
+    bool has_iso_times;
 };
 
 struct record_writer *record_writer_new(struct arena *arena, const struct record_format *format,
@@ -17,7 +18,8 @@ struct record_writer *record_writer_new(struct arena *arena, const struct record
     if (!writer || !keys) {
         return NULL;
     }
-    *writer = (struct record_writer){format->kind, format->delimiter, columns, count, keys};
+    *writer = (struct record_writer){format->kind, format->delimiter,    columns, count,
+                                     keys,         format->has_iso_times};
     writer->delimiter = format->delimiter.size > 0 ? format->delimiter : bytes_of(",", 1);
     for (size_t i = 0; i < count; i++) {
         struct json json = {.compact = true};
@@ -74,6 +76,20 @@ static void put_json(struct json *out, struct type type, union cell cell, bool i
     }
 }
 
+/* As Flink writes it: without zeros at the end of the fraction. */
+static void put_iso_time(struct json *out, int64_t ms, bool is_instant)
+{
+    char text[TIME_TEXT_BYTES];
+    size_t size = time_print(TYPE_TIMESTAMP, ms, text);
+    text[strcspn(text, " ")] = 'T';
+    while (text[size - 1] == '0') {
+        size--;
+    }
+    put(out, bytes_of("\"", 1));
+    put(out, bytes_of(text, size - (text[size - 1] == '.')));
+    put(out, bytes_of_string(is_instant ? "Z\"" : "\""));
+}
+
 /* Quoted when it has to be. */
 static void put_csv(const struct record_writer *writer, struct json *out, struct type type,
                     union cell cell)
@@ -103,7 +119,11 @@ void record_write(struct record_writer *writer, const struct batch *batch, size_
         struct type type = writer->columns[i].type;
         if (writer->kind == RECORD_JSON) {
             put(out, writer->keys[i]);
-            put_json(out, type, column->cells[row], column->nulls[row]);
+            if (writer->has_iso_times && type.kind == TYPE_TIMESTAMP && !column->nulls[row]) {
+                put_iso_time(out, column->cells[row].integer, writer->columns[i].is_instant);
+            } else {
+                put_json(out, type, column->cells[row], column->nulls[row]);
+            }
             continue;
         }
         if (i > 0) {

@@ -228,7 +228,9 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
     }
     const char *text = fault->lacks_time ? "the row has no time" : texts[fault->fault];
     char late[96];
-    if (fault->late_ms > 0) {
+    if (fault->text) {
+        text = fault->text;
+    } else if (fault->late_ms > 0) {
         (void)snprintf(late, sizeof(late), "the row is %.3f s later than %s allows",
                        (double)fault->late_ms / MS_SECOND,
                        strcmp(fault->at->kind->name, "watermark") == 0 ? "WATERMARK" : "WITHIN");

@@ -3,11 +3,13 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/formats.h"
 #include "base/hash_key.h"
 #include "lib/sql/operator/archive.h"
 #include "lib/sql/operator/standard.h"
 #include "lib/sql/store/pager.h"
+#include "lib/sql/task/output.h"
 
 struct feed { /* of an input */
     struct task *task;
@@ -35,10 +37,38 @@ struct task {
 
 /* ---- what operators say ---- */
 
+/* `refused` is the first row that fits into no record. */
+static void output_without(struct task *task, size_t stream, const struct batch *rows,
+                           size_t refused)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct batch *rest = batch_new(&arena, rows->width);
+    if (arena.failed) {
+        flow_fail(&task->plan->flow, "out of memory");
+        return;
+    }
+    for (size_t row = 0; row < rows->count; row++) {
+        if (row < refused || (row > refused && output_admits(task->plan, stream, rows, row))) {
+            batch_copy_row(rows, row, rest, rest->count++, 0);
+        }
+    }
+    if (rest->count > 0 && !task->plan->flow.failed) {
+        task->output(task->context, stream, rest);
+    }
+}
+
 static void on_output(void *context, size_t stream, const struct batch *rows)
 {
     struct task *task = context;
-    task->output(task->context, stream, rows);
+    size_t row = 0;
+    while (row < rows->count && output_admits(task->plan, stream, rows, row)) {
+        row++;
+    }
+    if (row == rows->count) {
+        task->output(task->context, stream, rows);
+    } else {
+        output_without(task, stream, rows, row);
+    }
 }
 
 static void on_fault(void *context, const struct flow_fault *fault)

@@ -130,6 +130,9 @@ void parser_like(struct parser *parser, struct statement *table)
     if (!excluded[FEATURE_WATERMARKS] && !table->event_time.time) {
         table->event_time = base->event_time;
     }
+    if (!excluded[FEATURE_PARTITIONS] && table->partition.count == 0) {
+        table->partition = base->partition;
+    }
     if (!excluded[FEATURE_CONSTRAINTS] && table->names.count == 0) {
         table->names = base->names;
     }

@@ -122,8 +122,8 @@ static struct source *one_source(struct parser *parser)
     if (parser_take_two(parser, "FOR", "SYSTEM_TIME")) {
         parser_want(parser, "AS");
         parser_want(parser, "OF");
-        (void)parser_expression(parser); /* a reference table is the same at all times */
-        source->is_temporal = parser->saw_standard = true;
+        source->as_of = parser_expression(parser);
+        parser->saw_standard = true;
     }
     if (parser_take(parser, "OVER")) {
         source->over = parser_window(parser);

@@ -151,6 +151,10 @@ static void table(struct parser *parser, struct statement *s)
     if (parser_take(parser, "COMMENT")) {
         (void)parser_text(parser, "a comment in quotes");
     }
+    if (parser_take_two(parser, "PARTITIONED", "BY")) {
+        parser_column_list(parser, &s->partition);
+        s->kind = STATEMENT_CONNECTOR;
+    }
     parser_options(parser, s);
     if (parser_take(parser, "LIKE")) {
         parser_like(parser, s);

@@ -28,6 +28,7 @@ bool parser_watermark(struct parser *parser, struct statement *table)
         "write WATERMARK FOR t AS t - INTERVAL '5' SECOND [IDLE INTERVAL '1' MINUTE] [FUTURE INTERVAL '1' HOUR]";
     *out = (struct event_time){.time = parser_column(parser), .future_ms = FUTURE_DEFAULT_MS};
     parser_want(parser, "AS");
+    bool has_parentheses = parser_take(parser, "(");
     const struct node *again = parser_column(parser);
     if (parser_take(parser, "-")) {
         parser_want(parser, "INTERVAL");
@@ -38,8 +39,12 @@ bool parser_watermark(struct parser *parser, struct statement *table)
         parser_refuse(parser, again->place, parser->form,
                       "a watermark is its column less an interval");
     }
+    if (has_parentheses) {
+        parser_want(parser, ")");
+    }
     for (;;) {
         if (parser_take(parser, "IDLE")) {
+            out->has_idle = true;
             out->idle_ms = optional_interval(parser);
         } else if (parser_take(parser, "FUTURE")) {
             out->future_ms = optional_interval(parser);
@@ -81,7 +86,7 @@ static void table_attributes(struct parser *parser, struct statement *table,
         metadata(parser, column,
                  parser_take(parser, "FROM") ? parser_text(parser, "a name in quotes")
                                              : column->name);
-        (void)parser_take(parser, "VIRTUAL");
+        column->is_virtual = parser_take(parser, "VIRTUAL");
     } else if (parser_take(parser, "KEY")) {
         metadata(parser, column, bytes_of_string("partition-key"));
     } else if (parser_take_two(parser, "PRIMARY", "KEY")) {
@@ -90,6 +95,20 @@ static void table_attributes(struct parser *parser, struct statement *table,
     }
     if (parser_take(parser, "COMMENT")) {
         (void)parser_text(parser, "a comment in quotes");
+    }
+}
+
+static void column_type(struct parser *parser, struct definition *column)
+{
+    uint32_t from = parser->token.place.offset;
+    column->is_instant = parser_is(parser, "TIMESTAMP_LTZ") || parser_is(parser, "TIMESTAMPTZ");
+    column->type = parser_type(parser);
+    if (token_is(&parser->before, "ZONE")) {
+        column->is_instant = true;
+        for (uint32_t i = from; i + strlen("WITHOUT") < parser->before.place.offset; i++) {
+            column->is_instant &=
+                !is_among(bytes_of(parser->lexer.code.data + i, strlen("WITHOUT")), " WITHOUT ");
+        }
     }
 }
 
@@ -106,7 +125,7 @@ static void one_column(struct parser *parser, struct statement *table, struct de
         return;
     }
     (void)parser_take(parser, "TYPE");
-    column->type = parser_type(parser);
+    column_type(parser, column);
     if (parser_take(parser, "NOT")) {
         parser_want(parser, "NULL");
         column->not_null = true;

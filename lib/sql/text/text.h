@@ -136,11 +136,13 @@ struct source {
     enum join join;
     struct source *left, *right;
     struct node *on;
-    struct nodes using;               /* the right side's columns of USING; `on` compares them */
-    int64_t within_ms;                /* JOIN … WITHIN; 0: none */
-    struct time_window *window;       /* around the stream or query */
-    struct node *array;               /* UNNEST(array) */
-    bool has_ordinality, is_temporal; /* WITH ORDINALITY; FOR SYSTEM_TIME AS OF */
+    struct nodes using;         /* the right side's columns of USING; `on` compares them */
+    int64_t within_ms;          /* JOIN … WITHIN; 0: none */
+    struct time_window *window; /* around the stream or query */
+    struct node *array;         /* UNNEST(array) */
+    bool has_ordinality;
+    struct node *as_of;                           /* FOR SYSTEM_TIME AS OF; NULL: none */
+    bool is_tried, is_updating, needs_event_time; /* the planner's: see plan_try_source() */
 };
 
 struct item {
@@ -181,8 +183,10 @@ struct definition {
     struct bytes name, spelling;
     struct node *computed; /* name AS expression */
     bool is_metadata;      /* `computed` is a property of the record */
+    bool is_virtual;       /* which is only read */
     struct type type;
     bool not_null;
+    bool is_instant;            /* a TIMESTAMP with a time zone */
     bool is_unquoted;           /* its name has become upper case */
     struct bytes mapping;       /* '$.path' of an input's column */
     uint32_t start, characters; /* of FIXED_COLUMN_LOG_PARSE: from 1; 0 characters: to the end */
@@ -208,6 +212,7 @@ struct event_time {
     struct node *time; /* NULL: there is no such clause */
     int64_t lateness_ms;
     int64_t idle_ms, future_ms; /* 0: never, no limit */
+    bool has_idle;              /* IDLE is given, if only as NONE */
     bool is_option;             /* WITH (TIMESTAMP = …): `time` is an expression, not a column */
 };
 #define FUTURE_DEFAULT_MS MS_HOUR
@@ -220,11 +225,18 @@ struct table_option {
 };
 
 enum record_kind { RECORD_JSON, RECORD_CSV };
+enum partitioner { PARTITIONER_ROW, PARTITIONER_RANDOM, PARTITIONER_FIXED };
+#define DELETED_FIELD "__deleted"
 struct record_format {
     enum record_kind kind;
     struct bytes row_path;                 /* {NULL, 0}: "$" */
     struct bytes delimiter, row_delimiter; /* ditto: "," and a line end */
     bool has_header;                       /* of CSV: the first line has the columns' names */
+    bool has_tombstones; /* a record that is empty or null counts as one with DELETED_FIELD true */
+    /* Of an output: */
+    bool has_iso_times;
+    enum partitioner partitioner;
+    struct bytes key_delimiter; /* {NULL, 0}: "|" */
 };
 
 enum statement_kind {
@@ -241,7 +253,7 @@ enum statement_kind {
 };
 /* The two read the same syntax, but name columns and bound joins differently. */
 enum dialect { DIALECT_EITHER, DIALECT_KINESIS, DIALECT_STANDARD };
-enum start { START_LAST, START_NOW, START_TRIM_HORIZON };
+enum start { START_LAST, START_NOW, START_TRIM_HORIZON, START_AT_TIME };
 enum input_order { ORDER_UNSAID, ORDER_BY_SHARD, ORDER_IN_ORDER };
 
 struct statement {
@@ -259,9 +271,12 @@ struct statement {
     struct definition *columns; /* of streams, inputs and tables; parameters of functions */
     struct bytes target;        /* of a pump: the stream; of an output: the stream of the cluster */
     struct nodes names;         /* columns of INSERT INTO s (…), or of KEY (…) */
+    bool has_primary_key;       /* `names` are that of a table whose rows are in a stream */
+    struct nodes partition;     /* PARTITIONED BY */
     struct select *select;
     struct record_format format;
     enum start start;
+    int64_t start_ms; /* of START_AT_TIME */
     enum input_order order;
     struct type type; /* that a function returns */
     struct node *body;

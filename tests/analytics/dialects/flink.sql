@@ -172,9 +172,9 @@ CREATE TABLE t (a BIGINT, WATERMARK FOR a AS a);
 --> error: the column of a WATERMARK must be a TIMESTAMP
 --> hint: declare it TIMESTAMP, which also reads seconds or milliseconds since 1970, or compute one: t AS TO_TIMESTAMP(…)
 
-CREATE TABLE t (a INT) PARTITIONED BY (a) WITH ('connector' = 'filesystem');
---> error: PARTITIONED BY is not supported
---> hint: PRIMARY KEY (k) sets the partition key; weirctl delivery writes a stream into folders
+CREATE TABLE t (a INT) PARTITIONED BY (a) WITH ('connector' = 'filesystem'); INSERT INTO t SELECT id FROM orders;
+--> error: a query cannot write files
+--> hint: insert into a stream, and write that to files with weirctl delivery
 
 CREATE FUNCTION f AS 'com.example.F';
 --> error: functions in other languages than SQL are not supported
@@ -201,8 +201,8 @@ SELECT * FROM orders o LEFT JOIN payments p ON o.id = p.id;
 --> hint: bound it by time attributes: AND b.t BETWEEN a.t AND a.t + INTERVAL '1' HOUR
 
 SELECT * FROM orders o JOIN payments FOR SYSTEM_TIME AS OF o.ts p ON o.id = p.id;
---> error: FOR SYSTEM_TIME is supported only for reference tables
---> hint: join a table from a file, or bound the times: ON … AND b.t BETWEEN a.t - INTERVAL '1' HOUR AND a.t
+--> error: this is not a table with one row for each key
+--> hint: declare a PRIMARY KEY, or select QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY t DESC) = 1; put further conditions into ON
 
 SELECT * FROM orders MATCH_RECOGNIZE (PARTITION BY userId ORDER BY ts MEASURES A.id AS id PATTERN (A B{2}) DEFINE A AS amount > 1);
 --> error: MATCH_RECOGNIZE is not supported

@@ -72,9 +72,9 @@ SELECT userId, COUNT(*) FROM orders GROUP BY userId EMIT FINAL;
 --> error: without a window, no result is final
 --> hint: add WINDOW TUMBLING (SIZE 1 MINUTE), or write EMIT CHANGES
 
-CREATE TABLE people (id INT PRIMARY KEY, name STRING) WITH (KAFKA_TOPIC='people'); SELECT * FROM people;
---> error: an input cannot have a PRIMARY KEY
---> hint: remove it, and take each key's latest row with QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY ROWTIME DESC) = 1; a table to join comes from a file: WITH ('path' = …)
+CREATE TABLE people (id INT PRIMARY KEY, name STRING) WITH (KAFKA_TOPIC='people'); SELECT * FROM people a JOIN people b ON a.id = b.id;
+--> error: a table that changes can only be joined to a stream on its left
+--> hint: write stream [LEFT] JOIN table; a stream has no PRIMARY KEY, and its rows are final
 
 INSERT INTO orders (id) VALUES (1);
 --> error: VALUES is not supported

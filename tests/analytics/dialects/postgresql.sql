@@ -120,8 +120,8 @@ select * from orders where amount > (select avg(amount) from orders);
 --> hint: put the query into FROM, and JOIN it
 
 select * from orders join (select userId, sum(amount) s from orders group by 1) t using (userId);
---> error: a join cannot read rows that are updated later
---> hint: give the inner query a window, so that its rows are final: GROUP BY window_start, window_end, or PARTITION BY them
+--> warning: each row is joined once, with the table's current row: later changes of the table do not update the result
+--> id, userId, amount, ts, s: 1, ann, 10.0, 10:00:05, 10.0 | 2, bob, 40.0, 10:00:40, 40.0 | 3, ann, 30.0, 10:00:30, 40.0 | 4, ann, 20.0, 10:01:10, 60.0 | 5, cy, 5.0, 10:02:30, 5.0
 
 select id from orders union select id from payments;
 --> error: a UNION that removes duplicates is not supported

@@ -4,9 +4,9 @@ import { useClock } from "@/lib/time";
 import { StreamField } from "@/pages/streams/StreamField";
 import { Action, POSITION_HINT } from "@/ui/Action";
 import { Field } from "@/ui/Field";
-import { missingInputs, withOutput } from "./application";
+import { dialectOf, missingInputs, withOutput } from "./application";
 
-const BLANK = { name: "", inputs: "", output: "", from: "" };
+const BLANK = { name: "", inputs: "", output: "", from: "", dialect: "" };
 
 export function KeepRunning({ sql }: { sql: string }) {
   const clock = useClock();
@@ -16,10 +16,10 @@ export function KeepRunning({ sql }: { sql: string }) {
       title="Create an application"
       route="POST /sql/apps"
       initial={BLANK}
-      load={async () => ({ ...BLANK, inputs: await missingInputs(sql) })}
-      args={({ name, inputs, output, from }) => ({
+      load={async () => ({ ...BLANK, inputs: await missingInputs(sql), dialect: await dialectOf(sql) })}
+      args={({ name, inputs, output, from, dialect }) => ({
         name,
-        sql: inputs + (withOutput(sql, output) ?? sql),
+        sql: inputs + (withOutput(sql, output, dialect) ?? sql),
         from: clock.absolute(from),
       })}
       check={() => (sql.trim() ? undefined : "Write a query first.")}

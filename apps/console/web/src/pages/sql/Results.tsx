@@ -1,4 +1,5 @@
 import { useState } from "react";
+import type { SqlRow } from "@/api/types";
 import { count, decimal, duration, plural } from "@/lib/format";
 import { sentence } from "@/lib/text";
 import { useNow } from "@/lib/time";
@@ -59,11 +60,17 @@ const TIME: Column<NumberedRow> = {
 function Rows({ run }: { run: Run }) {
   const [view, setView] = useState("table");
   const [chosen, setChosen] = useState("");
-  const outputs = [...new Set(run.rows.map(({ stream }) => stream ?? ""))];
+  const outputs = [...new Set([...run.rows, ...(run.current?.rows ?? [])].map(({ stream }) => stream ?? ""))];
   const output = outputs.includes(chosen) ? chosen : (outputs[0] ?? "");
-  const rows = run.rows.filter(({ stream }) => (stream ?? "") === output);
+  const isChosen = ({ stream }: SqlRow) => (stream ?? "") === output;
+  const current = run.rows.some(isChosen) ? undefined : run.current;
+  const rows = (current ?? run).rows.filter(isChosen);
+  const total = current ? rows.length + current.more : run.total;
+  const hidden = current ? current.more : run.total - run.rows.length;
+  const isReversed = !run.untilNow && !current;
   const columns = columnsOf(rows);
   const numeric = columns.flatMap(({ title, kind }, index) => (kind === "number" ? [{ title, index }] : []));
+  const points = current?.history.filter(isChosen) ?? rows;
   const charted = view === "chart" ? numeric.slice(0, CHARTS_MAX) : [];
   return (
     <>
@@ -71,10 +78,11 @@ function Rows({ run }: { run: Run }) {
         <div className="card-bar toolbar">
           {STATES[run.end?.reason ?? "running"]}
           <span>
-            · <b>{plural(run.total, "row")}</b>
+            · <b>{plural(total, "row")}</b>
             {run.progress?.records ? ` from ${plural(run.progress.records, "record")}` : ""}
-            {!run.untilNow && run.total > 1 && ", newest first"}
-            {run.total > run.rows.length && `; ${count(run.total - run.rows.length)} not shown`}
+            {isReversed && total > 1 && ", newest first"}
+            {current && !run.end && ", updated in place"}
+            {hidden > 0 && `; ${count(hidden)} not shown`}
           </span>
           {outputs.length > 1 && <Field label="Output" options={outputs} value={output} onChange={setChosen} />}
           {numeric.length > 0 && (
@@ -95,14 +103,14 @@ function Rows({ run }: { run: Run }) {
             dense
             label="Rows"
             columns={[TIME, ...columns]}
-            rows={run.untilNow ? rows : [...rows].reverse()}
+            rows={isReversed ? [...rows].reverse() : rows}
             id={({ number }) => String(number)}
             empty={<Waiting run={run} />}
           />
         )}
       </Card>
       {charted.map(({ title, index }) => (
-        <Chart key={index} title={title} format={decimal} {...seriesOf(rows, index)} />
+        <Chart key={index} title={title} format={decimal} {...seriesOf(points, index)} />
       ))}
     </>
   );
@@ -116,7 +124,7 @@ export function Results({ run }: { run?: Run }) {
         <p>
           Columns are discovered from the records. <kbd>Ctrl Enter</kbd> runs the query, and <kbd>Esc</kbd> stops it.
         </p>
-        <code>SELECT STREAM * FROM "orders"</code>
+        <code>SELECT * FROM "orders"</code>
       </Empty>
     </Card>
   );

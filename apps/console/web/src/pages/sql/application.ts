@@ -8,13 +8,21 @@ const skeleton = (sql: string) =>
   sql.replace(COMMENT_OR_QUOTED, (text) => (/^['"]/.test(text) ? "_" : " ").repeat(text.length));
 
 /** Makes the query at the end write its rows to a stream. Null if the SQL does not end with a query. */
-export function withOutput(sql: string, stream: string): string | null {
+export function withOutput(sql: string, stream: string, dialect = "standard"): string | null {
   const code = skeleton(sql).replace(/[\s;]+$/, "");
   const start = code.length - code.slice(code.lastIndexOf(";") + 1).trimStart().length;
   if (!/^(select|with)\b/i.test(code.slice(start))) return null;
-  const view = `CREATE VIEW query_rows AS\n${sql.slice(start, code.length)};`;
-  const output = `CREATE OUTPUT FROM query_rows TO STREAM '${stream.replaceAll("'", "''")}' FORMAT JSON;`;
-  return `${sql.slice(0, start)}${view}\n${output}`;
+  // A view is standard SQL, which would give a query of the Kinesis dialect other names and values.
+  const [view, name] = dialect === "kinesis" ? ["", '"SELECT"'] : ["CREATE VIEW query_rows AS\n", "query_rows"];
+  const output = `CREATE OUTPUT FROM ${name} TO STREAM '${stream.replaceAll("'", "''")}' FORMAT JSON;`;
+  return `${sql.slice(0, start)}${view}${sql.slice(start, code.length)};\n${output}`;
+}
+
+export async function dialectOf(sql: string): Promise<"kinesis" | "standard"> {
+  if (!withOutput(sql, "")) return "standard";
+  const { data, error } = await call("POST /sql/check", { sql });
+  if (error) throw new Error(error.message);
+  return data.is_kinesis_select ? "kinesis" : "standard";
 }
 
 /** The names, as written, that the first group of `pattern` matches at its end. */

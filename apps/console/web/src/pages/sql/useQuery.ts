@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "react";
 import { watch } from "@/api/live";
-import type { End, Progress, SqlRow } from "@/api/types";
+import type { End, Progress, RowsEvent, SqlRow } from "@/api/types";
 
 const ROWS_MAX = 1000;
 const NOTES_MAX = 3;
@@ -14,10 +14,25 @@ export interface Run {
   rows: NumberedRow[];
   /** With those that were skipped or dropped. */
   total: number;
+  /** Of updating results: one row for each key, how many more there are, and earlier rows for charts. */
+  current?: { rows: NumberedRow[]; more: number; history: SqlRow[] };
   notes: string[];
   untilNow: boolean;
   progress?: Progress;
   end?: Pick<End, "reason" | "error">;
+}
+
+const numbered = (rows: SqlRow[], first: number) => rows.map((row, i) => ({ ...row, number: first + i }));
+
+function withRows(old: Run, { rows, skipped, is_current }: RowsEvent): Partial<Run> {
+  if (is_current) {
+    const history = [...(old.current?.history ?? []), ...rows].slice(-ROWS_MAX);
+    return { current: { rows: numbered(rows, 0), more: skipped, history } };
+  }
+  return {
+    rows: [...old.rows, ...numbered(rows, old.total)].slice(-ROWS_MAX),
+    total: old.total + rows.length + skipped,
+  };
 }
 
 export function useQuery() {
@@ -33,11 +48,7 @@ export function useQuery() {
       "POST /live/:live/queries",
       { sql, from, until_now: untilNow },
       {
-        rows: ({ rows, skipped }) =>
-          update((old) => ({
-            rows: [...old.rows, ...rows.map((row, i) => ({ ...row, number: old.total + i }))].slice(-ROWS_MAX),
-            total: old.total + rows.length + skipped,
-          })),
+        rows: (event) => update((old) => withRows(old, event)),
         progress: (progress) =>
           update((old) => ({ progress, notes: [...new Set([...old.notes, ...progress.notes])].slice(-NOTES_MAX) })),
         end: (end) => update(() => ({ end })),

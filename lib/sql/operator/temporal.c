@@ -1,0 +1,280 @@
+/* The table's rows come as they arrive. The stream's rows have waited in the watermark, if at all, so
+ * this operator keeps none of them. */
+#include "lib/sql/operator/temporal.h"
+
+#include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/standard.h"
+
+enum { GRACE_MS = MS_MINUTE }; /* for which a replaced version serves rows behind the watermark */
+
+struct temporal {
+    struct op op;
+    struct temporal_options options;
+    struct map rows;     /* by key, and time if there are versions: the row; empty: deleted */
+    struct map recent;   /* by time and key: the versions after the horizon */
+    int64_t horizon;     /* up to it, a key has only its last version */
+    int64_t joined;      /* the latest time as of which the table was read */
+    int64_t next_expiry; /* no entry of `recent` is earlier */
+    struct batch *out;
+    struct arena texts; /* of its rows */
+};
+
+/* ---- versions ---- */
+
+/* The nearest version of the key that is the first `key_size` bytes of rows.key. */
+static bool seek_version(struct temporal *t, size_t key_size, enum seek seek, int64_t time)
+{
+    t->rows.key.buf.size = key_size;
+    key_encode_integer(&t->rows.key, time);
+    return map_seek(&t->rows, seek, key_size);
+}
+
+/* Whether what held for that key at `time` has been dropped for a later version. */
+static bool is_forgotten(struct temporal *t, size_t key_size, int64_t time)
+{
+    if (time >= t->horizon || !seek_version(t, key_size, SEEK_AFTER, time)) {
+        return false;
+    }
+    struct reader key = reader_of(t->rows.tree.key);
+    (void)reader_take(&key, key_size);
+    return key_decode_integer(&key) <= t->horizon;
+}
+
+static void expire_versions(struct temporal *t)
+{
+    while (t->next_expiry <= t->horizon &&
+           (t->next_expiry = map_first_time(&t->recent)) <= t->horizon) {
+        struct reader key = reader_of(t->recent.tree.key);
+        int64_t time = key_decode_integer(&key);
+        raw_encode(map_key(&t->rows), key.rest);
+        if (seek_version(t, key.rest.size, SEEK_BEFORE, time)) {
+            map_delete_found(&t->rows);
+        }
+        if (map_get(&t->rows) && t->rows.found.rest.size == 0) {
+            map_delete(&t->rows);
+        }
+        map_delete_found(&t->recent);
+    }
+}
+
+static void raise_horizon(struct temporal *t, int64_t now)
+{
+    int64_t horizon = time_before(now, t->options.lag_ms + GRACE_MS);
+    t->horizon = horizon > t->horizon ? horizon : t->horizon;
+    expire_versions(t);
+}
+
+/* Of rows.key and rows.value. */
+static void put_version(struct temporal *t, int64_t time)
+{
+    size_t key_size = t->rows.key.buf.size;
+    key_encode_integer(map_key(&t->recent), time);
+    raw_encode(&t->recent.key, encoded(&t->rows.key));
+    if (is_forgotten(t, key_size, time)) {
+        return;
+    }
+    t->rows.key.buf.size = key_size;
+    key_encode_integer(&t->rows.key, time);
+    map_put(&t->rows);
+    map_put(&t->recent);
+    t->next_expiry = time < t->next_expiry ? time : t->next_expiry;
+    expire_versions(t);
+}
+
+/* ---- rows ---- */
+
+/* A row of either side, whose key is in rows.key. */
+struct arrival {
+    const struct batch *batch;
+    size_t row;
+    bool has_key; /* no part of it is NULL */
+    int64_t time; /* if there are versions */
+};
+
+static void report(struct temporal *t, const struct arrival *a, enum fault fault, const char *text)
+{
+    const struct flow_fault report = {
+        .at = &t->op, .fault = fault, .batch = a->batch, .row = a->row, .text = text};
+    t->op.flow->fault(t->op.flow->context, &report);
+}
+
+static void change_table(struct temporal *t, const struct arrival *a)
+{
+    const struct temporal_options *o = &t->options;
+    bool deletes = o->deletion && column_is_true(&a->batch->columns[o->deletion], a->row);
+    struct encoder *value = map_value(&t->rows);
+    if (!deletes) {
+        row_encode(value, o->sides[TEMPORAL_TABLE].types, a->batch, a->row);
+    }
+    if (!o->times[TEMPORAL_TABLE]) {
+        (deletes ? map_delete : map_put)(&t->rows);
+        return;
+    }
+    put_version(t, a->time);
+    if (o->watermark) {
+        int64_t waiting = watermark_oldest_arrival(o->watermark);
+        raise_horizon(t, waiting < a->time ? waiting : a->time);
+    } else if (a->time < t->joined) {
+        report(t, a, FAULT_LATE_ROW,
+               "later rows were joined without this row of the table; it counts from now on");
+    }
+}
+
+static void clear_table_columns(struct temporal *t, size_t row)
+{
+    for (size_t i = COLUMN_FIRST + t->options.sides[TEMPORAL_STREAM].width; i < t->out->width;
+         i++) {
+        t->out->columns[i].nulls[row] = true;
+    }
+}
+
+static void flush_pairs(struct temporal *t)
+{
+    struct batch *out = t->out;
+    uint16_t selection[BATCH_ROWS];
+    const struct rows chosen = operator_choose(&t->op, t->options.on, out, selection);
+    size_t count = 0;
+    for (size_t row = 0, next = 0; row < out->count; row++) {
+        bool matches = next < chosen.count && chosen.selection[next] == row;
+        next += matches;
+        if (!matches) {
+            clear_table_columns(t, row);
+        }
+        if (matches || t->options.sides[TEMPORAL_STREAM].keeps) {
+            batch_copy_row(out, row, out, count++, 0);
+        }
+    }
+    out->count = count;
+    output_flush_texts(&t->op, out, &t->texts);
+}
+
+/* `partner`: a value of `rows`. */
+static void add_pair(struct temporal *t, const struct arrival *a, struct bytes partner)
+{
+    const struct join_side *table = &t->options.sides[TEMPORAL_TABLE];
+    struct batch *out = t->out, frame = *a->batch;
+    frame.width = COLUMN_FIRST;
+    batch_copy_row(&frame, a->row, out, out->count, 0);
+    batch_copy_row(a->batch, a->row, out, out->count, COLUMN_FIRST);
+    if (partner.size > 0) {
+        struct reader in = reader_of(arena_copy(&t->texts, partner));
+        row_decode(&in, table->types, table->width, &out->columns[out->width - table->width],
+                   out->count);
+    } else {
+        clear_table_columns(t, out->count);
+    }
+    if (++out->count == BATCH_ROWS || t->texts.taken > TRIAL_TEXT_MAX) {
+        flush_pairs(t);
+    }
+}
+
+static void read_table(struct temporal *t, const struct arrival *a)
+{
+    size_t key_size = t->rows.key.buf.size;
+    bool is_found = false;
+    if (a->has_key && !t->options.times[TEMPORAL_STREAM]) {
+        is_found = map_get(&t->rows);
+    } else if (a->has_key) {
+        is_found = seek_version(t, key_size, SEEK_BEFORE, a->time + 1);
+        t->joined = a->time > t->joined ? a->time : t->joined;
+        if (!is_found && is_forgotten(t, key_size, a->time)) {
+            report(t, a, FAULT_LATE_ROW, "the table no longer has its row of that time");
+            return;
+        }
+    }
+    struct bytes partner = is_found ? t->rows.found.rest : bytes_of(NULL, 0);
+    if (partner.size > 0 || t->options.sides[TEMPORAL_STREAM].keeps) {
+        add_pair(t, a, partner);
+    }
+}
+
+/* ---- the operator ---- */
+
+static void temporal_time(struct op *op, int64_t now)
+{
+    struct temporal *t = CONTAINER_OF(op, struct temporal, op);
+    if (t->options.times[TEMPORAL_STREAM] && !t->options.watermark && time_is_valid(now)) {
+        raise_horizon(t, now);
+    }
+}
+
+/* Time alone emits nothing, but it ends versions. */
+static int64_t temporal_next(struct op *op)
+{
+    (void)op;
+    return TIME_NEVER;
+}
+
+static void temporal_rows(struct op *op, unsigned side, const struct rows *given)
+{
+    struct temporal *t = CONTAINER_OF(op, struct temporal, op);
+    const struct temporal_options *o = &t->options;
+    const struct column *keys[GROUP_TERMS_MAX];
+    uint16_t selection[BATCH_ROWS];
+    CHECK(given->batch->width == o->sides[side].width);
+    op->types = o->sides[side].types;
+    op->width = o->sides[side].width;
+    expressions_run(o->sides[side].keys, o->key_count, given, keys);
+    const struct column *times = o->times[side] ? expression_run(o->times[side], given) : NULL;
+    const struct rows rows = operator_good_rows(op, given, selection);
+    EACH_ROW(&rows, r)
+    {
+        struct arrival a = {rows.batch, r, true, times ? times->cells[r].integer : 0};
+        for (size_t i = 0; i < o->key_count; i++) {
+            a.has_key &= !keys[i]->nulls[r];
+        }
+        integer_encode(map_key(&t->rows), 0); /* a total over all rows has no key */
+        keys_encode(&t->rows.key, o->sides[side].keys, o->key_count, keys, r);
+        if (times && (times->nulls[r] || !time_is_valid(a.time))) {
+            report(t, &a, FAULT_INVALID_ARGUMENT, "the row has no time");
+        } else if (side == TEMPORAL_STREAM) {
+            read_table(t, &a);
+            temporal_time(op, batch_time(rows.batch, r));
+        } else if (a.has_key) {
+            change_table(t, &a);
+        }
+    }
+    if (t->out->count > 0) {
+        flush_pairs(t);
+    }
+}
+
+static void temporal_persist(struct op *op, struct archive *archive)
+{
+    struct temporal *t = CONTAINER_OF(op, struct temporal, op);
+    archive_integer(archive, &t->horizon);
+    archive_integer(archive, &t->joined);
+    t->next_expiry = INT64_MIN;
+}
+
+static void temporal_release(struct op *op)
+{
+    arena_release(&CONTAINER_OF(op, struct temporal, op)->texts);
+}
+
+struct op *temporal_new(struct arena *arena, const struct temporal_options *options)
+{
+    static const struct operator_kind kind = {.name = "join with a table",
+                                              .takes_stragglers = true,
+                                              .rows = temporal_rows,
+                                              .time = temporal_time,
+                                              .next_time = temporal_next,
+                                              .since = since_the_start,
+                                              .persist = temporal_persist,
+                                              .release = temporal_release};
+    const struct join_side *table = &options->sides[TEMPORAL_TABLE];
+    struct temporal *t = arena_take(arena, sizeof(*t));
+    if (!t) {
+        return NULL;
+    }
+    (options->times[TEMPORAL_TABLE] ? map_init : map_init_hashed)(&t->rows, &t->op);
+    map_init(&t->recent, &t->op);
+    layout_add_expressions(&t->op, table->keys, options->key_count);
+    layout_add_types(&t->op, table->types, table->width);
+    t->op.kind = &kind;
+    t->op.is_open_ended = t->op.keeps_history = true;
+    t->options = *options;
+    t->horizon = t->joined = t->next_expiry = INT64_MIN;
+    t->out = batch_new(arena, COLUMN_FIRST + options->sides[TEMPORAL_STREAM].width + table->width);
+    return t->out ? &t->op : NULL;
+}

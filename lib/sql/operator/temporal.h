@@ -1,0 +1,23 @@
+/* The join of a stream with a table that changes. The rules of operator.h apply. */
+#pragma once
+
+#include "lib/sql/operator/operator.h"
+
+enum { TEMPORAL_STREAM, TEMPORAL_TABLE }; /* its sides */
+
+struct temporal_options {
+    struct join_side sides[2]; /* `keys` are the whole key of the table */
+    size_t key_count;
+    struct expression *on; /* over the joined columns; NULL: true */
+    size_t deletion;       /* the table's column that is true where a row is deleted; 0: none */
+    /* The time as of which a row reads the table, and that from which a version holds. Both NULL:
+     * the table keeps only the rows that came last. */
+    struct expression *times[2];
+    int64_t lag_ms; /* by which the former may be behind the operator's time */
+    /* If the times are of arrival: the watermark in which the stream's rows wait. Else NULL. */
+    struct op *watermark;
+};
+
+/* Emits at most one row for each of the stream, at once, with the columns of join_new(). The options
+ * are copied; what they point to is borrowed. */
+struct op *temporal_new(struct arena *arena, const struct temporal_options *options);

@@ -1,0 +1,120 @@
+#include "lib/sql/task/output.h"
+
+#include <stdio.h>
+
+#include "base/cleanup.h"
+#include "base/crc32c.h"
+#include "base/limits.h"
+#include "base/minmax.h"
+#include "base/text.h"
+
+enum { KEY_BYTES_MAX = 256, ESCAPE_BYTES_MAX = 6 };
+
+struct key {
+    uint8_t data[KEY_BYTES_MAX + 1]; /* a byte more shows whether the limit cuts a character */
+    size_t size;
+};
+
+static void key_append(struct key *key, struct bytes part)
+{
+    size_t size = min_u64(part.size, sizeof(key->data) - key->size);
+    if (size > 0) {
+        memcpy(key->data + key->size, part.data, size);
+        key->size += size;
+    }
+}
+
+/* The columns of KEY, else what the rows are grouped by or the record's. */
+static void key_of_row(const struct plan_stream *stream, const struct plan_output *output,
+                       const struct batch *rows, size_t row, struct key *out)
+{
+    struct bytes delimiter = output->format.key_delimiter;
+    if (output->key_count == 0 && !rows->columns[COLUMN_KEY].nulls[row]) {
+        key_append(out, rows->columns[COLUMN_KEY].cells[row].text);
+    }
+    for (size_t i = 0; i < output->key_count; i++) {
+        const struct column *column = &rows->columns[COLUMN_FIRST + output->key[i]];
+        char room[CELL_TEXT_BYTES];
+        if (i > 0) {
+            key_append(out, delimiter.data ? delimiter : bytes_of("|", 1));
+        }
+        if (!column->nulls[row]) {
+            key_append(out,
+                       cell_text(stream->columns[output->key[i]].type, column->cells[row], room));
+        }
+    }
+}
+
+size_t output_write(const struct plan *plan, const struct plan_output *output,
+                    const struct batch *rows, size_t row, struct json *out)
+{
+    size_t from = out->out.size;
+    struct key key = {0};
+    record_write(output->writer, rows, row, COLUMN_FIRST, out);
+    if (output->format.partitioner == PARTITIONER_ROW) {
+        key_of_row(&plan->streams[output->stream], output, rows, row, &key);
+    } else if (output->format.partitioner == PARTITIONER_RANDOM && out->out.size > from) {
+        /* A row that is computed again must reach the same shard. */
+        key.size = (size_t)snprintf((char *)key.data, sizeof(key.data), "%08x",
+                                    crc32c(0, out->out.data + from, out->out.size - from));
+    }
+    struct bytes text = bytes_of(key.data, key.size);
+    text = text.size > KEY_BYTES_MAX ? utf8_cut(text, KEY_BYTES_MAX) : text;
+    text = text.size > 0 && utf8_is_valid(text) ? text : output->target;
+    out->failed |= buf_append(&out->out, text.data, text.size) != STATUS_OK;
+    return text.size;
+}
+
+/* Without writing it: the record is no larger. */
+static size_t size_bound(const struct plan_stream *stream, const struct plan_output *output,
+                         const struct batch *rows, size_t row)
+{
+    size_t size = KEY_BYTES_MAX + stream->count * (CELL_TEXT_BYTES + output->format.delimiter.size);
+    for (size_t i = 0; i < stream->count; i++) {
+        const struct column *column = &rows->columns[COLUMN_FIRST + i];
+        bool has_text = type_has_bytes(stream->columns[i].type) && !column->nulls[row];
+        size += stream->columns[i].name.size + (has_text ? column->cells[row].text.size : 0);
+    }
+    return size * ESCAPE_BYTES_MAX;
+}
+
+static bool fits(struct plan *plan, const struct plan_output *output, const struct batch *rows,
+                 size_t row)
+{
+    const struct plan_stream *stream = &plan->streams[output->stream];
+    AUTO(json_release) struct json record = {.compact = true};
+    (void)output_write(plan, output, rows, row, &record);
+    if (!record.failed && record.out.size <= RECORD_BYTES_MAX) {
+        return true;
+    }
+    char text[256];
+    (void)snprintf(text, sizeof(text),
+                   "the row takes %zu bytes in the stream %.*s, but a record has at most %d",
+                   record.out.size, NAME_ARGUMENTS(output->target), RECORD_BYTES_MAX);
+    const struct op at = {.kind = stream->op->kind,
+                          .flow = &plan->flow,
+                          .pump = stream->op->pump,
+                          .line = output->target_place.line,
+                          .own_time = stream->own_time,
+                          .types = stream->types,
+                          .width = stream->width};
+    const struct flow_fault fault = {.at = &at,
+                                     .fault = record.failed ? FAULT_MEMORY : FAULT_OVERFLOW,
+                                     .batch = rows,
+                                     .row = row,
+                                     .text = text};
+    plan->flow.fault(plan->flow.context, &fault);
+    return false;
+}
+
+bool output_admits(struct plan *plan, size_t stream, const struct batch *rows, size_t row)
+{
+    const struct plan_stream *own = &plan->streams[stream];
+    for (const struct plan_output *output = own->outputs; output; output = output->next) {
+        if (size_bound(own, output, rows, row) > RECORD_BYTES_MAX &&
+            !fits(plan, output, rows, row)) {
+            return false;
+        }
+    }
+    return true;
+}
