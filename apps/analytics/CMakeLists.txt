@@ -13,11 +13,13 @@ weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_cl
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base weir_headers)
 weir_library(analytics_streams SOURCES definition/streams.c LINK analytics_definition sql_plan)
 weir_library(analytics_tables SOURCES tables/stream.c tables/abandoned.c LINK analytics_definition weir_client)
-weir_library(analytics_prepare SOURCES prepare/prepare.c LINK analytics_live analytics_streams)
+weir_library(analytics_prepare SOURCES prepare/prepare.c prepare/division.c prepare/forecast.c
+    LINK analytics_live analytics_streams)
 weir_library(analytics_requests SOURCES requests/compile.c requests/discover.c requests/requests.c
     LINK analytics_prepare analytics_tables aws)
 weir_library(analytics_server
     SOURCES server/keeper.c server/log.c server/definitions.c server/slots.c server/streams.c server/metrics.c
             server/tasks.c server/text.c server/profile.c server/snapshots.c server/renewal.c server/tenancy.c
-    LINK analytics_live analytics_schedule analytics_snapshots analytics_streams analytics_tables worker worker_turnstile)
+            server/migration.c
+    LINK analytics_prepare analytics_schedule analytics_snapshots analytics_tables worker worker_turnstile)
 weir_program(weir-analyst SOURCES server/main.c LINK analytics_server analytics_requests)

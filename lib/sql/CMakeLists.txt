@@ -5,6 +5,7 @@ weir_library(sql_value SOURCES value/type.c value/number.c value/convert.c value
 weir_library(sql_text
     SOURCES text/parser.c text/lexer.c text/expression.c text/select.c text/statement.c text/error.c
             text/advice.c text/call.c text/like.c text/nested.c text/shape.c text/rewrite.c text/source.c text/table.c text/type.c text/window.c
+            text/ttl.c
     LINK sql_value)
 
 weir_library(sql_scratch SOURCES scratch/scratch.c LINK base PkgConfig::OPENSSL)
@@ -18,6 +19,7 @@ weir_library(sql_operator
             operator/groups.c operator/overflow.c operator/session.c operator/slide.c operator/ring.c operator/join.c operator/distinct.c operator/forest.c
             operator/anomaly.c operator/rank.c operator/hotspots.c operator/reference.c operator/align.c
             operator/delay.c operator/frontier.c operator/overlap.c operator/temporal.c
+            operator/expiry.c operator/lineage.c operator/lookup.c
             operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/outlet.c operator/aggregation.c
             operator/members.c operator/hop.c operator/totals.c operator/top.c operator/reorder.c operator/watermark.c operator/limit.c
     LINK sql_value sql_record sql_store delivery_name PkgConfig::PCRE2 m)
@@ -30,7 +32,7 @@ weir_library(sql_plan
     SOURCES plan/plan.c plan/names.c plan/bind.c plan/call.c plan/windows.c plan/source.c plan/query.c plan/result.c plan/checksum.c plan/moment.c plan/functions.c plan/records.c
             plan/statements.c plan/connector.c plan/input.c plan/relation.c plan/join.c plan/unnest.c plan/nested.c plan/arrays.c plan/group.c plan/time_window.c
             plan/top.c plan/distinct.c plan/offset.c plan/nodes.c plan/typed.c plan/zones.c plan/union.c plan/unread.c
-            plan/changing.c plan/temporal.c
+            plan/changing.c plan/diff.c plan/temporal.c
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c plan/epoch.c plan/partition.c
     LINK sql_text sql_record sql_operator)
 

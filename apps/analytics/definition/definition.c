@@ -3,13 +3,23 @@
 #include <stdio.h>
 
 #include "base/json_reader.h"
+#include "lib/analytics/fence.h"
 
 static const char *const places[] = {"text", "now", "trim-horizon"};
+
+static void write_sql(const struct definition_body *body, struct json *out)
+{
+    struct arena arena = {0};
+    json_text(out, "sql",
+              body->revision >= SQL_FENCE_REVISION ? sql_with_fence(&arena, body->sql) : body->sql);
+    out->failed |= arena.failed;
+    arena_release(&arena);
+}
 
 void definition_write(const struct definition_body *body, struct json *out)
 {
     json_object_begin(out, NULL);
-    json_text(out, "sql", body->sql);
+    write_sql(body, out);
     json_string(out, "from", places[body->from]);
     json_number(out, "begin", body->begin);
     json_signed(out, "since_ms", body->since_ms);
@@ -175,7 +185,10 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     enum status status = read_members(text, arena, members, sizeof(members) / sizeof(members[0]));
     out->parallelism = (struct parallelism){(uint32_t)tasks, (uint32_t)compute};
     out->handover.holds_open = holds_open != 0;
-    out->revision = (uint32_t)revision;
+    bool has_fence = sql_without_fence(out->sql).size < out->sql.size;
+    out->sql = sql_without_fence(out->sql);
+    /* weirctl of 557dabd writes a body back without its revision. */
+    out->revision = has_fence && revision == 0 ? SQL_FENCE_REVISION : (uint32_t)revision;
     out->by_shard = by_shard != 0;
     out->since_ms = since_ms;
     out->begin = (uint32_t)begin;
@@ -197,6 +210,8 @@ void definition_report_write(const struct definition_report *report, struct json
     json_number(out, "gap_ms", report->gap_ms);
     json_signed(out, "time_ms", report->time_ms);
     json_number(out, "version", report->version);
+    json_signed(out, "from_ms", report->from_ms);
+    json_number(out, "revision", DEFINITION_REVISION);
     json_string(out, "trouble", report->trouble);
     json_number(out, "millicores_wanted", report->millicores_wanted);
     json_array_begin(out, "tasks");
@@ -248,6 +263,7 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
                                    struct definition_report *out)
 {
     int64_t records = 0, errors = 0, put = 0, version = 0, wanted = 0, gaps = 0;
+    int64_t revision = 0;
     struct bytes trouble = {0};
     const struct member members[] = {{.name = "records", .number = &records},
                                      {.name = "errors", .number = &errors},
@@ -255,6 +271,8 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
                                      {.name = "gaps", .number = &gaps},
                                      {.name = "time_ms", .number = &out->time_ms},
                                      {.name = "version", .number = &version},
+                                     {.name = "from_ms", .number = &out->from_ms},
+                                     {.name = "revision", .number = &revision},
                                      {.name = "trouble", .text = &trouble},
                                      {.name = "millicores_wanted", .number = &wanted},
                                      {.name = "tasks", .element = read_task, .context = out}};
@@ -263,6 +281,7 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
     out->records = (uint64_t)records;
     out->errors = (uint64_t)errors;
     out->gaps = (uint64_t)gaps;
+    out->revision = (uint32_t)revision;
     out->put = (uint64_t)put;
     out->version = (uint32_t)version;
     out->millicores_wanted = (uint32_t)wanted;

@@ -4,6 +4,7 @@
 #include <weir/definitions.h>
 
 #include "base/arena.h"
+#include "base/crc32c.h"
 #include "base/json.h"
 #include "base/status.h"
 #include "lib/sql/value/rules.h"
@@ -72,6 +73,13 @@ static inline enum sql_rules definition_rules(const struct definition_body *body
     return body->revision == 0 ? SQL_RULES_1 : (enum sql_rules)body->revision;
 }
 
+static inline uint32_t definition_table_sum(const struct definition_body *body, size_t i)
+{
+    return body->stored[i].stream[0] != '\0'
+               ? body->stored[i].checksum
+               : crc32c(0, body->tables[i].data, body->tables[i].size);
+}
+
 void definition_write(const struct definition_body *body, struct json *out);
 /* CORRUPT: no such body. Texts are borrowed, or in the arena. */
 NODISCARD enum status definition_read(struct bytes text, struct arena *arena,
@@ -99,6 +107,8 @@ struct definition_report {
     uint32_t version;                       /* of the definition that runs; 0: it is not said */
     char trouble[DEFINITION_TROUBLE_BYTES]; /* why it does not run; "" */
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
+    int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */
+    uint32_t revision;     /* the newest that the worker runs; 0 up to bc0af23f */
     uint32_t millicores_wanted;
     size_t task_count; /* 0 from workers up to 557dabd */
     struct task_report tasks[APPLICATION_TASKS_MAX];

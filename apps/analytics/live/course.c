@@ -145,15 +145,49 @@ int64_t course_from(struct course *course, int64_t position_ms)
                                                                          : from_ms;
 }
 
-bool course_save(struct course *course, bool (*write)(void *context, struct bytes bytes),
-                 void *context)
+static struct encoder encode_marks(const struct course *course)
 {
     struct encoder marks = {0};
     for (size_t i = 0; i < course->options.plan->stream_count; i++) {
         integer_encode(&marks, (int64_t)course->last_marks[i].high);
         integer_encode(&marks, (int64_t)course->last_marks[i].low);
     }
+    return marks;
+}
+
+static void decode_marks(struct reader *in, struct weir_mark *out, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        out[i].high = (uint64_t)integer_decode(in);
+        out[i].low = (uint64_t)integer_decode(in);
+    }
+}
+
+bool course_save(struct course *course, bool (*write)(void *context, struct bytes bytes),
+                 void *context)
+{
+    struct encoder marks = encode_marks(course);
     bool is_saved = !marks.failed && task_save(course->task, encoded(&marks), write, context);
+    buf_release(&marks.buf);
+    return is_saved;
+}
+
+bool course_migrate(struct course *course, const struct task_migration *migration,
+                    struct bytes old_marks, bool (*write)(void *context, struct bytes bytes),
+                    void *context)
+{
+    const struct plan_diff *diff = migration->diff;
+    struct weir_mark old[PLAN_STREAMS_MAX] = {0};
+    struct reader in = reader_of(old_marks);
+    decode_marks(&in, old, diff->before.plan->stream_count);
+    for (size_t i = 0; i < diff->after.plan->stream_count; i++) {
+        if (diff->streams[i] != SIZE_MAX) {
+            course->last_marks[i] = old[diff->streams[i]];
+        }
+    }
+    struct encoder marks = encode_marks(course);
+    bool is_saved =
+        !marks.failed && task_migrate(course->task, migration, encoded(&marks), write, context);
     buf_release(&marks.buf);
     return is_saved;
 }
@@ -164,10 +198,8 @@ enum status course_restore(struct course *course, int64_t time_ms,
     struct buf marks = {0};
     enum status status = task_restore(course->task, &marks, read, context);
     struct reader in = reader_of(buf_bytes(&marks));
-    for (size_t i = 0; i < course->options.plan->stream_count; i++) {
-        course->last_marks[i].high = (uint64_t)integer_decode(&in);
-        course->last_marks[i].low = (uint64_t)integer_decode(&in);
-    }
+    task_refeed(course->task);
+    decode_marks(&in, course->last_marks, course->options.plan->stream_count);
     course->snapshot_ms = course->last = course->settled = time_ms;
     buf_release(&marks);
     return status == STATUS_OK && (in.failed || in.rest.size > 0) ? STATUS_INVALID : status;

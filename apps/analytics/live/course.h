@@ -94,6 +94,10 @@ bool course_save(struct course *course, bool (*write)(void *context, struct byte
 NODISCARD enum status course_restore(struct course *course, int64_t time_ms,
                                      bool (*read)(void *context, void *out, size_t size),
                                      void *context);
+/* At a position, as task_migrate(). `old_marks`: the extra state of the old task's snapshot. */
+bool course_migrate(struct course *course, const struct task_migration *migration,
+                    struct bytes old_marks, bool (*write)(void *context, struct bytes bytes),
+                    void *context);
 
 /* The number of a further shard; `order` decides between records of one time. SIZE_MAX: out of
  * memory. What it has is told with merge_set() and merge_end(). */

@@ -140,9 +140,7 @@ static struct side side_of(struct plan *plan, const struct definition_body *body
     struct side side = {.plan = plan, .now_ms = now_ms};
     for (size_t i = 0; body && i < body->table_count && i < plan->table_count; i++) {
         const struct plan_table *table = &plan->tables[i];
-        uint32_t contents = body->stored[i].stream[0] != '\0'
-                                ? body->stored[i].checksum
-                                : crc32c(0, body->tables[i].data, body->tables[i].size);
+        uint32_t contents = definition_table_sum(body, i);
         side.tables[i] =
             columns_sum(contents + format_sum(&table->format), table->columns, table->count);
     }
@@ -331,6 +329,7 @@ static uint32_t plan_output(const struct comparison *c, const struct plan_output
     const struct shape a =
         old == SIZE_MAX ? (struct shape){0} : shape_of(&c->before, &update->before->outputs[old]);
     struct change change = change_of(&a, &b, c->has_new_mapping);
+    change.renews |= update->restated >> (output - update->after->outputs) & 1;
     change.repeats |= change.rewinds && !is_same;
     change.repeats &= old != SIZE_MAX;
     warn(warnings, output, &change);
@@ -344,25 +343,6 @@ static uint32_t plan_output(const struct comparison *c, const struct plan_output
     return !is_same        ? 0
            : change.renews ? update->version
                            : handover_generation(handover->generations, old);
-}
-
-/* A snapshot is restored only with the same text and tables. */
-static void warn_of_history(const struct comparison *c, struct sql_errors *warnings)
-{
-    const struct handover_update *u = c->update;
-    bool keeps_history = false;
-    for (size_t i = 0; i < u->after->operator_count; i++) {
-        keeps_history |= u->after->operators[i]->keeps_history;
-    }
-    bool is_same = u->body_before && u->body_after &&
-                   bytes_equal(u->body_before->sql, u->body_after->sql) &&
-                   memcmp(c->before.tables, c->after.tables, sizeof(c->after.tables)) == 0;
-    if (keeps_history && !is_same && u->after->output_count > 0) {
-        sql_error_add(
-            warnings, u->after->outputs[0].target_place, NULL,
-            "warning: running totals, top rows and joins without a time bound are rebuilt "
-            "from the retained records; those that have expired no longer count");
-    }
 }
 
 bool handover_plan(const struct handover_update *update, struct handover *handover,
@@ -394,7 +374,6 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         }
         size += (size_t)snprintf(text + size, GENERATION_BYTES, "%u,", generations[i]);
     }
-    warn_of_history(&c, warnings);
     handover->generations = bytes_of(text, size);
     return true;
 }

@@ -15,6 +15,7 @@ struct handover_update {
     uint32_t version;            /* that the definition will have */
     /* The definitions of the two plans, for the contents of reference tables. NULL: not compared. */
     const struct definition_body *body_before, *body_after;
+    uint32_t restated; /* as in plan/diff.h: these outputs start with new marks */
 };
 
 /* Changes `handover` from that of `before` to that of `after`, in whose arena its text then lies.

@@ -1,9 +1,8 @@
-#include "apps/analytics/prepare/prepare.h"
-
 #include <stdio.h>
 
 #include "apps/analytics/definition/streams.h"
 #include "apps/analytics/live/handover.h"
+#include "apps/analytics/prepare/internal.h"
 
 static enum weir_status fail(struct weir_error *error, enum weir_status status, const char *text)
 {
@@ -42,42 +41,128 @@ static enum weir_status count_pairs(const struct preparation *p, uint64_t *out_p
     return WEIR_OK;
 }
 
-/* Reading by shard and in one order give other marks, so an application that continues keeps its way. */
-static enum weir_status continue_old(const struct preparation *p, struct definition_body *body,
-                                     struct sql_errors *warnings, struct weir_error *error)
+struct diff_side definition_diff_side(const struct definition_body *body, struct plan *plan)
 {
-    struct sql_errors errors = {0};
-    const struct plan_given given = {
-        .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
-    struct plan *before = plan_new(p->old->sql, &given, &errors);
-    const struct handover_update update = {.before = before,
-                                           .after = p->plan,
-                                           .now_ms = p->now_ms,
-                                           .version = p->version,
-                                           .body_before = p->old,
-                                           .body_after = body};
-    enum weir_status status = WEIR_OK;
+    struct diff_side side = {.plan = plan};
+    for (size_t i = 0; i < body->table_count; i++) {
+        side.tables[i] = definition_table_sum(body, i);
+    }
+    return side;
+}
+
+/* Reading by shard and in one order give other marks, so an application that continues keeps its way. */
+static enum weir_status keep_order(const struct preparation *p, const struct plan *before,
+                                   struct definition_body *body, struct weir_error *error)
+{
     body->by_shard = p->old->by_shard || (before && before->order == ORDER_BY_SHARD);
     body->handover = p->old->handover;
-    if (p->plan->order == (body->by_shard ? ORDER_IN_ORDER : ORDER_BY_SHARD)) {
-        status = fail(error, WEIR_INVALID, "");
-        (void)snprintf(
-            error->text, sizeof(error->text),
-            "the application reads %s and cannot continue %s, because rows could be duplicated: start over with --from latest or --from trim-horizon",
-            body->by_shard ? "by shard" : "in one order", body->by_shard ? "IN ORDER" : "BY SHARD");
-    } else if (before && !handover_plan(&update, &body->handover, warnings)) {
-        status = fail(error, WEIR_NO_MEMORY, "out of memory");
+    if (p->plan->order != (body->by_shard ? ORDER_IN_ORDER : ORDER_BY_SHARD)) {
+        return WEIR_OK;
     }
+    (void)snprintf(
+        error->text, sizeof(error->text),
+        "the application reads %s and cannot continue %s, because rows could be duplicated: start over with --from latest or --from trim-horizon",
+        body->by_shard ? "by shard" : "in one order", body->by_shard ? "IN ORDER" : "BY SHARD");
+    return error->status = WEIR_INVALID;
+}
+
+/* `after`: the new text under some rules. */
+static enum weir_status replace_old(const struct preparation *p, struct plan *after,
+                                    struct definition_body *body, struct forecast *out,
+                                    struct weir_error *error)
+{
+    body->revision = after->rules;
+    if (p->old->sql.size == 0) {
+        return WEIR_OK;
+    }
+    const struct plan_given given = {
+        .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
+    struct plan *before = plan_new(p->old->sql, &given, &(struct sql_errors){0});
+    struct plan_diff diff = {.before = definition_diff_side(p->old, before),
+                             .after = definition_diff_side(body, after)};
+    enum weir_status status = p->starts_over ? WEIR_OK : keep_order(p, before, body, error);
+    status = status == WEIR_OK && before ? forecast_update(p, body, &diff, out, error) : status;
+    if (status == WEIR_OK && before && !p->starts_over) {
+        const struct handover_update update = {.before = before,
+                                               .after = after,
+                                               .now_ms = p->now_ms,
+                                               .version = p->version,
+                                               .body_before = p->old,
+                                               .body_after = body,
+                                               .restated = diff.restated};
+        bool is_planned = handover_plan(&update, &body->handover, &out->warnings);
+        body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
+        out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
+        status = is_planned && !p->plan->arena.failed
+                     ? WEIR_OK
+                     : fail(error, WEIR_NO_MEMORY, "out of memory");
+    }
+    arena_release(&diff.arena);
     plan_free(before);
     return status;
 }
 
+/* ---- the rules ---- */
+
+/* The most senior worker reports, and in an upgrade that is an old one until the last has gone. */
+static bool has_old_workers(const struct preparation *p)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_LIST, .definition = {.kind = DEFINITION_KIND}, .want_reports = true};
+    struct weir_definitions *list = NULL;
+    struct weir_error ignored;
+    uint64_t age_ms = UINT64_MAX;
+    bool is_old = false;
+    if (weir_define(p->client, &options, p->timeout_ms, &list, &ignored) != WEIR_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < list->report_count; i++) {
+        const struct weir_report *from = &list->reports[i];
+        struct definition_report report;
+        if (from->age_ms < age_ms &&
+            definition_report_read(bytes_of(from->body, from->body_size), &p->plan->arena,
+                                   &report) == STATUS_OK) {
+            age_ms = from->age_ms;
+            is_old = report.revision < DEFINITION_REVISION;
+        }
+    }
+    weir_definitions_free(list);
+    return is_old;
+}
+
+/* For a body that is complete under the newest rules. */
+static enum weir_status choose_rules(const struct preparation *p, struct definition_body *body,
+                                     struct forecast *out, struct weir_error *error)
+{
+    if (definition_rules(p->old) != SQL_RULES_1 || p->plan->has_ttl) {
+        return WEIR_OK;
+    }
+    bool waits = has_old_workers(p), loses = out->lost > 0 && !p->accepts_loss;
+    struct plan *plan = waits || loses
+                            ? plan_new(body->sql, &(struct plan_given){.rules = SQL_RULES_1},
+                                       &(struct sql_errors){0})
+                            : NULL;
+    struct definition_body other = *body;
+    struct forecast forecast = {0};
+    enum weir_status status = plan ? replace_old(p, plan, &other, &forecast, error) : WEIR_OK;
+    if (plan && status == WEIR_OK && (waits || forecast.lost == 0)) {
+        *body = other;
+        *out = forecast;
+        out->old_rules =
+            waits ? "some workers are of an earlier release: update it again when they are upgraded"
+                  : "the new rules would lose state: to get them, update it with --accept-loss";
+    }
+    plan_free(plan);
+    return status;
+}
+
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
-                                    struct sql_errors *warnings, struct weir_error *error)
+                                    struct forecast *out, struct weir_error *error)
 {
     enum { PAIRS_MAX = 4096 }; /* each is a question at the start, and has batches of its own */
     struct plan *plan = p->plan;
     uint64_t pairs = 0;
+    *out = (struct forecast){0};
     enum weir_status status =
         plan->select != SIZE_MAX
             ? fail(error, WEIR_INVALID,
@@ -90,14 +175,11 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     if (!definition_declare_streams(body, plan)) {
         return fail(error, WEIR_NO_MEMORY, "out of memory");
     }
-    body->revision = DEFINITION_REVISION;
-    if (p->old != NULL && p->old->sql.size > 0) {
-        return continue_old(p, body, warnings, error);
-    }
     body->handover = (struct handover){0};
     body->by_shard = plan->order == ORDER_BY_SHARD ||
                      (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
-    return WEIR_OK;
+    status = replace_old(p, plan, body, out, error);
+    return status == WEIR_OK ? choose_rules(p, body, out, error) : status;
 }
 
 enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,

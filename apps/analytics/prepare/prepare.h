@@ -5,22 +5,50 @@
 #include <weir/weir.h>
 
 #include "apps/analytics/definition/definition.h"
-#include "lib/sql/plan/plan.h"
+#include "lib/sql/plan/diff.h"
 
 struct preparation {
     struct weir_client *client;
     uint32_t timeout_ms;
     struct plan *plan;                 /* of the new body's SQL; it has not run */
-    const struct definition_body *old; /* from which it continues; NULL: it starts over */
-    uint32_t version;                  /* that the definition will have */
-    int64_t now_ms;                    /* the cluster's time */
+    const struct definition_body *old; /* that it replaces; without SQL, it is none */
+    const char *name;
+    bool starts_over;
+    bool accepts_loss; /* else the old rules stay if only they keep the state */
+    uint32_t version;  /* that the definition will have */
+    int64_t now_ms;    /* the cluster's time */
+};
+
+enum fate { FATE_KEPT, FATE_REBUILT, FATE_LOST };
+
+/* Of an operator of the new text; if its state is lost, of the old one. */
+struct state_fate {
+    enum fate fate;
+    const char *name, *query;
+    uint32_t line;
+};
+
+/* What an update will do. It lies in the plan's arena. */
+struct forecast {
+    struct state_fate *states; /* the lost ones first */
+    size_t count, lost;
+    bool keeps_all;
+    const char *old_rules;      /* why it does not get the newest rules; NULL: it does */
+    struct sql_errors warnings; /* of rows that may be repeated */
 };
 
 /* Completes a body that has its SQL, its tables and where it starts; new texts are in the plan's
- * arena. What the update may repeat is added to `warnings`.
+ * arena.
  * INVALID: the plan is no application, or cannot continue. NOT_FOUND: one of its streams. */
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
-                                    struct sql_errors *warnings, struct weir_error *error);
+                                    struct forecast *out, struct weir_error *error);
+
+struct diff_side definition_diff_side(const struct definition_body *body, struct plan *plan);
+
+/* As plan_find_partition(), if the body allows it. `hours`: the shortest retention of its inputs.
+ * *out_reach_ms: the input that is read again when keys move. Pure. */
+bool definition_find_keys(const struct definition_body *body, struct plan *plan, uint64_t hours,
+                          uint64_t out_keys[PLAN_INPUTS_MAX], int64_t *out_reach_ms);
 
 /* Creates the stream whose leases workers take, unless it exists or the caller may not. */
 enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,

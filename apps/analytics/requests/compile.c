@@ -3,6 +3,7 @@
 #include "apps/analytics/requests/internal.h"
 #include "apps/analytics/tables/tables.h"
 #include "base/text.h"
+#include "base/trace.h"
 
 enum { MESSAGE_BYTES_MAX = 8192 };
 
@@ -41,10 +42,12 @@ static void prepare(struct request *request, const struct definition_body *old, 
     const struct preparation p = {.client = request->client,
                                   .timeout_ms = REQUEST_CALL_MS,
                                   .plan = plan,
-                                  .old = starts_over ? NULL : old,
+                                  .old = old,
+                                  .name = value_text(&request->arena, request->in, "application"),
+                                  .starts_over = starts_over,
                                   .version = (uint32_t)value_int(request->in, "version", 0) + 1,
                                   .now_ms = value_int(request->in, "now_ms", 0)};
-    struct sql_errors warnings = {0};
+    struct forecast forecast;
     struct weir_error error = {0};
     struct definition_body body = *old;
     body.sql = value_bytes(request->in, "sql");
@@ -59,9 +62,13 @@ static void prepare(struct request *request, const struct definition_body *old, 
         request_reject(
             request, "InvalidArgumentException",
             bytes_of_string("Reference tables are files. Change them with weirctl sql update."));
-    } else if (definition_prepare(&p, &body, &warnings, &error) != WEIR_OK) {
+    } else if (definition_prepare(&p, &body, &forecast, &error) != WEIR_OK) {
         request_fail(request, &error);
     } else {
+        if (forecast.lost > 0 && !starts_over) { /* AWS's API has no way to consent */
+            trace(TRACE_WARNING, "sql", "%s: the update loses the state of the %s of line %u",
+                  p.name, forecast.states[0].name, forecast.states[0].line);
+        }
         write_result(request, body);
     }
 }

@@ -52,10 +52,17 @@ static void resize(struct round *r, const struct scheduled_app *app, const struc
     }
 }
 
-/* A new version starts as one task, which finds out how it can be divided. */
+/* A new version starts as one task, which finds out how it can be divided. Tasks that are divided by
+ * key would lose their state so. Their layout is proposed again, and whoever prepares it makes it one
+ * task if it does not suit the new version. */
 static void update(struct round *r, struct scheduled_app *app, uint32_t version, bool is_stuck)
 {
-    resize(r, app, &(struct layout){.version = version, .writers = 1});
+    struct layout layout =
+        layout_is_by_key(&app->layout) ? app->layout : (struct layout){.writers = 1};
+    layout.version = version;
+    if (app->next.version != version) {
+        resize(r, app, &layout);
+    }
     if (layout_tasks(&app->layout) > 1) {
         app->trend.writers = app->layout.writers;
         app->trend.readers = app->layout.readers;

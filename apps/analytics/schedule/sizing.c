@@ -203,6 +203,7 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
         (struct definition_report){.version = app->layout.version,
                                    .millicores_wanted = (uint32_t)(load.writers.millicores_wanted +
                                                                    load.readers.millicores_wanted),
+                                   .from_ms = app_checkpoint(app).from_ms,
                                    .task_count = layout_tasks(&app->layout)};
     for (uint32_t i = 0; i < out->task_count; i++) {
         const struct task_status *status = &app->tasks[i].status;

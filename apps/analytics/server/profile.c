@@ -1,9 +1,9 @@
 #include "apps/analytics/live/owners.h"
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/minmax.h"
-#include "lib/sql/plan/partition.h"
 
-enum { REFRESH_MS = 1000, REACH_MAX_MS = 3 * MS_HOUR };
+enum { REFRESH_MS = 1000 };
 _Static_assert((int)PLAN_INPUTS_MAX == (int)SCHEDULE_STREAMS_MAX, "a profile has all inputs");
 
 /* *out_hours: the shortest retention of the inputs. */
@@ -29,41 +29,20 @@ static enum weir_status count_shards(const struct app_text *text, struct weir_cl
     return WEIR_OK;
 }
 
-/* Division by key changes the order of rows with different keys, which IN ORDER forbids, and which
- * applications of older releases must ask for. And at an update the old version runs on for some
- * seconds, when its tables in streams may be deleted. */
-static bool allows_keys(const struct app_text *text)
-{
-    const struct definition_body *body = &text->body;
-    bool allows =
-        text->plan->order != ORDER_IN_ORDER && (body->revision > 0 || body->parallelism.tasks > 0);
-    for (size_t i = 0; i < body->table_count; i++) {
-        allows &= body->stored[i].stream[0] == '\0';
-    }
-    return allows;
-}
-
 enum weir_status profile_find(const struct app_text *text, struct weir_client *client,
                               struct profile *out, struct weir_error *error)
 {
     struct plan *plan = text->plan;
     uint64_t hours = 0;
-    int64_t reach_ms = 0;
     *out = (struct profile){.division = DIVISION_READING,
                             .begin = text->body.begin,
                             .text_sum = text->sum,
                             .parallelism = text->body.parallelism};
     enum weir_status status = count_shards(text, client, RUN_CALL_MS, out, &hours, error);
-    for (size_t i = 0; i < plan->operator_count && reach_ms <= REACH_MAX_MS; i++) {
-        reach_ms += operator_reach(plan->operators[i], text->body.since_ms);
-    }
-    /* When keys move, their windows are rebuilt from the inputs. */
-    bool can_rebuild = reach_ms <= REACH_MAX_MS && 2 * reach_ms <= (int64_t)hours * MS_HOUR;
     if (text->is_by_shard) {
         out->division = plan->has_state ? DIVISION_NONE : DIVISION_BY_SHARD;
-    } else if (can_rebuild && allows_keys(text) && plan_find_partition(plan, out->keys)) {
+    } else if (definition_find_keys(&text->body, plan, hours, out->keys, &out->reach_ms)) {
         out->division = DIVISION_BY_KEY;
-        out->reach_ms = reach_ms;
     }
     return status;
 }

@@ -4,6 +4,7 @@
  *     profile.c    how the application can be divided
  *     tasks.c      the run itself
  *     tenancy.c    its share of the worker
+ *     migration.c  taking over the state of the version before
  *     snapshots.c  saving and restoring its state */
 #pragma once
 
@@ -60,10 +61,22 @@ struct tenancy {
     unsigned heavy_depth;
 };
 
+/* Zeroed, the run is none. */
+struct migration {
+    int64_t time_ms;   /* of the state that is taken over */
+    int64_t resume_ms; /* the position of the next run */
+    bool reads_input;  /* up to `time_ms`, before migration_finish() */
+    struct app_text old;
+    struct plan_diff diff;
+    struct task *task; /* of the old text */
+    struct buf marks;
+};
+
 struct run {
     struct runner *runner;
     struct tenancy tenancy;
     struct app_text text;
+    struct migration migration;
     struct course *course;
     struct live_counts counts, counted;
     struct weir_error error; /* of a callback */
@@ -90,5 +103,19 @@ struct snapshot_owner run_owner(const struct run *run); /* borrows from the run 
 /* Restores the checkpoint's snapshot, if it has one. False: run.error; a snapshot that is lost has
  * been dropped from the checkpoint. */
 bool run_restore(struct run *run);
+/* The same for any task, which `restore` fills. */
+typedef enum status restore_fn(struct run *run, struct snapshot_reader *reader);
+bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *restore);
+/* Sets checkpoint.snapshot to what `save` writes. */
+bool run_write_snapshot(struct run *run,
+                        bool (*save)(struct run *run, struct snapshot_writer *writer),
+                        struct weir_error *error);
 /* At the position of the checkpoint: adds a snapshot to it, if one is due. */
 void run_snapshot(struct run *run);
+
+/* For a checkpoint of another text: decides whether this run is a migration, and moves the position to
+ * where the run starts. False: run.error. */
+bool migration_plan(struct run *run, struct position *position);
+/* Gives the checkpoint a snapshot of the run's own text, or sets run.error. The run must end. */
+void migration_finish(struct run *run);
+void migration_release(struct migration *migration);

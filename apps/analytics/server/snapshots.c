@@ -26,9 +26,10 @@ struct snapshot_owner run_owner(const struct run *run)
                                    .timeout_ms = RUN_CALL_MS};
 }
 
-static enum weir_status restore(struct run *run, const struct checkpoint *checkpoint,
-                                struct weir_error *error)
+static enum weir_status read_snapshot(struct run *run, const struct task *task, restore_fn *restore,
+                                      struct weir_error *error)
 {
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct snapshot_owner owner = run_owner(run);
     const struct snapshot_ref ref = snapshot_ref_decode(checkpoint->snapshot);
     struct snapshot_reader *reader = NULL;
@@ -39,11 +40,10 @@ static enum weir_status restore(struct run *run, const struct checkpoint *checkp
     if (status != WEIR_OK) {
         return status;
     }
-    enum status restored =
-        course_restore(run->course, checkpoint->snapshot_ms, snapshot_read, reader);
+    enum status restored = restore(run, reader);
     status = snapshot_reader_close(reader, error);
     if (status == WEIR_OK && restored != STATUS_OK) {
-        const char *failure = task_failure(run->course->task);
+        const char *failure = task_failure(task);
         (void)snprintf(error->text, sizeof(error->text), "%s",
                        failure ? failure : status_text(restored));
         return (enum weir_status)restored;
@@ -51,12 +51,11 @@ static enum weir_status restore(struct run *run, const struct checkpoint *checkp
     return status;
 }
 
-bool run_restore(struct run *run)
+bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *restore)
 {
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     struct weir_error why = {0};
-    bool has_snapshot = checkpoint->snapshot_ms != 0 && checkpoint->text_sum == run->text.sum;
-    enum weir_status status = has_snapshot ? restore(run, checkpoint, &why) : WEIR_OK;
+    enum weir_status status = read_snapshot(run, task, restore, &why);
     if (status != WEIR_OK) {
         bool is_lost = status == WEIR_NOT_FOUND || status == WEIR_CORRUPT || status == WEIR_INVALID;
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, is_lost);
@@ -66,17 +65,33 @@ bool run_restore(struct run *run)
                        is_lost ? "is lost, so the state is rebuilt from the records that are kept"
                                : "cannot be restored",
                        why.text);
+    }
+    return status == WEIR_OK;
+}
+
+static enum status restore_course(struct run *run, struct snapshot_reader *reader)
+{
+    return course_restore(run->course, run->runner->news.status.checkpoint.snapshot_ms,
+                          snapshot_read, reader);
+}
+
+bool run_restore(struct run *run)
+{
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    bool has_snapshot = checkpoint->snapshot_ms != 0 && checkpoint->text_sum == run->text.sum;
+    if (has_snapshot && !run_read_snapshot(run, run->course->task, restore_course)) {
         return false;
     }
     /* A snapshot that is not renewed would fall ever further behind. */
     run->needs_snapshots =
         has_snapshot ||
-        task_needs_snapshots(run->course->task, run->runner->task->server->snapshot_ms);
+        task_needs_snapshots(run->text.plan, run->runner->task->server->snapshot_ms);
     run->backlog_ms = course_start(run->course);
     return true;
 }
 
-/* A task that stops may not run again before its input expires. */
+/* A task that stops may not run again before its input expires. And a new version takes over the
+ * state at the time of the snapshot, which should be that of the update. */
 static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
                    const struct snapshot_ref *last)
 {
@@ -87,10 +102,41 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
         return false;
     }
     if (run->course->is_halting) {
-        return backlog.bytes > 0 && runner->view.app.next.number == 0;
+        const struct layout *now = &runner->view.app.layout, *next = &runner->view.app.next;
+        return next->number == 0 ? backlog.bytes > 0
+                                 : next->version != now->version && next->writers == now->writers;
     }
     return clock_steady_ms() >= run->snapshot_due_ms &&
            snapshot_is_due(last, backlog, runner->task->server->snapshot_ms);
+}
+
+bool run_write_snapshot(struct run *run,
+                        bool (*save)(struct run *run, struct snapshot_writer *writer),
+                        struct weir_error *error)
+{
+    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    const struct snapshot_owner owner = run_owner(run);
+    struct snapshot_ref last = snapshot_ref_decode(checkpoint->snapshot), ref = {0};
+    struct snapshot_writer *writer = NULL;
+    if (snapshot_writer_open(&owner, &last, &writer, error) != WEIR_OK) {
+        return false;
+    }
+    bool is_saved = save(run, writer);
+    if (snapshot_writer_close(writer, &ref, error) != WEIR_OK) {
+        return false;
+    }
+    if (is_saved) {
+        snapshot_ref_encode(&ref, checkpoint->snapshot);
+    } else {
+        *error =
+            (struct weir_error){.status = WEIR_UNAVAILABLE, .text = "the state cannot be saved"};
+    }
+    return is_saved;
+}
+
+static bool save_course(struct run *run, struct snapshot_writer *writer)
+{
+    return course_save(run->course, snapshot_write, writer);
 }
 
 void run_snapshot(struct run *run)
@@ -99,9 +145,8 @@ void run_snapshot(struct run *run)
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct snapshot_owner owner = run_owner(run);
     const struct snapshot_ref stored = snapshot_ref_decode(runner->view.stored.snapshot);
-    struct snapshot_ref last = snapshot_ref_decode(checkpoint->snapshot), ref = {0};
-    struct snapshot_writer *writer = NULL;
-    struct weir_error error = {.text = "the state cannot be saved"};
+    struct snapshot_ref last = snapshot_ref_decode(checkpoint->snapshot);
+    struct weir_error error = {0};
     if (stored.generation > 1 && stored.generation > runner->pruned) {
         runner->pruned = stored.generation;
         snapshots_prune(&owner, &stored);
@@ -109,11 +154,7 @@ void run_snapshot(struct run *run)
     if (!run->needs_snapshots || !is_due(run, checkpoint, &last)) {
         return;
     }
-    bool is_saved = snapshot_writer_open(&owner, &last, &writer, &error) == WEIR_OK;
-    if (is_saved) {
-        is_saved = course_save(run->course, snapshot_write, writer);
-        is_saved &= snapshot_writer_close(writer, &ref, &error) == WEIR_OK;
-    }
+    bool is_saved = run_write_snapshot(run, save_course, &error);
     uint64_t pause_ms = (uint64_t)runner->task->server->snapshot_ms / PER_INTERVAL_MAX;
     run->failed_snapshots = is_saved ? 0 : run->failed_snapshots + 1;
     run->snapshot_due_ms =
@@ -122,7 +163,6 @@ void run_snapshot(struct run *run)
         trace(TRACE_WARNING, "sql", "%s: a snapshot has failed: %s", runner->label, error.text);
         return;
     }
-    snapshot_ref_encode(&ref, checkpoint->snapshot);
     checkpoint->snapshot_ms = run->backlog_ms = checkpoint->time_ms;
     run->backlog_bytes = run->course->bytes;
 }

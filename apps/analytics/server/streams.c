@@ -2,6 +2,7 @@
  * what the schedule no longer names. Numbers only rise, so a deposed one deletes nothing in use. */
 #include <stdio.h>
 
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
 #include "base/trace.h"
@@ -12,7 +13,7 @@ enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };
 
 struct request {
     struct wanted_app app;
-    struct layout layout;
+    struct layout layout, present;
 };
 
 /* The first application after that of *request whose next layout lacks its exchange. */
@@ -27,11 +28,42 @@ static bool next_request(struct server *server, struct request *request)
         is_found =
             wanted && app->id > request->app.id && app->next.number != 0 && !app->is_prepared;
         if (is_found) {
-            *request = (struct request){*wanted, app->next};
+            *request = (struct request){*wanted, app->next, app->layout};
         }
     }
     (void)pthread_mutex_unlock(&server->lock);
     return is_found;
+}
+
+/* Of an update. INVALID: the present tasks have no state for the new version, or it has other keys. */
+static enum weir_status check_layout(struct server *server, const struct request *request,
+                                     const struct app_text *text, struct weir_error *error)
+{
+    struct app_text old = {0};
+    struct profile profile = {0};
+    enum weir_status status = text_fetch(&old, server->client, request->app.name, request->app.id,
+                                         request->present.version, error);
+    status = status == WEIR_OK          ? profile_find(text, server->client, &profile, error)
+             : status == WEIR_NOT_FOUND ? WEIR_INVALID
+                                        : status;
+    if (status == WEIR_OK) {
+        struct plan_diff diff = {.before = definition_diff_side(&old.body, old.plan),
+                                 .after = definition_diff_side(&text->body, text->plan)};
+        bool keeps_writers =
+            memcmp(&profile.parallelism, &old.body.parallelism, sizeof(profile.parallelism)) == 0 ||
+            profile.parallelism.tasks == 0 ||
+            profile.parallelism.compute == request->layout.writers;
+        bool may_keep = keeps_writers && profile.division == DIVISION_BY_KEY &&
+                        profile.begin == old.body.begin &&
+                        memcmp(profile.keys, request->layout.keys, sizeof(profile.keys)) == 0 &&
+                        task_needs_snapshots(old.plan, server->snapshot_ms);
+        status = !plan_diff(&diff, may_keep) ? WEIR_NO_MEMORY
+                 : diff.kept > 0             ? WEIR_OK
+                                             : WEIR_INVALID;
+        arena_release(&diff.arena);
+    }
+    text_release(&old);
+    return status;
 }
 
 static void create_exchange(struct server *server, const struct request *request)
@@ -43,6 +75,9 @@ static void create_exchange(struct server *server, const struct request *request
     (void)snprintf(name, sizeof(name), EXCHANGE_STREAM_PREFIX "%u", layout->number);
     enum weir_status status = text_fetch(&text, server->client, request->app.name, request->app.id,
                                          layout->version, &error);
+    bool is_update = layout->version != request->present.version;
+    status = status == WEIR_OK && is_update ? check_layout(server, request, &text, &error) : status;
+    bool needs_one_task = is_update && (status == WEIR_INVALID || status == WEIR_DENIED);
     if (status == WEIR_OK) {
         const struct snapshot_owner owner = {.client = server->client,
                                              .inputs = text.inputs,
@@ -58,6 +93,11 @@ static void create_exchange(struct server *server, const struct request *request
         server_post(server, &(struct entry){.type = ENTRY_PREPARED,
                                             .app = request->app.id,
                                             .number = layout->number});
+    } else if (needs_one_task) {
+        server_post(server, &(struct entry){.type = ENTRY_RESIZE,
+                                            .app = request->app.id,
+                                            .number = request->present.number,
+                                            .layout = {.version = layout->version, .writers = 1}});
     } else {
         trace(TRACE_WARNING, "sql", "%s: cannot change to %u tasks yet: %s", request->app.name,
               layout_tasks(layout), error.text);

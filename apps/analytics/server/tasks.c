@@ -100,7 +100,7 @@ static void publish_counts(struct run *run)
     }
     atomic_fetch_add(&server->errors, run->counts.errors - run->counted.errors);
     atomic_fetch_add(&server->put, run->counts.put - run->counted.put);
-    if (run->counts.input_gaps > run->counted.input_gaps) {
+    if (run->counts.input_gaps > run->counted.input_gaps && run->migration.time_ms == 0) {
         count_gaps(run->runner, run->counts.input_gaps - run->counted.input_gaps);
     }
     run->counted = run->counts;
@@ -153,7 +153,7 @@ static int64_t wanted_limit(const struct run *run)
     int64_t next_ms = course_available(run->course), resume_ms = run->course->options.resume_ms;
     next_ms = next_ms > resume_ms ? next_ms : resume_ms;
     int64_t behind_ms = view->now_ms > next_ms ? view->now_ms - next_ms : 0;
-    if (view->app.profile.division != DIVISION_BY_KEY) {
+    if (view->app.profile.division != DIVISION_BY_KEY && !layout_is_by_key(&view->app.layout)) {
         return next_ms + behind_ms + SCHEDULE_LEASE_MS;
     }
     if (next_ms <= 1) { /* it does not know yet where its input begins */
@@ -177,6 +177,9 @@ static void follow_schedule(struct run *run, bool is_urgent)
     }
     sync_with_keeper(runner, is_urgent);
     run->course->limit_ms = has_limit ? runner->view.app.limit_ms : INT64_MAX;
+    if (run->migration.time_ms != 0) {
+        run->course->limit_ms = run->migration.time_ms;
+    }
     run->course->peers_ms = runner->view.peers_ms;
     run->course->peer_records = runner->view.peer_records;
 }
@@ -193,6 +196,12 @@ static bool on_start(void *context, struct course *course)
     if (failure) {
         run->error.status = WEIR_TOO_LARGE;
         (void)snprintf(run->error.text, sizeof(run->error.text), "%s", failure);
+        return false;
+    }
+    if (run->migration.reads_input) {
+        plan_diff_isolate(&run->migration.diff);
+    } else if (run->migration.time_ms != 0) {
+        migration_finish(run);
         return false;
     }
     if (stage_of(run->runner) != STAGE_READ && !run_restore(run)) {
@@ -244,8 +253,12 @@ static bool on_position(void *context, int64_t time_ms)
     struct run *run = context;
     struct runner *runner = run->runner;
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
-    if (time_ms <= 0) { /* it has had no limit yet */
+    if (time_ms <= 0 || time_ms < run->migration.time_ms) { /* 0: it has had no limit yet */
         return true;
+    }
+    if (run->migration.time_ms != 0) {
+        migration_finish(run);
+        return false;
     }
     runner->rejections = time_ms > checkpoint->time_ms ? 0 : runner->rejections;
     checkpoint->snapshot_ms = checkpoint->text_sum == run->text.sum ? checkpoint->snapshot_ms : 0;
@@ -289,20 +302,23 @@ static enum weir_status announce(struct run *run)
     return WEIR_OK;
 }
 
-static void set_position(const struct run *run, struct live_options *options)
+/* False: run.error. */
+static bool set_position(struct run *run, struct live_options *options)
 {
     const struct runner *runner = run->runner;
     const struct scheduled_app *app = &runner->view.app;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     struct position position = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
-    if (checkpoint->text_sum != run->text.sum && stage_of(runner) != STAGE_READ) {
-        position = handover_position(&run->text.body.handover, position);
+    if (checkpoint->text_sum != run->text.sum && stage_of(runner) != STAGE_READ &&
+        !migration_plan(run, &position)) {
+        return false;
     }
     options->resume_ms = position.time_ms;
     options->from_ms = position.from_ms;
     options->attempts = checkpoint->attempts;
     options->part.epoch_ms = app->epoch_ms;
     memcpy(options->part.ends, app->ends, sizeof(app->ends));
+    return true;
 }
 
 /* A single writer has the identity that applications had before there were tasks. */
@@ -357,7 +373,9 @@ static void process(struct run *run)
                    EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);
     run->text.plan->flow.host = &run->tenancy.host;
     write_identity(run, identity);
-    set_position(run, &options);
+    if (!set_position(run, &options)) {
+        return;
+    }
     trace(TRACE_INFO, "sql", "%s: %s", runner->label, options.resume_ms ? "resuming" : "starting");
     if (live_run(&options, &run->counts, &error) != WEIR_OK) {
         run->error = error;
@@ -382,6 +400,7 @@ static uint32_t run_once(struct runner *runner)
                             &run.error) == WEIR_OK))) {
         process(&run);
     }
+    migration_release(&run.migration);
     text_release(&run.text);
     tenancy_end(&run);
     enum weir_status why = run.error.status;

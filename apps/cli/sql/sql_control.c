@@ -12,6 +12,7 @@
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/sql/applications.h"
+#include "apps/cli/sql/forecast.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
 
@@ -112,22 +113,60 @@ static int write_body(struct program *program, const char *path, struct plan *pl
 
 /* ---- commands ---- */
 
-/* The source with its tables, as a body that begins or goes on as `old` does. `version`: that it
- * will have. */
+/* An application's next version. */
+struct draft {
+    const char *name;
+    uint32_t version;
+    bool is_dry_run;
+    struct plan *plan;
+    struct forecast forecast;
+    struct json body; /* empty in a dry run */
+};
+
+static void draft_release(struct draft *draft)
+{
+    plan_free(draft->plan);
+    json_release(&draft->body);
+}
+
+/* With --json, prints the result of a command that has succeeded. */
+static int finish(struct program *program, const char *name, int exit_code)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_GET,
+        .definition = {.kind = DEFINITION_KIND, .name = name},
+        .want_reports = true};
+    struct weir_definitions *list = NULL;
+    exit_code =
+        exit_code == EXIT_CODE_OK && program->json ? define(program, &options, &list) : exit_code;
+    if (list) {
+        struct application_status status;
+        struct json json = {0};
+        application_status(list, &list->definitions[0], clock_unix_ms(), &status);
+        application_status_write(&status, &json);
+        exit_code = program_print_json(program, &json);
+    }
+    weir_definitions_free(list);
+    return exit_code;
+}
+
+/* The source with its tables, as a body that begins or goes on as `old` does. */
 static int make_body(struct program *program, const struct sql_source *source,
-                     const struct definition_body *old, uint32_t version, struct json *out)
+                     const struct definition_body *old, struct draft *draft)
 {
     AUTO(table_files_release) struct table_files tables = {0};
-    struct plan *plan = sql_plan(source->path, source->code, NULL);
+    struct plan *plan = draft->plan = sql_plan(source->path, source->code, NULL);
     if (!plan) {
         return EXIT_CODE_FAILED;
     }
     struct preparation preparation = {.client = program->client,
                                       .timeout_ms = program->timeout_ms,
                                       .plan = plan,
-                                      .old = program->from ? NULL : old,
-                                      .version = version};
-    struct sql_errors warnings = {0};
+                                      .old = old,
+                                      .name = draft->name,
+                                      .starts_over = program->from != NULL,
+                                      .accepts_loss = program->accept_loss || program->from,
+                                      .version = draft->version};
     struct weir_error error = {0};
     int exit_code =
         plan->output_count == 0 && plan->select == SIZE_MAX && source->api.size == 0
@@ -145,16 +184,16 @@ static int make_body(struct program *program, const struct sql_source *source,
     }
     exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &preparation.now_ms) : exit_code;
     if (exit_code == EXIT_CODE_OK &&
-        definition_prepare(&preparation, &body, &warnings, &error) != WEIR_OK) {
+        definition_prepare(&preparation, &body, &draft->forecast, &error) != WEIR_OK) {
         exit_code = program_error(program, &error);
     }
-    if (warnings.count > 0) {
-        (void)sql_report(source->path, body.sql, &warnings);
+    forecast_warn(program, source, &draft->forecast);
+    if (exit_code != EXIT_CODE_OK || draft->is_dry_run) {
+        return exit_code;
     }
-    exit_code =
-        exit_code == EXIT_CODE_OK ? write_body(program, source->path, plan, &body, out) : exit_code;
-    plan_free(plan);
-    return exit_code;
+    return draft->forecast.lost > 0 && !preparation.accepts_loss
+               ? forecast_refuse(program, &draft->forecast)
+               : write_body(program, source->path, plan, &body, &draft->body);
 }
 
 /* Sets where an application starts: at --from, or else where its SQL says. A start at a given time is
@@ -190,13 +229,12 @@ static int check_name(struct program *program, const char *name)
 
 int sql_create(struct program *program, const char *name, const struct sql_source *source)
 {
-    AUTO(json_release) struct json body = {.compact = true};
+    AUTO(draft_release) struct draft draft = {.name = name, .version = 1};
     struct weir_error error = {0};
     struct definition_body fresh = {.begin = 1, .api = source->api};
     int exit_code = set_start(program, &fresh);
     exit_code = exit_code == EXIT_CODE_OK ? check_name(program, name) : exit_code;
-    exit_code =
-        exit_code == EXIT_CODE_OK ? make_body(program, source, &fresh, 1, &body) : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK ? make_body(program, source, &fresh, &draft) : exit_code;
     if (exit_code != EXIT_CODE_OK) {
         return exit_code;
     }
@@ -206,9 +244,9 @@ int sql_create(struct program *program, const char *name, const struct sql_sourc
     const struct weir_define_options create = {.what = WEIR_DEFINE_CREATE,
                                                .definition = {.kind = DEFINITION_KIND,
                                                               .name = name,
-                                                              .body = body.out.data,
-                                                              .body_size = body.out.size}};
-    return define(program, &create, NULL);
+                                                              .body = draft.body.out.data,
+                                                              .body_size = draft.body.out.size}};
+    return finish(program, name, define(program, &create, NULL));
 }
 
 int run_sql_create(struct program *program, const char *const *words)
@@ -278,7 +316,9 @@ static void wait_for_worker(struct program *program, const char *name)
 int run_sql_update(struct program *program, const char *const *words)
 {
     AUTO(arena_release) struct arena arena = {0};
-    AUTO(json_release) struct json text = {.compact = true};
+    AUTO(draft_release)
+    struct draft draft = {.name = words[0],
+                          .is_dry_run = args_given(&program->args, "--dry-run", 0) != NULL};
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
     int exit_code = sql_get_body(program, words[0], &old, &arena, &body);
@@ -290,17 +330,20 @@ int run_sql_update(struct program *program, const char *const *words)
     }
     if (exit_code == EXIT_CODE_OK) {
         const struct sql_source source = {.path = words[1], .code = buf_bytes(&code)};
-        exit_code = make_body(program, &source, &body, old->definitions[0].version + 1, &text);
+        draft.version = old->definitions[0].version + 1;
+        exit_code = make_body(program, &source, &body, &draft);
     }
-    if (exit_code == EXIT_CODE_OK) {
-        exit_code = change(program, words[0], &text, old->definitions[0].version);
+    weir_definitions_free(old);
+    if (exit_code == EXIT_CODE_OK && !draft.is_dry_run) {
+        exit_code = change(program, words[0], &draft.body, draft.version - 1);
     }
-    if (exit_code == EXIT_CODE_OK) {
+    if (exit_code == EXIT_CODE_OK && !draft.is_dry_run) {
         wait_for_worker(program, words[0]);
         delete_tables(program, &body);
     }
-    weir_definitions_free(old);
-    return exit_code;
+    return exit_code == EXIT_CODE_OK
+               ? forecast_print(program, words[0], draft.version, draft.is_dry_run, &draft.forecast)
+               : exit_code;
 }
 
 /* "auto", "8" or "6+2" */
@@ -339,7 +382,7 @@ int run_sql_scale(struct program *program, const char *const *words)
         exit_code = change(program, words[0], &text, old->definitions[0].version);
     }
     weir_definitions_free(old);
-    return exit_code;
+    return finish(program, words[0], exit_code);
 }
 
 static int set_paused(struct program *program, const char *name, bool paused)
@@ -347,7 +390,7 @@ static int set_paused(struct program *program, const char *name, bool paused)
     const struct weir_define_options options = {
         .what = WEIR_DEFINE_PAUSE,
         .definition = {.kind = DEFINITION_KIND, .name = name, .paused = paused}};
-    return define(program, &options, NULL);
+    return finish(program, name, define(program, &options, NULL));
 }
 
 int run_sql_stop(struct program *program, const char *const *words)
@@ -387,6 +430,14 @@ int run_sql_delete(struct program *program, const char *const *words)
     int exit_code = define(program, &options, NULL);
     if (exit_code == EXIT_CODE_OK && is_known) {
         delete_tables(program, &body);
+    }
+    if (exit_code == EXIT_CODE_OK && program->json) {
+        struct json json = {0};
+        json_object_begin(&json, NULL);
+        json_string(&json, "name", words[0]);
+        json_string(&json, "state", "DELETED");
+        json_object_end(&json);
+        return program_print_json(program, &json);
     }
     return exit_code;
 }

@@ -1,6 +1,7 @@
 /* The Analytics service: its operations, and calls to the controllers. */
 #include "base/text.h"
 #include "broker/gateway/analytics/call.h"
+#include "lib/analytics/fence.h"
 
 enum { REQUEST_BYTES_MAX = 1024 * 1024, NAME_BYTES_MAX = 128 };
 
@@ -100,7 +101,7 @@ static void on_get_reply(struct analytics_call *call)
                                 &call->body),
                       "it is described as empty, and can be deleted");
         call->configuration = configuration_load(call->arena, value_bytes(call->body, "api"),
-                                                 value_bytes(call->body, "sql"));
+                                                 sql_without_fence(value_bytes(call->body, "sql")));
         value_add_text(call->arena, call->configuration, "ApplicationName", call->name);
         call->status = analytics_status(call);
     }

@@ -1,5 +1,6 @@
 /* Operations that change an application. */
 #include "broker/gateway/analytics/call.h"
+#include "lib/analytics/fence.h"
 
 static void reject_error(struct analytics_call *call, enum status status, const struct error *error)
 {
@@ -40,7 +41,9 @@ static void store(struct analytics_call *call, const struct value *base)
     if (value_count(value_get(base, "tables")) > 0) {
         value_add_copy(call->arena, body, "tables", value_get(call->body, "tables"));
     }
-    value_add_bytes(call->arena, body, "sql", call->sql.text);
+    bool has_fence = value_int(body, "revision", 0) >= SQL_FENCE_REVISION;
+    value_add_bytes(call->arena, body, "sql",
+                    has_fence ? sql_with_fence(call->arena, call->sql.text) : call->sql.text);
     value_add_bytes(call->arena, body, "api",
                     configuration_save(call->arena, call->configuration, call->sql));
     analytics_begin(call, call->row != NULL ? ACTION(UPDATE) : ACTION(CREATE), APPLICATION_KIND,
@@ -256,7 +259,8 @@ static void change_tags(struct analytics_call *call, const struct value *added,
     }
     size_t code_offset = (size_t)value_int(call->configuration, "code_offset", 0);
     if (commit(call, false)) {
-        call->sql = (struct configuration_sql){value_bytes(call->body, "sql"), code_offset};
+        call->sql = (struct configuration_sql){sql_without_fence(value_bytes(call->body, "sql")),
+                                               code_offset};
         call->on_stored = analytics_respond_empty;
         store(call, call->body);
     }

@@ -50,6 +50,12 @@ void aggregation_prefetch(const struct aggregation *g, struct map *map, const st
     }
 }
 
+void aggregation_describe(const struct aggregation *g, struct lineage *l)
+{
+    lineage_terms(l, g->terms);
+    lineage_aggregates(l, g->aggregates, g->count);
+}
+
 bool aggregation_partition(const struct aggregation *g, const bool *in, bool *out)
 {
     for (size_t i = 0; i < g->terms->count; i++) {
@@ -115,6 +121,16 @@ void group_store(struct aggregation *g, struct map *map)
 {
     group_encode(g, &g->group, map_value(map));
     map_put(map);
+}
+
+void group_delete(struct aggregation *g, struct map *map, struct bytes key)
+{
+    raw_encode(map_key(map), key);
+    if (map_get(map)) {
+        group_decode(g, &map->found);
+        group_forget(g, &g->group);
+        map_delete(map);
+    }
 }
 
 /* ---- rows ---- */

@@ -48,7 +48,8 @@ void aggregation_run(struct aggregation *g, const struct rows *rows);
 void aggregation_key(const struct aggregation *g, struct encoder *out, size_t row);
 /* Before the groups of those rows are loaded from the map, whose key it overwrites. */
 void aggregation_prefetch(const struct aggregation *g, struct map *map, const struct rows *rows);
-/* For operator_kind.partition. */
+/* For operator_kind.describe and .partition. */
+void aggregation_describe(const struct aggregation *g, struct lineage *l);
 bool aggregation_partition(const struct aggregation *g, const bool *in, bool *out);
 
 /* ---- the present group ---- */
@@ -59,6 +60,8 @@ void group_decode(struct aggregation *g, struct reader *in);
 /* The group with the map's key; false: there is none, and it has begun. */
 bool group_load(struct aggregation *g, struct map *map, size_t row);
 void group_store(struct aggregation *g, struct map *map);
+/* With its members, if there is one with this key. */
+void group_delete(struct aggregation *g, struct map *map, struct bytes key);
 
 /* ---- any group ---- */
 

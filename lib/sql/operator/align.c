@@ -77,6 +77,15 @@ static void align_persist(struct op *op, struct archive *archive)
     }
 }
 
+static void align_describe(struct op *op, struct lineage *l)
+{
+    for (unsigned side = 0; side < 2; side++) {
+        const struct outlet *outlet = &CONTAINER_OF(op, struct align, op)->queues[side].outlet;
+        lineage_store(l, side, outlet->types, outlet->width);
+        lineage_forward(l, side, op->next, side);
+    }
+}
+
 static void align_release(struct op *op)
 {
     struct align *align = CONTAINER_OF(op, struct align, op);
@@ -91,6 +100,7 @@ struct op *align_new(struct arena *arena, const struct join_side sides[2])
                                               .finish = align_finish,
                                               .since = align_since,
                                               .persist = align_persist,
+                                              .describe = align_describe,
                                               .release = align_release};
     struct align *align = arena_take(arena, sizeof(*align));
     if (!align) {

@@ -105,6 +105,17 @@ static void anomaly_persist(struct op *op, struct archive *archive)
     operator_count(op, a->bytes);
 }
 
+static void anomaly_describe(struct op *op, struct lineage *l)
+{
+    const struct anomaly_options *o = &CONTAINER_OF(op, struct anomaly, op)->options;
+    lineage_number(l, (int64_t)o->trees);
+    lineage_number(l, (int64_t)o->sample);
+    lineage_number(l, (int64_t)o->shingle);
+    lineage_number(l, o->decay);
+    lineage_columns(l, o->columns, o->column_count);
+    lineage_pass(l, 0, op->width);
+}
+
 static void anomaly_release(struct op *op)
 {
     struct anomaly *a = CONTAINER_OF(op, struct anomaly, op);
@@ -119,6 +130,7 @@ struct op *anomaly_new(struct arena *arena, size_t width, const struct anomaly_o
                                               .rows = anomaly_rows,
                                               .reach = reach_of_values,
                                               .persist = anomaly_persist,
+                                              .describe = anomaly_describe,
                                               .release = anomaly_release};
     struct anomaly *a = arena_take(arena, sizeof(*a));
     if (!a || !(a->out = batch_new(arena, width + 1 + options->explains))) {

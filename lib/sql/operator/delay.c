@@ -60,6 +60,20 @@ static void delay_persist(struct op *op, struct archive *archive)
     reorder_persist(&CONTAINER_OF(op, struct delay, op)->reorder, archive);
 }
 
+static void delay_describe(struct op *op, struct lineage *l)
+{
+    const struct delay_options *o = &CONTAINER_OF(op, struct delay, op)->options;
+    lineage_clock(l, 0, o->time);
+    lineage_number(l, o->plus_ms);
+    lineage_store(l, 0, o->types, o->width);
+    lineage_pass(l, 0, o->width);
+}
+
+static void delay_recode(struct op *op, const struct recoding *sides)
+{
+    reorder_recode(&CONTAINER_OF(op, struct delay, op)->reorder, sides, false);
+}
+
 static void delay_release(struct op *op)
 {
     outlet_release(&CONTAINER_OF(op, struct delay, op)->outlet);
@@ -76,6 +90,8 @@ struct op *delay_new(struct arena *arena, const struct delay_options *options)
                                               .reach = delay_reach,
                                               .since = delay_since,
                                               .persist = delay_persist,
+                                              .describe = delay_describe,
+                                              .recode = delay_recode,
                                               .release = delay_release};
     struct delay *d = arena_take(arena, sizeof(*d));
     if (!d || !outlet_init(&d->outlet, &d->op, arena, options->types, options->width, 0)) {

@@ -70,6 +70,14 @@ static void distinct_persist(struct op *op, struct archive *archive)
     edge_persist(&CONTAINER_OF(op, struct distinct, op)->edge, archive);
 }
 
+static void distinct_describe(struct op *op, struct lineage *l)
+{
+    const struct distinct *distinct = CONTAINER_OF(op, struct distinct, op);
+    lineage_terms(l, distinct->options.window);
+    lineage_columns(l, distinct->options.columns, distinct->options.column_count);
+    lineage_pass(l, 0, distinct->out->width);
+}
+
 static void distinct_release(struct op *op)
 {
     edge_release(&CONTAINER_OF(op, struct distinct, op)->edge);
@@ -82,6 +90,7 @@ struct op *distinct_new(struct arena *arena, size_t width, const struct distinct
                                               .reach = distinct_reach,
                                               .since = distinct_since,
                                               .persist = distinct_persist,
+                                              .describe = distinct_describe,
                                               .release = distinct_release};
     CHECK(options->window->count <= GROUP_TERMS_MAX);
     struct distinct *distinct = arena_take(arena, sizeof(*distinct));

@@ -263,6 +263,11 @@ struct expression *expression_convert(struct arena *arena, struct expression *fr
     return e;
 }
 
+bool expression_converts(const struct expression *e)
+{
+    return e->run == run_convert || e->scalar == scalar_try_cast;
+}
+
 /* ---- what failed ---- */
 
 /* Appends the value that an argument had; text in quotes, and only its beginning. */

@@ -119,6 +119,8 @@ struct expression *expression_constant(struct arena *arena, struct type type, un
 struct expression *expression_call(struct arena *arena, struct type type, expression_fn *run,
                                    struct expression *const *arguments, size_t count);
 struct expression *expression_convert(struct arena *arena, struct expression *from, struct type to);
+/* Whether its type says what it cuts and rejects. */
+bool expression_converts(const struct expression *e);
 
 /* Which values made `e` fail at this row of the batch on which it last ran; "": nothing to tell. */
 enum { FAULT_TEXT_BYTES = 400 };

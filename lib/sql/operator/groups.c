@@ -234,6 +234,11 @@ static void tumble_persist(struct op *op, struct archive *archive)
     buf_release(&room.buf);
 }
 
+static void tumble_describe(struct op *op, struct lineage *l)
+{
+    aggregation_describe(&CONTAINER_OF(op, struct tumble, op)->aggregation, l);
+}
+
 static void tumble_release(struct op *op)
 {
     struct tumble *t = CONTAINER_OF(op, struct tumble, op);
@@ -258,6 +263,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
                                               .partition = tumble_partition,
                                               .prepare = tumble_prepare,
                                               .persist = tumble_persist,
+                                              .describe = tumble_describe,
                                               .release = tumble_release};
     struct tumble *t = arena_take(arena, sizeof(*t));
     if (!t || !aggregation_init(&t->aggregation, &t->op, arena, terms, aggregates, count) ||

@@ -197,6 +197,16 @@ static void hop_persist(struct op *op, struct archive *archive)
     }
 }
 
+static void hop_describe(struct op *op, struct lineage *l)
+{
+    const struct hop *hop = CONTAINER_OF(op, struct hop, op);
+    aggregation_describe(&hop->aggregation, l);
+    lineage_number(l, hop->window.size_ms);
+    lineage_number(l, hop->window.slide_ms);
+    lineage_number(l, hop->window.offset_ms);
+    lineage_number(l, hop->window.cumulates);
+}
+
 static void hop_release(struct op *op)
 {
     struct hop *hop = CONTAINER_OF(op, struct hop, op);
@@ -216,6 +226,7 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
                                               .reach = hop_reach,
                                               .partition = hop_partition,
                                               .persist = hop_persist,
+                                              .describe = hop_describe,
                                               .release = hop_release};
     CHECK(window->slide_ms > 0);
     CHECK(window->slide_ms <= window->size_ms);

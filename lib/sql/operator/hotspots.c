@@ -131,6 +131,16 @@ static void hotspots_persist(struct op *op, struct archive *archive)
     archive_doubles(archive, h->points, h->options.window * h->options.column_count);
 }
 
+static void hotspots_describe(struct op *op, struct lineage *l)
+{
+    const struct hotspot_options *o = &CONTAINER_OF(op, struct hotspots, op)->options;
+    lineage_number(l, (int64_t)o->window);
+    lineage_number(l, (int64_t)o->minimum);
+    lineage_number(l, (union cell){.number = o->radius}.integer);
+    lineage_columns(l, o->columns, o->column_count);
+    lineage_pass(l, 0, op->width);
+}
+
 static void hotspots_release(struct op *op)
 {
     struct hotspots *h = CONTAINER_OF(op, struct hotspots, op);
@@ -144,6 +154,7 @@ struct op *hotspots_new(struct arena *arena, size_t width, const struct hotspot_
                                               .rows = hotspots_rows,
                                               .reach = reach_of_values,
                                               .persist = hotspots_persist,
+                                              .describe = hotspots_describe,
                                               .release = hotspots_release};
     struct hotspots *h = arena_take(arena, sizeof(*h));
     if (!h || !(h->out = batch_new(arena, width + 1))) {

@@ -3,6 +3,8 @@
 
 #include "base/check.h"
 #include "base/list.h"
+#include "lib/sql/operator/expiry.h"
+#include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/map.h"
 #include "lib/sql/operator/spool.h"
 

@@ -1,10 +1,7 @@
-/* Joins of streams, and of a stream with a reference table. Rows are found by the columns that must be
+/* Joins of streams. Rows are found by the columns that must be
  * equal; what else the condition wants is looked at for each pair. */
 #include "base/array.h"
 #include "lib/sql/operator/pairs.h"
-#include "lib/sql/operator/reference.h"
-
-/* ---- streams ---- */
 
 enum { NO_ROW = -1 };
 
@@ -13,6 +10,7 @@ enum { NO_ROW = -1 };
 struct history {
     struct spool rows; /* struct stored_row */
     int64_t end;       /* the last time at which the oldest row meets a partner; TIME_NEVER: none */
+    struct expiry expiry; /* of a side without a window */
 };
 
 struct join {
@@ -144,6 +142,16 @@ static void expire_row(struct join *join, unsigned side, const struct stored_row
     }
 }
 
+static void forget_row(struct expiry *expiry, struct bytes key)
+{
+    (void)key;
+    struct history *history = CONTAINER_OF(expiry, struct history, expiry);
+    if (spool_read(&history->rows, history->rows.first)) {
+        const struct stored_row stored = found_row(history);
+        expire_row(CONTAINER_OF(expiry->op, struct join, op), expiry->side, &stored);
+    }
+}
+
 /* Drops the rows that no partner can reach any more, in the order of their windows' ends. */
 static void join_time(struct op *op, int64_t now)
 {
@@ -272,6 +280,19 @@ static bool meet(struct join *join, unsigned side, const struct batch *batch, si
     return is_matched;
 }
 
+/* Makes the side's next row the newest of the map's key, and returns its distance. */
+static int64_t link_row(struct join *join, unsigned side, int64_t out_newest[2])
+{
+    int64_t position = join->histories[side].rows.end;
+    find_newest(join, out_newest);
+    int64_t distance = position - out_newest[side];
+    out_newest[side] = position;
+    integer_encode(map_value(&join->newest), out_newest[0]);
+    integer_encode(&join->newest.value, out_newest[1]);
+    map_put(&join->newest);
+    return distance;
+}
+
 static void join_row(struct join *join, unsigned side, const struct batch *batch, size_t r,
                      const struct column *const *keys)
 {
@@ -285,12 +306,7 @@ static void join_row(struct join *join, unsigned side, const struct batch *batch
     if (!has_null) {
         int64_t newest[2];
         keys_encode(key, join->sides[0].keys, join->key_count, keys, r);
-        find_newest(join, newest);
-        distance = own->rows.end - newest[side];
-        newest[side] = own->rows.end;
-        integer_encode(value, newest[0]);
-        integer_encode(value, newest[1]);
-        map_put(&join->newest);
+        distance = link_row(join, side, newest);
         is_matched = meet(join, side, batch, r, newest[!side]);
     }
     if (!is_matched) {
@@ -302,6 +318,7 @@ static void join_row(struct join *join, unsigned side, const struct batch *batch
     bytes_encode(value, encoded(key));
     row_encode(value, join->sides[side].types, batch, r);
     spool_append(&own->rows, value);
+    expiry_write(&own->expiry);
     if (own->end == TIME_NEVER && join->sides[side].extent_ms != TIME_NEVER) {
         own->end = batch_time(batch, r) + join->sides[side].extent_ms;
     }
@@ -319,6 +336,9 @@ static void join_rows(struct op *op, unsigned side, const struct rows *given)
     {
         int64_t time = batch_time(rows.batch, r), now = operator_clock(op, time);
         join_time(op, now);
+        for (struct expiry *expiry = op->expiries; expiry; expiry = expiry->next) {
+            expiry_advance(expiry, arrival_of(op, rows.batch, r));
+        }
         bool is_late = now - time > grace_of(join) && join->sides[!side].extent_ms != TIME_NEVER;
         if (is_late) {
             operator_note_late(op);
@@ -414,6 +434,46 @@ static void join_persist(struct op *op, struct archive *archive)
     }
 }
 
+static void join_describe(struct op *op, struct lineage *l)
+{
+    const struct join *join = CONTAINER_OF(op, struct join, op);
+    lineage_pass(l, 0, COLUMN_FIRST);
+    for (unsigned i = 0; i < 2; i++) {
+        const struct join_side *side = &join->sides[i];
+        lineage_expressions(l, i, side->keys, join->key_count);
+        lineage_number(l, side->extent_ms);
+        lineage_number(l, side->keeps);
+        lineage_store(l, i, side->types, side->width);
+        for (const struct join_part *part = side->parts; part; part = part->next) {
+            lineage_number(l, (int64_t)lineage_read(&l->in[i], part->time_column));
+        }
+        lineage_pass(l, i, side->width);
+    }
+    lineage_condition(l, join->pairs.on);
+}
+
+/* Each row moves to the end of its spool. */
+static void join_recode(struct op *op, const struct recoding *sides)
+{
+    struct join *join = CONTAINER_OF(op, struct join, op);
+    for (unsigned side = 0; side < 2; side++) {
+        struct spool *rows = &join->histories[side].rows;
+        for (int64_t end = rows->end; rows->first < end && spool_read(rows, rows->first);) {
+            const struct stored_row stored = found_row(&join->histories[side]);
+            raw_encode(map_key(&join->newest), stored.key);
+            int64_t distance = stored.distance != 0 ? link_row(join, side, (int64_t[2]){0}) : 0;
+            struct encoder *value = map_value(&join->newest);
+            raw_encode(value, bytes_of(&(uint8_t){(uint8_t)stored.state}, 1));
+            integer_encode(value, distance);
+            integer_encode(value, stored.time);
+            bytes_encode(value, stored.key);
+            row_recode(value, stored.row, &sides[side]);
+            spool_drop_found(rows);
+            spool_append(rows, value);
+        }
+    }
+}
+
 static void join_release(struct op *op)
 {
     struct join *join = CONTAINER_OF(op, struct join, op);
@@ -435,6 +495,8 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
                                               .since = join_since,
                                               .partition = join_partition,
                                               .persist = join_persist,
+                                              .describe = join_describe,
+                                              .recode = join_recode,
                                               .release = join_release};
     struct join *join = arena_take(arena, sizeof(*join));
     if (!join || !pairs_init(&join->pairs, arena, sides[0].width, sides[1].width, on)) {
@@ -446,97 +508,18 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
         spool_init(&join->histories[side].rows, &join->op);
         layout_add_types(&join->op, sides[side].types, sides[side].width);
         join->histories[side].end = TIME_NEVER;
-        join->op.is_open_ended |= sides[side].extent_ms == TIME_NEVER;
+        if (sides[side].extent_ms == TIME_NEVER) {
+            struct history *history = &join->histories[side];
+            history->expiry = (struct expiry){
+                .side = (unsigned)side, .rows = &history->rows, .forget = forget_row};
+            expiry_init(&history->expiry, &join->op);
+            join->op.is_open_ended = true;
+        }
     }
-    join->op.keeps_history = join->op.is_open_ended;
     join->op.kind = &kind;
     join->timers.op = &join->op;
     join->first_timer = TIME_NEVER;
     join->sides = sides;
     join->key_count = key_count;
     return &join->op;
-}
-
-/* ---- reference tables ---- */
-
-struct lookup {
-    struct op op;
-    const struct join_side *left;
-    size_t key_count;
-    struct reference_index *index;
-    struct pairs pairs;
-};
-
-static void lookup_rows(struct op *op, unsigned side, const struct rows *given)
-{
-    (void)side;
-    struct lookup *lookup = CONTAINER_OF(op, struct lookup, op);
-    const struct column *keys[GROUP_TERMS_MAX];
-    uint16_t selection[BATCH_ROWS];
-    expressions_run(lookup->left->keys, lookup->key_count, given, keys);
-    const struct rows rows = operator_good_rows(op, given, selection);
-    struct pairs *pairs = &lookup->pairs;
-    EACH_ROW(&rows, r)
-    {
-        size_t matches = 0;
-        const struct column *key = &rows.batch->columns[COLUMN_KEY];
-        struct reference_search search;
-        if (!reference_search(lookup->index, keys, r, &search)) {
-            flow_fail(op->flow, "out of memory");
-            return;
-        }
-        while (reference_next(lookup->index, &search, pairs->out, pairs->out->count,
-                              place_of(pairs, 1))) {
-            size_t at = pairs->out->count;
-            put_frame(pairs, batch_time(rows.batch, r), key->cells[r], key->nulls[r]);
-            batch_copy_row(rows.batch, r, pairs->out, at, COLUMN_FIRST);
-            if (++pairs->out->count == BATCH_ROWS) {
-                matches += pairs_flush(op, pairs);
-            }
-        }
-        if (lookup->left->keeps && matches + pairs_flush(op, pairs) == 0) {
-            put_frame(pairs, batch_time(rows.batch, r), key->cells[r], key->nulls[r]);
-            batch_copy_row(rows.batch, r, pairs->out, 0, COLUMN_FIRST);
-            put_nulls(pairs, 1);
-            pairs->out->count = 1;
-            operator_emit(op, pairs->out);
-            pairs->out->count = 0;
-        }
-    }
-    (void)pairs_flush(op, pairs);
-}
-
-static bool lookup_partition(const struct op *op, const bool *const in[2], bool *out)
-{
-    for (size_t i = COLUMN_FIRST; i < ((const struct lookup *)op)->left->width; i++) {
-        out[COLUMN_FIRST + i] = in[0][i];
-    }
-    out[COLUMN_KEY] = in[0][COLUMN_KEY];
-    return true;
-}
-
-static void lookup_release(struct op *op)
-{
-    reference_index_release(CONTAINER_OF(op, struct lookup, op)->index);
-}
-
-struct op *lookup_new(struct arena *arena, struct reference *table, const struct join_side *left,
-                      struct expression **table_keys, size_t key_count, struct expression *on)
-{
-    static const struct operator_kind kind = {.name = "lookup",
-                                              .takes_any_order = true,
-                                              .rows = lookup_rows,
-                                              .partition = lookup_partition,
-                                              .release = lookup_release};
-    struct lookup *lookup = arena_take(arena, sizeof(*lookup));
-    struct reference_index *index = reference_index_new(arena, table, table_keys, key_count);
-    if (!lookup || !index ||
-        !pairs_init(&lookup->pairs, arena, left->width, reference_width(table), on)) {
-        return NULL;
-    }
-    lookup->op.kind = &kind;
-    lookup->index = index;
-    lookup->left = left;
-    lookup->key_count = key_count;
-    return &lookup->op;
 }

@@ -25,17 +25,25 @@ static void limit_persist(struct op *op, struct archive *archive)
     archive_integer(archive, &CONTAINER_OF(op, struct limit, op)->left);
 }
 
+static void limit_describe(struct op *op, struct lineage *l)
+{
+    const struct limit *limit = CONTAINER_OF(op, struct limit, op);
+    lineage_number(l, limit->left);
+    lineage_pass(l, 0, limit->out->width);
+}
+
 struct op *limit_new(struct arena *arena, size_t width, int64_t count, bool ends_flow)
 {
-    static const struct operator_kind kind = {
-        .name = "LIMIT", .rows = limit_rows, .since = since_the_start, .persist = limit_persist};
+    static const struct operator_kind kind = {.name = "LIMIT",
+                                              .rows = limit_rows,
+                                              .since = since_the_start,
+                                              .persist = limit_persist,
+                                              .describe = limit_describe};
     struct limit *limit = arena_take(arena, sizeof(*limit));
     if (!limit) {
         return NULL;
     }
-    *limit = (struct limit){{.kind = &kind, .is_open_ended = true, .keeps_history = true},
-                            count,
-                            ends_flow,
-                            batch_new(arena, width)};
+    *limit = (struct limit){
+        {.kind = &kind, .is_open_ended = true}, count, ends_flow, batch_new(arena, width)};
     return limit->out ? &limit->op : NULL;
 }

@@ -89,6 +89,22 @@ static void move_to_tree(struct map *map)
     counted_table_release(map->op, &map->table);
 }
 
+void map_rehash(struct map *map)
+{
+    struct hash_table table = {0};
+    for (bool has_more = map->is_hashed && map_first(map); has_more; has_more = map_next(map)) {
+        if (!counted_table_put(map->op, &table, map->tree.key, map->tree.value)) {
+            counted_table_release(map->op, &table);
+            return;
+        }
+    }
+    if (table.count > 0) {
+        counted_table_release(map->op, &map->table);
+        btree_clear(&map->tree);
+        map->table = table;
+    }
+}
+
 static void put(struct map *map, struct bytes key, struct bytes value)
 {
     if (map->is_hashed && map->tree.count == 0) {

@@ -29,6 +29,8 @@ void map_init(struct map *map, struct op *op);
 /* For a map that is mostly used by whole keys. It is a hash table until memory is short or a search
  * needs the order, and again once it is empty. map_get() sets only `found`. */
 void map_init_hashed(struct map *map, struct op *op);
+/* After a search that needed the order: makes a hashed map a hash table again, if there is room. */
+void map_rehash(struct map *map);
 void map_release(struct map *map);
 void map_persist(struct map *map, struct archive *archive);
 

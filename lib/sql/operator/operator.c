@@ -123,6 +123,17 @@ int64_t operator_holds_back(struct op *op, struct progress *progress)
     return next;
 }
 
+void operator_restate(struct op *op)
+{
+    struct progress clock = {op->flow->now, op->flow->now};
+    if (op->own_time && op->clock) {
+        (void)operator_since((struct op *)(uintptr_t)op->clock, &clock);
+    }
+    if (op->kind->restate) {
+        op->kind->restate(op, clock.low != INT64_MIN ? clock.low : 0);
+    }
+}
+
 void operator_release(struct op *op)
 {
     if (op->kind->release) {
@@ -133,6 +144,9 @@ void operator_release(struct op *op)
     }
     for (struct spool *spool = op->spools; spool; spool = spool->next) {
         spool_release(spool);
+    }
+    for (struct expiry *expiry = op->expiries; expiry; expiry = expiry->next) {
+        expiry_release(expiry);
     }
     arena_release(&op->texts);
     arena_release(&op->condition_texts);
@@ -231,6 +245,17 @@ static void retimed_persist(struct op *op, struct archive *archive)
     archive_integer(archive, &project->last_in);
 }
 
+static void project_describe(struct op *op, struct lineage *l)
+{
+    const struct project *project = CONTAINER_OF(op, struct project, op);
+    for (size_t i = 0; i < project->count; i++) {
+        lineage_compute(l, project->columns[i]);
+    }
+    if (project->retimed) {
+        lineage_clock(l, 0, project->columns[COLUMN_TIME]);
+    }
+}
+
 struct op *project_new(struct arena *arena, struct expression *const *columns, size_t count,
                        bool retimed)
 {
@@ -238,9 +263,11 @@ struct op *project_new(struct arena *arena, struct expression *const *columns, s
                                               .takes_any_order = true,
                                               .is_row_by_row = true,
                                               .rows = project_rows,
+                                              .describe = project_describe,
                                               .partition = project_partition};
     static const struct operator_kind in_order = {.name = "projection with AS ROWTIME",
                                                   .rows = project_rows,
+                                                  .describe = project_describe,
                                                   .since = retimed_since,
                                                   .persist = retimed_persist};
     struct project *project = arena_take(arena, sizeof(*project));

@@ -12,9 +12,12 @@
 #define TIME_NEVER INT64_MAX
 
 struct archive;
+struct expiry;
+struct lineage;
 struct map;
 struct op;
 struct pager;
+struct recoding;
 struct scratch;
 struct spool;
 
@@ -127,6 +130,12 @@ struct operator_kind {
     void (*prepare)(struct op *op); /* completes its maps for a snapshot; NULL: they always are */
     /* Saves or restores its state outside of maps and spools. NULL only with takes_any_order. */
     void (*persist)(struct op *op, struct archive *archive);
+    /* See lineage.h. NULL: no update keeps its state, nor that of the operators behind it. */
+    void (*describe)(struct op *op, struct lineage *l);
+    /* Rewrites the rows of lineage_store(). Afterwards it can only be saved. NULL: it cannot. */
+    void (*recode)(struct op *op, const struct recoding *sides);
+    /* If its results are updated: emits the current ones, in the order of their keys. */
+    void (*restate)(struct op *op, int64_t time);
     void (*release)(struct op *op);
 };
 
@@ -151,7 +160,6 @@ struct op {
     bool has_state;           /* it, or one that gives it rows, does not take any order */
     bool sets_time;           /* the rows that it gives have times of their own */
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
-    bool keeps_history;       /* and no window ever ends it: input that has expired still counts */
     bool waits_for_time;      /* once it was told a time, rows of that time make it give none */
     /* The planner's, of a stream: */
     bool has_row_times;     /* not all of its rows have the end of a window as their time */
@@ -174,7 +182,9 @@ struct op {
     size_t bytes; /* as it was last counted */
     struct map *maps;
     struct spool *spools;
-    uint32_t layout; /* checksum of the types in its state */
+    struct expiry *expiries;
+    bool refeeds, restates; /* is yet to, after an update: see plan/diff.h */
+    uint32_t layout;        /* checksum of the types in its state */
 };
 
 /* How far time has come when it gets a row of this time. Unlike the times of rows, it never falls. */
@@ -204,6 +214,10 @@ void operator_each_reader(struct op *op, void (*visit)(struct op *reader, void *
 void operator_each_edge(struct op *op, reader_fn *visit, void *context);
 /* Saves its state, or restores that of a new operator. Only between two records. */
 void operator_persist(struct op *op, struct archive *archive);
+/* State of the side's rows expires after so much arrival time; 0: never. False: it has none that could. */
+bool operator_set_ttl(struct op *op, unsigned side, int64_t ttl_ms);
+/* Emits its current results at the arrival time flow.now. */
+void operator_restate(struct op *op);
 /* Extends a checksum that is equal for plans whose states are encoded alike. */
 uint32_t operator_layout(const struct op *op, uint32_t checksum);
 /* Where ways meet, the order of rows must not depend on where batches end. True: the rows of an input

@@ -62,6 +62,9 @@ void operator_persist(struct op *op, struct archive *archive)
     if (op->kind->persist && archive_is_good(archive)) {
         op->kind->persist(op, archive);
     }
+    for (struct expiry *expiry = op->expiries; expiry; expiry = expiry->next) {
+        expiry_persist(expiry, archive);
+    }
     if (op->flow->failed) {
         archive_fail(archive, STATUS_IO);
     }

@@ -88,6 +88,16 @@ static void rank_persist(struct op *op, struct archive *archive)
     archive_integer(archive, &CONTAINER_OF(op, struct rank_op, op)->time);
 }
 
+static void rank_describe(struct op *op, struct lineage *l)
+{
+    const struct rank_op *rank = CONTAINER_OF(op, struct rank_op, op);
+    lineage_number(l, (int64_t)rank->options.column);
+    lineage_number(l, rank->options.descending);
+    lineage_number(l, rank->options.order);
+    lineage_number(l, (int64_t)rank->options.most);
+    lineage_columns(l, NULL, rank->outlet.width);
+}
+
 static void rank_release(struct op *op)
 {
     outlet_release(&CONTAINER_OF(op, struct rank_op, op)->outlet);
@@ -101,6 +111,7 @@ struct op *rank_new(struct arena *arena, size_t width, const struct rank_options
                                               .next_time = rank_next,
                                               .finish = finish_by_time,
                                               .persist = rank_persist,
+                                              .describe = rank_describe,
                                               .release = rank_release};
     struct rank_op *rank = arena_take(arena, sizeof(*rank));
     if (!rank || !outlet_init(&rank->outlet, &rank->op, arena, options->types, width, 1)) {

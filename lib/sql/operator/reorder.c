@@ -23,6 +23,33 @@ void reorder_persist(struct reorder *reorder, struct archive *archive)
     archive_integer(archive, &reorder->watermark);
 }
 
+static void recode_row(struct encoder *out, struct reader *in, const struct recoding *sides,
+                       bool has_sides)
+{
+    integer_encode(out, integer_decode(in));
+    int64_t side = has_sides ? integer_decode(in) : 0;
+    if (has_sides) {
+        integer_encode(out, side);
+    }
+    row_recode(out, in->rest, &sides[(size_t)side % WATERMARK_SIDES_MAX]);
+}
+
+void reorder_recode(struct reorder *reorder, const struct recoding *sides, bool has_sides)
+{
+    struct map *rows = &reorder->rows;
+    struct spool *sorted = &reorder->sorted;
+    for (bool has_more = map_first(rows); has_more; has_more = map_next(rows)) {
+        raw_encode(map_key(rows), rows->tree.key);
+        recode_row(map_value(rows), &rows->found, sides, has_sides);
+        map_put(rows);
+    }
+    for (int64_t end = sorted->end; sorted->first < end && spool_read(sorted, sorted->first);) {
+        recode_row(map_value(rows), &sorted->found, sides, has_sides);
+        spool_drop_found(sorted);
+        spool_append(sorted, &rows->value);
+    }
+}
+
 void reorder_check(const struct reorder *reorder, const struct column *times,
                    struct flow_fault *fault)
 {
@@ -177,6 +204,21 @@ static void within_persist(struct op *op, struct archive *archive)
     reorder_persist(&CONTAINER_OF(op, struct within, op)->reorder, archive);
 }
 
+static void within_describe(struct op *op, struct lineage *l)
+{
+    const struct within *w = CONTAINER_OF(op, struct within, op);
+    lineage_clock(l, 0, w->terms[0].value);
+    lineage_sort_terms(l, w->terms, w->count);
+    lineage_number(l, w->within_ms);
+    lineage_store(l, 0, w->outlet.types, w->outlet.width);
+    lineage_pass(l, 0, w->outlet.width);
+}
+
+static void within_recode(struct op *op, const struct recoding *sides)
+{
+    reorder_recode(&CONTAINER_OF(op, struct within, op)->reorder, sides, false);
+}
+
 static void within_release(struct op *op)
 {
     outlet_release(&CONTAINER_OF(op, struct within, op)->outlet);
@@ -190,6 +232,8 @@ struct op *within_new(struct arena *arena, const struct top_options *options, in
                                               .reach = within_reach,
                                               .since = within_since,
                                               .persist = within_persist,
+                                              .describe = within_describe,
+                                              .recode = within_recode,
                                               .release = within_release};
     CHECK(options->term_count > 0);
     struct within *w = arena_take(arena, sizeof(*w));

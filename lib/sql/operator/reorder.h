@@ -23,6 +23,8 @@ struct reorder {
 
 void reorder_init(struct reorder *reorder, struct op *op);
 void reorder_persist(struct reorder *reorder, struct archive *archive);
+/* `has_sides`: each value starts with the number of its side. */
+void reorder_recode(struct reorder *reorder, const struct recoding *sides, bool has_sides);
 
 /* Sets `fault` if its row is late or has no time. */
 void reorder_check(const struct reorder *reorder, const struct column *times,

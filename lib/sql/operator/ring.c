@@ -54,6 +54,9 @@ static void encode_head(struct span *span, struct ring *ring)
             integer_encode(out, (int64_t)rank_of(span, ring, i)->last);
         }
     }
+    if (ring->written_ms != 0) {
+        integer_encode(out, ring->written_ms);
+    }
 }
 
 /* The entry that was found becomes span->open. Returns the values of its key. */
@@ -75,6 +78,7 @@ static struct bytes decode_head(struct span *span)
             rank_of(span, ring, i)->last = (uint64_t)integer_decode(in);
         }
     }
+    ring->written_ms = in->rest.size > 0 ? integer_decode(in) : 0;
     return name;
 }
 
@@ -510,7 +514,7 @@ static bool is_kept(void *payload, void *context)
 {
     const struct sweep *sweep = context;
     struct ring *ring = payload;
-    if (ring->last_time >= sweep->oldest) {
+    if (ring->last_time >= sweep->oldest && !ring_has_expired(sweep->span, ring)) {
         return true;
     }
     ring_free(sweep->span, ring);
@@ -523,7 +527,7 @@ static void sweep_keys(struct span *span, int64_t oldest)
     keyed_sweep(&span->keyed, is_kept, &(struct sweep){span, oldest});
     for (bool has_more = map_first(&span->map); has_more; has_more = find_next_head(span)) {
         open_found(span);
-        if (span->open->last_time < oldest) {
+        if (span->open->last_time < oldest || ring_has_expired(span, span->open)) {
             delete_selected(span);
             span->keys--;
         }
@@ -537,8 +541,10 @@ void ring_close(struct span *span, struct ring *ring)
         encode_head(span, ring);
         map_put(&span->map);
     }
-    if (!span->window->is_rows && span->keys > SWEEP_KEYS_MIN && span->keys > span->swept * 2) {
-        sweep_keys(span, ring->last_time - span_reach(span));
+    bool is_rows = span->window->is_rows;
+    if ((!is_rows || span->expiry->ttl_ms > 0) && span->keys > SWEEP_KEYS_MIN &&
+        span->keys > span->swept * 2) {
+        sweep_keys(span, is_rows ? INT64_MIN : ring->last_time - span_reach(span));
     }
 }
 

@@ -32,12 +32,14 @@ struct ring {
     uint64_t split;       /* rows before it hold, for each sum that rounds, that of [row, split) */
     size_t capacity;      /* a power of two */
     int64_t last_time;
-}; /* its sums and ranks lie behind it */
+    int64_t written_ms; /* the arrival time of that row; only with a TTL */
+};                      /* its sums and ranks lie behind it */
 
 /* A window of the query. */
 struct span {
     struct op *op;
     const struct slide_window *window;
+    const struct expiry *expiry; /* of a window of ROWS; the owner sets it */
     const struct aggregate *aggregates;
     size_t *places;  /* of their arguments in a row; those without one have none */
     size_t *offsets; /* of their sums or ranks in a ring */
@@ -91,7 +93,13 @@ struct ring *ring_open(struct span *span, const struct column *const *keys, size
 /* The time of that key's last row; INT64_MIN: it has none. No ring is open. */
 int64_t ring_last_time(struct span *span, const struct column *const *keys, size_t row,
                        uint64_t hash);
-/* From time to time it also drops the keys whose rows have all left. */
+static inline bool ring_has_expired(const struct span *span, const struct ring *ring)
+{
+    const struct expiry *expiry = span->expiry;
+    int64_t limit = expiry->now - expiry->ttl_ms;
+    return expiry->ttl_ms > 0 && ring->written_ms <= limit && expiry->since_ms <= limit;
+}
+/* From time to time it also drops the keys whose rows have all left or expired. */
 void ring_close(struct span *span, struct ring *ring);
 
 /* A new last row, to be filled and then given to ring_keep(), which copies its text. Both fail when

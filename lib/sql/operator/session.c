@@ -139,6 +139,13 @@ static void sessions_persist(struct op *op, struct archive *archive)
     archive_integer(archive, &s->first_end);
 }
 
+static void sessions_describe(struct op *op, struct lineage *l)
+{
+    const struct sessions *s = CONTAINER_OF(op, struct sessions, op);
+    aggregation_describe(&s->aggregation, l);
+    lineage_number(l, s->length_ms);
+}
+
 static void sessions_release(struct op *op)
 {
     aggregation_release(&CONTAINER_OF(op, struct sessions, op)->aggregation);
@@ -152,6 +159,7 @@ static const struct operator_kind stagger_kind = {.name = "stagger window",
                                                   .finish = finish_by_time,
                                                   .reach = stagger_reach,
                                                   .persist = sessions_persist,
+                                                  .describe = sessions_describe,
                                                   .release = sessions_release};
 static const struct operator_kind session_kind = {.name = "session window",
                                                   .takes_stragglers = true,
@@ -162,6 +170,7 @@ static const struct operator_kind session_kind = {.name = "session window",
                                                   .reach = session_reach,
                                                   .since = since_the_start,
                                                   .persist = sessions_persist,
+                                                  .describe = sessions_describe,
                                                   .release = sessions_release};
 
 struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t length_ms,

@@ -27,6 +27,7 @@ struct frame {
     struct span span;               /* of a bounded window */
     bool folds;                     /* it has a sum that rounds, and is not short */
     struct map groups;              /* of an unbounded one, by key; the mark is its last time */
+    struct expiry expiry;
 };
 
 struct slide {
@@ -270,6 +271,15 @@ static bool is_late(struct slide *slide, size_t r, int64_t time)
     return late;
 }
 
+static void renew_ring(struct frame *frame, struct ring *ring, int64_t arrival)
+{
+    expiry_advance(&frame->expiry, arrival);
+    while (ring->first < ring->last && ring_has_expired(&frame->span, ring)) {
+        drop_first(&frame->span, ring);
+    }
+    ring->written_ms = arrival;
+}
+
 /* The results of one window for the row of `report`, which gets what fails. False: no memory. */
 static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault *report)
 {
@@ -282,11 +292,16 @@ static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault 
         if (!ring) {
             return false;
         }
+        if (frame->expiry.ttl_ms > 0) {
+            renew_ring(frame, ring, arrival_of(g->op, report->batch, r));
+        }
         make_room(frame, ring, time);
         if (!add_row(&frame->span, ring, time, g->arguments, r)) {
             return false;
         }
     } else {
+        expiry_visit(&frame->expiry, g->terms, g->term_values, report->batch, r);
+        expiry_write(&frame->expiry);
         aggregation_key(g, map_key(&frame->groups), r);
         (void)group_load(g, &frame->groups, r);
         group_add(g, &g->group, r, NULL);
@@ -437,6 +452,20 @@ static void slide_persist(struct op *op, struct archive *archive)
     }
 }
 
+static void slide_describe(struct op *op, struct lineage *l)
+{
+    const struct slide *slide = CONTAINER_OF(op, struct slide, op);
+    for (const struct frame *f = slide->frames; f < slide->frames + slide->frame_count; f++) {
+        aggregation_describe(&f->aggregation, l);
+        lineage_number(l, f->window->is_rows);
+        lineage_number(l, f->window->extent);
+        for (size_t i = 0; i < f->aggregation.count; i++) {
+            lineage_number(l, (int64_t)(f->columns[i] - slide->width));
+        }
+    }
+    lineage_pass(l, 0, slide->width);
+}
+
 static void slide_release(struct op *op)
 {
     struct slide *slide = CONTAINER_OF(op, struct slide, op);
@@ -444,6 +473,12 @@ static void slide_release(struct op *op)
         aggregation_release(&f->aggregation);
         span_release(&f->span);
     }
+}
+
+static void forget_group(struct expiry *expiry, struct bytes key)
+{
+    struct frame *frame = CONTAINER_OF(expiry, struct frame, expiry);
+    group_delete(&frame->aggregation, &frame->groups, key);
 }
 
 static bool add_frame(struct slide *slide, struct arena *arena, const struct slide_window *window,
@@ -466,8 +501,15 @@ static bool add_frame(struct slide *slide, struct arena *arena, const struct sli
     slide->frame_count++;
     slide->op.is_open_ended |= !is_bounded(frame);
     map_init_hashed(&frame->groups, &slide->op);
-    return aggregation_init(&frame->aggregation, &slide->op, arena, &frame->keys, own, own_count) &&
-           span_init(&frame->span, &slide->op, arena, window, own, own_count);
+    if (window->is_rows || !is_bounded(frame)) {
+        frame->expiry = (struct expiry){.keys = &frame->groups, .forget = forget_group};
+        expiry_init(&frame->expiry, &slide->op);
+    }
+    bool is_good =
+        aggregation_init(&frame->aggregation, &slide->op, arena, &frame->keys, own, own_count) &&
+        span_init(&frame->span, &slide->op, arena, window, own, own_count);
+    frame->span.expiry = &frame->expiry;
+    return is_good;
 }
 
 struct op *slide_new(struct arena *arena, size_t width, const struct slide_window *windows,
@@ -479,6 +521,7 @@ struct op *slide_new(struct arena *arena, size_t width, const struct slide_windo
                                               .since = slide_since,
                                               .partition = slide_partition,
                                               .persist = slide_persist,
+                                              .describe = slide_describe,
                                               .release = slide_release};
     struct slide *slide = arena_take(arena, sizeof(*slide));
     if (!slide || !(slide->frames = arena_take(arena, (window_count + 1) * sizeof(struct frame))) ||
@@ -494,6 +537,5 @@ struct op *slide_new(struct arena *arena, size_t width, const struct slide_windo
             return NULL;
         }
     }
-    slide->op.keeps_history = slide->op.is_open_ended;
     return &slide->op;
 }

@@ -110,8 +110,9 @@ struct top_options {
     const struct terms *window;
     enum ranking ranking;
     /* Without: a row is emitted when it enters the top, with the time of the row that caused it. */
-    bool shows_rank; /* and again when its rank changes; else the rank is NULL */
-    bool is_final;   /* rows come in the order of their ranks: a straggler must displace none */
+    bool shows_rank;  /* and again when its rank changes; else the rank is NULL */
+    bool is_updating; /* a later row may replace it */
+    bool is_final;    /* rows come in the order of their ranks: a straggler must displace none */
     struct changes changes;
 };
 /* The top rows of each key. Emits [the input's columns…, BIGINT rank, is_retraction]. */

@@ -177,6 +177,11 @@ static bool stream_partition(const struct op *op, const bool *const in[2], bool 
     return true;
 }
 
+static void stream_describe(struct op *op, struct lineage *l)
+{
+    lineage_pass(l, 0, max_u64(op->width, l->in[0].count));
+}
+
 struct op *stream_op_new(struct arena *arena, size_t index)
 {
     static const struct operator_kind kind = {.name = "stream",
@@ -184,6 +189,7 @@ struct op *stream_op_new(struct arena *arena, size_t index)
                                               .rows = stream_rows,
                                               .since = stream_since,
                                               .readers = stream_readers,
+                                              .describe = stream_describe,
                                               .partition = stream_partition};
     struct stream *stream = arena_take(arena, sizeof(*stream));
     if (!stream) {

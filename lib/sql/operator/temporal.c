@@ -247,6 +247,40 @@ static void temporal_persist(struct op *op, struct archive *archive)
     t->next_expiry = INT64_MIN;
 }
 
+/* Its state does not depend on which rows the stream has. */
+static void temporal_describe(struct op *op, struct lineage *l)
+{
+    const struct temporal_options *o = &CONTAINER_OF(op, struct temporal, op)->options;
+    const struct join_side *stream = &o->sides[TEMPORAL_STREAM], *table = &o->sides[TEMPORAL_TABLE];
+    const struct row_lineage *changes = &l->in[TEMPORAL_TABLE];
+    uint64_t inputs = l->signature;
+    l->signature = changes->hash + (o->deletion ? lineage_read(changes, o->deletion) : 0);
+    lineage_expressions(l, TEMPORAL_TABLE, table->keys, o->key_count);
+    lineage_clock(l, TEMPORAL_TABLE, o->times[TEMPORAL_TABLE]);
+    lineage_clock(l, TEMPORAL_STREAM, o->times[TEMPORAL_STREAM]);
+    lineage_store(l, TEMPORAL_TABLE, table->types, table->width);
+    l->state = l->signature;
+    l->signature += inputs;
+    lineage_expressions(l, TEMPORAL_STREAM, stream->keys, o->key_count);
+    lineage_number(l, stream->keeps);
+    lineage_pass(l, TEMPORAL_STREAM, COLUMN_FIRST);
+    lineage_pass(l, TEMPORAL_STREAM, stream->width);
+    lineage_pass(l, TEMPORAL_TABLE, table->width);
+    lineage_condition(l, o->on);
+}
+
+static void temporal_recode(struct op *op, const struct recoding *sides)
+{
+    struct map *rows = &CONTAINER_OF(op, struct temporal, op)->rows;
+    for (bool has_more = map_first(rows); has_more; has_more = map_next(rows)) {
+        if (rows->found.rest.size > 0) {
+            raw_encode(map_key(rows), rows->tree.key);
+            row_recode(map_value(rows), rows->found.rest, &sides[TEMPORAL_TABLE]);
+            map_put(rows);
+        }
+    }
+}
+
 static void temporal_release(struct op *op)
 {
     arena_release(&CONTAINER_OF(op, struct temporal, op)->texts);
@@ -261,6 +295,8 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
                                               .next_time = temporal_next,
                                               .since = since_the_start,
                                               .persist = temporal_persist,
+                                              .describe = temporal_describe,
+                                              .recode = temporal_recode,
                                               .release = temporal_release};
     const struct join_side *table = &options->sides[TEMPORAL_TABLE];
     struct temporal *t = arena_take(arena, sizeof(*t));
@@ -272,7 +308,7 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
     layout_add_expressions(&t->op, table->keys, options->key_count);
     layout_add_types(&t->op, table->types, table->width);
     t->op.kind = &kind;
-    t->op.is_open_ended = t->op.keeps_history = true;
+    t->op.is_open_ended = true;
     t->options = *options;
     t->horizon = t->joined = t->next_expiry = INT64_MIN;
     t->out = batch_new(arena, COLUMN_FIRST + options->sides[TEMPORAL_STREAM].width + table->width);

@@ -14,6 +14,7 @@ struct top {
     /* By key: the number of its rows, and the last one's key in `rows`. Where there is only one, that
      * row follows, and `rows` is not used. */
     struct map heads;
+    struct expiry expiry;
     int64_t arrivals;
     struct outlet outlet;
     const struct column **keys;   /* of the present rows */
@@ -23,6 +24,11 @@ struct top {
     size_t row;
     size_t key_size, tie_size;
 };
+
+static bool has_only_heads(const struct top_options *o)
+{
+    return o->limit == 1 && !o->window && !o->changes.retracted;
+}
 
 /* ---- rows ---- */
 
@@ -141,7 +147,8 @@ static void append_row(struct top *top)
         operator_note_late(&top->op);
         return;
     }
-    if (top->options.limit == 1 && !top->options.window) {
+    expiry_write(&top->expiry);
+    if (has_only_heads(&top->options)) {
         replace_only_row(top, is_full);
         return;
     }
@@ -227,6 +234,47 @@ static void change_row(struct top *top, bool is_retraction, bool is_first)
     } else if (map_seek(rows, SEEK_BEFORE, prefix)) {
         map_delete_found(rows);
     }
+}
+
+/* ---- all rows of a key ---- */
+
+static void forget_key(struct expiry *expiry, struct bytes key)
+{
+    struct top *top = CONTAINER_OF(expiry, struct top, expiry);
+    raw_encode(map_key(&top->heads), key);
+    map_delete(&top->heads);
+    raw_encode(map_key(&top->rows), key);
+    map_delete_range(&top->rows);
+}
+
+static void visit_key(struct top *top, size_t row)
+{
+    const struct terms keys = {.count = top->options.key_count, .list = top->options.keys};
+    expiry_visit(&top->expiry, &keys, top->keys, top->batch, row);
+}
+
+static void top_restate(struct op *op, int64_t time)
+{
+    struct top *top = CONTAINER_OF(op, struct top, op);
+    struct map *map = has_only_heads(&top->options) ? &top->heads : &top->rows;
+    struct encoder *last_key = map_key(map);
+    int64_t rank = 0;
+    for (bool has_more = map_first(map); has_more; has_more = map_next(map)) {
+        if (map == &top->heads) {
+            (void)integer_decode(&map->found);
+            (void)bytes_decode(&map->found);
+        }
+        struct bytes value = map->found.rest;
+        struct bytes key = bytes_of(map->tree.key.data, (size_t)integer_decode(&map->found));
+        rank = bytes_equal(key, encoded(last_key)) ? rank + 1 : 1;
+        raw_encode(encoder_reset(last_key), key);
+        if (rank <= top->options.limit && !expiry_has_passed(&top->expiry, key)) {
+            top->outlet.batch->origins[0] = 0;
+            emit_at(top, value, top->options.shows_rank ? rank : 0, false, time);
+            outlet_flush(&top->outlet);
+        }
+    }
+    map_rehash(map);
 }
 
 /* ---- windows ---- */
@@ -332,11 +380,16 @@ static void top_rows(struct op *op, unsigned side, const struct rows *given)
         o->changes.retracted ? expression_run(o->changes.retracted, given) : NULL;
     const struct rows rows = operator_good_rows(op, given, selection);
     top->batch = rows.batch;
+    for (size_t i = 0; retracted && i < rows.count; i++) { /* nothing expires within a change */
+        visit_key(top, rows.selection[i]);
+        expiry_write(&top->expiry);
+    }
     EACH_ROW(&rows, r)
     {
         if (o->window && !enter_window(top, window, r)) {
             continue;
         }
+        visit_key(top, r);
         top->row = r;
         top->arrivals++;
         keys_encode(map_key(&top->rows), o->keys, o->key_count, keys, r);
@@ -363,6 +416,24 @@ static void top_persist(struct op *op, struct archive *archive)
     edge_persist(&top->edge, archive);
 }
 
+static void top_describe(struct op *op, struct lineage *l)
+{
+    const struct top *top = CONTAINER_OF(op, struct top, op);
+    const struct top_options *o = &top->options;
+    lineage_terms(l, top->edge.terms);
+    lineage_expressions(l, 0, o->keys, o->key_count);
+    lineage_sort_terms(l, o->terms, o->term_count);
+    lineage_number(l, o->limit);
+    lineage_number(l, o->prefers_later);
+    lineage_number(l, o->ranking);
+    if (o->is_updating || !has_only_heads(o)) { /* else no stored row is emitted again */
+        lineage_columns(l, NULL, o->width);
+    }
+    lineage_pass(l, 0, o->width);
+    l->updates = o->is_updating;
+    l->retracts = o->changes.retracts;
+}
+
 static void top_release(struct op *op)
 {
     struct top *top = CONTAINER_OF(op, struct top, op);
@@ -376,7 +447,7 @@ static void top_release(struct op *op)
     {                                                                                            \
         .name = (text), .takes_stragglers = true, .rows = top_rows, .time = top_time,            \
         .next_time = top_next, .finish = finish_by_time, .reach = top_reach, .since = top_since, \
-        .persist = top_persist, .release = top_release                                           \
+        .persist = top_persist, .describe = top_describe, .release = top_release                 \
     }
 
 struct op *top_new(struct arena *arena, const struct top_options *options)
@@ -385,7 +456,9 @@ struct op *top_new(struct arena *arena, const struct top_options *options)
     static const struct operator_kind running = {.name = "running top",
                                                  .rows = top_rows,
                                                  .since = since_the_start,
+                                                 .restate = top_restate,
                                                  .persist = top_persist,
+                                                 .describe = top_describe,
                                                  .release = top_release};
     static const struct terms no_window;
     CHECK(options->limit > 0);
@@ -401,7 +474,13 @@ struct op *top_new(struct arena *arena, const struct top_options *options)
     layout_add_expressions(&top->op, options->keys, options->key_count);
     top->op.kind = options->window ? &windowed : &running;
     top->op.is_open_ended = !top->edge.is_timed;
-    top->op.keeps_history = !options->window;
+    if (!options->window) {
+        bool uses_rows = !has_only_heads(options);
+        top->expiry = (struct expiry){.keys = uses_rows ? &top->rows : &top->heads,
+                                      .has_prefixes = uses_rows,
+                                      .forget = forget_key};
+        expiry_init(&top->expiry, &top->op);
+    }
     top->options = *options;
     top->keys = arena_take(arena, (options->key_count + 1) * sizeof(struct column *));
     return top->keys ? &top->op : NULL;

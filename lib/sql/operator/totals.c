@@ -10,13 +10,16 @@ struct totals {
     struct aggregation aggregation;
     struct changes changes;
     struct map groups; /* by key; the mark is the number of its rows */
-    bool needs_old;    /* to retract it, or to see whether a row has changed it */
-    bool has_old;      /* the present group's last result is the next row of `out` */
+    struct expiry expiry;
+    bool needs_old; /* to retract it, or to see whether a row has changed it */
+    bool has_old;   /* the present group's last result is the next row of `out` */
 };
 
 static void open_group(struct totals *t, const struct batch *batch, size_t row)
 {
     struct aggregation *g = &t->aggregation;
+    expiry_visit(&t->expiry, g->terms, g->term_values, batch, row);
+    expiry_write(&t->expiry);
     aggregation_key(g, map_key(&t->groups), row);
     t->has_old =
         group_load(g, &t->groups, row) && t->needs_old &&
@@ -115,9 +118,38 @@ static void totals_rows(struct op *op, unsigned side, const struct rows *given)
     aggregation_flush(g);
 }
 
+static void forget_group(struct expiry *expiry, struct bytes key)
+{
+    struct totals *t = CONTAINER_OF(expiry, struct totals, expiry);
+    group_delete(&t->aggregation, &t->groups, key);
+}
+
+static void totals_restate(struct op *op, int64_t time)
+{
+    struct totals *t = CONTAINER_OF(op, struct totals, op);
+    struct aggregation *g = &t->aggregation;
+    for (bool has_more = map_first(&t->groups); has_more; has_more = map_next(&t->groups)) {
+        group_decode(g, &t->groups.found);
+        if (!expiry_has_passed(&t->expiry, t->groups.tree.key) &&
+            group_write(g, &g->group, time, 0).fault == FAULT_NONE) {
+            accept_row(g->out, false, 0);
+        }
+        aggregation_flush(g);
+    }
+    map_rehash(&t->groups);
+}
+
 static void totals_persist(struct op *op, struct archive *archive)
 {
     archive_integer(archive, &CONTAINER_OF(op, struct totals, op)->aggregation.next_id);
+}
+
+static void totals_describe(struct op *op, struct lineage *l)
+{
+    const struct totals *t = CONTAINER_OF(op, struct totals, op);
+    aggregation_describe(&t->aggregation, l);
+    l->updates = true;
+    l->retracts = t->changes.retracts;
 }
 
 static void totals_release(struct op *op)
@@ -138,6 +170,8 @@ struct op *totals_new(struct arena *arena, const struct terms *keys,
                                               .rows = totals_rows,
                                               .since = since_the_start,
                                               .persist = totals_persist,
+                                              .describe = totals_describe,
+                                              .restate = totals_restate,
                                               .release = totals_release};
     struct totals *t = arena_take(arena, sizeof(*t));
     if (!t || !aggregation_init(&t->aggregation, &t->op, arena, keys, aggregates, count)) {
@@ -153,8 +187,10 @@ struct op *totals_new(struct arena *arena, const struct terms *keys,
     }
     t->aggregation.out->width++;
     map_init_hashed(&t->groups, &t->op);
+    t->expiry = (struct expiry){.keys = &t->groups, .forget = forget_group};
+    expiry_init(&t->expiry, &t->op);
     t->op.kind = &kind;
-    t->op.is_open_ended = t->op.keeps_history = true;
+    t->op.is_open_ended = true;
     t->changes = changes;
     t->needs_old = !counts_rows || changes.retracted || changes.retracts;
     return &t->op;

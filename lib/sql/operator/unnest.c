@@ -45,10 +45,20 @@ static void unnest_rows(struct op *op, unsigned side, const struct rows *rows)
     output_flush(op, unnest->out);
 }
 
+static void unnest_describe(struct op *op, struct lineage *l)
+{
+    const struct unnest *unnest = CONTAINER_OF(op, struct unnest, op);
+    lineage_expressions(l, 0, &unnest->array, 1);
+    lineage_number(l, unnest->keeps_empty);
+    lineage_pass(l, 0, op->width);
+}
+
 struct op *unnest_new(struct arena *arena, size_t width, struct expression *array, bool keeps_empty)
 {
-    static const struct operator_kind kind = {
-        .name = "UNNEST", .takes_any_order = true, .rows = unnest_rows};
+    static const struct operator_kind kind = {.name = "UNNEST",
+                                              .takes_any_order = true,
+                                              .rows = unnest_rows,
+                                              .describe = unnest_describe};
     struct unnest *unnest = arena_take(arena, sizeof(*unnest));
     if (!unnest) {
         return NULL;

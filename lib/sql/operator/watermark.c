@@ -345,6 +345,31 @@ static void watermark_persist(struct op *op, struct archive *archive)
     }
 }
 
+static void watermark_describe(struct op *op, struct lineage *l)
+{
+    const struct watermark *w = CONTAINER_OF(op, struct watermark, op);
+    lineage_delay(l, op->flow->rules);
+    for (unsigned i = 0; i < w->count; i++) {
+        const struct watermark_side *side = &w->sources[i].side;
+        lineage_clock(l, i, side->time);
+        lineage_delay(l, side->lateness_ms);
+        lineage_delay(l, side->idle_ms);
+        lineage_delay(l, side->future_ms);
+    }
+    for (unsigned i = 0; i < w->count; i++) {
+        const struct watermark_side *side = &w->sources[i].side;
+        if (!side->is_table) {
+            lineage_store(l, i, side->types, side->width);
+            lineage_forward(l, i, side->next, 0);
+        }
+    }
+}
+
+static void watermark_recode(struct op *op, const struct recoding *sides)
+{
+    reorder_recode(&CONTAINER_OF(op, struct watermark, op)->reorder, sides, true);
+}
+
 static void watermark_release(struct op *op)
 {
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
@@ -363,6 +388,8 @@ static const struct operator_kind kind = {.name = "watermark",
                                           .since = watermark_since,
                                           .readers = watermark_readers,
                                           .persist = watermark_persist,
+                                          .describe = watermark_describe,
+                                          .recode = watermark_recode,
                                           .release = watermark_release};
 
 struct op *watermark_new(struct arena *arena)

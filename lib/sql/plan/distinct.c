@@ -23,8 +23,11 @@ static bool first_rows(struct query *query, const struct distinct_options *compa
                                                             compared->columns[i]));
     }
     planner->plan->has_unbounded = true;
-    return !planner->failed && !arena->failed &&
-           relation_pipe(planner, out, top_new(arena, &top)) && relation_extend(planner, out, NULL);
+    if (planner->failed || arena->failed || !relation_pipe(planner, out, top_new(arena, &top))) {
+        return false;
+    }
+    plan_set_ttl(planner, out->feed, 0, query->select->from);
+    return relation_extend(planner, out, NULL);
 }
 
 /* The event time itself is no window: it would have closed for every straggler. */

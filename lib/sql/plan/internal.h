@@ -138,6 +138,7 @@ struct planner {
     bool is_checking;      /* what is bound will not run, so it reads no column of an input */
     bool needs_event_time; /* what a trial finds out */
     bool has_event_time;   /* inputs with a WATERMARK are read behind it */
+    int64_t ttl_ms;
     unsigned view_depth, source_depth;
     struct demand demand;
     enum table_use table_use;
@@ -383,6 +384,13 @@ const bool *relation_shown(struct planner *planner, const struct relation *relat
 /* `reader` gets the relation's rows. */
 bool relation_connect(struct planner *planner, const struct relation *relation, struct op *reader,
                       unsigned side);
+static inline int64_t plan_ttl(const struct planner *planner, const struct source *source)
+{
+    return source->has_ttl ? source->ttl_ms : planner->ttl_ms;
+}
+/* Gives the state of the side's rows, which come from `source`, its TTL. */
+void plan_set_ttl(struct planner *planner, struct op *op, unsigned side,
+                  const struct source *source);
 /* For one more operator. False: an error was added. */
 bool plan_has_room(struct planner *planner);
 /* Adds it to the plan; false when it is NULL. */

@@ -107,7 +107,8 @@ static void standard_windows(struct joining *join, const struct bounds *bounds)
             plan_error(
                 join->planner, source->place, hint,
                 "an outer join of streams needs time bounds, to know when a row has no match");
-        } else if (sides[i]->extent_ms == TIME_NEVER) {
+        } else if (sides[i]->extent_ms == TIME_NEVER &&
+                   plan_ttl(join->planner, i == 0 ? source->left : source->right) == 0) {
             plan_warn(join->planner->plan, source->place, hint,
                       "this join keeps rows for ever, so its state grows with its input");
         }
@@ -325,6 +326,8 @@ static bool connect_sides(struct joining *join)
     if (join->left.width == join->right.width) { /* an error would not know whose row it shows */
         first->types = NULL;
     }
+    plan_set_ttl(planner, out->feed, 0, join->source->left);
+    plan_set_ttl(planner, out->feed, 1, join->source->right);
     return is_connected;
 }
 

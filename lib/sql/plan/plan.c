@@ -462,6 +462,11 @@ static void find_state(struct planner *planner)
     for (size_t i = 0; i < plan->operator_count; i++) {
         operator_find_state(plan->operators[i]);
     }
+    if (plan->has_unbounded && !plan->has_ttl && planner->script->ttl_place.line > 0) {
+        plan_warn(plan, planner->script->ttl_place,
+                  "SET applies to the statements after it, and STATE_TTL to its own SELECT",
+                  "no state expires");
+    }
     if (first && plan->order == ORDER_BY_SHARD) {
         plan_error(
             planner, plan->streams[plan->inputs[0].stream].place, "remove BY SHARD",
@@ -521,6 +526,7 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
     if (planner.script) {
         struct statement *statements = settle(&planner, planner.script->statements);
         planner.statements = statements;
+        plan->shapes = planner.script->shapes;
         resolve_connectors(&planner, statements);
     }
     if (!planner.failed && errors->count == 0) {

@@ -70,7 +70,8 @@ struct plan_table {
 struct plan {
     struct arena arena;
     enum sql_rules rules;
-    uint64_t steps; /* that planning has taken, also in trials */
+    uint64_t steps;                  /* that planning has taken, also in trials */
+    const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
     struct flow flow;
     struct plan_stream *streams;
     struct plan_input *inputs;
@@ -88,6 +89,7 @@ struct plan {
     /* Results of GROUP BY are due at multiples of this arrival time; the longest such. 0: none are. */
     int64_t tumble_ms;
     bool needs_sequence_numbers;
+    bool has_ttl;               /* some state expires */
     bool has_unbounded;         /* or something that no window bounds */
     struct loaded_zone *zones;  /* time zones that expressions use */
     struct sql_errors warnings; /* of what runs, but is probably not meant; see plan_warn() */

@@ -165,6 +165,7 @@ bool query_aggregate_with(struct query *query, struct op *op)
     if (!plan_add(query->planner, op, query->rows.own_time)) {
         return false;
     }
+    plan_set_ttl(query->planner, op, 0, query->select->from);
     op->where = query->where;
     query->where = NULL;
     query->grouped = op;

@@ -51,6 +51,16 @@ bool plan_add(struct planner *planner, struct op *op, bool own_time)
     return true;
 }
 
+void plan_set_ttl(struct planner *planner, struct op *op, unsigned side,
+                  const struct source *source)
+{
+    int64_t ttl_ms = plan_ttl(planner, source);
+    if (ttl_ms > 0 && operator_set_ttl(op, side, ttl_ms) && !planner->is_trial) {
+        planner->plan->has_ttl = true;
+        planner->plan->needs_order |= op->own_time; /* for flow.now */
+    }
+}
+
 /* Hidden columns are no part of a row that people see. */
 const bool *relation_shown(struct planner *planner, const struct relation *relation)
 {

@@ -152,6 +152,7 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
     struct bytes name = arena_copy(&planner->plan->arena, s->name);
     planner->pump = name.size > 0 ? (const char *)name.data : "";
     planner->line = s->place.line;
+    planner->ttl_ms = s->ttl_ms;
     planner->is_standard = s->dialect == DIALECT_STANDARD;
     if (s->dialect == DIALECT_EITHER) {
         planner->is_standard =

@@ -250,7 +250,7 @@ static bool add_operator(struct ranked *r)
     if (r->is_versioned) {
         return true;
     }
-    r->rows.is_updating = take_order(r);
+    r->rows.is_updating = options->is_updating = take_order(r);
     options->is_final = !options->window && !r->rows.is_updating;
     options->changes.retracts &= r->rows.is_updating;
     if (!options->window && options->ranking != RANKING_ROW_NUMBER) {
@@ -266,6 +266,7 @@ static bool add_operator(struct ranked *r)
         !relation_pipe(planner, &r->rows, top_new(&planner->plan->arena, options))) {
         return false;
     }
+    plan_set_ttl(planner, r->rows.feed, 0, r->select->from);
     r->rows.feed->filter.text = sum;
     planner->plan->has_unbounded |= !options->window;
     return true;

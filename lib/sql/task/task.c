@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/formats.h"
 #include "base/hash_key.h"
+#include "base/minmax.h"
 #include "lib/sql/operator/archive.h"
 #include "lib/sql/operator/standard.h"
 #include "lib/sql/store/pager.h"
@@ -27,6 +28,7 @@ struct task {
     struct pager pager;
     struct op *watermark; /* NULL: none */
     int64_t now;
+    int64_t restate_ms; /* when operators with `restates` do; TIME_NEVER: none is to */
     bool is_by_shard;
     bool is_one_by_one; /* rows do not come in batches, or only in runs */
     struct feed *last;  /* that has read the last record */
@@ -120,6 +122,7 @@ struct task *task_new(struct plan *plan, const struct task_limits *limits,
     }
     task->plan = plan;
     task->now = INT64_MIN;
+    task->restate_ms = TIME_NEVER;
     /* The ways of all errors meet, and their order must not depend on where batches end. */
     task->is_one_by_one = plan->needs_order || task_wants_errors(task);
     task->output = output;
@@ -275,11 +278,31 @@ static void put_foreign(struct task *task, const struct task_record *record)
     }
 }
 
+/* After all rows from before its time, and before all others. */
+static void restate(struct task *task)
+{
+    struct plan *plan = task->plan;
+    int64_t time = task->restate_ms;
+    task->restate_ms = TIME_NEVER;
+    task_settle(task, time);
+    plan->flow.now = time;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (plan->operators[i]->restates) {
+            plan->operators[i]->restates = false;
+            operator_restate(plan->operators[i]);
+        }
+    }
+    flush_errors(task);
+}
+
 void task_put(struct task *task, size_t input, const struct task_record *record)
 {
     struct feed *feed = &task->feeds[input];
     if (task->plan->flow.failed) {
         return;
+    }
+    if (record->time_ms >= task->restate_ms) {
+        restate(task);
     }
     if (task->is_one_by_one && task->last &&
         (task->last != feed || record->time_ms != task->now ||
@@ -311,6 +334,9 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
 
 void task_settle(struct task *task, int64_t now_ms)
 {
+    if (now_ms > task->restate_ms) {
+        restate(task);
+    }
     for (size_t i = 0; i < task->plan->input_count; i++) {
         flush(&task->feeds[i]);
         if (task->feeds[i].texts.chunks) {
@@ -349,49 +375,107 @@ void task_finish(struct task *task)
 
 /* ---- snapshots ---- */
 
-bool task_needs_snapshots(const struct task *task, int64_t budget_ms)
+bool task_needs_snapshots(const struct plan *plan, int64_t budget_ms)
 {
-    for (size_t i = 0; i < task->plan->operator_count; i++) {
-        budget_ms -= operator_reach(task->plan->operators[i], 0);
-        if (budget_ms < 0 || task->plan->operators[i]->is_open_ended) {
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        budget_ms -= operator_reach(plan->operators[i], 0);
+        if (budget_ms < 0 || plan->operators[i]->is_open_ended) {
             return true;
         }
     }
     return false;
 }
 
-/* All but the caller's own state, which comes last. */
-static void persist(struct task *task, struct archive *archive)
+static uint32_t format_of(const struct flow *flow)
+{
+    return flow->rules == SQL_RULES_1 ? OLDEST_SQL_STATE : FORMAT_SQL_STATE;
+}
+
+/* From format 2 on, each operator's state has a format of its own: that of the plan it comes from. */
+static void persist_operator(struct op *op, struct op *from, struct archive *archive)
+{
+    uint32_t outer = archive->version;
+    if (outer >= 2 && !op->kind->takes_any_order) {
+        archive_flag(archive, &op->refeeds);
+        archive_flag(archive, &op->restates);
+        archive->version = (uint32_t)archive_count(archive, format_of(from->flow), outer);
+    }
+    operator_persist(from, archive);
+    archive->version = outer;
+}
+
+/* All but the caller's own state, which comes last. Without a `migration`, all is the task's own. */
+static void persist(struct task *task, const struct task_migration *migration,
+                    struct archive *archive)
 {
     struct plan *plan = task->plan;
+    struct task *old = migration && migration->old ? migration->old : task;
     uint32_t layout = 0;
+    archive->version = (uint32_t)max_u64(format_of(&plan->flow), format_of(&old->plan->flow));
     for (size_t i = 0; i < plan->operator_count; i++) {
         layout = operator_layout(plan->operators[i], layout);
+        archive->version = plan->operators[i]->refeeds ? FORMAT_SQL_STATE : archive->version;
     }
-    archive->version = plan->rules == SQL_RULES_1 ? OLDEST_SQL_STATE : FORMAT_SQL_STATE;
     archive_begin(archive);
     if (archive_count(archive, layout, UINT32_MAX) != layout) {
         archive_fail(archive, STATUS_INVALID);
     }
-    archive_integer(archive, &task->now);
+    archive_integer(archive, &old->now);
     archive_integer(archive, &plan->flow.now);
-    errors_persist(task->errors, archive, &task->arena);
-    for (size_t i = 0; i < plan->operator_count && archive_is_good(archive); i++) {
-        operator_persist(plan->operators[i], archive);
+    if (archive->version >= 2) {
+        archive_integer(archive, &task->restate_ms);
     }
+    errors_persist(old->errors, archive, &old->arena);
+    for (size_t i = 0; i < plan->operator_count && archive_is_good(archive); i++) {
+        struct op *kept = migration ? migration->diff->after.operators[i].other : NULL;
+        persist_operator(plan->operators[i], kept ? kept : plan->operators[i], archive);
+    }
+}
+
+static bool save(struct task *task, const struct task_migration *migration, struct bytes extra,
+                 struct archive *archive)
+{
+    task_settle(task, INT64_MIN);
+    if (task_failure(task)) {
+        return false;
+    }
+    persist(task, migration, archive);
+    archive_bytes(archive, &extra);
+    return archive_end(archive) == STATUS_OK;
 }
 
 bool task_save(struct task *task, struct bytes extra,
                bool (*write)(void *context, struct bytes bytes), void *context)
 {
-    struct archive archive = {.write = write, .context = context};
-    task_settle(task, INT64_MIN);
-    if (task_failure(task)) {
-        return false;
+    return save(task, NULL, extra, &(struct archive){.write = write, .context = context});
+}
+
+bool task_migrate(struct task *task, const struct task_migration *migration, struct bytes extra,
+                  bool (*write)(void *context, struct bytes bytes), void *context)
+{
+    for (size_t i = 0; i < task->plan->operator_count; i++) {
+        const struct op_diff *own = &migration->diff->after.operators[i];
+        own->op->refeeds = own->refeeds || (own->other && own->other->refeeds);
+        own->op->restates = own->restates || (own->other && own->other->restates);
+        if (own->other && own->recoding) {
+            own->other->kind->recode(own->other, own->recoding);
+        }
     }
-    persist(task, &archive);
-    archive_bytes(&archive, &extra);
-    return archive_end(&archive) == STATUS_OK;
+    task->plan->flow.now = migration->time_ms;
+    task->restate_ms = migration->restate_ms;
+    return save(task, migration, extra, &(struct archive){.write = write, .context = context});
+}
+
+/* The last one first, since its reader gets what the others change in it, too. */
+void task_refeed(struct task *task)
+{
+    for (size_t i = task->plan->operator_count; i-- > 0;) {
+        if (task->plan->operators[i]->refeeds) {
+            task->plan->operators[i]->refeeds = false;
+            operator_restate(task->plan->operators[i]);
+            flush_errors(task);
+        }
+    }
 }
 
 enum status task_restore(struct task *task, struct buf *extra,
@@ -400,7 +484,7 @@ enum status task_restore(struct task *task, struct buf *extra,
     struct archive archive = {.read = read, .context = context};
     struct bytes own = {0};
     CHECK(task->counts.records == 0);
-    persist(task, &archive);
+    persist(task, NULL, &archive);
     archive_bytes(&archive, &own);
     archive_fail(&archive, buf_append(extra, own.data, own.size));
     enum status status = archive_end(&archive);

@@ -3,7 +3,7 @@
  * The core is pure and belongs to one thread. `replay` and live queries run the same code. */
 #pragma once
 
-#include "lib/sql/plan/plan.h"
+#include "lib/sql/plan/diff.h"
 #include "lib/sql/task/errors.h"
 
 enum { TASK_MEMORY_DEFAULT = 256 * 1024 * 1024 };
@@ -81,13 +81,25 @@ int64_t task_time(const struct task *task); /* of the last record; INT64_MIN: th
 /* ---- snapshots ---- */
 
 /* Whether rebuilding the state would take more than `budget_ms` of input, or input of any age. */
-bool task_needs_snapshots(const struct task *task, int64_t budget_ms);
+bool task_needs_snapshots(const struct plan *plan, int64_t budget_ms);
 
 /* Writes the state of all operators and of the error stream, in checksummed frames, and `extra`,
  * which is the caller's own state. Call it after task_settle(); the task can go on afterwards. False:
  * `write` returned false, or the task has failed. */
 bool task_save(struct task *task, struct bytes extra,
                bool (*write)(void *context, struct bytes bytes), void *context);
+
+/* An update. */
+struct task_migration {
+    const struct plan_diff *diff;
+    struct task *old;   /* of the old plan, restored; NULL if no state is kept. It cannot go on */
+    int64_t time_ms;    /* the position of both tasks */
+    int64_t restate_ms; /* the position from which the new plan's rows are put */
+};
+/* As task_save(), for a task of the new plan that has rebuilt the state that is not kept. Only a task
+ * that restores these bytes can go on. */
+bool task_migrate(struct task *task, const struct task_migration *migration, struct bytes extra,
+                  bool (*write)(void *context, struct bytes bytes), void *context);
 
 /* Restores a new task of the same text, after its reference tables and before any record. Limits may
  * differ. `read` fills exactly `size` bytes, and is not asked for more than was saved. The caller's
@@ -99,6 +111,8 @@ bool task_save(struct task *task, struct bytes extra,
 NODISCARD enum status task_restore(struct task *task, struct buf *extra,
                                    bool (*read)(void *context, void *out, size_t size),
                                    void *context);
+/* After task_restore(), before it goes on: completes a migration. The rows of this call are not put. */
+void task_refeed(struct task *task);
 
 /* ---- replay ---- */
 

@@ -69,6 +69,10 @@ static void skip_comment(struct lexer *lexer)
     }
     step(lexer);
     step(lexer);
+    if (lexer->code.data[begin.offset + 2] == '+') {
+        lexer->hints = begin;
+        lexer->hints.length = (uint32_t)lexer->at - begin.offset;
+    }
 }
 
 static void skip_blanks(struct lexer *lexer)
@@ -221,8 +225,9 @@ static struct bytes take_sign(struct lexer *lexer)
 
 struct token lexer_next(struct lexer *lexer)
 {
+    lexer->hints.length = 0;
     skip_blanks(lexer);
-    struct token token = {.place = here(lexer)};
+    struct token token = {.place = here(lexer), .hints = lexer->hints};
     if (lexer->failed || lexer->at >= lexer->code.size) {
         return token;
     }

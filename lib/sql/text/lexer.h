@@ -17,6 +17,7 @@ struct token {
     enum token_kind kind;
     struct place place;
     struct bytes text, spelling;
+    struct place hints; /* a comment before it that starts with a plus sign; length 0: none */
 };
 
 struct lexer {
@@ -25,6 +26,7 @@ struct lexer {
     struct sql_errors *errors;
     size_t at;
     uint32_t line, column;
+    struct place hints; /* for the next token */
     bool failed;
 };
 

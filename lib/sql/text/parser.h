@@ -37,6 +37,7 @@ struct parser {
     size_t inherited_count;         /* columns and options that LIKE has copied */
     struct place open_set;          /* of the STATEMENT SET that awaits its END; line 0: none */
     struct nodes own_functions;     /* names behind CREATE FUNCTION, anywhere in the text */
+    int64_t ttl_ms;                 /* for the next statement */
     struct named_query *named;
     size_t source_count; /* of the statement, those of a query of WITH at each use */
     /* While the definition of a function is parsed: see rewrite.c. */
@@ -117,7 +118,10 @@ struct order *parser_orders(struct parser *parser, int64_t *out_within_ms);
 void parser_stream_or_query(struct parser *parser, struct source *out);
 struct source *parser_sources(struct parser *parser);
 struct select *parser_select(struct parser *parser);
-/* NULL: it only begins or ends a STATEMENT SET, or parsing has failed. */
+bool parser_set_ttl(struct parser *parser); /* false: the statement is another one */
+/* Applies the hints of a SELECT, from token.hints, to its sources. */
+void parser_hints(struct parser *parser, struct place comment, struct source *from);
+/* NULL: it is a SET, or only begins or ends a STATEMENT SET, or parsing has failed. */
 struct statement *parser_statement(struct parser *parser);
 /* WATERMARK and PRIMARY KEY among the columns go to `table`; NULL: only columns are allowed. */
 struct definition *parser_columns(struct parser *parser, struct statement *table);

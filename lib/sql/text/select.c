@@ -159,6 +159,7 @@ static struct select *one_select(struct parser *parser)
     parser->form =
         "write SELECT columns FROM stream [JOIN stream ON …] [WHERE …] [GROUP BY …] [HAVING …] [QUALIFY …] [LIMIT n]";
     parser_want(parser, "SELECT");
+    const struct place hints = parser->token.hints;
     parser->saw_kinesis |= parser_take(parser, "STREAM");
     select->distinct = parser_take(parser, "DISTINCT");
     if (parser_is(parser, "ON")) {
@@ -168,6 +169,7 @@ static struct select *one_select(struct parser *parser)
     select->items = items(parser);
     parser_want(parser, "FROM");
     select->from = parser_sources(parser);
+    parser_hints(parser, hints, select->from);
     select->window = parser_window_clause(parser);
     if (parser_take(parser, "WHERE")) {
         select->where = parser_expression(parser);

@@ -330,12 +330,13 @@ static bool statement_set(struct parser *parser)
 struct statement *parser_statement(struct parser *parser)
 {
     struct statement *s = parser_allocate(parser, sizeof(*s));
-    if (!s || !statement_set(parser)) {
+    if (!s || parser_set_ttl(parser) || !statement_set(parser)) {
         return NULL;
     }
     s->place = s->name_place = parser->token.place;
     parser->saw_standard = parser->saw_kinesis = false;
     parser->source_count = 0;
+    s->ttl_ms = parser->ttl_ms;
     if (parser_is(parser, "SELECT") || parser_is(parser, "WITH") || parser_is(parser, "(")) {
         s->kind = STATEMENT_SELECT;
         s->select = parser_select(parser);

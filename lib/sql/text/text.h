@@ -141,6 +141,8 @@ struct source {
     struct time_window *window; /* around the stream or query */
     struct node *array;         /* UNNEST(array) */
     bool has_ordinality;
+    bool has_ttl; /* a hint STATE_TTL names it */
+    int64_t ttl_ms;
     struct node *as_of;                           /* FOR SYSTEM_TIME AS OF; NULL: none */
     bool is_tried, is_updating, needs_event_time; /* the planner's: see plan_try_source() */
 };
@@ -279,6 +281,7 @@ struct statement {
     int64_t start_ms; /* of START_AT_TIME */
     enum input_order order;
     struct type type; /* that a function returns */
+    int64_t ttl_ms;   /* of the last SET 'table.exec.state.ttl' before it; 0: none */
     struct node *body;
     bool null_on_null; /* RETURNS NULL ON NULL INPUT */
 };
@@ -287,6 +290,7 @@ struct script {
     struct statement *statements; /* in order */
     bool has_standard;            /* some statement is DIALECT_STANDARD */
     bool is_ksqldb;               /* it has options that only ksqlDB has */
+    struct place ttl_place;       /* where a TTL was last set; line 0: nowhere */
     bool has_grace;
     int64_t grace_ms;          /* the longest GRACE PERIOD */
     struct json_shape *shapes; /* by the number in type_json(); the planner adds some */

@@ -310,24 +310,3 @@ TEST(a_second_event_time_has_a_warning_unless_it_comes_from_the_first)
         plan_free(plan);
     }
 }
-
-TEST(an_update_of_running_totals_warns_of_expired_records)
-{
-    const struct definition_body bodies[] = {
-        {.sql = bytes_of_string(
-             "CREATE TABLE a (v INT); CREATE TABLE o (n BIGINT); INSERT INTO o SELECT SUM(v) FROM a")},
-        {.sql = bytes_of_string(
-             "CREATE TABLE a (v INT); CREATE TABLE o (n BIGINT); INSERT INTO o SELECT MAX(v) FROM a")}};
-    for (size_t i = 0; i < 2; i++) {
-        struct sql_errors said = {0};
-        const struct handover_update update = {.before = plan_new(bodies[0].sql, NULL, &said),
-                                               .after = plan_new(bodies[i].sql, NULL, &said),
-                                               .body_before = &bodies[0],
-                                               .body_after = &bodies[i]};
-        assert_true(handover_plan(&update, &(struct handover){0}, &said));
-        assert_int_equal(said.count, i);
-        assert_true(i == 0 || strstr(said.list[0].text, "expired"));
-        plan_free(update.before);
-        plan_free(update.after);
-    }
-}

@@ -84,7 +84,14 @@ static void pass(unsigned seconds)
             for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
                 report(app, i);
             }
-            if (!s.has_no_exchange && app->next.number != 0) {
+            if (app->next.readers > 0 &&
+                app->next.version != app->layout.version) { /* it keeps no state */
+                post(s.first_worker,
+                     (struct entry){.type = ENTRY_RESIZE,
+                                    .app = app->id,
+                                    .number = app->layout.number,
+                                    .layout = {.version = app->next.version, .writers = 1}});
+            } else if (!s.has_no_exchange && app->next.number != 0) {
                 post(s.first_worker, (struct entry){.type = ENTRY_PREPARED,
                                                     .app = app->id,
                                                     .number = app->next.number});

@@ -32,6 +32,7 @@
 #define TOP(columns, order, from, n)                                                   \
     "SELECT " columns " FROM (SELECT *, ROW_NUMBER() OVER (" order ") AS n FROM " from \
     ") WHERE n <= " #n
+#define TTL    "SET 'table.exec.state.ttl' = '15 s';"
 #define TOTALS "(SELECT k, g, SUM(v) AS v, MAX(w) AS w FROM a GROUP BY k, g)"
 
 static const struct query {
@@ -91,6 +92,12 @@ static const struct query {
     {BY_ARRIVAL
      "SELECT STREAM COUNT(DISTINCT w), COUNT(DISTINCT k), SUM(DISTINCT d) FROM a GROUP BY g, v / 50, " WINDOW,
      true},
+    {BY_EVENT TTL "SELECT k, " MEMBERS " FROM a GROUP BY k", true},
+    {BY_EVENT TTL "SELECT a.w, b.w FROM a JOIN b ON a.k = b.k", true},
+    {BY_EVENT TTL
+     "SELECT MAX(w) OVER x, LAG(w) OVER x FROM a WINDOW x AS (PARTITION BY k ORDER BY t)",
+     true},
+    {BY_EVENT TTL TOP("k, v, n", "PARTITION BY v ORDER BY w", TOTALS, 3), true},
 };
 
 enum { QUERIES = sizeof(queries) / sizeof(queries[0]), RECORDS = 3000, SMALL_MEMORY = 160 * 1024 };
@@ -432,6 +439,35 @@ TEST(a_snapshot_that_is_damaged_or_of_another_query_is_rejected)
     assert_non_null(strstr(task_failure(run.task), "the snapshot has format 99"));
     buf_release(&snapshot);
     stop(&run);
+}
+
+TEST(an_update_keeps_the_state_of_every_kind_of_operator)
+{
+    for (size_t i = 0; i < QUERIES; i++) {
+        struct run run = run_of(queries[i].sql, i), next = run;
+        struct buf snapshot = {0};
+        start(&next, 0);
+        start(&run, SMALL_MEMORY);
+        struct plan_diff diff = {.before.plan = run.plan, .after.plan = next.plan};
+        assert_true(plan_diff(&diff, true));
+        assert_int_equal(diff.rebuilt + diff.dropped, 0);
+        for (int k = 0; k < RECORDS; k++) {
+            if (k == RECORDS / 2) {
+                const struct task_migration migration = {&diff, run.task, run.now, run.now};
+                task_settle(run.task, run.now);
+                assert_true(task_migrate(next.task, &migration, bytes_of_string("extra"),
+                                         write_bytes, &snapshot));
+                assert_int_equal(restore(&run, buf_bytes(&snapshot), 0), STATUS_OK);
+            }
+            put_record(&run);
+        }
+        task_finish(run.task);
+        stop(&run);
+        stop(&next);
+        assert_int_equal(run.checksum, run_query(run.sql, i, 0, 0, 0).checksum);
+        arena_release(&diff.arena);
+        buf_release(&snapshot);
+    }
 }
 
 /* Snapshots of a release must stay readable. If these bytes change after one, by an operator or by the

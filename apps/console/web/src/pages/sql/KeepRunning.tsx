@@ -52,10 +52,21 @@ export function UpdateApplication({ name, sql }: { name: string; sql: string }) 
     <Action
       label={`Update ${name}`}
       route="PUT /sql/apps/:name"
-      args={() => ({ name, sql })}
+      initial={{ loss: "refuse" }}
+      args={({ loss }) => ({ name, sql, accept_loss: loss === "accept" })}
       onDone={() => navigate(pageOf("sql", name))}
     >
-      <p>The application continues from its present position with this SQL.</p>
+      {({ bind }) => (
+        <>
+          <p>The application continues from its present position with this SQL.</p>
+          <Field
+            label="If state would be lost"
+            options={{ refuse: "Do not update", accept: "Accept the loss" }}
+            hint="Totals and windows that change are rebuilt, without the records that have expired."
+            {...bind("loss")}
+          />
+        </>
+      )}
     </Action>
   );
 }

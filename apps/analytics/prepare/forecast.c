@@ -1,0 +1,234 @@
+/* What an update will keep, rebuild and lose. State that is not kept is lost if it may rest on records
+ * that have expired; in doubt, it does. */
+#include <stdio.h>
+
+#include "apps/analytics/definition/status.h"
+#include "apps/analytics/prepare/internal.h"
+#include "apps/analytics/snapshots/snapshots.h"
+#include "base/minmax.h"
+#include "lib/sql/task/task.h"
+
+enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR };
+
+/* What an input of the old version still has. */
+struct retained {
+    struct weir_stream *stream; /* NULL: it is gone */
+    int64_t from_ms;            /* no later record has expired; 0: none that was read has */
+    int64_t oldest_ms;          /* as first_arrival() */
+};
+
+struct outlook {
+    const struct preparation *p;
+    const struct plan_diff *diff;
+    struct definition_report report;
+    struct retained inputs[PLAN_INPUTS_MAX];
+    uint64_t hours; /* their shortest retention */
+    bool has_snapshots;
+};
+
+/* ---- the cluster ---- */
+
+static enum weir_status fetch_report(struct outlook *o, struct weir_error *error)
+{
+    const struct weir_define_options options = {
+        .what = WEIR_DEFINE_GET,
+        .definition = {.kind = DEFINITION_KIND, .name = o->p->name},
+        .want_reports = true};
+    struct weir_definitions *list = NULL;
+    enum weir_status status = weir_define(o->p->client, &options, o->p->timeout_ms, &list, error);
+    if (status == WEIR_OK && list->count == 1) {
+        struct application_status seen;
+        application_status(list, list->definitions, (uint64_t)o->p->now_ms, &seen);
+        o->report = seen.report;
+        if (seen.report.time_ms == 0) {
+            o->report.time_ms = (int64_t)list->definitions->changed_ms;
+        }
+    }
+    weir_definitions_free(list);
+    return status;
+}
+
+/* Of the records from that time on in some of the shards; TIME_NEVER: none was found. */
+static int64_t first_arrival(const struct preparation *p, const struct weir_stream *stream,
+                             int64_t from_ms)
+{
+    const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
+                                             .timestamp_ms = (uint64_t)from_ms,
+                                             .confirm_tip = true,
+                                             .read_bytes = 65536,
+                                             .uncounted = true};
+    uint64_t first = TIME_NEVER;
+    for (uint32_t i = 0, probed = 0; i < stream->shard_count && probed < PROBED_SHARDS_MAX; i++) {
+        struct weir_reader *reader = NULL;
+        struct weir_records *records = NULL;
+        struct weir_error ignored;
+        if (!stream->shards[i].status_known) {
+            continue;
+        }
+        probed++;
+        if (weir_reader_open(p->client, stream->name, i, &from, p->timeout_ms, &reader, &ignored) ==
+                WEIR_OK &&
+            weir_reader_get(reader, p->timeout_ms, &records, &ignored) == WEIR_OK &&
+            records->count > 0) {
+            first = min_u64(first, records->records[0].position.arrival_ms);
+        }
+        weir_records_free(records);
+        weir_reader_close(reader);
+    }
+    return (int64_t)first;
+}
+
+static void find_retained(const struct preparation *p, const struct plan_input *input,
+                          struct retained *r)
+{
+    const struct weir_stream *stream = r->stream;
+    bool reads_all = input->is_table || p->old->from == DEFINITION_FROM_TRIM_HORIZON ||
+                     (p->old->from == DEFINITION_FROM_TEXT &&
+                      (input->start == START_TRIM_HORIZON || input->start == START_AT_TIME));
+    int64_t began_ms =
+        (int64_t)max_u64(stream->created_ms, reads_all ? 0 : (uint64_t)p->old->since_ms);
+    r->from_ms = p->now_ms - (int64_t)stream->retention_hours * MS_HOUR;
+    if (began_ms < p->now_ms - RETENTION_MIN_MS) {
+        r->oldest_ms = first_arrival(p, stream, 1);
+        int64_t cut_ms =
+            (int64_t)min_u64((uint64_t)r->oldest_ms, (uint64_t)(p->now_ms - RETENTION_MIN_MS));
+        for (uint32_t i = 0; i < stream->shard_count;
+             i++) { /* the retention may have been shorter */
+            bool is_cut =
+                stream->shards[i].log_start > 0 || strcmp(stream->shards[i].state, "DELETED") == 0;
+            r->from_ms = is_cut && cut_ms > r->from_ms ? cut_ms : r->from_ms;
+        }
+    }
+    r->from_ms = began_ms < r->from_ms ? r->from_ms : 0;
+}
+
+static enum weir_status fetch_inputs(struct outlook *o, struct weir_error *error)
+{
+    const struct plan *plan = o->diff->before.plan;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        struct retained *r = &o->inputs[i];
+        char name[WEIR_STREAM_NAME_BYTES];
+        (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(plan->inputs[i].source));
+        *r = (struct retained){.from_ms = TIME_NEVER, .oldest_ms = TIME_NEVER};
+        enum weir_status status =
+            weir_stream_describe(o->p->client, name, true, o->p->timeout_ms, &r->stream, error);
+        if (status == WEIR_OK) {
+            o->hours = min_u64(o->hours, r->stream->retention_hours);
+            find_retained(o->p, &plan->inputs[i], r);
+        } else if (status != WEIR_NOT_FOUND) {
+            return status;
+        }
+    }
+    return WEIR_OK;
+}
+
+/* ---- fates ---- */
+
+/* Tasks that are divided by key can keep their state only with their keys. */
+static bool moves_keys(const struct outlook *o, const struct definition_body *body)
+{
+    uint64_t before[PLAN_INPUTS_MAX] = {0}, after[PLAN_INPUTS_MAX] = {0};
+    int64_t reach_ms;
+    size_t writers = o->report.task_count == 0 ? body->parallelism.tasks : 0;
+    for (size_t i = 0; i < o->report.task_count; i++) {
+        writers += o->report.tasks[i].stage == STAGE_COMPUTE;
+    }
+    return writers > 1 &&
+           definition_find_keys(o->p->old, o->diff->before.plan, o->hours, before, &reach_ms) &&
+           (!definition_find_keys(body, o->diff->after.plan, o->hours, after, &reach_ms) ||
+            memcmp(before, after, sizeof(after)) != 0);
+}
+
+/* A window in event time stays open while its input is quiet. It has closed if the retained records
+ * span its length. */
+static bool is_retained(const struct outlook *o, const struct op_diff *old,
+                        const struct retained *r)
+{
+    if (r->from_ms == 0 || old->reach_ms == TIME_NEVER) {
+        return r->from_ms == 0;
+    }
+    if (o->report.time_ms - old->reach_ms < r->from_ms) {
+        return false;
+    }
+    return !(old->op->own_time || old->op->sets_time) || o->report.from_ms >= r->from_ms ||
+           (r->oldest_ms != TIME_NEVER &&
+            first_arrival(o->p, r->stream, r->oldest_ms + old->reach_ms) != TIME_NEVER);
+}
+
+static bool is_lost(const struct outlook *o, const struct op_diff *old)
+{
+    bool lacks_input = o->p->starts_over;
+    for (size_t i = 0; o->has_snapshots && !lacks_input && i < PLAN_INPUTS_MAX; i++) {
+        lacks_input = (old->inputs >> i & 1) && !is_retained(o, old, &o->inputs[i]);
+    }
+    return lacks_input;
+}
+
+static void add_fate(const struct outlook *o, struct forecast *out, enum fate fate,
+                     const struct op *op)
+{
+    struct bytes query = arena_copy(&o->p->plan->arena, bytes_of_string(op->pump));
+    out->states[out->count++] = (struct state_fate){
+        fate, op->kind->name, query.data ? (const char *)query.data : "", op->line};
+}
+
+/* What replaces a lost state is not listed as rebuilt. */
+static bool replaces_lost(const struct forecast *out, const struct op *op)
+{
+    for (size_t i = 0; i < out->lost; i++) {
+        if (strcmp(out->states[i].name, op->kind->name) == 0 &&
+            strcmp(out->states[i].query, op->pump) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void list_fates(const struct outlook *o, struct forecast *out)
+{
+    const struct diff_side *before = &o->diff->before, *after = &o->diff->after;
+    for (size_t i = 0; i < before->plan->operator_count; i++) {
+        const struct op_diff *old = &before->operators[i];
+        if (!old->op->kind->takes_any_order && !old->other && is_lost(o, old)) {
+            add_fate(o, out, FATE_LOST, old->op);
+            out->lost++;
+        }
+    }
+    out->keeps_all = o->has_snapshots && o->diff->rebuilt + o->diff->dropped == 0;
+    for (size_t i = 0; i < after->plan->operator_count; i++) {
+        const struct op_diff *own = &after->operators[i];
+        if (own->other && (o->has_snapshots || !own->has_new_table)) {
+            add_fate(o, out, FATE_KEPT, own->op);
+        } else if (!own->op->kind->takes_any_order && !replaces_lost(out, own->op)) {
+            add_fate(o, out, FATE_REBUILT, own->op);
+        }
+    }
+}
+
+enum weir_status forecast_update(const struct preparation *p, const struct definition_body *body,
+                                 struct plan_diff *diff, struct forecast *out,
+                                 struct weir_error *error)
+{
+    size_t most = diff->before.plan->operator_count + diff->after.plan->operator_count;
+    struct outlook o = {.p = p,
+                        .diff = diff,
+                        .hours = UINT32_MAX,
+                        .has_snapshots =
+                            task_needs_snapshots(diff->before.plan, SNAPSHOT_INTERVAL_MS)};
+    enum weir_status status = WEIR_OK;
+    *out = (struct forecast){.states = arena_take(&p->plan->arena, most * sizeof(*out->states))};
+    if (o.has_snapshots && !p->starts_over) {
+        status = fetch_report(&o, error);
+        status = status == WEIR_OK ? fetch_inputs(&o, error) : status;
+    }
+    if (status == WEIR_OK && out->states &&
+        plan_diff(diff, !p->starts_over && !moves_keys(&o, body))) {
+        list_fates(&o, out);
+    } else if (status == WEIR_OK) {
+        *error = (struct weir_error){.status = status = WEIR_NO_MEMORY, .text = "out of memory"};
+    }
+    for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
+        weir_stream_free(o.inputs[i].stream);
+    }
+    return status;
+}

@@ -1,0 +1,121 @@
+/* The first run of a task after an update (docs/decisions/0059). It rebuilds the state that has changed,
+ * up to the time of the old version's snapshot, and writes a snapshot of both. The next run restores
+ * that like any other. Until then the checkpoint stays the old version's, so a failure costs nothing. */
+#include <stdio.h>
+
+#include "apps/analytics/prepare/prepare.h"
+#include "apps/analytics/server/run.h"
+#include "base/trace.h"
+
+/* The version that has stored the checkpoint. NOT_FOUND: the controllers no longer have it. */
+static enum weir_status fetch_old_text(struct run *run, uint32_t sum, struct weir_error *error)
+{
+    const struct runner *runner = run->runner;
+    struct app_text *old = &run->migration.old;
+    for (uint32_t version = runner->view.app.layout.version - 1; version > 0; version--) {
+        text_release(old);
+        *old = (struct app_text){0};
+        enum weir_status status =
+            text_fetch(old, runner->client, runner->task->name, runner->task->app, version, error);
+        if (status == WEIR_OK ? old->sum == sum : status != WEIR_INVALID && !old->plan) {
+            return status;
+        }
+    }
+    return WEIR_NOT_FOUND;
+}
+
+static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
+{
+    struct migration *m = &run->migration;
+    struct weir_error error = {0};
+    enum weir_status status = fetch_old_text(run, checkpoint->text_sum, &error);
+    if (status == WEIR_OK) {
+        m->diff.before = definition_diff_side(&m->old.body, m->old.plan);
+        m->diff.after = definition_diff_side(&run->text.body, run->text.plan);
+        if (!plan_diff(&m->diff, checkpoint->snapshot_ms != 0)) {
+            run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+            return false;
+        }
+    } else if (status != WEIR_NOT_FOUND) {
+        run->error = error;
+        return false;
+    } else if (checkpoint->snapshot_ms != 0) {
+        atomic_fetch_add(&run->runner->task->server->lost_snapshots, 1);
+        trace(TRACE_WARNING, "sql",
+              "%s: the version of its snapshot is gone, so the state is rebuilt",
+              run->runner->label);
+    }
+    return true;
+}
+
+bool migration_plan(struct run *run, struct position *position)
+{
+    struct migration *m = &run->migration;
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    if (checkpoint->text_sum != 0 && run->text.plan->has_state && !compare_texts(run, checkpoint)) {
+        return false;
+    }
+    if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0) {
+        *position = handover_position(&run->text.body.handover, *position);
+    }
+    if (m->diff.kept == 0 && m->diff.restated == 0) {
+        migration_release(m);
+        return true;
+    }
+    m->time_ms = m->diff.kept > 0 ? checkpoint->snapshot_ms : checkpoint->time_ms;
+    m->resume_ms = position->time_ms > m->time_ms ? position->time_ms : m->time_ms;
+    m->reads_input = m->diff.rebuilt > 0 || position->time_ms < m->time_ms;
+    if (position->time_ms > m->time_ms) {
+        *position = (struct position){.time_ms = m->time_ms};
+    }
+    trace(TRACE_INFO, "sql",
+          "%s: the update keeps the state of %zu operators, and rebuilds that of %zu",
+          run->runner->label, m->diff.kept, m->diff.rebuilt);
+    return true;
+}
+
+static enum status restore_old(struct run *run, struct snapshot_reader *reader)
+{
+    return task_restore(run->migration.task, &run->migration.marks, snapshot_read, reader);
+}
+
+static bool save_both(struct run *run, struct snapshot_writer *writer)
+{
+    const struct migration *m = &run->migration;
+    const struct task_migration migration = {&m->diff, m->task, m->time_ms, m->resume_ms};
+    return course_migrate(run->course, &migration, buf_bytes(&m->marks), snapshot_write, writer);
+}
+
+void migration_finish(struct run *run)
+{
+    struct migration *m = &run->migration;
+    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    struct task_limits limits = run->runner->task->server->limits;
+    if (m->diff.kept > 0) {
+        m->task = task_new(m->old.plan, &limits, NULL, NULL);
+        if (!m->task) {
+            run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+            return;
+        }
+    }
+    if ((m->task && !run_read_snapshot(run, m->task, restore_old)) ||
+        !run_write_snapshot(run, save_both, &run->error)) {
+        return;
+    }
+    checkpoint->text_sum = run->text.sum;
+    checkpoint->snapshot_ms = m->time_ms;
+    checkpoint->time_ms = m->resume_ms;
+    checkpoint->attempts = 0;
+    if (m->reads_input && run->counts.from_ms < checkpoint->from_ms) {
+        checkpoint->from_ms = run->counts.from_ms;
+    }
+}
+
+void migration_release(struct migration *migration)
+{
+    task_free(migration->task);
+    text_release(&migration->old);
+    arena_release(&migration->diff.arena);
+    buf_release(&migration->marks);
+    *migration = (struct migration){0};
+}

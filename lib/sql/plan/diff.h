@@ -1,0 +1,43 @@
+/* What becomes of the operators' state when one plan replaces another. An operator keeps the state of
+ * one with the same lineage (operator/lineage.h). Pure. */
+#pragma once
+
+#include "lib/sql/plan/plan.h"
+
+/* Of `reach_ms`: the state follows from the current rows of operators that keep theirs. */
+enum { REACH_NONE = -1 };
+
+struct op_diff {
+    struct op *op;
+    struct op *other; /* of the other plan, with the same state; NULL: none */
+    /* The input that rebuilds the state; TIME_NEVER: all there ever was. */
+    int64_t reach_ms;
+    uint32_t inputs; /* bits, by their index in the plan */
+    /* Only of the new plan: */
+    const struct recoding *recoding; /* for each side of `other`; NULL: its rows fit as they are */
+    bool has_new_table;              /* its rows have met a reference table that has changed */
+    bool refeeds;  /* its current rows rebuild the operator that takes its retractions */
+    bool restates; /* it emits its current rows, since an output computes other values of them */
+};
+
+struct diff_side {
+    struct plan *plan;                /* borrowed; it has not run */
+    uint32_t tables[PLAN_INPUTS_MAX]; /* checksums of their contents */
+    struct op_diff *operators;        /* as plan.operators */
+};
+
+/* Zeroed, with the plans and their tables set. Release `arena`. */
+struct plan_diff {
+    struct diff_side before, after;
+    struct arena arena;
+    size_t kept, rebuilt, dropped; /* operators with state */
+    uint32_t restated;             /* bits of the new plan's outputs */
+    /* For each new stream, the old one whose rows came from the same state; SIZE_MAX: none. */
+    size_t streams[PLAN_STREAMS_MAX];
+};
+
+/* Without `may_keep`, all state is rebuilt. False: out of memory. */
+bool plan_diff(struct plan_diff *diff, bool may_keep);
+
+/* The new plan will only run to rebuild state: cuts off the rows that kept state will emit instead. */
+void plan_diff_isolate(const struct plan_diff *diff);

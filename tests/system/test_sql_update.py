@@ -1,0 +1,159 @@
+"""Updates of SQL applications: the state that they keep, rebuild and lose, and the rules that they get."""
+import json
+import pathlib
+
+import pytest
+from old_programs import programs_of
+
+from harness import Cluster, wait_for
+from harness.base import FAKETIME
+
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+TABLES = """CREATE TABLE e (k STRING, v INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);
+CREATE TABLE t (k STRING, factor INT) WITH ('path' = 't.csv', 'format' = 'csv');
+"""
+TOTAL = "SELECT e.k, SUM(v * factor) AS s FROM e JOIN t ON e.k = t.k GROUP BY e.k"
+WINDOW = TOTAL + ", TUMBLE(ts, INTERVAL '10' MINUTE)"
+KEYS = "abcdef"
+
+
+class Apps:
+    """Applications that read the stream e. Each writes a stream of its own name."""
+
+    def __init__(self, cluster, folder):
+        self.cluster, self.folder = cluster, folder
+        cluster.run("weirctl", "stream", "create", "e", "--shards", "1", "--retention", "1h")
+        self.set_factor(1)
+
+    def set_factor(self, factor):
+        (self.folder / "t.csv").write_text("".join(f"{k},{factor}\n" for k in KEYS))
+
+    def file(self, name, query):
+        (self.folder / "app.sql").write_text(f"{TABLES}CREATE STREAM o WITH ('stream' = '{name}') AS {query};")
+        return str(self.folder / "app.sql")
+
+    def sql(self, *words):
+        return self.cluster.json("weirctl", "sql", *words)
+
+    def create(self, name, query):
+        self.cluster.create(name, 1)
+        self.cluster.run("weirctl", "sql", "create", name, self.file(name, query), "--from", "trim-horizon")
+
+    def update(self, name, query, *options):
+        result = self.sql("update", name, self.file(name, query), *options)
+        return {fate: [state["operator"] for state in result[fate]] for fate in ("kept", "rebuilt", "lost") if result[fate]}
+
+    def put(self, value, minute, keys=KEYS):
+        records = (json.dumps({"k": k, "v": value, "ts": f"2020-01-01 00:{minute:02}:00"}) + "\n" for k in keys)
+        self.cluster.run("weir", "put", "e", stdin="".join(records))
+
+    def wait_until_read(self, name, records):
+        wait_for(f"{name} reads", 60, lambda: self.sql("describe", name)["records"] >= records)
+
+    def expect(self, name, *sums):
+        """Each key has exactly these rows."""
+        self.cluster.run("weir", "get", name, "--follow", "--count", str(len(sums) * len(KEYS)), timeout=60)
+        rows = [json.loads(line) for line in self.cluster.run("weir", "get", name).stdout.splitlines()]
+        assert {k: tuple(row["s"] for row in rows if row["k"] == k) for k in KEYS} == dict.fromkeys(KEYS, sums)
+
+    def let_the_input_expire(self, monkeypatch):
+        for name in self.cluster.workers("analyst"):
+            self.cluster.local("term", name)
+        self.cluster.local("down")
+        for name, value in {"LD_PRELOAD": FAKETIME.replace("time.so", "timeMT.so"), "FAKETIME": "+90m",
+                            "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
+            monkeypatch.setenv(name, value)
+        self.cluster.local("up", "--bin", self.cluster.bin)
+        self.cluster.load_env()
+        wait_for("the records expire", 60, lambda: not self.cluster.run("weir", "get", "e").stdout)
+
+
+@pytest.mark.main
+def test_a_total_outlives_its_table_and_is_rebuilt_when_it_changes(own_cluster, tmp_path):
+    apps = Apps(own_cluster, tmp_path)
+    own_cluster.create("total", 1)
+    assert apps.sql("create", "total", apps.file("total", TOTAL))["version"] == 1
+    apps.put(1, 0)
+    apps.expect("total", 1)
+    apps.set_factor(10)
+    assert apps.update("total", TOTAL) == {"kept": ["running aggregate"]}
+    apps.put(2, 1)
+    apps.expect("total", 1, 21)
+    assert apps.update("total", TOTAL.replace("v *", "-v *")) == {"rebuilt": ["running aggregate"]}
+    apps.expect("total", 1, 21, -30)
+    assert apps.sql("stop", "total")["state"] == "STOPPED"
+    assert apps.sql("scale", "total", "2")["version"] == 4
+    assert apps.sql("start", "total")["state"] != "STOPPED"
+    assert apps.sql("delete", "total") == {"name": "total", "state": "DELETED"}
+
+
+def test_state_outlives_its_input(own_cluster, tmp_path, monkeypatch):
+    apps = Apps(own_cluster, tmp_path)
+    for name, query in {"total": TOTAL, "window": WINDOW, "stopped": TOTAL}.items():
+        apps.create(name, query)
+    for name in ("total", "window"):
+        apps.sql("scale", name, "1+2")
+    wait_for("the tasks", 60, lambda: [len(apps.sql("describe", name)["tasks"]) for name in ("total", "window")] == [2, 3])
+    apps.put(100, 0)
+    apps.put(20, 1)
+    apps.expect("total", 100, 120)
+    apps.expect("stopped", 100, 120)
+    wait_for("the window", 60, lambda: sum(task["records"] for task in apps.sql("describe", "window")["tasks"]) == 4 * len(KEYS))
+    apps.sql("stop", "stopped")
+    apps.let_the_input_expire(monkeypatch)
+
+    changed = TOTAL.replace("SUM", "MAX")
+    assert apps.update("total", changed, "--dry-run") == {"lost": ["running aggregate"]}
+    assert apps.update("window", WINDOW.replace("SUM", "MAX"), "--dry-run") == {"kept": ["watermark"], "lost": ["window"]}
+    refusal = own_cluster.run("weirctl", "sql", "update", "total", apps.file("total", changed), check=False)
+    assert refusal.returncode != 0
+    assert "--accept-loss" in refusal.stderr
+    assert apps.sql("describe", "total")["version"] == 2
+
+    own_cluster.create("more", 1)
+    more = f"; CREATE STREAM p WITH ('stream' = 'more') AS {changed}"
+    assert apps.update("total", TOTAL + more) == {"kept": ["running aggregate"], "rebuilt": ["running aggregate"]}
+    assert apps.update("window", WINDOW.replace("SUM", "-SUM")) == {"kept": ["watermark", "window"]}
+    for sign in "+-":
+        apps.update("stopped", TOTAL.replace("SUM", f"1000 {sign} SUM"))
+    apps.sql("start", "stopped")
+    apps.put(3, 2)
+    for name, sums in {"total": (100, 120, 123), "stopped": (100, 120, 880, 877), "more": (3,)}.items():
+        own_cluster.local("kill", "analyst-1")
+        own_cluster.local("start", "analyst-1")
+        apps.expect(name, *sums)
+    apps.put(0, 30, "z")
+    apps.expect("window", -123)
+    apps.update("stopped", changed, "--accept-loss")
+    apps.expect("stopped", 100, 120, 880, 877, 3)
+
+
+def test_applications_of_bc0af23f_get_the_new_rules_with_their_state(bin_dir, tmp_path, monkeypatch):
+    old, new = programs_of("bc0af23f"), str(pathlib.Path(bin_dir).resolve())
+    queries = {"total": TOTAL, "window": WINDOW}
+    with Cluster(old, controllers=1, deliveries=0, analysts=1, archivists=0) as cluster:
+        apps = Apps(cluster, tmp_path)
+        for name, query in queries.items():
+            apps.create(name, query)
+        apps.put(100, 0)
+        apps.put(20, 1)
+        for name in queries:
+            apps.wait_until_read(name, 2 * len(KEYS))
+        cluster.bin = new
+        cluster.load_env()
+        assert apps.sql("update", "total", apps.file("total", TOTAL), "--dry-run")["old_rules"]
+        apps.let_the_input_expire(monkeypatch)
+        for name, query in queries.items():
+            assert not apps.sql("update", name, apps.file(name, query))["old_rules"]
+
+        cluster.local("term", "analyst-1")
+        cluster.run(f"{old}/weirctl", "sql", "scale", "total", "1")
+        cluster.local("up", "--bin", old)
+        wait_for("the old worker refuses", 60, lambda: "NEWER" in apps.sql("describe", "total")["trouble"])
+        cluster.local("term", "analyst-1")
+        cluster.local("up", "--bin", new)
+        apps.put(3, 2)
+        apps.put(0, 30, "z")
+        apps.expect("total", 100, 120, 123)
+        apps.expect("window", 123)
