@@ -27,7 +27,7 @@ LAYERS = {
     "proto/rpc": "proto/wire",
     "proto/net": "proto/wire proto/rpc proto/schema",
     "proto/route": "proto/schema",
-    "lib/aws": "",
+    "lib/aws": "lib/record",
     "lib/iam": "lib/aws",
     "lib/iam/rights": "lib/aws lib/iam proto/schema",
     "lib/access": "lib/iam lib/iam/rights proto/rpc proto/schema proto/wire",

@@ -27,7 +27,7 @@ weir_library(client_program
             delivery/delivery_invoke.c delivery/delivery_tools.c topic/topic.c
             topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
-         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_tables delivery_spec topics)
+         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_tables delivery_spec record_search topics)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 
 weir_program(weir SOURCES weir.c LINK client_program)

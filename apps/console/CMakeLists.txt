@@ -1,12 +1,11 @@
 # The web console. request/ is pure; docs/internals/console.md describes the threads of the rest.
 weir_require(CURL libcurl>=7.85)
-weir_require(PCRE2 libpcre2-8>=10.36)
 add_subdirectory(web)
 
 weir_library(console_request
-    SOURCES request/command_line.c request/condition.c request/current.c request/filter.c request/guard.c
+    SOURCES request/command_line.c request/current.c request/filter.c request/guard.c
             request/reply.c request/routes.c
-    LINK aws delivery_spec http iam weir_headers PkgConfig::PCRE2 gzip m)
+    LINK aws delivery_spec http iam weir_headers record_search gzip m)
 
 weir_library(console_api
     SOURCES core/call.c core/collector.c core/figures.c core/response.c core/sessions.c core/subprocess.c core/view.c

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/moment.h"
 #include "base/text.h"
 #include "lib/aws/api.h"
 #include "lib/aws/protocol.h"
+#include "lib/record/times.h"
 
 enum { NUMBER_TEXT_MAX = 64, INTEGER_TEXT_MAX = 18 };
 
@@ -54,18 +54,10 @@ static bool to_integer(struct bytes text, int64_t *out)
 bool form_time(struct bytes text, int64_t *out)
 {
     const size_t date_size = strlen("2026-12-23");
-    char copy[NUMBER_TEXT_MAX + 2] = {0};
-    uint64_t time_ms = 0;
-    struct error error;
-    if (text.size <= date_size || text.size > NUMBER_TEXT_MAX || text.data[date_size] != 'T') {
-        return false;
-    }
-    memcpy(copy, text.data, text.size);
-    if (strpbrk(copy + date_size, "Z+-") == NULL) {
-        copy[text.size] = 'Z';
-    }
-    bool good = moment_read(copy, 0, &time_ms, &error) == STATUS_OK;
-    *out = (int64_t)time_ms;
+    int64_t us = 0;
+    bool good = text.size > date_size && text.data[date_size] == 'T' &&
+                times_read_timestamp(text, true, &us) == NULL && us >= 0;
+    *out = us / 1000;
     return good;
 }
 

@@ -1,6 +1,9 @@
 # Reads records for SQL, deliveries, the console and the commands.
 add_compile_options($<$<NOT:$<CONFIG:Debug>>:-fno-semantic-interposition>)
 weir_library(record
-    SOURCES scan.c csv.c path.c names.c numeral.c times.c iso_time.c time_format.c scalar.c
+    SOURCES scan.c csv.c path.c names.c numeral.c times.c iso_time.c time_format.c moment.c scalar.c
             columns.c cells.c unmatched.c infer.c
     LINK base m)
+
+weir_require(PCRE2 libpcre2-8>=10.36)
+weir_library(record_search SOURCES search.c posix_pattern.c condition.c LINK record gzip PkgConfig::PCRE2)

@@ -28,6 +28,18 @@ static bool is_at_field_end(const struct csv *csv)
     return csv->rest.size == 0 || starts_with(csv->rest, csv->delimiter) || row_end(csv) > 0;
 }
 
+/* Up to the next byte, after the first, with which a delimiter may begin. */
+static size_t plain_size(const struct csv *csv)
+{
+    const uint8_t *at = csv->rest.data + 1, *end = csv->rest.data + csv->rest.size;
+    uint8_t field = csv->delimiter.size > 0 ? csv->delimiter.data[0] : 0;
+    uint8_t row = csv->row_delimiter.size > 0 ? csv->row_delimiter.data[0] : 0;
+    while (at<end && * at != field && * at != row && * at> '\r') {
+        at++;
+    }
+    return (size_t)(at - csv->rest.data);
+}
+
 static void skip_blanks(struct csv *csv)
 {
     while (!is_at_field_end(csv) && csv->rest.data[0] != 0 &&
@@ -75,7 +87,7 @@ enum csv_field csv_next(struct csv *csv, struct bytes *out, bool *out_is_last)
     skip_blanks(csv);
     bool has_more = is_quoted && !is_at_field_end(csv);
     while (!is_at_field_end(csv)) {
-        advance(csv, 1);
+        advance(csv, plain_size(csv));
     }
     if (!is_quoted) {
         *out = bytes_of(from, (size_t)(csv->rest.data - from));

@@ -6,57 +6,51 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "lib/record/cells.h"
+#include "lib/record/columns.h"
 #include "lib/record/names.h"
+#include "lib/record/numeral.h"
+#include "lib/record/scalar.h"
 #include "lib/record/scan.h"
 #include "lib/record/times.h"
 
 /* A nested object with more names than this is taken for a map. */
 enum { FIELDS_MAX = 100, DOUBLE_DIGITS = 17 };
 
-/* What kinds of values a member has had. */
-enum seen {
-    SEEN_BOOLEAN = 1,
-    SEEN_INTEGER = 2,
-    SEEN_FRACTION = 4,
-    SEEN_FLOATING = 8, /* with an exponent, or NaN or Infinity */
-    SEEN_DATE = 16,
-    SEEN_TIMESTAMP = 32,
-    SEEN_STRING = 64,
-    SEEN_ARRAY = 128,
-    SEEN_OBJECT = 256,
-    SEEN_NUMBER = SEEN_INTEGER | SEEN_FRACTION | SEEN_FLOATING,
-};
-
-/* The values of one member in all records. */
-struct shape {
-    struct bytes name;
-    unsigned seen;
-    size_t whole_digits, fraction_digits; /* the most that a number had */
-    bool is_beyond_bigint;
-    bool is_beyond_double; /* a number has digits that a double would lose */
-    bool is_map;           /* its names are data rather than fields */
-    struct shape *element;
-    struct shape *fields, *next;
-    size_t field_count;
-};
-
 struct infer {
-    struct arena arena;
-    struct shape root;
+    struct arena own, *arena;
+    bool is_for_paths;
+    struct inferred root;
     size_t shapes;
     struct infer_counts counts;
 };
 
 struct infer *infer_new(void)
 {
-    return calloc(1, sizeof(struct infer));
+    struct infer *infer = calloc(1, sizeof(*infer));
+    if (infer != NULL) {
+        infer->arena = &infer->own;
+    }
+    return infer;
+}
+
+struct infer *infer_paths(struct arena *arena)
+{
+    struct infer *infer = arena_take(arena, sizeof(*infer));
+    if (infer != NULL) {
+        *infer = (struct infer){.arena = arena, .is_for_paths = true};
+    }
+    return infer;
+}
+
+const struct inferred *infer_root(const struct infer *infer)
+{
+    return &infer->root;
 }
 
 void infer_free(struct infer *infer)
 {
     if (infer != NULL) {
-        arena_release(&infer->arena);
+        arena_release(&infer->own);
         free(infer);
     }
 }
@@ -68,15 +62,14 @@ struct infer_counts infer_counts(const struct infer *infer)
 
 /* ---- values ---- */
 
-static void see_number(struct shape *shape, struct bytes text)
+static void see_number(struct inferred *shape, struct bytes text)
 {
-    static const struct column bigint = {.type = COLUMN_BIGINT};
     struct numeral n;
     if (!numeral_read(text, &n) || n.exponent != 0) {
         shape->seen |= SEEN_FLOATING;
         return;
     }
-    struct cell cell = {.text = text};
+    int128 value = 0;
     bool is_integer = n.fraction.size == 0;
     size_t digits = n.whole.size + n.fraction.size;
     for (size_t i = 0; n.whole.data[0] == '0' && i < n.fraction.size; i++) {
@@ -89,15 +82,23 @@ static void see_number(struct shape *shape, struct bytes text)
     shape->whole_digits = n.whole.size > shape->whole_digits ? n.whole.size : shape->whole_digits;
     shape->fraction_digits =
         n.fraction.size > shape->fraction_digits ? n.fraction.size : shape->fraction_digits;
-    shape->is_beyond_bigint |= is_integer && cell_parse_scalar(&bigint, &cell) != NULL;
+    if (is_integer && !numeral_scale(&n, 0, &value, &(bool){false})) {
+        value = numeral_power(COLUMN_DECIMAL_DIGITS_MAX);
+    }
+    shape->is_beyond_53_bits |= (value < 0 ? -value : value) > (int128)1 << 53;
+    shape->is_beyond_bigint |= value < INT64_MIN || value > INT64_MAX;
+    shape->is_beyond_64_bits |= value < INT64_MIN || value > UINT64_MAX;
     shape->is_beyond_double |= is_integer ? digits > DOUBLE_DIGITS - 2 : digits > DOUBLE_DIGITS;
 }
 
 /* Digits in a string stay a string: they may be a postal code. An empty one fits every type. */
-static void see_string(struct shape *shape, struct bytes text)
+static void see_string(struct inferred *shape, struct bytes text)
 {
     struct numeral numeral;
+    struct iso_time iso;
     int64_t value = 0;
+    shape->has_other_text |=
+        text.size < strlen("2026-02-01 10:00:00") || !times_read_iso(text, &iso);
     if (text.size == 0) {
         return;
     }
@@ -110,12 +111,37 @@ static void see_string(struct shape *shape, struct bytes text)
     shape->seen |= is_date ? SEEN_DATE : SEEN_TIMESTAMP;
 }
 
+/* 007 is a code, whose zeros must stay, and +49301234 a telephone number. */
+void inferred_add_field(struct inferred *values, struct bytes text)
+{
+    struct bytes number = scalar_trimmed(text);
+    bool is_code = text.size > 1 && text.data[0] == '0' && isdigit(text.data[1]) != 0;
+    is_code |= text.size > 7 && text.data[0] == '+' && !memchr(text.data, '.', text.size);
+    if (!is_code && numeral_read(number, &(struct numeral){0})) {
+        see_number(values, number);
+    } else if (text.size > 0) {
+        see_string(values, text);
+    }
+}
+
+enum seen inferred_kind(const struct inferred *values)
+{
+    unsigned seen = values->seen;
+    bool is_unknown = seen == 0 || (seen == SEEN_ARRAY && values->element == NULL) ||
+                      (seen == SEEN_OBJECT && values->fields == NULL && !values->is_map);
+    return is_unknown                             ? SEEN_STRING
+           : (seen & ~(unsigned)SEEN_NUMBER) == 0 ? SEEN_NUMBER
+           : seen == (SEEN_DATE | SEEN_TIMESTAMP) ? SEEN_TIMESTAMP
+           : (seen & (seen - 1)) == 0             ? (enum seen)seen
+                                                  : SEEN_STRING;
+}
+
 /* NULL: there are too many, or no memory. */
-static struct shape *new_shape(struct infer *infer)
+static struct inferred *new_shape(struct infer *infer)
 {
     bool has_room = infer->shapes < COLUMNS_MAX;
     infer->shapes += has_room;
-    return has_room ? arena_take(&infer->arena, sizeof(struct shape)) : NULL;
+    return has_room ? arena_take(infer->arena, sizeof(struct inferred)) : NULL;
 }
 
 static bool can_name_column(struct bytes name)
@@ -124,17 +150,18 @@ static bool can_name_column(struct bytes name)
 }
 
 /* NULL: the member cannot be a field. */
-static struct shape *field_of(struct infer *infer, struct shape *parent, struct bytes name)
+static struct inferred *field_of(struct infer *infer, struct inferred *parent, struct bytes name)
 {
-    struct shape **link = &parent->fields;
-    while (*link != NULL && !names_match((*link)->name, name)) {
+    struct inferred **link = &parent->fields;
+    while (*link != NULL &&
+           !(infer->is_for_paths ? bytes_equal : names_match)((*link)->name, name)) {
         link = &(*link)->next;
     }
     if (*link == NULL && can_name_column(name) &&
-        (parent == &infer->root || parent->field_count < FIELDS_MAX)) {
+        (parent == &infer->root || infer->is_for_paths || parent->field_count < FIELDS_MAX)) {
         *link = new_shape(infer);
         if (*link != NULL) {
-            (*link)->name = arena_copy(&infer->arena, name);
+            (*link)->name = arena_copy(infer->arena, name);
             parent->field_count++;
         }
     }
@@ -143,17 +170,17 @@ static struct shape *field_of(struct infer *infer, struct shape *parent, struct 
 
 /* NOLINTBEGIN(misc-no-recursion): at most COLUMN_DEPTH_MAX deep */
 
-static void see_value(struct infer *infer, struct shape *shape, struct json_reader *json,
+static void see_value(struct infer *infer, struct inferred *shape, struct json_reader *json,
                       unsigned depth);
 
 /* Behind the opening brace. The text is known to be JSON, here and below. */
-static void see_members(struct infer *infer, struct shape *shape, struct json_reader *json,
+static void see_members(struct infer *infer, struct inferred *shape, struct json_reader *json,
                         unsigned depth)
 {
     struct scan_string raw;
     while (scan_name(json, &raw)) {
         struct bytes name;
-        struct shape *field =
+        struct inferred *field =
             scan_decode(json, &raw, &name) == STATUS_OK ? field_of(infer, shape, name) : NULL;
         shape->is_map |= field == NULL;
         infer->counts.left_out += field == NULL && shape == &infer->root;
@@ -164,7 +191,7 @@ static void see_members(struct infer *infer, struct shape *shape, struct json_re
 }
 
 /* With `shape` NULL the value is passed over. */
-static void see_value(struct infer *infer, struct shape *shape, struct json_reader *json,
+static void see_value(struct infer *infer, struct inferred *shape, struct json_reader *json,
                       unsigned depth)
 {
     bool can_nest = shape != NULL && depth < COLUMN_DEPTH_MAX;
@@ -179,10 +206,14 @@ static void see_value(struct infer *infer, struct shape *shape, struct json_read
             see_value(infer, shape->element, json, depth + 1);
         }
         (void)json_take(json, ']');
-    } else if (scan_value(json, &text) && shape != NULL && text.data[0] != 'n') {
+    } else if (scan_value(json, &text) && shape != NULL) {
         uint8_t first = text.data[0];
-        if (first == '"') {
-            see_string(shape, bytes_of(text.data + 1, text.size - 2));
+        if (first == 'n') {
+            shape->has_null = true;
+        } else if (first == '"') {
+            struct json_reader string = scan_of(text, json->arena);
+            struct bytes content;
+            see_string(shape, scan_text(&string, &content) == STATUS_OK ? content : text);
         } else if (first == 't' || first == 'f') {
             shape->seen |= SEEN_BOOLEAN;
         } else if (first == '{' || first == '[') {
@@ -213,7 +244,7 @@ enum status infer_add(struct infer *infer, struct bytes record)
         }
         record = bytes_of(record.data + size, record.size - size);
     }
-    return arena.failed || infer->arena.failed ? STATUS_NO_MEMORY : STATUS_OK;
+    return arena.failed || infer->arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
 /* ---- the text ---- */
@@ -243,7 +274,7 @@ static void put_name(struct writer *w, struct bytes name)
     put(w, is_plain ? "" : "`");
 }
 
-static void put_number_type(struct writer *w, const struct shape *shape)
+static void put_number_type(struct writer *w, const struct inferred *shape)
 {
     char text[COLUMN_TYPE_BYTES];
     if (shape->seen == SEEN_INTEGER && !shape->is_beyond_bigint) {
@@ -260,39 +291,38 @@ static void put_number_type(struct writer *w, const struct shape *shape)
     }
 }
 
-/* Values of several kinds, and those that were always null or empty, are strings. */
 /* NOLINTNEXTLINE(misc-no-recursion): at most COLUMN_DEPTH_MAX deep */
-static void put_type(struct writer *w, const struct shape *shape)
+static void put_type(struct writer *w, const struct inferred *shape)
 {
-    unsigned seen = shape->seen;
+    enum seen seen = inferred_kind(shape);
     if (seen == SEEN_OBJECT && shape->is_map) {
         put(w, "map<string,string>");
-    } else if (seen == SEEN_OBJECT && shape->fields != NULL) {
-        for (const struct shape *field = shape->fields; field != NULL; field = field->next) {
+    } else if (seen == SEEN_OBJECT) {
+        for (const struct inferred *field = shape->fields; field != NULL; field = field->next) {
             put(w, field == shape->fields ? "struct<" : ",");
             put_name(w, field->name);
             put(w, ":");
             put_type(w, field);
         }
         put(w, ">");
-    } else if (seen == SEEN_ARRAY && shape->element != NULL) {
+    } else if (seen == SEEN_ARRAY) {
         put(w, "array<");
         put_type(w, shape->element);
         put(w, ">");
-    } else if (seen != 0 && (seen & ~(unsigned)SEEN_NUMBER) == 0) {
+    } else if (seen == SEEN_NUMBER) {
         put_number_type(w, shape);
     } else {
-        put(w, seen == SEEN_BOOLEAN                              ? "boolean"
-               : seen == SEEN_DATE                               ? "date"
-               : (seen & ~(unsigned)SEEN_DATE) == SEEN_TIMESTAMP ? "timestamp"
-                                                                 : "string");
+        put(w, seen == SEEN_BOOLEAN     ? "boolean"
+               : seen == SEEN_DATE      ? "date"
+               : seen == SEEN_TIMESTAMP ? "timestamp"
+                                        : "string");
     }
 }
 
 enum status infer_write(const struct infer *infer, struct buf *out)
 {
     struct writer w = {.out = out};
-    for (const struct shape *field = infer->root.fields; field != NULL; field = field->next) {
+    for (const struct inferred *field = infer->root.fields; field != NULL; field = field->next) {
         put(&w, field == infer->root.fields ? "" : ", ");
         put_name(&w, field->name);
         put(&w, " ");

@@ -1,8 +1,37 @@
 /* Proposes columns for the records of a stream: the narrowest types that take all values it was
- * shown, as a text for columns_parse(). Pure; one thread at a time. */
+ * shown, as a text for columns_parse(), or as a tree from which SQL takes its own types. Pure; one thread at a time. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/arena.h"
+
+/* What kinds of values a member has had. */
+enum seen {
+    SEEN_BOOLEAN = 1,
+    SEEN_INTEGER = 2,
+    SEEN_FRACTION = 4,
+    SEEN_FLOATING = 8, /* with an exponent, or NaN or Infinity */
+    SEEN_DATE = 16,
+    SEEN_TIMESTAMP = 32,
+    SEEN_STRING = 64,
+    SEEN_ARRAY = 128,
+    SEEN_OBJECT = 256,
+    SEEN_NUMBER = SEEN_INTEGER | SEEN_FRACTION | SEEN_FLOATING,
+};
+
+/* The values of one member in all records. */
+struct inferred {
+    struct bytes name;
+    unsigned seen;
+    size_t whole_digits, fraction_digits;                        /* the most that a number had */
+    bool is_beyond_53_bits, is_beyond_bigint, is_beyond_64_bits; /* an integer was */
+    bool has_null;
+    bool has_other_text;   /* a string that is no ISO time with seconds */
+    bool is_beyond_double; /* a number has digits that a double would lose */
+    bool is_map;           /* its names are data rather than fields */
+    struct inferred *element;
+    struct inferred *fields, *next;
+    size_t field_count;
+};
 
 struct infer;
 
@@ -16,9 +45,18 @@ struct infer_counts {
 struct infer *infer_new(void);
 void infer_free(struct infer *infer); /* NULL is fine */
 
+/* For columns that are found by paths: it lives in the arena, tells names apart by their case, and takes no object for a map. NULL when out of memory. */
+struct infer *infer_paths(struct arena *arena);
+
 /* A record with any number of objects. NO_MEMORY. */
 NODISCARD enum status infer_add(struct infer *infer, struct bytes record);
 struct infer_counts infer_counts(const struct infer *infer);
+const struct inferred *infer_root(const struct infer *infer);
+
+/* A field of CSV. */
+void inferred_add_field(struct inferred *values, struct bytes text);
+/* What takes them all: SEEN_NUMBER, or one other kind. For values of several kinds, and those that were always null or empty, it is SEEN_STRING. */
+enum seen inferred_kind(const struct inferred *values);
 
 /* Appends the columns, in the order in which their members were met; nothing if there were none.
  * NO_MEMORY. */

@@ -70,8 +70,9 @@ static bool take_word(struct scan *scan, const char *word)
 static bool take_offset(struct scan *scan, struct iso_time *out)
 {
     (void)take_byte(scan, ' ');
-    if (scan->at == scan->end || take_byte(scan, 'Z') || take_byte(scan, 'z') ||
-        take_word(scan, "UTC") || take_word(scan, "GMT")) {
+    out->has_zone = scan->at < scan->end;
+    if (!out->has_zone || take_byte(scan, 'Z') || take_byte(scan, 'z') || take_word(scan, "UTC") ||
+        take_word(scan, "GMT")) {
         return true;
     }
     bool is_west = take_byte(scan, '-');

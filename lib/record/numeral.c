@@ -6,10 +6,13 @@ enum { DIGITS_MAX = 38, EXPONENT_MAX = 1000000000 };
 
 static struct bytes take_digits(struct bytes text, size_t *at, uint64_t *value)
 {
-    size_t from = *at;
-    while (*at < text.size && text.data[*at] >= '0' && text.data[*at] <= '9') {
-        *value = *value * 10 + (uint64_t)(text.data[(*at)++] - '0');
+    size_t from = *at, i = from;
+    uint64_t sum = *value;
+    for (unsigned digit; i < text.size && (digit = text.data[i] - (unsigned)'0') <= 9; i++) {
+        sum = sum * 10 + digit;
     }
+    *at = i;
+    *value = sum;
     return bytes_of(text.data + from, *at - from);
 }
 
@@ -35,6 +38,9 @@ bool numeral_read(struct bytes text, struct numeral *out)
     }
     out->whole = take_digits(text, &at, &out->digits);
     out->is_plain = out->whole.size == text.size;
+    if (out->is_plain) {
+        return true;
+    }
     if (take(text, &at, '.')) {
         out->fraction = take_digits(text, &at, &out->digits);
     }

@@ -1,5 +1,7 @@
 #include "lib/record/path.h"
 
+#include <ctype.h>
+
 #include "lib/record/numeral.h"
 
 /* ---- steps ---- */
@@ -54,7 +56,8 @@ static enum path_kind take_subscript(struct json_reader *text, struct path_step 
     int128 index = 0;
     bool is_whole = false;
     if (!numeral_read(step->name, &numeral) || !numeral_scale(&numeral, 0, &index, &is_whole)) {
-        return PATH_INVALID;
+        bool is_name = step->name.size > 0 && isalpha(step->name.data[0]) != 0;
+        return is_name ? PATH_BARE_NAME : PATH_INVALID;
     }
     step->index = index > INT32_MAX || index < INT32_MIN ? INT32_MAX : (int64_t)index;
     return is_whole ? PATH_INDEX : PATH_INVALID;
@@ -88,7 +91,7 @@ bool path_is_valid(struct bytes path)
     enum path_kind kind;
     do {
         kind = path_next(&steps).kind;
-    } while (steps.rest.size > 0 && kind != PATH_EVERY);
+    } while (steps.rest.size > 0 && (kind == PATH_MEMBER || kind == PATH_INDEX));
     return kind == PATH_MEMBER || kind == PATH_INDEX;
 }
 

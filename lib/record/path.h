@@ -11,7 +11,8 @@ enum path_kind {
     PATH_END,
     PATH_MEMBER,
     PATH_INDEX,
-    PATH_EVERY, /* [*], [0:] or [] */
+    PATH_EVERY,     /* [*], [0:] or [] */
+    PATH_BARE_NAME, /* [name], which only a search takes for a member */
     PATH_INVALID,
 };
 

@@ -28,6 +28,7 @@ struct reading {
     const char *at;
     int year, month, day, hour, minute, second, us;
     int offset_s; /* east of UTC */
+    bool has_zone;
     const char *why;
 };
 
@@ -190,6 +191,7 @@ static bool take_zone(struct reading *r)
         return (letters_at(r->at) < 2 && *r->at != '[') || reject(r, ambiguous_zone);
     }
     skip_zone_name(r);
+    r->has_zone = true;
     return true;
 }
 
@@ -289,7 +291,7 @@ static bool copy_text(struct bytes text, char out[TEXT_BYTES])
 
 /* .NET's /Date(1769940000000+0100)/, behind the parenthesis: milliseconds in UTC, and the offset of
  * the writer. */
-static const char *read_dotnet(struct reading *r, int64_t *out_local_us, int *out_offset_s)
+static const char *read_dotnet(struct reading *r, struct iso_time *out)
 {
     int64_t sign = take(r, "-") ? -1 : 1, ms = 0;
     size_t digits = digits_at(r->at);
@@ -302,19 +304,17 @@ static const char *read_dotnet(struct reading *r, int64_t *out_local_us, int *ou
     if (ms >= YEAR_10000_MS || (*r->at != ')' && !take_offset(r)) || strcmp(r->at, ")/") != 0) {
         return r->why;
     }
-    *out_local_us = sign * ms * 1000 + (int64_t)r->offset_s * SECOND_US;
-    *out_offset_s = r->offset_s;
+    *out = (struct iso_time){.local_us = sign * ms * 1000 + (int64_t)r->offset_s * SECOND_US,
+                             .offset_s = r->offset_s,
+                             .has_zone = true};
     return NULL;
 }
 
-static const char *read_text(struct bytes text, int64_t *out_local_us, int *out_offset_s)
+const char *times_read_text(struct bytes text, struct iso_time *out)
 {
     static const char dotnet[] = "/Date(";
     char copy[TEXT_BYTES];
-    struct iso_time iso;
-    if (times_read_iso(text, &iso) && iso.has_date && !iso.is_doubtful) {
-        *out_local_us = iso.local_us;
-        *out_offset_s = iso.offset_s;
+    if (times_read_iso(text, out) && out->has_date && !out->is_doubtful) {
         return NULL;
     }
     if (!copy_text(text, copy)) {
@@ -323,7 +323,7 @@ static const char *read_text(struct bytes text, int64_t *out_local_us, int *out_
     struct reading r = {.at = copy, .why = unknown};
     if (strncmp(copy, dotnet, sizeof(dotnet) - 1) == 0) {
         r.at += sizeof(dotnet) - 1;
-        return read_dotnet(&r, out_local_us, out_offset_s);
+        return read_dotnet(&r, out);
     }
     if (take_name(&r, date_weekday_names, 7) > 0) {
         (void)take(&r, ",");
@@ -339,8 +339,8 @@ static const char *read_text(struct bytes text, int64_t *out_local_us, int *out_
     if (!exists(&r)) {
         return no_such_time;
     }
-    *out_local_us = local_us(&r);
-    *out_offset_s = r.offset_s;
+    *out =
+        (struct iso_time){.local_us = local_us(&r), .offset_s = r.offset_s, .has_zone = r.has_zone};
     return NULL;
 }
 
@@ -398,10 +398,11 @@ static const char *read_unix(const struct numeral *n, int64_t *out_us)
 const char *times_read_timestamp(struct bytes text, bool is_quoted, int64_t *out_us)
 {
     struct numeral n;
-    if (!numeral_read(text, &n)) {
-        int offset_s = 0;
-        const char *why = read_text(text, out_us, &offset_s);
-        *out_us -= why == NULL ? (int64_t)offset_s * SECOND_US : 0;
+    bool has_year = text.size > 4 && text.data[4] == '-' && text.data[3] <= '9';
+    if (has_year || !numeral_read(text, &n)) {
+        struct iso_time parts;
+        const char *why = times_read_text(text, &parts);
+        *out_us = why == NULL ? parts.local_us - (int64_t)parts.offset_s * SECOND_US : 0;
         return why;
     }
     size_t digits = n.whole.size;
@@ -422,10 +423,11 @@ const char *times_read_local(struct bytes text, int64_t *out_us)
 {
     struct numeral n;
     int64_t us = 0;
-    int offset_s = 0;
     const char *why = NULL;
     if (!numeral_read(text, &n)) {
-        why = read_text(text, &us, &offset_s);
+        struct iso_time parts = {0};
+        why = times_read_text(text, &parts);
+        us = parts.local_us;
     } else if (spells_time(&n, &us)) {
         why = n.whole.size == 12 ? ambiguous_digits : NULL;
     } else { /* a small number may count days or seconds */
@@ -451,14 +453,19 @@ bool times_is_ambiguous_order(const char *why)
     return why == ambiguous_order;
 }
 
+bool times_is_unknown(const char *why)
+{
+    return why == unknown;
+}
+
 bool times_has_offset(struct bytes text, int64_t *out_us)
 {
-    int offset_s = 0;
-    if (read_text(text, out_us, &offset_s) != NULL) {
+    struct iso_time parts;
+    if (times_read_text(text, &parts) != NULL) {
         return false;
     }
-    *out_us -= (int64_t)offset_s * SECOND_US;
-    return offset_s != 0;
+    *out_us = parts.local_us - (int64_t)parts.offset_s * SECOND_US;
+    return parts.offset_s != 0;
 }
 
 /* ---- formats that a definition names ---- */

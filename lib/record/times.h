@@ -22,6 +22,8 @@ const char *times_read_formatted(const char *formats, struct bytes text, bool is
 
 /* Whether `why` says that the order of day and month is open, as in 01/02/2026. */
 bool times_is_ambiguous_order(const char *why);
+/* Whether it says only that the text is none of the spellings. */
+bool times_is_unknown(const char *why);
 
 /* Whether the text is a time with an offset other than 0. Then *out_us is that time. */
 bool times_has_offset(struct bytes text, int64_t *out_us);
@@ -32,17 +34,20 @@ const char *times_read_date(struct bytes text, int64_t *out_days);
 /* As times_read_date(), but with the time of day: microseconds in the zone that it is written in. */
 const char *times_read_local(struct bytes text, int64_t *out_us);
 
-/* ---- only the usual spellings, as SQL's literals and first rules have them ---- */
+/* ---- parts of those readers ---- */
 
 struct iso_time {
-    bool has_date, has_clock;
+    bool has_date, has_clock, has_zone;
     bool is_doubtful; /* such as 10:00.5 or +130: the readers above may reject it */
     int64_t local_us;
     int offset_s; /* east of UTC */
 };
 
-/* 2026-02-01 or 2026/2/1, a time of day with or without a zone, or both with a blank or T between. */
+/* 2026-02-01 or 2026/2/1, a time of day with or without a zone, or both with a blank or T between: all that SQL's literals and first rules take. */
 bool times_read_iso(struct bytes text, struct iso_time *out);
+
+/* Any spelling of times_read_timestamp() but a number. Sets local_us, offset_s and has_zone. */
+const char *times_read_text(struct bytes text, struct iso_time *out);
 
 /* Seconds, milliseconds, microseconds or nanoseconds since 1970, told apart by having 10, 13, 16 or
  * 19 digits before the point: the years 2001 to 2286. */

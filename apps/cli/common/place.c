@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "base/clock.h"
-#include "base/moment.h"
+#include "lib/record/moment.h"
 
 enum { SEQUENCE_DIGITS_MIN = 40 /* of 56; moments have 19 at most */ };
 

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 
 #include "base/clock.h"
-#include "base/moment.h"
+#include "lib/record/moment.h"
 
 const char *values_text(const struct values *values, const char *option)
 {

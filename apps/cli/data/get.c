@@ -172,7 +172,7 @@ static int print_records(struct get *get, const struct shard_get *shard)
     }
     int code = EXIT_CODE_OK;
     for (size_t i = 0; code == EXIT_CODE_OK && i < records->count && get->left > 0; i++) {
-        if (pick_wants(&get->pick, &records->records[i])) {
+        if (pick_wants(get->program, &get->pick, &records->records[i], &code)) {
             code = print_one(get, shard->id, &records->records[i]);
         }
     }

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "apps/cli/common/text.h"
@@ -36,45 +35,36 @@ enum status pick_open(struct pick *pick, const char *key, const char *pattern, c
     if (format != NULL && check_format(format, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
-    if (pattern != NULL) {
-        int code = regcomp(&pick->pattern, pattern, REG_EXTENDED | REG_NOSUB);
-        if (code != 0) {
-            char why[100];
-            (void)regerror(code, &pick->pattern, why, sizeof(why));
-            return error_set(error, STATUS_INVALID,
-                             "--match: '%.60s' is not a regular expression: %s", pattern, why);
-        }
-        pick->has_pattern = true;
-    }
-    return STATUS_OK;
+    struct error why;
+    enum status status =
+        pattern == NULL
+            ? STATUS_OK
+            : record_search_compile(&pick->search, bytes_of_string(pattern), SEARCH_THOROUGH, &why);
+    return status == STATUS_OK ? status
+                               : error_set(error, status, "--match '%.60s': %s", pattern, why.text);
 }
 
 void pick_close(struct pick *pick)
 {
-    if (pick->has_pattern) {
-        regfree(&pick->pattern);
-        pick->has_pattern = false;
-    }
+    record_search_release(&pick->search);
 }
 
-bool pick_wants(const struct pick *pick, const struct weir_read_record *record)
+bool pick_wants(const struct program *program, struct pick *pick,
+                const struct weir_read_record *record, int *code)
 {
     if (pick->key != NULL && (strlen(pick->key) != record->key_size ||
                               memcmp(pick->key, record->key, record->key_size) != 0)) {
         return false;
     }
-    if (!pick->has_pattern) {
-        return true;
+    enum status status =
+        record_search_test(&pick->search, bytes_of(record->data, record->data_size));
+    if (status == STATUS_LIMIT) {
+        *code = program_fail(
+            program, WEIR_LIMIT,
+            "--match: the expression backtracks too much on %zu bytes of data; simplify its repetitions",
+            record->data_size);
     }
-    regmatch_t all = {.rm_eo = (regoff_t)record->data_size}; /* data may have zero bytes */
-    const char *data = record->data == NULL ? "" : (const char *)record->data;
-    /* REG_STARTEND needs no terminator, but the sanitizers' regexec() reads up to one. */
-    char *copy = calloc(1, record->data_size + 1);
-    bool matches =
-        regexec(&pick->pattern, copy == NULL ? data : memcpy(copy, data, record->data_size), 1,
-                &all, REG_STARTEND) == 0;
-    free(copy);
-    return matches;
+    return status == STATUS_OK;
 }
 
 static enum status add_field(char field, const char *shard, const struct weir_read_record *record,

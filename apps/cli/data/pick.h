@@ -1,27 +1,28 @@
 /* Which records weir get shows, and how. */
 #pragma once
 
-#include <regex.h>
-
 #include <weir/reader.h>
 
+#include "apps/cli/common/program.h"
 #include "base/bytes.h"
 #include "base/status.h"
+#include "lib/record/search.h"
 
 struct pick {
-    const char *key; /* NULL: any */
-    bool has_pattern;
-    regex_t pattern; /* of the data */
+    const char *key;             /* NULL: any */
+    struct record_search search; /* of the data */
     const char *format;
 };
 
-/* `pattern` is an extended regular expression, `format` as pick_format() has it; each may be NULL.
+/* `pattern` is a regular expression, `format` as pick_format() has it; each may be NULL.
  * INVALID with a sentence. */
 NODISCARD enum status pick_open(struct pick *pick, const char *key, const char *pattern,
                                 const char *format, struct error *error);
 void pick_close(struct pick *pick);
 
-bool pick_wants(const struct pick *pick, const struct weir_read_record *record);
+/* False, too, if the pattern cannot be decided: then *code is set to the exit code of that error. */
+bool pick_wants(const struct program *program, struct pick *pick,
+                const struct weir_read_record *record, int *code);
 
 /* Appends the record: %k key, %v data, %s sequence number, %p shard, %t and %T when it arrived, as text
  * and in Unix milliseconds, %n bytes of its data, %% a percent sign; \n, \t, \r, \0, \\. NO_MEMORY. */

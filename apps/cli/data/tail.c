@@ -100,17 +100,19 @@ static int add_records(struct tail *tail, struct window *window, const struct we
                             : records->archive_error != NULL ? records->archive_error
                                                              : "no broker responded in time");
     }
-    for (size_t i = 0; i < records->count && records->records[i].position.offset < window->end;
+    int code = EXIT_CODE_OK;
+    for (size_t i = 0; code == EXIT_CODE_OK && i < records->count &&
+                       records->records[i].position.offset < window->end;
          i++) {
         const struct weir_read_record *record = &records->records[i];
         if (window->first.position.arrival_ms == 0) {
             window->first.position = record->position;
         }
-        if (pick_wants(tail->pick, record) && !add_copy(tail, record)) {
+        if (pick_wants(tail->program, tail->pick, record, &code) && !add_copy(tail, record)) {
             return program_fail(tail->program, WEIR_NO_MEMORY, "out of memory");
         }
     }
-    return EXIT_CODE_OK;
+    return code;
 }
 
 static int read_window(struct tail *tail, struct window *window)

@@ -7,7 +7,7 @@
 struct tail {
     const struct program *program;
     const struct weir_stream *stream; /* described with its leaders' offsets */
-    const struct pick *pick;
+    struct pick *pick;
     size_t wanted;
 
     /* The newest matching records of the shards read so far, oldest first; at most `wanted`. */

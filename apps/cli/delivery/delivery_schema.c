@@ -7,9 +7,9 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/json_reader.h"
-#include "base/moment.h"
 #include "lib/record/columns.h"
 #include "lib/record/infer.h"
+#include "lib/record/moment.h"
 
 enum { SAMPLE_RECORDS = 1000, SAMPLE_RECORDS_MAX = 1000000 };
 

@@ -8,8 +8,8 @@
 #include "apps/cli/iam/iam.h"
 #include "base/clock.h"
 #include "base/date.h"
-#include "base/moment.h"
 #include "lib/iam/rights/rights.h"
+#include "lib/record/moment.h"
 
 enum { ANSWER_MS = 10000, SHOWN = 20, DAYS = 30 };
 

@@ -21,21 +21,22 @@ struct scan {
     uint64_t visited, kept_since_ms;
 };
 
-static bool visit_page(struct scan *scan, const struct pick *pick,
-                       const struct weir_queue_view *page)
+static bool visit_page(struct scan *scan, struct pick *pick, const struct weir_queue_view *page,
+                       int *code)
 {
     const char *id = scan->query.message_id;
     scan->kept_since_ms = max_u64(scan->kept_since_ms, page->kept_since_ms);
-    for (size_t i = 0; i < page->message_count; i++) {
+    for (size_t i = 0; *code == EXIT_CODE_OK && i < page->message_count; i++) {
         const struct weir_queue_message *message = &page->messages[i];
         const struct weir_read_record body = {.data = message->body,
                                               .data_size = message->body_size};
-        if (pick_wants(pick, &body) && (id == NULL || strcasecmp(id, message->id) == 0) &&
+        if (pick_wants(scan->program, pick, &body, code) &&
+            (id == NULL || strcasecmp(id, message->id) == 0) &&
             (!scan->visit(scan, message) || ++scan->visited == scan->limit)) {
             return false;
         }
     }
-    return page->cursor_size > 0;
+    return *code == EXIT_CODE_OK && page->cursor_size > 0;
 }
 
 static int run_scan(struct scan *scan)
@@ -59,7 +60,7 @@ static int run_scan(struct scan *scan)
         }
         weir_queue_view_free(previous);
         previous = page;
-        more = page != NULL && visit_page(scan, &pick, page);
+        more = page != NULL && visit_page(scan, &pick, page, &code);
     }
     weir_queue_view_free(previous);
     pick_close(&pick);

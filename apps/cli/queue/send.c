@@ -12,8 +12,8 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/minmax.h"
-#include "base/moment.h"
 #include "base/random.h"
+#include "lib/record/moment.h"
 
 enum { ERRORS_SHOWN = 5, ID_PREFIX_MAX = 100, ATTRIBUTE_NAME_MAX = 256 };
 

@@ -105,11 +105,9 @@ static int print_columns(const struct program *program, struct sample *sample, s
     json_object_begin(&json, NULL);
     json_array_begin(&json, "columns");
     for (size_t i = 0; i < count; i++) {
-        char type[TYPE_TEXT_BYTES];
-        type_print(columns[i].type, type);
         json_object_begin(&json, NULL);
         json_text(&json, "name", columns[i].name);
-        json_string(&json, "type", type);
+        json_text(&json, "type", sample_declared_type(sample, i));
         json_object_end(&json);
     }
     json_array_end(&json);

@@ -3,18 +3,13 @@
 
 #include <weir/reader.h>
 
-#include "apps/console/request/condition.h"
 #include "apps/console/request/routes.h"
-
-enum { UNPACKED_BYTES_MAX = 10 * 1024 * 1024 };
+#include "lib/record/search.h"
 
 /* A zeroed struct accepts every record. */
 struct record_filter {
     struct bytes key; /* empty: any */
-    struct pattern *pattern;
-    struct json_condition condition;
-    struct buf plain;
-    struct arena scratch;
+    struct record_search search;
 };
 
 /* From the parameters key, match, path, op and value, which it borrows, as it does the arena. Release it
@@ -24,8 +19,7 @@ NODISCARD enum status record_filter_open(struct record_filter *filter, const str
 void record_filter_release(struct record_filter *filter);
 bool record_filter_is_empty(const struct record_filter *filter);
 
-/* Looks into gzip and behind JSON's \u escapes. OK: it matches. NOT_FOUND: it does not.
- * LIMIT: the expression is too expensive. */
+/* As record_search_test(). */
 NODISCARD enum status record_filter_test(struct record_filter *filter,
                                          const struct weir_read_record *record);
 

@@ -88,6 +88,12 @@ bool plan_unnest(struct planner *planner, const struct source *join, struct rela
                    "declare it ARRAY<type> or MAP<STRING, type>", "UNNEST needs an array or a map");
         return false;
     }
+    if (!type_is_json(array->type)) {
+        plan_warn(
+            planner->plan, join->right->array->place,
+            "write CAST(… AS ARRAY<type>), or declare the column as weir sql discover prints it",
+            "the elements of an undeclared array are text, in which 9 is more than 10");
+    }
     if (!relation_pipe(
             planner, rows,
             unnest_new(&planner->plan->arena, rows->width, array, join->join == JOIN_LEFT))) {

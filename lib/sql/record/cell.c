@@ -61,7 +61,8 @@ static bool read_number(struct type type, struct bytes text, union cell *out)
 
 bool record_means_null(struct type type, struct bytes text)
 {
-    return !type_has_bytes(type) && scalar_trimmed(text).size == 0;
+    return (text.size == 0 || text.data[0] <= ' ') && !type_has_bytes(type) &&
+           scalar_trimmed(text).size == 0;
 }
 
 bool record_read_cell(struct type type, struct bytes text, bool is_quoted, struct arena *arena,

@@ -1,182 +1,44 @@
 /* What columns a sample of records has. Later records will have longer texts and other numbers, so
  * each column gets the widest type of its kind. */
 #include "base/text.h"
+#include "lib/record/infer.h"
 #include "lib/sql/record/internal.h"
 
 enum { COLUMNS_MAX = 800, NESTED_MAX = 8, LINES_MAX = 200 };
 
-struct seen { /* of a member, or a field */
-    struct bytes name, path;
-    bool has_large; /* a whole number that a DOUBLE cannot hold */
-    bool has_number, has_fraction, has_time, has_boolean, has_other;
-    bool has_plain_text; /* that is no time */
-};
-
 struct sample {
     struct arena *arena;
-    struct seen columns[COLUMNS_MAX];
-    size_t count, json, csv;
-    struct bytes delimiter; /* of CSV */
+    struct infer *json;
+    struct inferred fields[COLUMNS_MAX]; /* of CSV */
+    size_t field_count;
+    struct bytes delimiter;
+    /* What sample_columns() has made of them: */
+    struct record_column columns[COLUMNS_MAX];
+    const struct inferred *values[COLUMNS_MAX];
+    size_t count;
 };
 
 struct sample *sample_new(struct arena *arena)
 {
     struct sample *sample = arena_take(arena, sizeof(*sample));
-    if (sample) {
-        sample->arena = arena;
+    if (!sample || !(sample->json = infer_paths(arena))) {
+        return NULL;
     }
+    sample->arena = arena;
     return sample;
 }
 
 /* ---- records ---- */
 
-static struct seen *seen_of(struct sample *sample, struct bytes name, struct bytes path)
-{
-    for (size_t i = 0; i < sample->count; i++) {
-        if (bytes_equal(sample->columns[i].path, path)) {
-            return &sample->columns[i];
-        }
-    }
-    if (sample->count == COLUMNS_MAX || !name.data) {
-        return NULL;
-    }
-    struct seen *seen = &sample->columns[sample->count++];
-    *seen = (struct seen){.name = arena_copy(sample->arena, name),
-                          .path = arena_copy(sample->arena, path)};
-    sample->count -= !seen->name.data;
-    return seen;
-}
-
-/* Of a whole number that is no BIGINT. */
-static bool fits_64_bits(struct bytes text)
-{
-    static const char largest[] = "18446744073709551615";
-    size_t size = sizeof(largest) - 1;
-    return text.data[0] != '-' &&
-           (text.size < size || (text.size == size && memcmp(text.data, largest, size) <= 0));
-}
-
-static void see_number(struct seen *seen, struct bytes text)
-{
-    const int64_t exact_max = INT64_C(1) << 53;
-    union cell value;
-    bool is_whole = !memchr(text.data, '.', text.size) && !memchr(text.data, 'e', text.size) &&
-                    !memchr(text.data, 'E', text.size);
-    bool is_bigint = is_whole && number_read(text, type_of(TYPE_BIGINT), &value) == CONVERT_OK;
-    seen->has_number = true;
-    /* An identifier, as a rule: as a DOUBLE it would equal its neighbours. */
-    seen->has_other |= is_whole && !is_bigint && !fits_64_bits(text);
-    seen->has_fraction |= !is_bigint;
-    seen->has_large |=
-        is_bigint ? value.integer > exact_max || value.integer < -exact_max : is_whole;
-}
-
-static void see_text(struct seen *seen, struct bytes text)
-{
-    int64_t ms;
-    bool is_time = text.size >= 19 && time_parse(TYPE_TIMESTAMP, text, &ms);
-    seen->has_time |= is_time;
-    seen->has_plain_text |= !is_time;
-}
-
-/* Letters, digits and _, no digit first, at most 100; what is left behind COL_ else. */
-static struct bytes good_name(struct sample *sample, struct bytes name)
-{
-    char plain[101];
-    size_t size = 0;
-    for (size_t i = 0; i < name.size && size < 96; i++) {
-        uint8_t c = name.data[i], lower = c | 0x20;
-        bool is_good = (lower >= 'a' && lower <= 'z') || (c >= '0' && c <= '9') || c == '_';
-        plain[size] = (char)c;
-        size += is_good;
-    }
-    if (size == 0) {
-        return arena_format(sample->arena, "COL_%zu", sample->count + 1);
-    }
-    bool is_same = size == name.size && !(plain[0] >= '0' && plain[0] <= '9');
-    return is_same ? name : arena_format(sample->arena, "COL_%.*s", (int)size, plain);
-}
-
-static bool see_value(struct seen *seen, struct json_reader *json)
-{
-    uint8_t first = json_peek(json);
-    const uint8_t *from = json->at;
-    struct bytes text = {0};
-    if ((first == '"' ? json_read_string(json, &text) : json_skip(json)) != STATUS_OK) {
-        return false;
-    }
-    if (!seen || first == 'n') {
-        return true;
-    }
-    if (first == '"') {
-        see_text(seen, text);
-    } else if (first == 't' || first == 'f') {
-        seen->has_boolean = true;
-    } else if (first == '[' || first == '{') {
-        seen->has_other = true;
-    } else {
-        see_number(seen, bytes_of(from, (size_t)(json->at - from)));
-    }
-    return true;
-}
-
-/* Members of objects within are columns, too; lists are text. `outer` is the object's name. */
-static bool see_object(struct sample *sample, struct json_reader *json, struct bytes outer,
-                       struct bytes path, unsigned depth)
-{
-    if (!json_take(json, '{')) {
-        return false;
-    }
-    if (json_take(json, '}')) {
-        return true;
-    }
-    do {
-        struct bytes member = {0};
-        if (json_read_name(json, &member) != STATUS_OK) {
-            return false;
-        }
-        bool is_plain =
-            !memchr(member.data, '.', member.size) && !memchr(member.data, '[', member.size);
-        const char *quote = is_plain ? "" : memchr(member.data, '\'', member.size) ? "\"" : "'";
-        struct bytes below =
-            arena_format(sample->arena, "%.*s%s%s%.*s%s%s", (int)path.size, (const char *)path.data,
-                         is_plain ? "." : "[", quote, (int)member.size, (const char *)member.data,
-                         quote, is_plain ? "" : "]");
-        struct bytes name = good_name(sample, member);
-        if (depth > 0) {
-            name = arena_format(sample->arena, "%.*s.%.*s", (int)outer.size,
-                                (const char *)outer.data, NAME_ARGUMENTS(name));
-        }
-        bool has_path = member.size > 0 && below.data && name.data;
-        bool is_good = has_path && json_peek(json) == '{' && depth < NESTED_MAX
-                           ? see_object(sample, json, name, below, depth + 1)
-                           : see_value(has_path ? seen_of(sample, name, below) : NULL, json);
-        if (!is_good) {
-            return false;
-        }
-    } while (json_take(json, ','));
-    return json_take(json, '}');
-}
-
 /* Objects one after another, or in an array. */
 static void see_json(struct sample *sample, struct json_reader *json)
 {
+    struct bytes object;
     (void)json_take(json, '[');
-    for (int i = 0;
-         i < LINES_MAX && see_object(sample, json, bytes_of("", 0), bytes_of_string("$"), 0); i++) {
-        sample->json++;
+    for (int i = 0; i < LINES_MAX && scan_value(json, &object); i++) {
+        sample->arena->failed |= infer_add(sample->json, object) != STATUS_OK;
         (void)json_take(json, ',');
     }
-}
-
-/* 007 is a code, whose zeros must stay, and +49301234 a telephone number. */
-static bool is_number(struct bytes text)
-{
-    union cell ignored;
-    bool is_code =
-        text.size > 1 && text.data[0] == '0' && text.data[1] >= '0' && text.data[1] <= '9';
-    is_code |= text.size > 7 && text.data[0] == '+' && !memchr(text.data, '.', text.size);
-    return !is_code && number_read(text, type_of(TYPE_DOUBLE), &ignored) == CONVERT_OK;
 }
 
 static void see_csv(struct sample *sample, struct bytes record)
@@ -187,12 +49,9 @@ static void see_csv(struct sample *sample, struct bytes record)
         for (size_t i = 0; !is_last; i++) {
             struct bytes text;
             (void)csv_next(&csv, &text, &is_last);
-            if (i == sample->count) {
-                struct bytes name = arena_format(sample->arena, "COL_%zu", i + 1);
-                (void)seen_of(sample, name, name);
-            }
-            if (i < sample->count && text.size > 0) {
-                (is_number(text) ? see_number : see_text)(&sample->columns[i], text);
+            if (i < COLUMNS_MAX) {
+                sample->field_count += i == sample->field_count;
+                inferred_add_field(&sample->fields[i], text);
             }
         }
     }
@@ -231,68 +90,118 @@ void sample_add(struct sample *sample, struct bytes record)
                                JSON_DEPTH_MAX};
     struct json_reader ahead = json;
     (void)json_take(&ahead, '[');
-    if (sample->csv == 0 && (json_peek(&ahead) == '{' || json_take(&ahead, ']'))) {
+    if (sample->field_count == 0 && (json_peek(&ahead) == '{' || json_take(&ahead, ']'))) {
         see_json(sample, &json);
         return;
     }
-    if (sample->json == 0 && sample->csv == 0) {
+    if (infer_counts(sample->json).objects == 0 && sample->field_count == 0) {
         sample->delimiter = delimiter_of(sample, record);
     }
-    if (sample->json == 0 && sample->delimiter.size > 0) {
-        sample->count = sample->csv++ == 0 ? 0 : sample->count; /* not those of broken JSON */
+    if (sample->delimiter.size > 0) {
         see_csv(sample, record);
     }
 }
 
 /* ---- columns ---- */
 
-static struct type type_of_seen(const struct seen *seen)
+/* Letters, digits and _, no digit first, at most 100; what is left behind COL_ else. */
+static struct bytes good_name(struct sample *sample, struct bytes name)
 {
-    struct type text = type_string();
-    if (seen->has_plain_text || seen->has_other ||
-        seen->has_time + seen->has_number + seen->has_boolean != 1) {
-        return text;
+    char plain[101];
+    size_t size = 0;
+    for (size_t i = 0; i < name.size && size < 96; i++) {
+        uint8_t c = name.data[i], lower = c | 0x20;
+        bool is_good = (lower >= 'a' && lower <= 'z') || (c >= '0' && c <= '9') || c == '_';
+        plain[size] = (char)c;
+        size += is_good;
     }
-    if (!seen->has_number) {
-        return type_of(seen->has_time ? TYPE_TIMESTAMP : TYPE_BOOLEAN);
+    if (size == 0) {
+        return arena_format(sample->arena, "COL_%zu", sample->count + 1);
     }
+    bool is_same = size == name.size && !(plain[0] >= '0' && plain[0] <= '9');
+    return is_same ? name : arena_format(sample->arena, "COL_%.*s", (int)size, plain);
+}
+
+/* Arrays and objects are text. */
+static struct type scalar_type(const struct inferred *values)
+{
+    enum seen kind = inferred_kind(values);
+    /* Beyond 64 bits it is an identifier, as a rule: as a DOUBLE it would equal its neighbours. */
+    if (kind != SEEN_NUMBER || values->is_beyond_64_bits) {
+        return kind == SEEN_BOOLEAN     ? type_of(TYPE_BOOLEAN)
+               : kind == SEEN_DATE      ? type_of(TYPE_DATE)
+               : kind == SEEN_TIMESTAMP ? type_of(TYPE_TIMESTAMP)
+                                        : type_string();
+    }
+    bool is_bigint = values->seen == SEEN_INTEGER && !values->is_beyond_bigint;
     /* Sums of a NUMBER would lose digits of such large ones. */
-    return type_of(seen->has_large == seen->has_fraction ? TYPE_NUMBER
-                   : seen->has_large                     ? TYPE_BIGINT
-                                                         : TYPE_DOUBLE);
+    return type_of(values->is_beyond_53_bits != is_bigint ? TYPE_NUMBER
+                   : is_bigint                            ? TYPE_BIGINT
+                                                          : TYPE_DOUBLE);
+}
+
+static void add_column(struct sample *sample, struct bytes name, struct bytes path,
+                       const struct inferred *values)
+{
+    size_t i = sample->count;
+    for (size_t k = 0; k < i && name.data; k++) {
+        if (bytes_equal(sample->columns[k].name, name)) {
+            name = arena_format(sample->arena, "%.*s_%zu", NAME_ARGUMENTS(name), i + 1);
+            k = (size_t)-1;
+        }
+    }
+    sample->columns[i] = (struct record_column){
+        .name = name,
+        .path = path,
+        .type = values->has_other_text ? type_string() : scalar_type(values)};
+    sample->values[sample->count++] = values;
+}
+
+/* Members of objects within are columns, too. `outer` is the object's name. */
+static void add_members(struct sample *sample, const struct inferred *object, struct bytes outer,
+                        struct bytes path, unsigned depth)
+{
+    for (const struct inferred *field = object->fields;
+         field && sample->count < COLUMNS_MAX && !sample->arena->failed; field = field->next) {
+        const char *member = (const char *)field->name.data;
+        bool is_plain = !strpbrk(member, ".[") && !strchr("'\"", *member);
+        const char *quote = is_plain ? "" : strchr(member, '\'') ? "\"" : "'";
+        struct bytes below =
+            arena_format(sample->arena, "%s%s%s%s%s%s", (const char *)path.data,
+                         is_plain ? "." : "[", quote, member, quote, is_plain ? "" : "]");
+        struct bytes name = good_name(sample, field->name);
+        if (depth > 0) {
+            name = arena_format(sample->arena, "%.*s.%.*s", (int)outer.size,
+                                (const char *)outer.data, NAME_ARGUMENTS(name));
+        }
+        if (field->seen != SEEN_OBJECT || field->has_null || depth == NESTED_MAX) {
+            add_column(sample, name, below, field);
+        }
+        if (depth < NESTED_MAX) {
+            add_members(sample, field, name, below, depth + 1);
+        }
+    }
 }
 
 size_t sample_columns(struct sample *sample, struct record_format *out_format,
                       struct record_column **out)
 {
-    *out_format = (struct record_format){.kind = sample->csv > 0 ? RECORD_CSV : RECORD_JSON};
-    out_format->delimiter = sample->csv > 0 ? sample->delimiter : bytes_of(NULL, 0);
-    size_t count = sample->count > 0 ? sample->count : 1;
-    struct record_column *columns = arena_take(sample->arena, count * sizeof(*columns));
-    *out = columns;
-    if (!columns) {
-        return 0;
+    *out_format = (struct record_format){.kind = sample->field_count > 0 ? RECORD_CSV : RECORD_JSON,
+                                         .delimiter = sample->delimiter};
+    *out = sample->columns;
+    sample->count = 0;
+    for (size_t i = 0; i < sample->field_count; i++) {
+        add_column(sample, arena_format(sample->arena, "COL_%zu", i + 1), bytes_of(NULL, 0),
+                   &sample->fields[i]);
     }
+    add_members(sample, infer_root(sample->json), bytes_of("", 0), bytes_of_string("$"), 0);
     if (sample->count == 0) { /* nothing fits: the record is a text */
-        columns[0] = (struct record_column){.name = bytes_of_string("RECORD"),
-                                            .type = type_of(TYPE_VARCHAR),
-                                            .path = bytes_of_string("$")};
-        return 1;
+        add_column(sample, bytes_of_string("RECORD"), bytes_of_string("$"), sample->fields);
     }
-    for (size_t i = 0; i < count; i++) {
-        const struct seen *seen = &sample->columns[i];
-        columns[i] = (struct record_column){.name = seen->name, .type = type_of_seen(seen)};
-        columns[i].path = sample->csv > 0 ? bytes_of(NULL, 0) : seen->path;
-        for (size_t k = 0; k < i; k++) {
-            if (bytes_equal(columns[k].name, columns[i].name)) {
-                columns[i].name =
-                    arena_format(sample->arena, "%.*s_%zu", NAME_ARGUMENTS(columns[i].name), i + 1);
-                k = (size_t)-1;
-            }
-        }
-    }
-    return count;
+    return sample->arena->failed ? 0 : sample->count;
 }
+
+/* ---- the declaration ---- */
 
 static void print(struct buf *out, struct bytes text)
 {
@@ -300,15 +209,47 @@ static void print(struct buf *out, struct bytes text)
                   "what is printed is cut when memory is short");
 }
 
-/* As a literal of SQL. */
-static void print_quoted(struct buf *out, const char *before, struct bytes text)
+/* As a literal or a name of SQL. */
+static void print_quoted(struct buf *out, const char *before, struct bytes text, uint8_t quote)
 {
     print(out, bytes_of_string(before));
-    print(out, bytes_of("'", 1));
+    print(out, bytes_of(&quote, 1));
     for (size_t i = 0; i < text.size; i++) {
-        print(out, text.data[i] == '\'' ? bytes_of("''", 2) : bytes_of(text.data + i, 1));
+        print(out, bytes_of(text.data + i, 1));
+        print(out, bytes_of(&quote, text.data[i] == quote));
     }
-    print(out, bytes_of("'", 1));
+    print(out, bytes_of(&quote, 1));
+}
+
+static void print_type(struct buf *out, const struct inferred *values)
+{
+    enum { FIELDS_MAX = 100 };
+    enum seen kind = inferred_kind(values);
+    char name[TYPE_TEXT_BYTES] = ">";
+    if (kind == SEEN_ARRAY) {
+        print(out, bytes_of_string("ARRAY<"));
+        print_type(out, values->element);
+    } else if (kind != SEEN_OBJECT) {
+        type_print(scalar_type(values), name);
+    } else if (values->is_map || values->field_count > FIELDS_MAX) {
+        print(out, bytes_of_string("MAP<VARCHAR, VARCHAR"));
+    } else {
+        for (const struct inferred *field = values->fields; field; field = field->next) {
+            print_quoted(out, field == values->fields ? "ROW<" : ", ", field->name, '"');
+            print(out, bytes_of(" ", 1));
+            print_type(out, field);
+        }
+    }
+    print(out, bytes_of_string(name));
+}
+
+struct bytes sample_declared_type(struct sample *sample, size_t column)
+{
+    struct buf text = {0};
+    print_type(&text, sample->values[column]);
+    struct bytes copy = arena_copy(sample->arena, buf_bytes(&text));
+    buf_release(&text);
+    return copy;
 }
 
 void sample_print(struct sample *sample, struct bytes input, struct bytes stream, struct buf *out)
@@ -319,20 +260,20 @@ void sample_print(struct sample *sample, struct bytes input, struct bytes stream
     print(out, arena_format(sample->arena, "CREATE OR REPLACE INPUT \"%.*s\" (\n",
                             NAME_ARGUMENTS(input)));
     for (size_t i = 0; i < count; i++) {
-        char type[TYPE_TEXT_BYTES];
-        type_print(columns[i].type, type);
-        print(out, arena_format(sample->arena, "    \"%s\" %s", (const char *)columns[i].name.data,
-                                type));
+        print_quoted(out, "    ", columns[i].name, '"');
+        print(out, bytes_of(" ", 1));
+        print_type(out, sample->values[i]);
         if (columns[i].path.size > 0) {
-            print_quoted(out, " MAPPING ", columns[i].path);
+            print_quoted(out, " MAPPING ", columns[i].path, '\'');
         }
         print(out, bytes_of_string(i + 1 < count ? ",\n" : "\n"));
     }
-    print_quoted(out, ") FROM STREAM ", stream);
+    print_quoted(out, ") FROM STREAM ", stream, '\'');
     print(out, bytes_of_string(format.kind == RECORD_CSV ? " FORMAT CSV" : " FORMAT JSON"));
     if (format.delimiter.size > 0 && format.delimiter.data[0] != ',') {
         print_quoted(out, " COLUMN DELIMITER ",
-                     format.delimiter.data[0] == '\t' ? bytes_of("\\t", 2) : format.delimiter);
+                     format.delimiter.data[0] == '\t' ? bytes_of("\\t", 2) : format.delimiter,
+                     '\'');
     }
     print(out, bytes_of_string(";\n"));
 }

@@ -344,11 +344,63 @@ static bool rewrite(struct rewriter *w, struct type from, struct type to)
     return is_read && w->out.out.size <= STRING_LENGTH_MAX;
 }
 
+/* ---- a shortcut for flat values that are canonical already ---- */
+
+static inline bool pass_sign(struct json_reader *json, uint8_t sign)
+{
+    return json->at < json->end && *json->at++ == sign;
+}
+
+/* Something must follow it. */
+static inline bool pass_scalar(struct json_reader *json, struct type type)
+{
+    size_t size = json->at < json->end && type.precision == 0 ? canonical_size(json, type) : 0;
+    json->at += size;
+    return size > 0 && json->at < json->end;
+}
+
+/* That of the field, or in a map a greater one than the last. */
+static bool pass_key(struct json_reader *json, const struct definition *field, struct bytes *last)
+{
+    struct bytes before = *last;
+    const uint8_t *from = json->at;
+    if (!pass_scalar(json, type_string())) {
+        return false;
+    }
+    *last = bytes_of(from + 1, (size_t)(json->at - from) - 2);
+    return pass_sign(json, ':') && (field ? bytes_equal(*last, field->spelling)
+                                          : !before.data || compare_texts(before, *last) < 0);
+}
+
+static bool pass_canonical(struct json_reader *json, const struct json_shape *shape)
+{
+    const struct definition *field = shape->fields;
+    struct bytes key = {0};
+    if (!pass_sign(json, shape->is_object ? '{' : '[') ||
+        (shape->is_object && !field && !type_is_text(shape->key))) {
+        return false;
+    }
+    do {
+        if ((shape->is_object && !pass_key(json, field, &key)) ||
+            !pass_scalar(json, field ? field->type : shape->element)) {
+            return false;
+        }
+        field = field ? field->next : NULL;
+    } while (pass_sign(json, ','));
+    return !field && json->at[-1] == (shape->is_object ? '}' : ']');
+}
+
 enum convert nested_read(const struct nested_conversion *conversion, struct json_reader *json,
                          struct bytes *out, struct nested_mismatch *mismatch)
 {
     struct rewriter w = {.shapes = conversion->shapes, .json = json, .mismatch = mismatch};
     const uint8_t *start = json->at;
+    if (conversion->from.kind == TYPE_NULL &&
+        pass_canonical(json, &w.shapes[conversion->to.precision])) {
+        *out = bytes_of(start, (size_t)(json->at - start));
+        return CONVERT_OK;
+    }
+    json->at = start;
     *mismatch = (struct nested_mismatch){0};
     bool is_read = rewrite(&w, conversion->from, conversion->to);
     bool is_long = w.out.out.size > STRING_LENGTH_MAX;

@@ -84,8 +84,10 @@ void record_write(struct record_writer *writer, const struct batch *batch, size_
 struct sample;
 struct sample *sample_new(struct arena *arena);
 void sample_add(struct sample *sample, struct bytes record);
-/* Columns with the widest types of their kinds. A nested member's name is its path: "user.id". */
+/* Columns with the widest types of their kinds. A nested member's name is its path: "user.id". Queries without a declaration rely on arrays, and all strings but ISO times, being text. */
 size_t sample_columns(struct sample *sample, struct record_format *out_format,
                       struct record_column **out);
+/* The type that is proposed for declaring one of those columns. */
+struct bytes sample_declared_type(struct sample *sample, size_t column);
 /* `CREATE OR REPLACE INPUT …`, to paste. */
 void sample_print(struct sample *sample, struct bytes input, struct bytes stream, struct buf *out);

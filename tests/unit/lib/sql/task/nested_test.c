@@ -53,6 +53,8 @@ TEST(a_value_has_one_text_however_it_was_written)
                         "[1,2,3,4,0,null,null],[1.5,100]");
     assert_string_equal(selected("r", "{`r`:{`Q`:`\\u0061\\/`,`card`:NaN,`p`:1}}{`r`:{}}{`r`:``}"),
                         "{`p`:1,`q`:`a/`}\n{`p`:null,`q`:null}\nNULL");
+    assert_string_equal(selected("r", "{`r`:{`p`:1,`q`:`a`,`z`:`card`}}{`r`:{`p`:1}}"),
+                        "{`p`:1,`q`:`a`}\n{`p`:1,`q`:null}");
     assert_string_equal(selected("r, r.p", "{`r`:{`p`:1,`P`:2,`q`:5}}"), "{`p`:1,`q`:`5`},1");
     assert_string_equal(selected("m", "{`m`:{`b`:1,`a`:2,`\\u0062`:3}}{`m`:[]}"),
                         "{`a`:2,`b`:3}\n{}");

@@ -12,7 +12,7 @@
  *     1h   -1h   1h30m ago   "2 days ago"           before now
  *     1766498400   1766498400.5   1766498400250     since 1970, by their magnitude seconds or less
  *
- * Without a zone it is the local one (TZ). INVALID with a sentence: no such day, or two readings, which
+ * and the other spellings of times.h. Without a zone it is the local one (TZ). INVALID with a sentence: no such day, or two readings, which
  * it has. Reads the zone's rules: any thread, but none while another one changes the environment. */
 NODISCARD enum status moment_read(const char *text, uint64_t now_ms, uint64_t *out_ms,
                                   struct error *error);

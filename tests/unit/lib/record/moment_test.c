@@ -1,4 +1,4 @@
-#include "base/moment.h"
+#include "lib/record/moment.h"
 
 #include <stdlib.h>
 #include <string.h>

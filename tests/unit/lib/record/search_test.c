@@ -1,0 +1,76 @@
+#include "lib/record/search.h"
+
+#include <regex.h>
+
+#include "base/cleanup.h"
+#include "tests/support/test.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static enum status searched(const char *pattern, const char *text, enum search_effort effort)
+{
+    AUTO(record_search_release) struct record_search search = {0};
+    enum status status = record_search_compile(&search, bytes_of_string(pattern), effort, NULL);
+    return status == STATUS_OK ? record_search_test(&search, bytes_of_string(text)) : status;
+}
+
+static void assert_search(const char *pattern, const char *text, enum status expected)
+{
+    if (searched(pattern, text, SEARCH_BOUNDED) != expected ||
+        searched(pattern, text, SEARCH_THOROUGH) != expected) {
+        fail_msg("%s in %s is not %d", pattern, text, (int)expected);
+    }
+}
+
+TEST(a_posix_expression_finds_what_regexec_finds)
+{
+    static const char *const patterns[] = {
+        "\\<cat\\>",    "\\<cat",        "cat\\>",   "\\`cat",  "cat\\'",   "[\\]",
+        "C:[\\]x[0-9]", "[\\/]x",        "^[^\\]+$", "[]a]",    "[^]a]",    "^a{,2}b",
+        "^a**b",        "^(a|c){1}{2}b", ":)",       "[[.-.]]", "[[=a=]]b", "[[:digit:]]+",
+        "(a)\\1",       "\\w+\\s\\w+",   "t.c",      "\\y",     "a||",      "\\{"};
+    static const char *const texts[] = {"",         "cat",    "a cat.", "concat", "cats",
+                                        "cat\ncat", "C:\\x1", "/x",     "b",      "aab",
+                                        "aaab",     ":)",     "x-y",    "]",      "{"};
+    for (size_t i = 0; i < COUNT(patterns); i++) {
+        regex_t posix;
+        assert_int_equal(regcomp(&posix, patterns[i], REG_EXTENDED | REG_NOSUB), 0);
+        for (size_t k = 0; k < COUNT(texts); k++) {
+            bool is_found = regexec(&posix, texts[k], 0, NULL, 0) == 0;
+            assert_search(patterns[i], texts[k], is_found ? STATUS_OK : STATUS_NOT_FOUND);
+        }
+        regfree(&posix);
+    }
+}
+
+TEST(the_forms_of_perl_keep_their_meaning)
+{
+    static const struct {
+        const char *pattern, *with, *without;
+    } cases[] = {
+        {"order-\\d+", "order-17", "order-d"},
+        {"(?i)^error", "ERROR", "no error"},
+        {"^[\\w\\-.]+$", "a-b.c", "a b"},
+        {"\\[[^\\]]*\\]x", "[a]x", "[a]b]x"},
+        {"^[\\[\\]]+$", "[]", "a"},
+        {"\\</b\\>", "a </b> c", "b"},
+        {"\\Q[a)**\\E", "[a)**", "a"},
+        {"^\\x{41}{2}$", "AA", "A"},
+        {"a.+?b(?!c)", "axb", "axbc"},
+        {"a/b", "a\\/b", "ab"},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        assert_search(cases[i].pattern, cases[i].with, STATUS_OK);
+        assert_search(cases[i].pattern, cases[i].without, STATUS_NOT_FOUND);
+    }
+    assert_search("(", "", STATUS_INVALID);
+    assert_search("[a\\", "", STATUS_INVALID);
+}
+
+TEST(a_command_decides_a_posix_expression_that_backtracks)
+{
+    const char *text = "11111111111111111111111111111111111111111111111111! 1";
+    assert_int_equal(searched("([0-9]+)+$", text, SEARCH_BOUNDED), STATUS_LIMIT);
+    assert_int_equal(searched("([0-9]+)+$", text, SEARCH_THOROUGH), STATUS_OK);
+    assert_int_equal(searched("(\\d+)+$", text, SEARCH_THOROUGH), STATUS_LIMIT);
+}
