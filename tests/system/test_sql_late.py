@@ -169,8 +169,8 @@ def test_interval_joins(replay):
 @main
 def test_window_after_a_join(replay):
     late = {(a, b) for a, b in PAIRS if a.t - a.t % 10 + 10 + 9 <= max(a, b).watermark}
-    counts = collections.Counter(stamp(a.t - a.t % 10) for a, b in PAIRS if (a, b) not in late)
-    check(replay(f"SELECT TUMBLE_START(a.t, {seconds(10)}), COUNT(*) FROM {JOIN.format('')} GROUP BY TUMBLE(a.t, {seconds(10)})"),
+    counts = collections.Counter(stamp(a.t - a.t % 10 + 10) for a, b in PAIRS if (a, b) not in late)
+    check(replay(f"SELECT ROWTIME, COUNT(*) FROM {JOIN.format('')} GROUP BY TUMBLE(a.t, {seconds(10)})"),
           list(counts.items()), len(ROWS) - len(JOINED) + len({max(pair) for pair in late}))
 
 

@@ -21,7 +21,7 @@ struct hop {
     int64_t next_end;            /* of all windows that have rows */
     struct state *states;        /* of the pane's group that is being merged */
     struct overlap overlap;
-    int64_t restored_end; /* of the last restored window with members of its own, or INT64_MIN */
+    int64_t unshared_end; /* of the last window with members of its own, or INT64_MIN */
 };
 
 /* Into the window of the map's key. */
@@ -103,7 +103,7 @@ static void enter_pane(struct hop *hop, int64_t time)
 static bool shares_members(const struct hop *hop, int64_t end)
 {
     return hop->aggregation.has_members && hop->op.flow->rules >= SQL_RULES_2 &&
-           end > hop->restored_end;
+           end > hop->unshared_end;
 }
 
 /* The map's key is completed with the row's. */
@@ -184,7 +184,8 @@ static void hop_persist(struct op *op, struct archive *archive)
     archive_integer(archive, &hop->first_end);
     archive_integer(archive, &hop->last_end);
     archive_integer(archive, &hop->next_end);
-    if (!archive_restores(archive) || !hop->aggregation.has_members) {
+    if (!archive_restores(archive) || !hop->aggregation.has_members ||
+        hop->unshared_end == TIME_NEVER) {
         return;
     }
     for (bool has_more = map_first(&hop->windows); has_more; has_more = map_next(&hop->windows)) {
@@ -193,7 +194,7 @@ static void hop_persist(struct op *op, struct archive *archive)
         if (hop->aggregation.group.mark == SHARES_MEMBERS) {
             break;
         }
-        hop->restored_end = key_decode_integer(&key);
+        hop->unshared_end = key_decode_integer(&key);
     }
 }
 
@@ -241,7 +242,12 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
     hop->op.waits_for_time = true;
     hop->window = *window;
     hop->next_end = TIME_NEVER;
-    hop->restored_end = INT64_MIN;
+    hop->unshared_end = INT64_MIN;
+    for (size_t i = 0; i < count; i++) { /* its value depends on where the window starts */
+        if (aggregates[i].kind == AGGREGATE_LAST && aggregates[i].distinct) {
+            hop->unshared_end = TIME_NEVER;
+        }
+    }
     hop->states = arena_take(arena, (count + 1) * sizeof(struct state));
     return hop->states ? &hop->op : NULL;
 }

@@ -19,7 +19,7 @@ void overlap_release(struct overlap *o)
     buf_release(&o->value.buf);
 }
 
-/* DISTINCT has no effect on an aggregate that chooses one value. */
+/* DISTINCT has no effect on MIN, MAX and FIRST_VALUE. */
 static bool is_shared(const struct aggregation *g, const struct aggregate *a)
 {
     return members_decide(g, a) ||

@@ -13,6 +13,7 @@ struct windowing {
     struct planner *planner;
     const struct time_window *window;
     int64_t shift_ms;
+    bool is_delayed;           /* by delay_by() */
     const struct binder *rows; /* whose columns hide the names of bounds; NULL: none do */
 };
 
@@ -120,6 +121,7 @@ static bool find_shift(struct windowing *w, struct relation *rows)
                : !sort_by(&binder, time, offset.high_ms - offset.low_ms, rows)) {
         return false;
     }
+    w->is_delayed = delays;
     rows->feed->time_sum = node_checksum(w->planner, 0, time);
     for (size_t i = 0; i < rows->count; i++) {
         column_set_offset(w->planner, &rows->columns[i], (struct time_offset){0});
@@ -225,6 +227,11 @@ static struct node *rewritten(const struct windowing *w, struct node *node)
         }
         value->spelling = node->spelling;
         return value;
+    }
+    if (w->is_delayed && node->kind == NODE_NAME && is_among(node->name, " ROWTIME ")) {
+        struct node *end = result_bound(w, BOUND_END, node->place);
+        end->spelling = node->spelling;
+        return end;
     }
     size_t count = node->arguments.count;
     struct node **list = count > 0 ? plan_take(w->planner, count * sizeof(struct node *)) : NULL;
