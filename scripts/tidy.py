@@ -64,7 +64,7 @@ LAYERS = {
     "broker/gateway/keys": "lib/aws proto/schema",
     "broker/gateway": "lib/analytics lib/access lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
                       "broker/stream/api broker/queue/catalog broker/queue/router broker/stream/history broker/stream/shard broker/gateway/keys "
-                      "broker/stream/route",
+                      "broker/stream/route lib/delivery/spec",
     # The AWS services. None uses another.
     "broker/gateway/*": "lib/access lib/analytics lib/aws lib/topics lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* broker/stream/api "
                         "broker/queue/catalog broker/queue/router broker/gateway broker/stream/history broker/stream/shard broker/gateway/keys lib/gzip "

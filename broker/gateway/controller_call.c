@@ -4,6 +4,7 @@
 #include "base/random.h"
 #include "broker/gateway/private.h"
 #include "lib/analytics/worker_request.h"
+#include "lib/delivery/spec/target.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/metadata.pb-c.h"
 #include "proto/schema/queue_rows.pb-c.h"
@@ -114,6 +115,8 @@ static bool is_lookup(const struct controller_call *call)
     }
     const Weir__DefinitionControl *control = (const Weir__DefinitionControl *)call->message;
     return control->action == DEFINITION_ACTION(GET) ||
+           (control->action == DEFINITION_ACTION(LIST) &&
+            strcmp(control->definition->kind, TARGET_KIND) == 0) ||
            (strcmp(control->definition->kind, WORKER_REQUEST_KIND) == 0 &&
             (call->r->undecided & 1U << ACCESS_OWN) == 0);
 }

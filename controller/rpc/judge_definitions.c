@@ -7,6 +7,7 @@
 #include "base/stream_name.h"
 #include "controller/context/definitions.h"
 #include "controller/rpc/judgment.h"
+#include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
@@ -177,13 +178,21 @@ static bool allows_moving_archive(const struct asking *a, bool moves)
                : judge_no_more(a->j, ACCESS_AFFECTED);
 }
 
+/* A target with patterns gets the records of other users, who never name it. */
+static bool allows_patterns(const struct asking *a, const struct target *target, bool is_changed)
+{
+    return !is_changed || !target_has_patterns(target) ||
+           judge_rule(a->j, ACCESS_weir_OperateCluster, access_cluster);
+}
+
 static bool allows_target(const struct asking *a, bool is_update)
 {
     const struct target *target = read_target(a, a->body.size > 0 ? a->body : a->stored);
     bool moves =
         is_update && a->stored.size > 0 && a->body.size > 0 && !bytes_equal(a->body, a->stored);
     return target != NULL && allows_using(a, target->role) && (!moves || replaces_secrets(a)) &&
-           allows_receiving(a, target->type) && allows_moving_archive(a, moves);
+           allows_receiving(a, target->type) && allows_moving_archive(a, moves) &&
+           allows_patterns(a, target, moves || !is_update);
 }
 
 /* ---- SQL applications ---- */

@@ -67,7 +67,11 @@ bool s3_uses_path_style(const struct target *target, const char *bucket)
     char name[HOST_BYTES];
     struct in_addr address;
     (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(host, ":/"), host);
-    return target->path_style || name[0] == '[' || inet_pton(AF_INET, name, &address) == 1 ||
+    /* Users name buckets, and any other character could end the host's name early. */
+    static const char in_hosts[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    return target->path_style || bucket[strspn(bucket, in_hosts)] != '\0' || name[0] == '[' ||
+           inet_pton(AF_INET, name, &address) == 1 ||
            (strncmp(target->url, "https://", 8) == 0 && strchr(bucket, '.') != NULL);
 }
 

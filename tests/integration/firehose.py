@@ -192,7 +192,7 @@ def expressions(rig):
 def refusals(rig):
     f, config = rig.firehose, rig.config
     refused("ResourceNotFoundException", "not found", f.put_record, DeliveryStreamName="nobody", Record={"Data": b"x"})
-    refused("InvalidArgumentException", "assume role", f.create_delivery_stream, DeliveryStreamName="x",
+    refused("InvalidArgumentException", "No target stands for the role", f.create_delivery_stream, DeliveryStreamName="x",
             ExtendedS3DestinationConfiguration=config(RoleARN=f"arn:aws:iam::{ACCOUNT}:role/nobody"))
     refused("InvalidArgumentException", "ErrorOutputPrefix cannot be null", f.create_delivery_stream, DeliveryStreamName="x",
             ExtendedS3DestinationConfiguration=config(Prefix="!{timestamp:yyyy}/"))

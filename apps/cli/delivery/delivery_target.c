@@ -129,6 +129,20 @@ static enum status take_endpoint(const struct program *program, enum target_type
     return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
 }
 
+static enum status take_patterns(const struct program *program, struct target *out,
+                                 struct error *error)
+{
+    static const char *const options[] = {"--roles", "--buckets", "--functions"};
+    char *const lists[] = {out->roles, out->buckets, out->functions};
+    struct values values = {.program = program};
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists) && status == STATUS_OK; i++) {
+        status = take_text(values_text(&values, options[i]), options[i], lists[i],
+                           TARGET_PATH_BYTES, error);
+    }
+    return status;
+}
+
 static enum status take_target(const struct program *program, struct target *out,
                                struct error *error)
 {
@@ -158,6 +172,7 @@ static enum status take_target(const struct program *program, struct target *out
             ? take_text(given->folder, "--folder", out->path, sizeof(out->path), error)
         : type == TARGET_S3 ? take_store(program, out, error)
                             : take_endpoint(program, type, all[which].url, out, error);
+    status = status == STATUS_OK ? take_patterns(program, out, error) : status;
     status = status == STATUS_OK ? target_check(out, error) : status;
     return status == STATUS_OK ? target_check_usable(out, error) : status;
 }
@@ -228,11 +243,12 @@ int run_delivery_target_delete(struct program *program, const char *const *words
 
 static int print_targets(const struct program *program, const struct weir_definitions *list)
 {
-    static const char *const headings[] = {"NAME", "WHERE", "REGION", "USER"};
+    static const char *const headings[] = {"NAME", "WHERE", "REGION",
+                                           "USER", "ROLES", "BUCKETS OR FUNCTIONS"};
     struct json json = {0};
     struct table table;
     struct error why;
-    table_init(&table, headings, 4);
+    table_init(&table, headings, sizeof(headings) / sizeof(*headings));
     json_object_begin(&json, NULL);
     json_array_begin(&json, "targets");
     for (size_t i = 0; i < list->count; i++) {
@@ -251,6 +267,8 @@ static int print_targets(const struct program *program, const struct weir_defini
         table_add(&table, TABLE_PLAIN, "%s", target.region);
         table_add(&table, TABLE_PLAIN, "%s",
                   target.worker_credentials ? "(the workers')" : target.access_key);
+        table_add(&table, TABLE_PLAIN, "%s", target.roles);
+        table_add(&table, TABLE_PLAIN, "%s%s", target.buckets, target.functions);
     }
     json_array_end(&json);
     json_object_end(&json);

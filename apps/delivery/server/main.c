@@ -73,7 +73,7 @@ static enum status probe(void *context, const char *resource, struct error *erro
 
 static bool find_target(void *context, const char *name, struct target *out)
 {
-    struct place *place = place_find(context, false, name);
+    struct place *place = place_choose_function(context, name);
     if (place == NULL) {
         return false;
     }

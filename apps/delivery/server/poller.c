@@ -83,11 +83,12 @@ static bool follows_failure(const struct outcome *outcome, size_t index)
 static bool call_function(struct poller *poller, struct sink *sink, struct lambda_event *event,
                           const char *const *ids, bool *failed)
 {
-    const char *name = poller->plan->spec.target;
+    const struct spec *spec = &poller->plan->spec;
     struct error error;
-    struct place *place = place_find(poller->delivery->worker, false, name);
+    struct place *place = place_find_bound(poller->delivery->worker, false, spec->target,
+                                           spec->function_name, &error);
     enum status status = place == NULL
-                             ? error_set(&error, STATUS_NOT_FOUND, "there is no target %s", name)
+                             ? STATUS_NOT_FOUND
                              : sink_invoke(sink, &place->target, event, ids, failed, &error);
     if (place != NULL) {
         trial_note_response(poller->delivery, sink, false);

@@ -142,10 +142,6 @@ struct place *place_of(const struct sending *s, enum place_role role, struct err
                         "records cannot be processed, and no --backup is configured");
         return NULL;
     }
-    struct place *place =
-        place_find(s->transfer->worker, role == PLACE_MAIN && spec->own_target, name);
-    if (place == NULL) {
-        (void)error_set(error, STATUS_NOT_FOUND, "there is no target %s", name);
-    }
-    return place;
+    return place_find_bound(s->transfer->worker, role == PLACE_MAIN && spec->own_target, name,
+                            spec->function_name, error);
 }

@@ -5,6 +5,7 @@
 
 #include "apps/delivery/server/worker.h"
 #include "base/trace.h"
+#include "lib/delivery/spec/match.h"
 
 struct place *place_keep(struct place *place)
 {
@@ -35,6 +36,55 @@ struct place *place_find(struct worker *worker, bool is_own, const char *name)
     }
     (void)pthread_mutex_unlock(&worker->lock);
     return found;
+}
+
+struct place *place_find_bound(struct worker *worker, bool is_own, const char *name,
+                               const char *function, struct error *error)
+{
+    struct place *shared = place_find(worker, is_own, name);
+    if (shared == NULL) {
+        (void)error_set(error, STATUS_NOT_FOUND, "there is no target %s", name);
+        return NULL;
+    }
+    if (shared->target.type != TARGET_FUNCTION ||
+        (function[0] == '\0' && !target_has_patterns(&shared->target))) {
+        return shared;
+    }
+    struct place *bound = calloc(1, sizeof(*bound));
+    if (bound == NULL) {
+        (void)error_set(error, STATUS_NO_MEMORY, "out of memory");
+    } else {
+        atomic_init(&bound->references, 1);
+        memcpy(bound->name, shared->name, sizeof(bound->name));
+        bound->definition = shared->definition;
+        bound->changed_ms = shared->changed_ms;
+        bound->target = shared->target;
+        if (!target_bind_function(&bound->target, name, function[0] == '\0' ? name : function)) {
+            (void)error_set(error, STATUS_NOT_FOUND, "the --functions of target %s do not match %s",
+                            name, function);
+            place_drop(bound);
+            bound = NULL;
+        }
+    }
+    place_drop(shared);
+    return bound;
+}
+
+struct place *place_choose_function(struct worker *worker, const char *function)
+{
+    struct target_choice choice = {0};
+    char name[SPEC_NAME_BYTES];
+    (void)pthread_mutex_lock(&worker->lock);
+    LIST_FOR_EACH (node, &worker->places) {
+        const struct place *place = CONTAINER_OF(node, struct place, node);
+        if (!place->is_own) {
+            target_consider(&place->target, place->name, (struct target_query){.name = function},
+                            &choice);
+        }
+    }
+    (void)snprintf(name, sizeof(name), "%s", choice.name == NULL ? "" : choice.name);
+    (void)pthread_mutex_unlock(&worker->lock);
+    return place_find_bound(worker, false, name, function, &(struct error){0});
 }
 
 /* Who is to sign for a search service is another target, which an administrator has made. */

@@ -99,7 +99,9 @@ static enum status try_backup(const struct trying *t, enum target_type main, str
 
 static enum status try_function(const struct trying *t, struct error *error)
 {
-    struct place *place = place_find(t->worker, false, t->plan->spec.function);
+    const struct spec *spec = &t->plan->spec;
+    struct place *place =
+        place_find_bound(t->worker, false, spec->function, spec->function_name, error);
     enum status status = place == NULL
                              ? error_set(error, STATUS_NOT_FOUND, "its function does not exist")
                              : try_sink(t, place, error);
@@ -110,7 +112,8 @@ static enum status try_function(const struct trying *t, struct error *error)
 static enum status try_plan(const struct trying *t, struct error *error)
 {
     const struct spec *spec = &t->plan->spec;
-    struct place *place = place_find(t->worker, spec->own_target, spec->target);
+    struct place *place =
+        place_find_bound(t->worker, spec->own_target, spec->target, spec->function_name, error);
     if (place == NULL) {
         return error_set(error, STATUS_NOT_FOUND, "its target does not exist");
     }

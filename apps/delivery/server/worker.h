@@ -90,6 +90,12 @@ struct place *place_keep(struct place *place);
 void place_drop(struct place *place);
 /* Kept for the caller. NULL: there is none. */
 struct place *place_find(struct worker *worker, bool is_own, const char *name);
+/* The same for a target that may stand for several functions: it has the URL of `function` ("": of
+ * its own name). NULL with an error: there is none, or not for that function. */
+struct place *place_find_bound(struct worker *worker, bool is_own, const char *name,
+                               const char *function, struct error *error);
+/* The same for whichever target fits the function best. */
+struct place *place_choose_function(struct worker *worker, const char *function);
 /* Fetches the targets that have changed. Blocks. False: not all are known. */
 bool targets_refresh(struct worker *worker);
 void targets_release(struct worker *worker);

@@ -249,23 +249,6 @@ static bool authorize_source(struct call *call, bool is_direct)
            gateway_authorize(call->r, ACCESS_SOURCE, gateway_stream(call->r, call->spec.source));
 }
 
-static bool authorize_targets(struct call *call)
-{
-    struct gateway_request *r = call->r;
-    const struct spec *spec = &call->spec;
-    if (call->kind != DESTINATION_REDSHIFT) {
-        gateway_skip_role(r, ACCESS_STAGING);
-    } else if (!gateway_authorize(r, ACCESS_STAGING,
-                                  gateway_resource(r, ARN_ROLE, spec->backup, NULL))) {
-        return false;
-    }
-    return gateway_authorize_target(r, spec->own_target ? call->config.own.role : spec->target) &&
-           gateway_authorize_target(r, spec->backup) &&
-           (spec->function[0] == '\0' ||
-            gateway_authorize(r, ACCESS_TARGET,
-                              gateway_resource(r, ARN_TARGET, spec->function, NULL)));
-}
-
 /* call->merged is the destination's whole configuration. */
 static void configure(struct call *call)
 {
@@ -278,7 +261,7 @@ static void configure(struct call *call)
     (void)snprintf(call->spec.target, sizeof(call->spec.target), "%s", call->name); /* its own */
     if (config_read(call->kind, call->merged, &call->config, &error) != STATUS_OK) {
         call_refuse(call, INVALID_ARGUMENT, "%s", error.text);
-    } else if (authorize_targets(call)) {
+    } else {
         firehose_prepare(call, prepared);
     }
 }

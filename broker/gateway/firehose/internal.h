@@ -129,7 +129,7 @@ enum destination destination_named(struct bytes name);
 
 /* ---- prepare.c ---- */
 
-/* Makes sure of all that call->spec and call->config name; then `ready`. */
+/* Finds and authorizes all that call->spec and call->config name; then `ready`. */
 void firehose_prepare(struct call *call, void (*ready)(struct call *call));
 
 /* ---- describe.c ---- */

@@ -6,9 +6,10 @@
 
 #include "base/cleanup.h"
 #include "broker/gateway/firehose/internal.h"
+#include "broker/gateway/targets.h"
 #include "lib/delivery/spec/usable.h"
 
-enum step { NAME, TARGET, BACKUP, FUNCTION, SCHEMA, FIND_OWN, STORE_OWN, READY };
+enum step { NAME, TARGET, BACKUP, SCHEMA, FIND_OWN, STORE_OWN, READY };
 
 /* The definition that a step looks for; NULL: there is none to look for. */
 static const char *name_of(const struct call *call, enum step step)
@@ -17,7 +18,6 @@ static const char *name_of(const struct call *call, enum step step)
     const char *name = step == NAME       ? (call->is_update ? "" : call->name)
                        : step == TARGET   ? (spec->own_target ? "" : spec->target)
                        : step == BACKUP   ? spec->backup
-                       : step == FUNCTION ? spec->function
                        : step == SCHEMA   ? call->config.schema
                        : spec->own_target ? call->name
                                           : "";
@@ -32,16 +32,10 @@ static void refuse_missing(struct call *call, enum step step, const char *name)
         call_refuse(call, INVALID_ARGUMENT,
                     "The schema %s is not there: weirctl delivery schema create %s --columns '...'",
                     name, name);
-    } else if (step == FUNCTION) {
-        call_refuse(
-            call, INVALID_ARGUMENT,
-            "The function %s is not there: weirctl delivery target create %s --function URL", name,
-            name);
     } else {
         call_refuse(call, INVALID_ARGUMENT,
-                    "Firehose is unable to assume role %s. Please check the role provided. (Here a "
-                    "role is a target: weirctl delivery target create %s ...)",
-                    name, name);
+                    "The target %s is not there: weirctl delivery target create %s ...", name,
+                    name);
     }
 }
 
@@ -154,9 +148,64 @@ static void go(struct call *call)
     gateway_try_controller(call->r, RPC_DEFINITION_CONTROL, &call->look.base, answered);
 }
 
+/* ---- first of all: which targets, and whether the caller may use them ---- */
+
+static bool authorize_targets(struct call *call)
+{
+    struct gateway_request *r = call->r;
+    const struct spec *spec = &call->spec;
+    if (call->kind != DESTINATION_REDSHIFT) {
+        gateway_skip_role(r, ACCESS_STAGING);
+    } else if (!gateway_authorize(r, ACCESS_STAGING,
+                                  gateway_resource(r, ARN_ROLE, spec->backup, NULL))) {
+        return false;
+    }
+    return gateway_authorize_target(r, spec->own_target ? call->config.own.role : spec->target) &&
+           gateway_authorize_target(r, spec->backup) &&
+           (spec->function[0] == '\0' ||
+            gateway_authorize(r, ACCESS_TARGET,
+                              gateway_resource(r, ARN_TARGET, spec->function, NULL)));
+}
+
+/* Replaces a role with its target, or else sets `missing`. False: the role is denied. */
+static bool choose_store(struct gateway_request *r, const void *targets, char *role,
+                         const char *bucket, struct bytes *missing)
+{
+    if (!gateway_authorize(r, ACCESS_TARGET, gateway_resource(r, ARN_ROLE, role, NULL))) {
+        return false;
+    }
+    if (!gateway_choose_store(targets, role, bucket)) {
+        *missing = arena_format(&r->arena, NO_STORE_FORMAT, role, bucket);
+    }
+    return true;
+}
+
+static void on_targets(struct gateway_request *r, const void *targets)
+{
+    struct call *call = r->state;
+    struct spec *spec = &call->spec;
+    struct bytes missing = {0};
+    if (spec->function[0] != '\0' &&
+        !gateway_choose_function(targets, spec->function, spec->function_name)) {
+        missing = arena_format(&r->arena, NO_FUNCTION_FORMAT, spec->function, spec->function);
+    }
+    if ((call->kind == DESTINATION_S3 &&
+         !choose_store(r, targets, spec->target, spec->bucket, &missing)) ||
+        (spec->backup[0] != '\0' &&
+         !choose_store(r, targets, spec->backup, spec->backup_bucket, &missing)) ||
+        !authorize_targets(call)) {
+        return;
+    }
+    if (missing.size > 0 || r->arena.failed) {
+        call_refuse(call, INVALID_ARGUMENT, "%.*s", PRINT_BYTES(missing));
+    } else {
+        go(call);
+    }
+}
+
 void firehose_prepare(struct call *call, void (*ready)(struct call *call))
 {
     call->prepared = NAME;
     call->ready = ready;
-    go(call);
+    gateway_list_targets(call->r, on_targets);
 }

@@ -6,6 +6,7 @@
 #include "base/hex.h"
 #include "base/sha256.h"
 #include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/targets.h"
 #include "lib/aws/tree.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/usable.h"
@@ -278,6 +279,23 @@ static void target_is_there(struct gateway_request *r, const void *reply)
     }
 }
 
+static void on_targets(struct gateway_request *r, const void *targets)
+{
+    struct channel *c = r->state;
+    bool is_found = gateway_choose_store(targets, c->spec.target, c->spec.bucket);
+    if (!gateway_authorize_target(r, c->spec.target)) {
+        return;
+    }
+    if (!is_found) {
+        gateway_reject(r, EXCEPTION_RESOURCE_NOT_FOUND, NO_STORE_FORMAT, c->spec.target,
+                       c->spec.bucket);
+        return;
+    }
+    c->definition.kind = (char *)(uintptr_t)TARGET_KIND;
+    c->definition.name = c->spec.target;
+    gateway_ask_controller(r, RPC_DEFINITION_CONTROL, &c->control.base, target_is_there);
+}
+
 static const struct value *view_of(struct gateway_request *r, const struct route_stream *stream,
                                    const struct value *s3)
 {
@@ -355,13 +373,10 @@ void handle_create_channel(struct gateway_request *r)
         gateway_reject(r, EXCEPTION_INVALID_ARGUMENT, "%s", error.text);
         return;
     }
-    if (!gateway_authorize_target(r, c->spec.target)) {
-        return;
+    if (gateway_authorize(r, ACCESS_TARGET, gateway_resource(r, ARN_ROLE, c->spec.target, NULL))) {
+        c->view = view_of(r, stream, s3);
+        gateway_list_targets(r, on_targets);
     }
-    c->view = view_of(r, stream, s3);
-    c->definition.kind = (char *)(uintptr_t)TARGET_KIND;
-    c->definition.name = c->spec.target;
-    gateway_ask_controller(r, RPC_DEFINITION_CONTROL, &c->control.base, target_is_there);
 }
 
 /* ---- one that is there ---- */

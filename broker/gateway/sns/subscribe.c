@@ -1,11 +1,13 @@
 /* Subscribe. Workers deliver with the cluster's own authority, so it is decided here whether the
  * subscriber may write to the endpoint. */
+#include <stdio.h>
 #include <strings.h>
 
 #include "base/stream_name.h"
 #include "base/url.h"
 #include "broker/gateway/sns/endpoint.h"
 #include "broker/gateway/sns/private.h"
+#include "broker/gateway/targets.h"
 
 static const struct protocol {
     const char *name;
@@ -24,7 +26,8 @@ struct subscriber {
     Weir__SubscriptionRow__Protocol protocol;
     struct bytes protocol_name;
     struct endpoint endpoint;
-    const char *name; /* in its ARN */
+    const char *name;             /* in its ARN */
+    char target[SPEC_NAME_BYTES]; /* of a function; "": not looked up yet */
     struct iam_fact facts[2];
 };
 
@@ -187,7 +190,7 @@ static bool allows_endpoint(struct sns_request *q, const struct subscriber *s, c
     if (endpoint.kind == ARN_FUNCTION) {
         return gateway_authorize(q->r, ACCESS_DESTINATION, endpoint) &&
                gateway_authorize(q->r, ACCESS_DESTINATION,
-                                 gateway_resource(q->r, ARN_TARGET, s->name, NULL));
+                                 gateway_resource(q->r, ARN_TARGET, s->target, NULL));
     }
     return endpoint.kind == ARN_QUEUE ? gateway_authorize_queue(q->r, ACCESS_DESTINATION, s->name)
                                       : allows_stream(q, s, endpoint);
@@ -218,11 +221,25 @@ static void on_subscribed(struct sns_request *q, const Weir__TopicControlReply *
     }
 }
 
+/* A function may be subscribed before it has a target. */
+static void on_targets(struct gateway_request *r, const void *targets)
+{
+    struct subscriber *s = ((struct sns_request *)r->state)->state;
+    char function[SPEC_NAME_BYTES];
+    (void)snprintf(s->target, sizeof(s->target), "%s", s->name);
+    (void)gateway_choose_function(targets, s->target, function);
+    gateway_run(r);
+}
+
 void sns_subscribe(struct sns_request *q, const Weir__TopicRow *row)
 {
     const struct subscriber *s = q->state;
     const struct rights_request by = gateway_caller(q->r).by;
     char principal[RIGHTS_ARN_BYTES];
+    if (protocols[s->protocol].arn == ARN_FUNCTION && s->target[0] == '\0') {
+        gateway_list_targets(q->r, on_targets);
+        return;
+    }
     if (!sns_check_key(q, row) || !sns_begin_control(q, WEIR__TOPIC_CONTROL__ACTION__SUBSCRIBE)) {
         return;
     }

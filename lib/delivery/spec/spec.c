@@ -96,6 +96,7 @@ static const struct field fields[] = {
     NUMBER(retry_delay_ms),
     TEXT(filter),
     TEXT(function),
+    TEXT(function_name),
     NUMBER(function_tries),
     NUMBER(function_bytes),
     TEXT(arn),

@@ -131,6 +131,11 @@ struct spec {
     uint64_t batch;
     uint64_t concurrency, retry_delay_ms; /* from a queue */
     char filter[SPEC_TEXT_BYTES];         /* an SNS filter policy for the data; "": none */
+    bool whole_batches;                   /* batchItemFailures in a response do not count */
+    bool has_mapping; /* Lambda's API has made it, and keeps its own view beside this */
+
+    /* Which function is invoked or passed through, if its target stands for several; else "". */
+    char function_name[SPEC_NAME_BYTES];
 
     enum spec_unpack unpack;
     char function[SPEC_NAME_BYTES]; /* a target: the records pass through it */

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "lib/delivery/spec/fields.h"
+#include "lib/delivery/spec/match.h"
 
 static const char *const type_words[] = {"folder",   "s3",       "http",     "search", "splunk",
                                          "postgres", "redshift", "function", NULL};
@@ -29,6 +30,9 @@ static const struct field fields[] = {
     TEXT(role),
     TEXT(authority),
     {"worker_credentials", FIELD_FLAG, offsetof(struct target, worker_credentials), 0, NULL},
+    TEXT(roles),
+    TEXT(buckets),
+    TEXT(functions),
 };
 enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
 
@@ -69,6 +73,9 @@ static enum status check_database(const char *url, struct error *error)
 
 enum status target_check(const struct target *target, struct error *error)
 {
+    if (target_check_patterns(target, error) != STATUS_OK) {
+        return STATUS_INVALID;
+    }
     if (target->worker_credentials &&
         (target->type != TARGET_S3 || target->access_key[0] != '\0')) {
         return error_set(error, STATUS_INVALID,

@@ -54,6 +54,8 @@ struct target {
         role[TARGET_ROLE_BYTES]; /* of a search service: the store whose region and keys sign; "" */
     char authority[TARGET_AUTHORITY_BYTES]; /* PEM; "": the system's */
     bool worker_credentials; /* of a store: in place of keys, as in lib/objects/credentials.h */
+    /* Patterns of the names in AWS's calls that it stands for (match.h); "": none. */
+    char roles[TARGET_PATH_BYTES], buckets[TARGET_PATH_BYTES], functions[TARGET_PATH_BYTES];
     /* Not in the body. */
     struct target_grant {
         char name[TARGET_ROLE_BYTES], url[TARGET_PATH_BYTES];
