@@ -200,3 +200,15 @@ def test_a_row_that_fits_into_no_record_is_one_error(cluster):
     error = cluster.json("weirctl", "sql", "errors", "double")
     assert error["record"].startswith("1000,xxx")
     assert "10485761 bytes in the stream doubled" in error["message"]
+
+
+def test_an_update_adds_a_table(cluster):
+    for stream in ("users", "clicks", "named"):
+        cluster.create(stream, 1)
+    put(cluster, "users", {"id": 1, "name": "ann"})
+    sql = "CREATE TABLE clicks (id INT); CREATE TABLE users (id INT PRIMARY KEY, name STRING); CREATE STREAM o WITH ('stream' = 'named') AS SELECT "
+    join = " FROM clicks JOIN users FOR SYSTEM_TIME AS OF PROCTIME() USING (id)"
+    for count, query in enumerate(["id FROM clicks", "name" + join, "UPPER(name)" + join], 1):
+        cluster.run("weirctl", "sql", "create" if count == 1 else "update", "names", "-", stdin=sql + query)
+        put(cluster, "clicks", {"id": 1})
+        assert stored(cluster, "named", count) == [("k", 1), ("k", "ann"), ("k", "ANN")][:count]
