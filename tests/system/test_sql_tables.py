@@ -189,6 +189,17 @@ def test_tables_for_kinesis(cluster):
     assert len({key for key, _ in stored(cluster, "spread", 2)}) == 2
 
 
+def test_nested_times_have_the_format_of_their_output(cluster):
+    for stream in ("visits", "spans"):
+        cluster.create(stream, 1)
+    put(cluster, "visits", {"t": "2026-03-01 10:00:00.500"})
+    cluster.run("weirctl", "sql", "create", "nest", "-", "--from", "trim-horizon", stdin="""
+        CREATE TABLE visits (t TIMESTAMP(3));
+        CREATE TABLE spans (r ROW<z ARRAY<TIMESTAMP_LTZ(3)>, t TIMESTAMP(3)>) WITH ('json.timestamp-format.standard' = 'ISO-8601');
+        INSERT INTO spans SELECT ROW(ARRAY[t], t) FROM visits;""")
+    assert stored(cluster, "spans", 1)[0][1] == {"z": ["2026-03-01T10:00:00.5Z"], "t": "2026-03-01T10:00:00.5"}
+
+
 def test_a_row_that_fits_into_no_record_is_one_error(cluster):
     for stream in ("texts", "doubled"):
         cluster.create(stream, 1)

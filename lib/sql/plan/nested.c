@@ -147,7 +147,8 @@ struct expression *nested_convert(struct planner *planner, struct expression *e,
     struct expression *made =
         e && conversion ? expression_call(arena, to, run_scalar, &e, 1) : NULL;
     if (made) {
-        *conversion = (struct nested_conversion){planner->script->shapes, e->type, to};
+        *conversion = (struct nested_conversion){
+            .shapes = planner->script->shapes, .from = e->type, .to = to};
         made->scalar = scalar_nested_convert;
         made->memory = conversion;
         made->parameter = on_mismatch;

@@ -13,7 +13,8 @@ struct entry {
 };
 
 struct rewriter {
-    const struct json_shape *shapes;
+    const struct nested_conversion *conversion;
+    bool is_instant; /* of the present element or field */
     struct json_reader *json;
     struct json out;
     struct buf entries; /* of the objects that are open */
@@ -114,7 +115,11 @@ static bool rewrite_scalar(struct rewriter *w, struct type from, struct type to)
     if (!convert(w, from, to, text, is_quoted, &cell)) {
         return false;
     }
-    nested_write(to, cell, &w->out);
+    if (to.kind == TYPE_TIMESTAMP && w->conversion->write_time) {
+        w->conversion->write_time(&w->out, cell.integer, w->is_instant);
+    } else {
+        nested_write(to, cell, &w->out);
+    }
     return true;
 }
 
@@ -264,6 +269,7 @@ static struct slot find_slot(const struct rewriter *w, struct slot slot, struct 
 static bool rewrite_field(struct rewriter *w, struct type from, struct slot slot)
 {
     struct entry entry = begin_member(w, slot.field->spelling);
+    w->is_instant = slot.field->is_instant;
     bool is_read = rewrite(w, from, slot.field->type);
     *entry_at(w, slot.entry) = end_member(w, entry);
     return is_read;
@@ -307,13 +313,16 @@ static bool rewrite_container(struct rewriter *w, struct type from, struct type 
     struct json_reader *json = w->json;
     uint8_t opener = *json->at++;
     const struct json_shape any = {.is_object = opener == '{', .key = type_string(), .element = to};
-    const struct json_shape *source = &w->shapes[type_is_nested(from) ? from.precision : 0];
-    const struct json_shape *shape = type_is_nested(to) ? &w->shapes[to.precision] : &any;
+    const struct json_shape *source =
+        &w->conversion->shapes[type_is_nested(from) ? from.precision : 0];
+    const struct json_shape *shape =
+        type_is_nested(to) ? &w->conversion->shapes[to.precision] : &any;
     if (shape->is_object != any.is_object) { /* PHP and Lua write an empty map as [] */
         put(w, "{}", 2);
         return shape->is_object && !shape->fields && json_take(json, ']');
     }
     put(w, &opener, 1);
+    w->is_instant = shape->is_instant;
     bool is_read = ++json->depth <= json->depth_max &&
                    (shape->fields      ? rewrite_row(w, source, shape)
                     : shape->is_object ? rewrite_map(w, source->element, shape)
@@ -393,10 +402,10 @@ static bool pass_canonical(struct json_reader *json, const struct json_shape *sh
 enum convert nested_read(const struct nested_conversion *conversion, struct json_reader *json,
                          struct bytes *out, struct nested_mismatch *mismatch)
 {
-    struct rewriter w = {.shapes = conversion->shapes, .json = json, .mismatch = mismatch};
+    struct rewriter w = {.conversion = conversion, .json = json, .mismatch = mismatch};
     const uint8_t *start = json->at;
     if (conversion->from.kind == TYPE_NULL &&
-        pass_canonical(json, &w.shapes[conversion->to.precision])) {
+        pass_canonical(json, &conversion->shapes[conversion->to.precision])) {
         *out = bytes_of(start, (size_t)(json->at - start));
         return CONVERT_OK;
     }

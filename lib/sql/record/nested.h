@@ -10,6 +10,8 @@ struct nested_conversion {
     const struct json_shape *shapes;
     struct type from; /* unless it is nested, the JSON is read as a record's */
     struct type to;   /* JSON without a declaration is taken as maps, arrays and scalars */
+    /* For an output with its own format of timestamps; else NULL. */
+    void (*write_time)(struct json *out, int64_t ms, bool is_instant);
 };
 
 /* The part that does not fit. */

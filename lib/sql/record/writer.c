@@ -90,6 +90,20 @@ static void put_iso_time(struct json *out, int64_t ms, bool is_instant)
     put(out, bytes_of_string(is_instant ? "Z\"" : "\""));
 }
 
+static void put_with_iso_times(struct json *out, const struct record_column *column,
+                               struct bytes value)
+{
+    const struct nested_conversion conversion = {
+        .shapes = column->shapes, .to = column->type, .write_time = put_iso_time};
+    struct arena arena = {0};
+    struct json_reader json = scan_of(value, &arena);
+    struct nested_mismatch ignored;
+    struct bytes text;
+    put(out, nested_read(&conversion, &json, &text, &ignored) == CONVERT_OK ? text : value);
+    out->failed |= arena.failed;
+    arena_release(&arena);
+}
+
 /* Quoted when it has to be. */
 static void put_csv(const struct record_writer *writer, struct json *out, struct type type,
                     union cell cell)
@@ -121,6 +135,9 @@ void record_write(struct record_writer *writer, const struct batch *batch, size_
             put(out, writer->keys[i]);
             if (writer->has_iso_times && type.kind == TYPE_TIMESTAMP && !column->nulls[row]) {
                 put_iso_time(out, column->cells[row].integer, writer->columns[i].is_instant);
+            } else if (writer->has_iso_times && column_is_canonical(&writer->columns[i]) &&
+                       !column->nulls[row]) {
+                put_with_iso_times(out, &writer->columns[i], column->cells[row].text);
             } else {
                 put_json(out, type, column->cells[row], column->nulls[row]);
             }

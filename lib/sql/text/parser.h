@@ -102,6 +102,7 @@ bool parser_is_nested_call(const struct parser *parser, const struct node *call)
 /* Within the brackets of left[index] or MAP[key, value, …]. */
 struct node *parser_subscript(struct parser *parser, struct place place, struct node *left);
 struct type parser_type(struct parser *parser);
+void parser_column_type(struct parser *parser, struct definition *column); /* with `is_instant` */
 enum unit parser_unit(struct parser *parser); /* UNIT_NONE: the word is none, nothing was taken */
 
 /* (PARTITION BY … RANGE …), or a name; behind OVER. */

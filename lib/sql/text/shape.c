@@ -11,12 +11,13 @@ static bool is_same_shape(const struct json_shape *a, const struct json_shape *b
 {
     const struct definition *left = a->fields, *right = b->fields;
     while (left && right && bytes_equal(left->spelling, right->spelling) &&
-           left->is_unquoted == right->is_unquoted && is_same_type(left->type, right->type)) {
+           left->is_instant == right->is_instant && left->is_unquoted == right->is_unquoted &&
+           is_same_type(left->type, right->type)) {
         left = left->next;
         right = right->next;
     }
-    return !left && !right && a->is_object == b->is_object && is_same_type(a->key, b->key) &&
-           is_same_type(a->element, b->element);
+    return !left && !right && a->is_instant == b->is_instant && a->is_object == b->is_object &&
+           is_same_type(a->key, b->key) && is_same_type(a->element, b->element);
 }
 
 bool shape_add(struct json_shape *shapes, struct json_shape shape, enum sql_rules rules,

@@ -98,7 +98,7 @@ static void table_attributes(struct parser *parser, struct statement *table,
     }
 }
 
-static void column_type(struct parser *parser, struct definition *column)
+void parser_column_type(struct parser *parser, struct definition *column)
 {
     uint32_t from = parser->token.place.offset;
     column->is_instant = parser_is(parser, "TIMESTAMP_LTZ") || parser_is(parser, "TIMESTAMPTZ");
@@ -125,7 +125,7 @@ static void one_column(struct parser *parser, struct statement *table, struct de
         return;
     }
     (void)parser_take(parser, "TYPE");
-    column_type(parser, column);
+    parser_column_type(parser, column);
     if (parser_take(parser, "NOT")) {
         parser_want(parser, "NULL");
         column->not_null = true;

@@ -200,6 +200,7 @@ struct json_shape {
     struct type element;       /* of an array or a map; else TYPE_NULL */
     struct type key;           /* of a map */
     struct definition *fields; /* of a row */
+    bool is_instant;           /* of the element */
     bool is_used;
 };
 /* From SQL_RULES_2 on, equal shapes are one type. False: there are SQL_SHAPES_MAX already. */

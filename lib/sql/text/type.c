@@ -140,7 +140,10 @@ static struct type nested_type(struct parser *parser)
         parser_want(parser, ",");
     }
     if (token_is(&word, "MAP") || token_is(&word, "ARRAY")) {
-        shape.element = parser_type(parser);
+        struct definition element = {0};
+        parser_column_type(parser, &element);
+        shape.element = element.type;
+        shape.is_instant = element.is_instant;
         (void)parser_take(parser, "NULL");
     } else {
         shape.fields = parser_columns(parser, NULL);
