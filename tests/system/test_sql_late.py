@@ -109,6 +109,7 @@ def test_queries_without_a_closed_result_lose_no_row(replay):
     check(replay("SELECT COUNT(*) FROM e GROUP BY CAST(t AS DATE)"), [(len(ROWS),)], 0)
     check(replay("SELECT id, ROWTIME FROM e"), [(r.id, stamp(r.t)) for r in ROWS], 0)
     check(replay("SELECT DISTINCT k, t FROM e"), {(r.k, stamp(r.t)) for r in ROWS}, 0)
+    check(replay("SELECT k, t FROM e QUALIFY ROW_NUMBER() OVER (PARTITION BY k, t ORDER BY t) = 1"), {(r.k, stamp(r.t)) for r in ROWS}, 0)
 
 
 @main
@@ -264,3 +265,21 @@ def test_a_sorted_file_gives_the_same_rows_in_any_shards_and_tasks(cluster, tmp_
     for n in layouts.values():
         wait_until(lambda n=n: len(counts("get", f"out{n}")) >= 716, 60, "windows stay open", every=1)
         assert counts("get", f"out{n}") == [15] * 716
+
+
+def test_health_shows_a_shard_that_holds_results_back(cluster):
+    times = iter(range(100, 10000))
+
+    def is_reported(*, is_old):
+        for key, t in (("a", next(times)), ("b", 1 if is_old else next(times))):  # in different shards
+            cluster.run("weir", "put", "clocks", "--key", key, stdin=json.dumps({"t": stamp(t)}))
+        return f"none after {stamp(1)}" in cluster.run("weirctl", "health", "--json", check=False).stdout
+
+    cluster.create("clocks", 2)
+    cluster.create("counted", 1)
+    cluster.run("weirctl", "sql", "create", "held", "-", "--from", "trim-horizon",
+                stdin=f"{TABLE.format('')[:-1]} WITH ('stream' = 'clocks'); CREATE STREAM o WITH ('stream' = 'counted') AS {COUNT}")
+    wait_until(lambda: is_reported(is_old=True), 120, "health stays green", every=1)
+    wait_until(lambda: not is_reported(is_old=False), 60, "the finding stays", every=1)
+    wait_until(lambda: cluster.run("weir", "get", "counted").stdout, 60, "the window stays open", every=1)
+    assert cluster.json("weirctl", "sql", "describe", "held")["errors"] == 0

@@ -107,6 +107,23 @@ def test_rows_are_deleted(replay):
 
 
 @pytest.mark.main
+def test_a_deletion_needs_only_its_key(replay):
+    lines = [rate(0, 0, 7), order(1, 1), {**rate(2, 2, 7), "data": ""}, order(3, 3)]
+    strict = KEYED.replace("STRING", "STRING NOT NULL").replace("INT,", "INT NOT NULL,")
+    assert replay(f"{ORDERS}{strict} SELECT r.ts {joined('o.pt')}", *lines) == [(at(0),), (None,)]
+    assert replay(f"{ORDERS}{strict} SELECT r.ts {joined('o.pt')}", rate(0, 0, None)) == ["COERCION"]
+    assert replay(f"{ORDERS}{KEYED} SELECT r.ts {joined('o.ts')}", lines[2]) == ["INVALID_ARGUMENT"]
+    assert replay(f"{ORDERS}{KEYED.replace('(k)', '(k, rate)')} SELECT id {joined('o.pt')} AND r.rate = id", lines[2]) == ["INVALID_ARGUMENT"]
+
+
+@pytest.mark.main
+def test_a_deleted_key_stays_deleted(replay):
+    rows = replay(f"{ORDERS}{KEYED} SELECT o.id, r.rate {joined('o.ts')}", rate(0, 0, 7), rate(1, 100, 7, __deleted=True),
+                  order(20, 500), order(40, 50), rate(41, 60, 9))
+    assert sorted(rows, key=str) == [(20, None), "LATE_ROW"]
+
+
+@pytest.mark.main
 def test_tables_of_ksqldb(replay):
     stream = "CREATE STREAM orders (id INT, k STRING) WITH (KAFKA_TOPIC = 'orders');"
     table = "CREATE TABLE rates (n INT PRIMARY KEY, rate INT) WITH (KAFKA_TOPIC = 'rates');"

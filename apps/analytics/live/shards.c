@@ -144,7 +144,7 @@ static bool find_range(struct shard *shard)
 static enum weir_from start_of(const struct live_options *options, size_t input)
 {
     const struct plan_input *own = &options->plan->inputs[input];
-    if (own->is_table && own->start == START_LAST) {
+    if (own->is_table && (own->start == START_LAST || own->start == START_TRIM_HORIZON)) {
         return WEIR_TRIM_HORIZON;
     }
     return options->has_from                  ? options->from.from

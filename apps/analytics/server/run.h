@@ -77,6 +77,7 @@ struct run {
     struct tenancy tenancy;
     struct app_text text;
     struct migration migration;
+    bool is_stalled; /* see report_stall() */
     struct course *course;
     struct live_counts counts, counted;
     struct weir_error error; /* of a callback */

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "lib/sql/operator/stall.h"
 
 enum {
     PAUSE_MS = 20,
@@ -248,6 +249,21 @@ static void note_ends(struct run *run)
     }
 }
 
+/* The task itself advances, so nothing else shows it. A stall keeps its first text, for the log. */
+static void report_stall(struct run *run)
+{
+    const struct plan *plan = run->text.plan;
+    char text[DEFINITION_TROUBLE_BYTES] = "";
+    bool is_stalled = false;
+    for (size_t i = 0; i < plan->operator_count && !is_stalled; i++) {
+        is_stalled = watermark_is_stalled(plan->operators[i], text, sizeof(text));
+    }
+    if (!is_stalled || !run->is_stalled) {
+        set_trouble(run->runner, text);
+    }
+    run->is_stalled = is_stalled;
+}
+
 static bool on_position(void *context, int64_t time_ms)
 {
     struct run *run = context;
@@ -270,7 +286,7 @@ static bool on_position(void *context, int64_t time_ms)
         note_ends(run);
     }
     run_snapshot(run);
-    set_trouble(runner, "");
+    report_stall(run);
     sync_with_keeper(runner, runner->view.app.next.number != 0);
     return true;
 }

@@ -23,7 +23,7 @@ struct peak {
 struct frontier {
     struct peak reached;
     int64_t next; /* the arrival time at which frontier_time() may raise it, or TIME_NEVER */
-    /* Private: */
+    /* Only to be read by others: */
     int64_t idle_ms;
     struct active_shard *shards; /* disjoint, in the order of their ranges */
     size_t count, capacity;

@@ -40,6 +40,7 @@ static bool is_forgotten(struct temporal *t, size_t key_size, int64_t time)
     return key_decode_integer(&key) <= t->horizon;
 }
 
+/* A deletion stays, or an older row that comes late would bring its key back. */
 static void expire_versions(struct temporal *t)
 {
     while (t->next_expiry <= t->horizon &&
@@ -49,9 +50,6 @@ static void expire_versions(struct temporal *t)
         raw_encode(map_key(&t->rows), key.rest);
         if (seek_version(t, key.rest.size, SEEK_BEFORE, time)) {
             map_delete_found(&t->rows);
-        }
-        if (map_get(&t->rows) && t->rows.found.rest.size == 0) {
-            map_delete(&t->rows);
         }
         map_delete_found(&t->recent);
     }
@@ -102,6 +100,12 @@ static void change_table(struct temporal *t, const struct arrival *a)
 {
     const struct temporal_options *o = &t->options;
     bool deletes = o->deletion && column_is_true(&a->batch->columns[o->deletion], a->row);
+    if (!a->has_key) { /* no row could match it */
+        if (deletes && o->is_declared) {
+            report(t, a, FAULT_INVALID_ARGUMENT, "the deletion lacks a column of the PRIMARY KEY");
+        }
+        return;
+    }
     struct encoder *value = map_value(&t->rows);
     if (!deletes) {
         row_encode(value, o->sides[TEMPORAL_TABLE].types, a->batch, a->row);
@@ -230,7 +234,7 @@ static void temporal_rows(struct op *op, unsigned side, const struct rows *given
         } else if (side == TEMPORAL_STREAM) {
             read_table(t, &a);
             temporal_time(op, batch_time(rows.batch, r));
-        } else if (a.has_key) {
+        } else {
             change_table(t, &a);
         }
     }

@@ -9,6 +9,7 @@ struct temporal_options {
     struct join_side sides[2]; /* `keys` are the whole key of the table */
     size_t key_count;
     struct expression *on; /* over the joined columns; NULL: true */
+    bool is_declared;      /* with a PRIMARY KEY, so each deletion is a record */
     size_t deletion;       /* the table's column that is true where a row is deleted; 0: none */
     /* The time as of which a row reads the table, and that from which a version holds. Both NULL:
      * the table keeps only the rows that came last. */

@@ -2,8 +2,14 @@
  *
  * The watermark is a function of the rows so far and of arrival time, and between two rows it never
  * falls. So it does not matter how often the operator is told the time. */
+#include <stdio.h>
+
 #include "lib/sql/operator/frontier.h"
 #include "lib/sql/operator/reorder.h"
+#include "lib/sql/operator/stall.h"
+
+/* How long a source may hold the watermark beyond its idle time, until that is reported. */
+enum { STALL_MS = 20 * MS_SECOND, STALL_QUIET_MS = 10 * MS_MINUTE };
 
 struct source {
     struct watermark_side side;
@@ -26,6 +32,9 @@ struct watermark {
     int64_t told;       /* event time, to them */
     struct source *run; /* whose `out` has rows, all of one time; or NULL */
     struct arena texts; /* of those */
+    /* Since the watermark last rose: the first and the last arrival of a row that would have raised it,
+     * but for other shards and inputs. TIME_NEVER: there was none. They are not saved. */
+    int64_t held_from, held_to;
 };
 
 /* ---- the watermark ---- */
@@ -94,6 +103,10 @@ static void note_time(struct watermark *w, struct source *source, int64_t time)
     if (time > source->latest) {
         source->latest = time;
         source->latest_arrival = w->now;
+        if (!source->side.is_table && time - source->side.lateness_ms > w->reorder.watermark) {
+            w->held_from = time_earlier(w->held_from, w->now);
+            w->held_to = w->now;
+        }
     }
     if (flow->rules < SQL_RULES_2) {
         source->frontier.reached = (struct peak){source->latest, source->latest_arrival};
@@ -158,6 +171,7 @@ static void release_rows(struct watermark *w, int64_t watermark)
     if (watermark > w->reorder.watermark) {
         w->reorder.watermark = watermark;
         w->raised_since = sources_since(w);
+        w->held_from = w->held_to = TIME_NEVER;
     }
     for (int64_t time; (time = reorder_take(&w->reorder)) != TIME_NEVER;) {
         struct source *source = &w->sources[(size_t)integer_decode(in) % w->count];
@@ -402,6 +416,7 @@ struct op *watermark_new(struct arena *arena)
     w->op.kind = &kind;
     w->op.sets_time = w->op.is_open_ended = true;
     w->now = w->raised_since = w->told = INT64_MIN;
+    w->held_from = w->held_to = TIME_NEVER;
     return &w->op;
 }
 
@@ -428,6 +443,43 @@ const struct watermark_side *watermark_side_at(const struct op *op, unsigned sid
 int64_t watermark_oldest_arrival(struct op *op)
 {
     return reorder_oldest(&CONTAINER_OF(op, struct watermark, op)->reorder);
+}
+
+bool watermark_is_stalled(const struct op *op, char *out, size_t size)
+{
+    if (op->kind != &kind || op->flow->rules < SQL_RULES_2) {
+        return false;
+    }
+    const struct watermark *w = (const struct watermark *)op;
+    for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
+        const struct frontier *f = &s->frontier;
+        bool is_quiet = f->count == 0 || s->latest == f->reached.time;
+        if (w->now >= idle_from(s) ||
+            time_before(f->reached.time, s->side.lateness_ms) > w->reorder.watermark ||
+            w->held_to - w->held_from < f->idle_ms + (is_quiet ? STALL_QUIET_MS : STALL_MS)) {
+            continue;
+        }
+        char time[TIME_TEXT_BYTES] = "the watermark";
+        if (is_quiet) {
+            (void)snprintf(out, size,
+                           "results wait for the WATERMARK of line %u, whose input gets no later "
+                           "rows: check its producers, or set IDLE",
+                           s->side.time->line);
+            return true;
+        }
+        if (f->lowest > f->reached.time) { /* it only gives the other shards time to resume */
+            continue;
+        }
+        if (time_is_valid(f->lowest)) {
+            (void)time_print(TYPE_TIMESTAMP, f->lowest, time);
+        }
+        (void)snprintf(out, size,
+                       "results wait for the WATERMARK of line %u: a shard keeps getting rows, but "
+                       "none after %s; check the clocks of its producers",
+                       s->side.time->line, time);
+        return true;
+    }
+    return false;
 }
 
 int64_t watermark_time_of(const struct op *op, unsigned side, const struct rows *rows)

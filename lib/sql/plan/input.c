@@ -243,7 +243,7 @@ static bool add_side(struct planner *planner, size_t index, unsigned number, boo
            relation_connect(planner, &input->rows, op, number);
 }
 
-/* If any query reads the event time, a row without it is an error for all. */
+/* If any query reads the event time, a row without it is an error for all. But a deletion needs none. */
 static bool require_time(struct planner *planner, size_t index)
 {
     struct plan *plan = planner->plan;
@@ -254,7 +254,7 @@ static bool require_time(struct planner *planner, size_t index)
     op->width = rows->width;
     op->shown = relation_shown(planner, rows);
     return time && op->types &&
-           (op->types[time->index].kind == TYPE_NULL ||
+           (op->types[time->index].kind == TYPE_NULL || plan->inputs[index].format.has_tombstones ||
             stream_op_require_time(&plan->arena, op, time));
 }
 

@@ -34,6 +34,7 @@ static bool plan_table_side(struct table_join *join, const struct select *select
     const struct source *source = join->source->right;
     const struct planner outer = *planner;
     bool is_declared = !source->query && keyed_table_find(planner, source->name);
+    join->options.is_declared = is_declared;
     planner->table_use = is_declared || join->is_by_event ? TABLE_CHANGES : TABLE_RESULT;
     planner->has_event_time = source->needs_event_time && !planner->is_trial;
     planner->demand = (struct demand){.retractions = true};

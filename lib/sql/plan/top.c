@@ -165,6 +165,17 @@ static struct expression *term_value(const struct ranked *r, size_t i)
                       expression_column(&r->planner->plan->arena, column->type, column->index));
 }
 
+/* Whether it only removes duplicates. The event time itself is no window then: that would have closed
+ * for a straggler whose key is new. */
+static bool keeps_first_rows(const struct ranked *r)
+{
+    const struct order *order = r->over->order;
+    const struct visible *first = &r->rows.columns[r->first_term + r->options.key_count];
+    return r->planner->is_standard && r->planner->plan->rules >= SQL_RULES_2 &&
+           !r->rows.at_window_ends && r->options.ranking == RANKING_ROW_NUMBER &&
+           (!order || (!order->next && !order->descending && offset_is_exact(first->offset)));
+}
+
 /* A key that rises with time is the window; best one that the results of a window share. */
 static void find_window(struct ranked *r)
 {
@@ -172,6 +183,9 @@ static void find_window(struct ranked *r)
     const struct visible *key = NULL;
     for (size_t i = 0; i < r->options.key_count && !r->rows.is_updating; i++) {
         const struct visible *column = &r->rows.columns[r->first_term + i];
+        if (column->is_event_time && offset_is_exact(column->offset) && keeps_first_rows(r)) {
+            continue;
+        }
         if (column->rising && column->rising->kind == TERM_TIMED &&
             (!key || offset_is_exact(column->offset))) {
             key = column;

@@ -91,12 +91,25 @@ void nested_coercion(const struct record_column *column, const struct nested_mis
                    type_is_nested(mismatch->type) ? container : type);
 }
 
+static bool is_deletion(const struct record_reader *reader, const struct record_sink *sink)
+{
+    size_t row = sink->batch->count;
+    for (size_t i = 0; reader->format.has_tombstones && i < reader->count; i++) {
+        const struct column *column = &sink->batch->columns[sink->first + i];
+        if (bytes_equal(reader->columns[i].name, bytes_of_string(DELETED_FIELD))) {
+            return !column->nulls[row] && column->cells[row].integer != 0;
+        }
+    }
+    return false;
+}
+
 bool nulls_are_allowed(const struct record_reader *reader, const struct record_sink *sink,
                        struct record_error *error)
 {
     for (size_t i = 0; reader->has_not_null && i < reader->count; i++) {
         const struct column *column = &sink->batch->columns[sink->first + i];
-        if (reader->columns[i].not_null && column->nulls[sink->batch->count]) {
+        if (reader->columns[i].not_null && column->nulls[sink->batch->count] &&
+            !is_deletion(reader, sink)) {
             error->name = "COERCION";
             (void)snprintf(error->text, sizeof(error->text),
                            "column \"%.*s\" is NOT NULL, but has no value",

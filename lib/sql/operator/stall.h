@@ -1,0 +1,8 @@
+/* Why results in event time stand still although rows arrive. It decides no row. Pure. */
+#pragma once
+
+#include "lib/sql/operator/operator.h"
+
+/* Whether `op` is a watermark that a shard or an input has held back for long, in arrival time since
+ * the task started. If so, `out` gets the reason and the remedy. */
+bool watermark_is_stalled(const struct op *op, char *out, size_t size);
