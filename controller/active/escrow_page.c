@@ -133,7 +133,6 @@ static void describe_hidden(const struct controller *c, struct db_stream *from, 
     to->info->name = from->name;
     to->info->state = (Weir__StreamState)from->state;
     to->info->created_ms = from->created_ms;
-    to->info->retention_hours = from->retention_hours;
     to->info->shard_count = from->shard_count;
     to->topics = db_topic_stream_get(c->db, from->id, arena);
     to->shards = arena_take(arena, from->shard_count * sizeof(Weir__EscrowShard *));
@@ -166,6 +165,7 @@ void escrow_add_stream(struct escrow_rows *rows, const struct controller *c, uin
         abridged.n_tags = abridged.n_consumers = 0;
         abridged.policy = none;
         info.attributes = &abridged;
+        info.retention_hours = stream.retention_hours;
         message.is_resharding = db_reshard_get(c->db, id, &message.reshard_target);
         if (stream_is_hidden(stream.name)) {
             describe_hidden(c, &stream, &rows->arena, &message);

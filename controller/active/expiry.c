@@ -27,7 +27,7 @@ static bool has_expired(const struct controller *c, const struct db_shard *shard
 {
     const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(shard->id >> 32));
     return stream != NULL && shard->lineage.state == DB_SHARD_CLOSED &&
-           shard->phase != DB_SHARD_DELETED &&
+           shard->phase != DB_SHARD_DELETED && !controller_awaits_escrow(c) &&
            shard->lineage.closed_ms + (uint64_t)archive_hours(c, stream, wall_ms) * 3600 * 1000 <
                wall_ms;
 }

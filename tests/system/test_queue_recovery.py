@@ -330,6 +330,20 @@ def test_a_restore_passes_shards_that_have_expired_since(site, monkeypatch):
     site.wait_healthy()
 
 
+def test_a_restore_keeps_a_retention_that_was_raised_since(site, monkeypatch):
+    site.cluster.create("clicks", 1)
+    site.back_up()
+    site.ctl("stream", "retention", "clicks", "168h")
+    site.cluster.run("weir", "put", "clicks", stdin="old\n")
+    site.each("term", *site.cluster.names())
+    for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
+        monkeypatch.setenv(name, value)
+    site.each("start", *site.cluster.names())
+    site.restore()
+    site.wait_restored()
+    assert site.cluster.run("weir", "get", "clicks").stdout == "old\n"
+
+
 def test_no_shard_is_split_until_every_broker_has_reported(site):
     site.cluster.create("clicks", 1)
     site.back_up()

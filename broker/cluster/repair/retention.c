@@ -121,6 +121,9 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
                    uint64_t now_ms, uint64_t wall_ms)
 {
     bool soon = false;
+    if (route_version(route) != 0 && route_settings(route)->escrow_above != 0) {
+        return false; /* a retention may have been raised since the restored backup */
+    }
     for (struct shard *shard = shards_next(shards, NULL); shard != NULL;
          shard = shards_next(shards, shard)) {
         const struct route_stream *stream = route_stream(route, (uint32_t)(shard->id >> 32));

@@ -209,6 +209,10 @@ void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
     if (is_well_formed(in)) {
         restore_hidden(c, in);
     } else if (db_stream_get(c->db, in->info->id, &stream)) {
+        if (in->info->retention_hours > stream.retention_hours) {
+            stream.retention_hours = in->info->retention_hours;
+            db_stream_put(c->db, &stream);
+        }
         restore_encryption(c->db, stream.id, in->info->attributes);
         restore_reshard(c, stream, in);
     }
