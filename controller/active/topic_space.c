@@ -332,19 +332,6 @@ static void on_trimmed(struct controller *c, struct session_call *call, struct b
     reply_empty(call);
 }
 
-/* 0: there is none. */
-static uint32_t find_ledger(const struct controller *c, const char *name)
-{
-    size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
-    for (size_t i = 0; i < count && stream_is_ledger(name); i++) {
-        if (strcmp(streams[i].name, name) == 0) {
-            return streams[i].id;
-        }
-    }
-    return 0;
-}
-
 static void order_trim(struct controller *c, struct session_call *call, const Weir__TopicTrim *in,
                        Weir__CmdTopic__Free *order)
 {
@@ -363,10 +350,10 @@ void handle_topic_trim(struct controller *c, struct session_call *call, Weir__To
     AUTO(trim_release) struct trim trim = {0};
     uint64_t now_ms = controller_clock_ms(c);
     uint64_t before_ms = now_ms - min_u64(now_ms, in->keep_ms);
-    uint32_t ledger = in->undelivered ? 0 : find_ledger(c, in->stream);
-    if (ledger != 0) {
+    const struct db_stream *ledger = watch_stream_find(c->watch, in->stream);
+    if (ledger != NULL && stream_is_ledger(in->stream) && !in->undelivered) {
         weir__cmd_topic__free__init(&trim.order);
-        trim.order.stream = ledger;
+        trim.order.stream = ledger->id;
         trim.order.before_ms = before_ms;
         order_trim(c, call, in, &trim.order);
         return;

@@ -10,6 +10,7 @@
 #include "controller/state/command/internal.h"
 #include "controller/state/command/tables.h"
 #include "lib/dynamodb/write.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
 enum { WEAK_MS = 10 * 1000 };
@@ -105,9 +106,9 @@ static void check_indexes(struct request *r, struct step *step)
 /* Each of up to 1,000 tables has this share whatever the others take, so a new application can start. */
 static bool is_within_share(struct request *r, const struct step *step, uint64_t size)
 {
-    enum { SHARES = 2000, SHARES_SINCE = 5 };
+    enum { SHARES = 2000 };
     return step->table->bytes + size <= r->limits->bytes_max / SHARES &&
-           command_has_reached(r->db, SHARES_SINCE);
+           command_has_reached(r->db, COMMAND_VERSION_5);
 }
 
 /* What a table may not grow by. Renewals go on: their numbers grow by a digit now and then. */
