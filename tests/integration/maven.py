@@ -21,6 +21,7 @@ LIBRARIES = {
     "daemon": ("one.xml", "-Dgroup=software.amazon.kinesis", "-Dartifact=amazon-kinesis-client-multilang", "-Dwanted=3.1.3"),
     "local": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1"),
     "flink": ("flink.xml",),
+    "flink-sql": ("flink-sql.xml",),
     "spark": ("spark.xml",),
     "files": ("files.xml",),
 }
