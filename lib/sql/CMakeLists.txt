@@ -6,6 +6,7 @@ weir_library(sql_text
     SOURCES text/parser.c text/lexer.c text/expression.c text/select.c text/statement.c text/error.c
             text/advice.c text/call.c text/like.c text/nested.c text/shape.c text/rewrite.c text/source.c text/table.c text/type.c text/window.c
             text/ttl.c
+            text/months.c
     LINK sql_value)
 
 weir_library(sql_scratch SOURCES scratch/scratch.c LINK base PkgConfig::OPENSSL)
@@ -16,6 +17,7 @@ weir_library(sql_operator
     SOURCES operator/expression.c operator/logic.c operator/arithmetic.c operator/exact.c operator/functions.c operator/times.c
             operator/strings.c operator/calendar.c operator/nested.c operator/arrays.c operator/unnest.c operator/zones.c
             operator/letters.c operator/pattern.c operator/operator.c operator/push.c operator/stream.c operator/keyed.c operator/aggregate.c operator/edge.c
+            operator/flink.c operator/url.c
             operator/groups.c operator/overflow.c operator/session.c operator/slide.c operator/ring.c operator/join.c operator/distinct.c operator/forest.c
             operator/anomaly.c operator/rank.c operator/hotspots.c operator/reference.c operator/align.c
             operator/delay.c operator/frontier.c operator/overlap.c operator/temporal.c
@@ -30,6 +32,7 @@ weir_library(sql_record
 
 weir_library(sql_plan
     SOURCES plan/plan.c plan/names.c plan/bind.c plan/call.c plan/windows.c plan/source.c plan/query.c plan/result.c plan/checksum.c plan/moment.c plan/functions.c plan/records.c
+            plan/cast.c plan/differences.c plan/own.c
             plan/statements.c plan/connector.c plan/input.c plan/relation.c plan/join.c plan/unnest.c plan/nested.c plan/arrays.c plan/group.c plan/time_window.c
             plan/top.c plan/distinct.c plan/offset.c plan/nodes.c plan/typed.c plan/zones.c plan/union.c plan/unread.c
             plan/changing.c plan/diff.c plan/temporal.c

@@ -140,7 +140,8 @@ enum fault scalar_exact_round(struct scalar *s, const union cell *arguments, uni
     for (int64_t i = digits; i < a.scale; i++) {
         unit *= 10;
     }
-    return give_exact(s, divide_rounded(a.value, unit) * unit, a.scale, out);
+    int128 units = s->e->parameter ? a.value / unit : divide_rounded(a.value, unit);
+    return give_exact(s, units * unit, a.scale, out);
 }
 
 enum fault scalar_scale_interval(struct scalar *s, const union cell *arguments, union cell *out)

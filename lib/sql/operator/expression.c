@@ -92,6 +92,7 @@ static inline void run_each(struct expression *e, const struct rows *rows, scala
     const struct column *in[ARGUMENTS_MAX];
     struct faults *faults = rows->faults;
     bool is_metered = handles_text(e);
+    faults->budget.has_rules_1 |= e->rules == SQL_RULES_1;
     for (size_t i = 0; i < count; i++) {
         in[i] = expression_run(e->arguments[i], rows);
     }

@@ -3,6 +3,7 @@
  * plan/ has checked types before: arguments are as the functions here want them. */
 #pragma once
 
+#include "lib/sql/value/rules.h"
 #include "lib/sql/value/value.h"
 
 enum fault {
@@ -23,8 +24,9 @@ struct expression;
 /* What the expressions of one operator may take for one row. These decide results, so changing them
  * changes what a replay gives. */
 enum {
-    ROW_STEPS_MAX = 1 << 25, /* about a second */
-    STEP_BYTES = 32,         /* of text that a function reads */
+    ROW_STEPS_MAX = 1 << 25,     /* about a second */
+    RULES_1_STEPS_MAX = 1 << 30, /* their releases had no limit, but a worker is shared */
+    STEP_BYTES = 32,             /* of text that a function reads */
     ROW_TEXT_MAX = 128 << 20,
     VALUE_TEXT_MAX = 16 << 20,
 };
@@ -37,6 +39,7 @@ struct budget {
     size_t trial_text; /* bytes that the arena may take in a trial; 0: it is none */
     uint64_t steps;    /* so far */
     enum fault excess; /* once it is set, no more text is computed */
+    bool has_rules_1;
 };
 
 static inline bool budget_is_void(const struct budget *budget)
@@ -44,11 +47,16 @@ static inline bool budget_is_void(const struct budget *budget)
     return budget->trial_text > 0 && budget->excess != FAULT_NONE;
 }
 
+static inline uint64_t budget_row_steps(const struct budget *budget)
+{
+    return budget->has_rules_1 ? RULES_1_STEPS_MAX : ROW_STEPS_MAX;
+}
+
 /* False: it is exceeded. A scalar_fn may then return anything. */
 static inline bool budget_spend(struct budget *budget, uint64_t steps)
 {
     budget->steps += steps;
-    if (budget->steps > (budget->trial_text > 0 ? TRIAL_STEPS_MAX : (uint64_t)ROW_STEPS_MAX)) {
+    if (budget->steps > (budget->trial_text > 0 ? TRIAL_STEPS_MAX : budget_row_steps(budget))) {
         budget->excess = FAULT_STEPS;
     }
     return budget->excess == FAULT_NONE;
@@ -101,6 +109,7 @@ struct expression {
     size_t index;      /* of a column */
     int64_t parameter; /* what `run` makes of it */
     scalar_fn *scalar;
+    enum sql_rules rules; /* whose limits `scalar` has */
     struct arena *lifetime;
     void *memory;
     struct column *result; /* a column's own is the batch's */
@@ -180,13 +189,19 @@ uint8_t time_format_unknown_letter(struct bytes format);
  * A result that is a NUMBER or a DOUBLE is computed as a DOUBLE when an argument is such a fraction. */
 scalar_fn scalar_exact_arithmetic; /* parameter: '+', '-', '*', '/', '%', or 's' for STEP */
 scalar_fn scalar_exact_unary;      /* parameter: '-', 'a' for ABS, 'f' for FLOOR, 'c' for CEIL */
-scalar_fn scalar_exact_round;      /* not of NUMBER */
+scalar_fn scalar_exact_round;      /* not of NUMBER; parameter: whether it truncates */
 /* An INTERVAL and a DOUBLE, to the nearest millisecond. Parameter: '*' or '/'. */
 scalar_fn scalar_scale_interval;
 
 /* GREATEST (parameter: 1) and LEAST (-1) of two values of the result's type. */
 scalar_fn scalar_extreme;
 scalar_fn scalar_try_cast;
+
+/* The function with Flink's values; mostly `run` itself. */
+scalar_fn *scalar_in_flink(scalar_fn *run);
+/* A DOUBLE or a BOOLEAN as text. */
+scalar_fn scalar_text_in_flink;
+enum { DOUBLE_TEXT_MAX = 24 };
 
 /* Seconds since 1970: a DOUBLE to a TIMESTAMP, and a TIMESTAMP to a BIGINT. */
 scalar_fn scalar_from_seconds, scalar_to_seconds;

@@ -81,7 +81,7 @@ static enum fault trim_right(struct scalar *s, const union cell *a, union cell *
 }
 
 /* From character `start` (1: the first), `length` of them. What lies before the text counts. */
-static enum fault substring(struct scalar *s, const union cell *a, union cell *out)
+enum fault scalar_substring(struct scalar *s, const union cell *a, union cell *out)
 {
     int64_t start = a[1].integer, length = INT64_MAX;
     if (s->e->argument_count > 2) {
@@ -280,6 +280,23 @@ static enum fault round_to(struct scalar *s, const union cell *a, union cell *ou
                   out);
 }
 
+/* Of the number as it is written: 0.29 keeps two digits, although 0.29 * 100 is less than 29. */
+static enum fault truncate_to(struct scalar *s, const union cell *a, union cell *out)
+{
+    if (a[1].integer < -18 || a[1].integer > 18) {
+        return FAULT_INVALID_ARGUMENT;
+    }
+    bool is_left = a[1].integer < 0;
+    double unit = (double)power_of_ten((int)(is_left ? -a[1].integer : a[1].integer));
+    double size = fabs(a[0].number) * (s->e->parameter ? 1 + 0x1p-50 : 1); /* see double_round() */
+    double units = round(is_left ? size / unit : size * unit);
+    if (units >= 0x1p53) {
+        return result(a[0].number, out);
+    }
+    units -= (is_left ? units * unit : units / unit) > size;
+    return result(copysign(is_left ? units * unit : units / unit, a[0].number), out);
+}
+
 enum fault scalar_floor_double(struct scalar *s, const union cell *a, union cell *out)
 {
     (void)s;
@@ -353,11 +370,11 @@ static const struct function functions[] = {
     {"TRIM", "t?t", '=', trim_both, "TRIM([BOTH | LEADING | TRAILING] [character FROM] text)"},
     {"LTRIM", "t?t", '=', trim_left, "TRIM(LEADING [character] FROM text)"},
     {"RTRIM", "t?t", '=', trim_right, "TRIM(TRAILING [character] FROM text)"},
-    {"SUBSTRING", "ti?i", '=', substring, "SUBSTRING(text FROM start [FOR length])"},
+    {"SUBSTRING", "ti?i", '=', scalar_substring, "SUBSTRING(text FROM start [FOR length])"},
     {"SUBSTRING", "tt", '=', scalar_regex_substring, "SUBSTRING(text FROM pattern)"},
     {"SUBSTRING_SIMILAR", "tt?t", '=', scalar_similar_substring,
      "SUBSTRING(text SIMILAR pattern ESCAPE character)"},
-    {"SUBSTR", "ti?i", '=', substring, "SUBSTRING(text FROM start [FOR length])"},
+    {"SUBSTR", "ti?i", '=', scalar_substring, "SUBSTRING(text FROM start [FOR length])"},
     {"POSITION", "tt", 'i', position, "POSITION(text IN text)"},
     {"OVERLAY", "tti?i", 't', overlay, "OVERLAY(text PLACING text FROM start [FOR length])"},
     {"||", "tt", 't', concatenate, "text || text"},
@@ -377,6 +394,10 @@ static const struct function functions[] = {
     {"REVERSE", "t", 't', scalar_reverse, "REVERSE(text)"},
     {"MD5", "t", 't', scalar_md5, "MD5(text)"},
     {"SHA256", "t", 't', scalar_sha256, "SHA256(text)"},
+    {"SHA1", "t", 't', scalar_sha1, "SHA1(text)"},
+    {"SHA2", "ti", 't', scalar_sha2, "SHA2(text, 224, 256, 384 or 512)"},
+    {"PARSE_URL", "tt?t", 't', scalar_parse_url,
+     "PARSE_URL(url, 'HOST'), or PARSE_URL(url, 'QUERY', 'name')"},
     {"TO_BASE64", "t", 't', scalar_to_base64, "TO_BASE64(text)"},
     {"FROM_BASE64", "t", 't', scalar_from_base64, "FROM_BASE64(text)"},
     {"REGEXP_EXTRACT", "tt?i", 't', scalar_regexp_extract,
@@ -414,6 +435,7 @@ static const struct function functions[] = {
     {"LOG2", "d", 'd', math_log2, "LOG2(number)"},
     {"ATAN2", "dd", 'd', math_atan2, "ATAN2(y, x)"},
     {"ROUND", "d?i", 'd', round_to, "ROUND(number [, digits])"},
+    {"TRUNCATE", "di", 'd', truncate_to, "TRUNCATE(number [, digits])"},
     {"TO_TIMESTAMP", "i", 'm', scalar_to_timestamp, "TO_TIMESTAMP(milliseconds)"},
     {"TO_TIMESTAMP", "t", 'm', timestamp_of_text, "TO_TIMESTAMP(text)"},
     {"UNIX_TIMESTAMP", "m", 'i', scalar_unix_timestamp, "UNIX_TIMESTAMP(timestamp)"},

@@ -31,7 +31,7 @@ enum fault time_format_print(struct scalar *scalar, struct bytes format, int64_t
                              const struct zone_at *zone, union cell *out);
 bool time_format_has_zone(struct bytes format);
 
-scalar_fn scalar_upper, scalar_lower, scalar_initcap;
+scalar_fn scalar_substring, scalar_upper, scalar_lower, scalar_initcap;
 scalar_fn scalar_like, scalar_similar, scalar_regex_replace, scalar_regex_substring,
     scalar_similar_substring, scalar_regex_group;
 scalar_fn scalar_char_to_timestamp, scalar_timestamp_to_char, scalar_to_timestamp,
@@ -39,6 +39,6 @@ scalar_fn scalar_char_to_timestamp, scalar_timestamp_to_char, scalar_to_timestam
 scalar_fn scalar_regexp_extract, scalar_regexp_like, scalar_regexp_replace;
 scalar_fn scalar_replace, scalar_split_part, scalar_split_index, scalar_left, scalar_right,
     scalar_pad_left, scalar_pad_right, scalar_repeat, scalar_reverse, scalar_md5, scalar_sha256,
-    scalar_to_base64, scalar_from_base64;
+    scalar_sha1, scalar_sha2, scalar_to_base64, scalar_from_base64, scalar_parse_url;
 scalar_fn scalar_add_months, scalar_months_between, scalar_start_of_quarter;
 scalar_fn scalar_split, scalar_cardinality, scalar_array_join;

@@ -350,6 +350,7 @@ struct op *lookup_new(struct arena *arena, struct reference *table, const struct
 struct sort_term {
     struct expression *value;
     bool descending;
+    bool is_null_least; /* else NULL is the largest value */
 };
 struct op *sort_new(struct arena *arena, const struct type *types, size_t width,
                     const struct terms *first, const struct sort_term *terms, size_t count,

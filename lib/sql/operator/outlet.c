@@ -30,8 +30,9 @@ void sort_terms_encode(struct encoder *out, const struct sort_term *terms, size_
 {
     for (size_t i = 0; i < count; i++) {
         size_t from = out->buf.size;
-        key_encode(out, terms[i].value->type, values[i]->cells[row], values[i]->nulls[row]);
-        if (terms[i].descending) {
+        bool is_null = values[i]->nulls[row];
+        key_encode(out, terms[i].value->type, values[i]->cells[row], is_null);
+        if (terms[i].descending != (is_null && terms[i].is_null_least)) {
             key_reverse(out, from);
         }
     }

@@ -17,6 +17,8 @@ enum {
     TRIES_PER_BYTE = 16,
     HEAP_KIB = 64 * 1024,
     TRIAL_HEAP_KIB = HEAP_KIB / 8,
+    RULES_1_DEPTH = 2000,
+    RULES_1_HEAP_KIB = 4096,
     /* Counting steps doubles the time, so it is left out where there cannot be many. */
     QUICK_BYTES = 512,
     QUICK_TRIES = 1000,
@@ -166,6 +168,30 @@ static struct bytes translate(struct arena *arena, struct bytes text, uint8_t es
     return bytes_of(out, (size_t)(stpcpy(to, ")\\z") - out));
 }
 
+/* The same by SQL_RULES_1, which know no brackets. */
+static struct bytes translate_by_rules_1(struct arena *arena, struct bytes text, uint8_t escape)
+{
+    char *out = arena_take(arena, text.size * 2 + 16);
+    if (!out) {
+        return bytes_of(NULL, 0);
+    }
+    char *to = stpcpy(out, "^(?s:");
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        bool escapes = escape != 0 && c == escape && i + 1 < text.size;
+        if (!escapes && (c == '%' || c == '_')) {
+            to = stpcpy(to, c == '%' ? ".*" : ".");
+            continue;
+        }
+        if (escapes || c == '.' || c == '^' || c == '$' || (c == '\\' && escape != 0)) {
+            *to++ = '\\';
+        }
+        i += escapes;
+        *to++ = (char)text.data[i];
+    }
+    return bytes_of(out, (size_t)(stpcpy(to, ")$") - out));
+}
+
 static bool is_constant(const struct expression *e)
 {
     return e->run && e->argument_count == 0;
@@ -184,7 +210,11 @@ static struct pattern *pattern_of(struct scalar *s, const union cell *a, size_t 
     bool is_kept = is_constant(e->arguments[index]) &&
                    (!is_sql || is_constant(e->arguments[e->argument_count - 1]));
     struct arena *arena = is_kept ? s->lifetime : s->arena;
-    struct bytes regex = is_sql ? translate(arena, a[index].text, escape_of(s, a)) : a[index].text;
+    struct bytes regex = a[index].text;
+    if (is_sql) {
+        regex = (e->rules == SQL_RULES_1 ? translate_by_rules_1 : translate)(arena, regex,
+                                                                             escape_of(s, a));
+    }
     struct pattern *pattern = arena_take(arena, sizeof(*pattern));
     if (arena->failed) {
         return NULL;
@@ -241,6 +271,19 @@ static int on_step(pcre2_callout_block *step, void *context)
     return budget_spend(search->budget, 1 + run / RUN_BYTES) ? 0 : PCRE2_ERROR_CALLOUT;
 }
 
+/* A row that failed in a release must fail in its replay, too. */
+static void set_limits(const struct search *search, size_t tries)
+{
+    uint32_t heap_kib = search->budget->trial_text > 0 ? TRIAL_HEAP_KIB : HEAP_KIB;
+    if (search->budget->has_rules_1) {
+        tries = tries < TRIES_MIN ? tries : TRIES_MIN;
+        heap_kib = RULES_1_HEAP_KIB;
+        (void)pcre2_set_depth_limit(search->context, RULES_1_DEPTH);
+    }
+    (void)pcre2_set_match_limit(search->context, (uint32_t)tries);
+    (void)pcre2_set_heap_limit(search->context, heap_kib);
+}
+
 /* As pcre2_match(). */
 static int match(struct search *search, size_t from)
 {
@@ -254,15 +297,13 @@ static int match(struct search *search, size_t from)
     uint64_t steps = search->form == FORM_COUNTED ? 0 : rest / STEP_BYTES;
     if (!code) { /* if it is only too large for counting, the worst is assumed */
         code = code_of(search->pattern, FORM_QUICK);
-        tries = ROW_STEPS_MAX / (rest + 1);
+        tries = budget_row_steps(search->budget) / (rest + 1);
         steps = code ? rest * (rest + search->pattern->regex.size) / STEP_BYTES : 0;
     }
     if (!budget_spend(search->budget, steps)) {
         return PCRE2_ERROR_CALLOUT;
     }
-    (void)pcre2_set_match_limit(search->context, (uint32_t)tries);
-    (void)pcre2_set_heap_limit(search->context,
-                               search->budget->trial_text > 0 ? TRIAL_HEAP_KIB : HEAP_KIB);
+    set_limits(search, tries);
     (void)pcre2_set_callout(search->context, on_step, search);
     return code ? pcre2_match(code, text.data, text.size, from,
                               search->form == FORM_COUNTED ? PCRE2_NO_UTF_CHECK : 0, search->data,

@@ -1,4 +1,6 @@
 /* Functions that split, fill, hash and encode text. Lengths count characters. */
+#include <openssl/evp.h>
+
 #include "base/hash_key.h"
 #include "base/hex.h"
 #include "base/sha256.h"
@@ -156,7 +158,7 @@ enum fault scalar_reverse(struct scalar *s, const union cell *a, union cell *out
 
 static enum fault hexadecimal(struct scalar *s, const uint8_t *digest, size_t size, union cell *out)
 {
-    char digits[2 * SHA256_BYTES + 1];
+    char digits[2 * EVP_MAX_MD_SIZE + 1];
     hex_write(digest, size, digits);
     out->text = arena_copy(s->arena, bytes_of(digits, 2 * size));
     return out->text.data ? FAULT_NONE : FAULT_MEMORY;
@@ -174,6 +176,37 @@ enum fault scalar_sha256(struct scalar *s, const union cell *a, union cell *out)
     uint8_t digest[SHA256_BYTES];
     sha256_of(a[0].text, digest);
     return hexadecimal(s, digest, sizeof(digest), out);
+}
+
+static enum fault hash_with(struct scalar *s, const EVP_MD *kind, struct bytes text,
+                            union cell *out)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned size;
+    return EVP_Digest(text.data, text.size, digest, &size, kind, NULL)
+               ? hexadecimal(s, digest, size, out)
+               : FAULT_MEMORY;
+}
+
+enum fault scalar_sha1(struct scalar *s, const union cell *a, union cell *out)
+{
+    return hash_with(s, EVP_sha1(), a[0].text, out);
+}
+
+enum fault scalar_sha2(struct scalar *s, const union cell *a, union cell *out)
+{
+    switch (a[1].integer) {
+    case 224:
+        return hash_with(s, EVP_sha224(), a[0].text, out);
+    case 256:
+        return scalar_sha256(s, a, out);
+    case 384:
+        return hash_with(s, EVP_sha384(), a[0].text, out);
+    case 512:
+        return hash_with(s, EVP_sha512(), a[0].text, out);
+    default:
+        return FAULT_INVALID_ARGUMENT;
+    }
 }
 
 enum fault scalar_to_base64(struct scalar *s, const union cell *a, union cell *out)

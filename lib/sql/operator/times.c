@@ -274,6 +274,7 @@ struct reading {
     size_t at;
     struct civil time;
     bool is_afternoon, has_half, has_zone;
+    bool has_fractions; /* any number of S is one */
     int64_t offset_ms;
 };
 
@@ -347,7 +348,7 @@ static bool read_milliseconds(struct reading *r, const struct part *part)
     for (size_t digits = r->at - begin; digits > 3; digits--) {
         r->time.ms /= 10;
     }
-    for (size_t digits = r->at - begin; is_fraction && digits < 3; digits++) {
+    for (size_t digits = r->at - begin; (is_fraction || r->has_fractions) && digits < 3; digits++) {
         r->time.ms *= 10;
     }
     return is_there;
@@ -416,7 +417,9 @@ static bool read_part(struct reading *r, const struct part *part)
 
 enum fault scalar_char_to_timestamp(struct scalar *s, const union cell *a, union cell *out)
 {
-    struct reading r = {.text = a[1].text, .time = {.year = 1970, .month = 1, .day = 1}};
+    struct reading r = {.text = a[1].text,
+                        .time = {.year = 1970, .month = 1, .day = 1},
+                        .has_fractions = s->e->parameter != 0};
     for (size_t at = 0; at < a[0].text.size;) {
         struct part part = next_part(a[0].text, &at);
         bool is_text = part.letter == 0 && r.text.size - r.at >= part.text.size &&

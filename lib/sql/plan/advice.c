@@ -26,8 +26,8 @@ static const struct {
     {" STRLEN ", "CHAR_LENGTH(text)"},
     {" MID ", "SUBSTRING(text FROM start FOR length)"},
     {" CHARINDEX CONTAINS ", "POSITION(part IN text)"},
-    {" REGEXP_SUBSTR REGEXP_MATCH REGEXP_MATCHES PARSE_URL URL_EXTRACT_HOST URL_EXTRACT_PATH ",
-     "REGEXP_EXTRACT(text, pattern, group)"},
+    {" REGEXP_SUBSTR REGEXP_MATCH REGEXP_MATCHES ", "REGEXP_EXTRACT(text, pattern, group)"},
+    {" URL_EXTRACT_HOST URL_EXTRACT_PATH ", "PARSE_URL(url, 'HOST'), or 'PATH'"},
     {" MASK_LEFT MASK_RIGHT MASK_KEEP_LEFT MASK_KEEP_RIGHT TRANSLATE ",
      "REGEXP_REPLACE(text, pattern, replacement)"},
     {" DATETRUNC TIMESTAMP_TRUNC ", "DATE_TRUNC('minute', t)"},
@@ -39,7 +39,7 @@ static const struct {
     {" STRPTIME ", "TO_TIMESTAMP(text, 'yyyy-MM-dd HH:mm:ss')"},
     {" EPOCH_MS ", "TO_TIMESTAMP(milliseconds)"},
     {" SAFE_CAST CONVERT ", "CAST(x AS type), or TRY_CAST(x AS type)"},
-    {" SHA1 SHA2 SHA512 HASH HASH_CODE CRC32 ", "MD5(text) or SHA256(text)"},
+    {" HASH HASH_CODE CRC32 ", "MD5(text) or SHA256(text)"},
     {" RAND RANDOM UUID GEN_RANDOM_UUID ",
      "random values are not supported, since a replay must produce the same rows: use MD5(SHARD_ID || SEQUENCE_NUMBER)"},
     {" ROW_NUMBER RANK DENSE_RANK TOPK TOPKDISTINCT MAX_BY MIN_BY ARG_MAX ARG_MIN MODE ",
@@ -67,6 +67,12 @@ struct expression *call_unknown(struct call *call)
     struct bytes names[NAMES_MAX + OTHERS];
     char hint[256] = "";
     const char *usage = sql_function_usage(call->node->name);
+    if (is_call(call->node, "INTERVAL MONTHS")) {
+        return call_refuse(
+            call,
+            "write t + INTERVAL '1' MONTH, DATE_TRUNC('month', t) or TIMESTAMPDIFF(MONTH, from, to)",
+            "months and years can only be added to a time, or subtracted from it");
+    }
     if (usage) {
         (void)snprintf(hint, sizeof(hint), "write %.*s%s", NAME_ARGUMENTS(call->node->name), usage);
         return call_refuse(call, hint, "wrong number of arguments for this function");

@@ -203,7 +203,7 @@ struct expression *bind_node(struct binder *binder, const struct node *node)
             e = expression_constant(arena, node->type, node->value);
             break;
         case NODE_CALL:
-            e = bind_call(binder, node);
+            e = bind_call(binder, node_in_dialect(binder->planner, node));
             break;
         case NODE_STAR:
         case NODE_QUERY:

@@ -17,7 +17,8 @@ struct expression *scalar_new(struct binder *binder, const struct node *node, st
     struct expression *e =
         expression_call(&binder->planner->plan->arena, type, run_scalar, arguments, count);
     if (e) {
-        e->scalar = run;
+        e->scalar = follows_flink(binder->planner) ? scalar_in_flink(run) : run;
+        e->rules = binder->planner->plan->rules;
         e->line = node->place.line;
         e->column = node->place.column;
     }
@@ -147,13 +148,13 @@ static struct expression *arithmetic_types(struct call *call, const char *sign)
 static struct expression *time_arithmetic(struct call *call, const char *sign, expression_fn *run)
 {
     struct type left = call->arguments[0]->type, right = call->arguments[1]->type;
-    struct type moment = type_of(TYPE_TIMESTAMP), span = type_of(TYPE_INTERVAL);
+    struct type span = type_of(TYPE_INTERVAL);
     bool is_sum = sign[0] == '+' || sign[0] == '-';
     if (is_sum && type_is_time(left) && right.kind == TYPE_INTERVAL) {
-        return make(call, left.kind == TYPE_TIME ? left : moment, run);
+        return make(call, call_moved_type(call, 0, 1), run);
     }
     if (sign[0] == '+' && type_is_time(right) && left.kind == TYPE_INTERVAL) {
-        return make(call, right.kind == TYPE_TIME ? right : moment, run);
+        return make(call, call_moved_type(call, 1, 0), run);
     }
     if (sign[0] == '-' && type_is_time(left) && type_is_time(right)) {
         return make(call, span, run);
@@ -186,6 +187,7 @@ static struct expression *decimal_product(struct call *call)
     unsigned scale = (unsigned)left.scale + right.scale;
     unsigned precision = (unsigned)left.precision + right.precision;
     if (scale > SCALE_MAX && precision >= DECIMAL_DIGITS_MAX) {
+        plan_note_difference(call->binder->planner, call->node->place, DIFFERENCE_QUOTIENT);
         return call_with(call_scalar(call, quotient, scalar_exact_arithmetic), '*');
     }
     precision = precision < DECIMAL_DIGITS_MAX ? precision : DECIMAL_DIGITS_MAX;
@@ -219,6 +221,7 @@ static struct expression *arithmetic(struct call *call, const char *sign, expres
         return decimal_product(call);
     }
     if (type.kind == TYPE_DECIMAL && sign[0] == '/') {
+        plan_note_difference(call->binder->planner, call->node->place, DIFFERENCE_QUOTIENT);
         type = quotient;
     } else if (type.kind == TYPE_DECIMAL) {
         type.precision = (uint8_t)(type.precision + (type.precision < DECIMAL_DIGITS_MAX));
@@ -383,6 +386,9 @@ static struct expression *by_name(struct call *call)
         return NULL;
     }
     bool has_quotient = call->count > 0 && type_is_quotient(call->arguments[0]->type);
+    bool stays_date = is_call(call->node, "ADD MONTHS") && call->count > 0 &&
+                      call->arguments[0]->type.kind == TYPE_DATE &&
+                      follows_flink(call->binder->planner);
     size_t i = 0;
     for (const char *p = found->parameters; *p && i < call->count; p++) {
         if (*p != '?' && !type_is_text(call->arguments[i]->type)) { /* text is never cut here */
@@ -395,46 +401,9 @@ static struct expression *by_name(struct call *call)
         parameter_type(found->result == '=' ? found->parameters[0] : found->result);
     result = found->result == 'j' ? nested_strings(call->binder->planner, false) : result;
     result = has_quotient && is_call(call->node, "ABS") ? quotient : result;
-    return call_with(call_scalar(call, result, found->run),
-                     has_quotient && is_call(call->node, "ROUND"));
-}
-
-/* RETURNS NULL ON NULL INPUT: CASE WHEN a IS NULL THEN NULL … ELSE result END */
-static struct expression *unless_null(struct call *call, struct expression *result)
-{
-    struct expression *parts[2 * ARGUMENTS_MAX + 1];
-    struct expression *null = expression_constant(call->arena, type_of(TYPE_NULL), (union cell){0});
-    for (size_t i = 0; i < call->count; i++) {
-        parts[2 * i] = expression_call(call->arena, type_of(TYPE_BOOLEAN), run_is_null,
-                                       &call->arguments[i], 1);
-        parts[2 * i + 1] = null;
-    }
-    parts[2 * call->count] = result;
-    return expression_call(call->arena, result->type, run_case, parts, 2 * call->count + 1);
-}
-
-/* CREATE FUNCTION: its expression stands in place of the call. */
-static struct expression *own_function(struct call *call, const struct statement *function)
-{
-    struct parameter *parameters = NULL;
-    const struct definition *definition = function->columns;
-    for (size_t i = 0; i < call->count || definition; i++, definition = definition->next) {
-        if (!definition || i == call->count) {
-            return call_refuse(call, NULL, "wrong number of arguments for this function");
-        }
-        struct parameter *parameter = plan_take(call->binder->planner, sizeof(*parameter));
-        if (!parameter || !call_as(call, i, definition->type, "this argument")) {
-            return NULL;
-        }
-        *parameter = (struct parameter){parameters, definition->name, call->arguments[i]};
-        parameters = parameter;
-    }
-    struct relation none = {0};
-    struct binder inside = {
-        .planner = call->binder->planner, .relation = &none, .parameters = parameters};
-    struct expression *result =
-        bind_as(&inside, function->body, function->type, "the function's result");
-    return result && function->null_on_null ? unless_null(call, result) : result;
+    return call_with(call_scalar(call, stays_date ? type_of(TYPE_DATE) : result, found->run),
+                     call_reads_fractions(call) ||
+                         (has_quotient && is_among(call->node->name, " ROUND TRUNCATE ")));
 }
 
 /* ---- the table of operators ---- */
@@ -480,17 +449,6 @@ static struct expression *operation(struct call *call, bool *out_is_one)
     return NULL;
 }
 
-static struct expression *cast(struct call *call)
-{
-    struct type from = call->arguments[0]->type;
-    bool is_average = from.kind == TYPE_DOUBLE && from.length == FRACTION_CUT_BY_COLUMN;
-    from.length = FRACTION_ROUNDED;
-    if (is_average && !call_as(call, 0, from, "this")) {
-        return NULL;
-    }
-    return call_as(call, 0, call->node->type, "this");
-}
-
 static struct expression *special(struct call *call, bool *out_is_one)
 {
     static const struct {
@@ -522,7 +480,7 @@ static struct expression *special(struct call *call, bool *out_is_one)
     case 5:
         return call_span(call);
     case 6:
-        return cast(call);
+        return call_cast(call, false);
     case 7:
         return null_if(call);
     default:
@@ -587,6 +545,9 @@ struct expression *bind_call(struct binder *binder, const struct node *node)
     if (!bind_arguments(&call, 0) || !call_use_times_as_numbers(&call)) {
         return NULL;
     }
+    if (!own) {
+        call_note_differences(&call);
+    }
     struct expression *e = operation(&call, &is_one);
     if (!is_one && !own) {
         e = call_exact(&call, &is_one);
@@ -594,5 +555,5 @@ struct expression *bind_call(struct binder *binder, const struct node *node)
     if (!is_one) {
         e = special(&call, &is_one);
     }
-    return is_one ? e : own ? own_function(&call, own) : by_name(&call);
+    return is_one ? e : own ? call_own(&call, own) : by_name(&call);
 }

@@ -1,7 +1,7 @@
 /* A function or operator that is being bound. Private to lib/sql/plan. */
 #pragma once
 
-#include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/differences.h"
 
 struct call {
     struct binder *binder;
@@ -39,6 +39,19 @@ bool call_check_format(struct call *call);
 /* Warns if the first argument, which is taken as milliseconds since 1970, looks like seconds. */
 void call_check_milliseconds(struct call *call);
 
+/* CREATE FUNCTION: its expression stands in place of the call. */
+struct expression *call_own(struct call *call, const struct statement *function);
+
+struct expression *call_cast(struct call *call, int64_t tries);
+struct expression *call_numeric(struct call *call, int64_t unused); /* x::NUMERIC */
+/* Of a CAST or a function's signature, in the present statement's dialect. */
+struct type type_as_declared(const struct planner *planner, struct type type);
+
+/* The type of a time plus or minus an interval, which are the arguments with these indexes. */
+struct type call_moved_type(const struct call *call, size_t time, size_t interval);
+/* Whether any number of S in the call's time format is a fraction of a second. */
+bool call_reads_fractions(const struct call *call);
+
 /* FLOOR and CEIL, of numbers and TO a unit of time. */
 struct expression *call_floor(struct call *call, bool is_ceil);
 struct expression *call_step(struct call *call);
@@ -52,6 +65,8 @@ struct expression *call_time_zone(struct call *call, int64_t function);
 
 /* A number since 1970 as a TIMESTAMP. What is a time already stays one. */
 struct expression *call_from_epoch(struct call *call, int64_t is_seconds);
+/* EXTRACT(EPOCH …): whole seconds of a time; those of an interval have a fraction. */
+struct expression *call_epoch_seconds(struct call *call, int64_t unused);
 struct expression *call_from_unixtime(struct call *call, int64_t unused);
 /* UNIX_TIMESTAMP in standard SQL. `is_parsed`: the argument was text, or there was none. */
 struct expression *call_unix_timestamp(struct call *call, int64_t is_parsed);

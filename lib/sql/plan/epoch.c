@@ -36,6 +36,18 @@ struct expression *call_from_epoch(struct call *call, int64_t is_seconds)
     return e;
 }
 
+struct expression *call_epoch_seconds(struct call *call, int64_t unused)
+{
+    (void)unused;
+    if (call->arguments[0]->type.kind == TYPE_INTERVAL) {
+        (void)call_as(call, 0, type_of(TYPE_INTERVAL), "this"); /* without its own unit */
+        return call_as(call, 0, type_of(TYPE_DOUBLE), "this");
+    }
+    return call_as(call, 0, type_of(TYPE_TIMESTAMP), "this")
+               ? call_scalar(call, type_of(TYPE_BIGINT), scalar_to_seconds)
+               : NULL;
+}
+
 /* ksqlDB's gives a TIMESTAMP, Flink's text. */
 struct expression *call_from_unixtime(struct call *call, int64_t unused)
 {

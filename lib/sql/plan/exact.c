@@ -7,7 +7,7 @@ static struct type decimal(unsigned precision, unsigned scale)
     return (struct type){TYPE_DECIMAL, (uint8_t)precision, (uint8_t)scale, 0};
 }
 
-/* Of a whole number, too, the result is a DECIMAL: ROUND(n) / 2 has a fraction. */
+/* Of a whole number, too, the result is a DECIMAL, but not in Flink: it decides ROUND(n) / 2. */
 static struct expression *round_exact(struct call *call)
 {
     struct type type = call->arguments[0]->type;
@@ -19,7 +19,9 @@ static struct expression *round_exact(struct call *call)
                      : digits.integer < type.scale ? (unsigned)digits.integer
                                                    : type.scale;
     unsigned precision = type.kind == TYPE_DECIMAL ? type.precision + 1U : DECIMAL_DIGITS_MAX;
-    return call_scalar(call, decimal(precision, scale), scalar_exact_round);
+    bool stays_whole = type_is_integer(type) && follows_flink(call->binder->planner);
+    type = stays_whole ? type_of(TYPE_BIGINT) : decimal(precision, scale);
+    return call_with(call_scalar(call, type, scalar_exact_round), is_call(call->node, "TRUNCATE"));
 }
 
 static struct expression *of_one(struct call *call, bool *out_is_one)
@@ -54,7 +56,7 @@ static struct expression *of_two(struct call *call, bool *out_is_one)
 struct expression *call_exact(struct call *call, bool *out_is_one)
 {
     *out_is_one = false;
-    if (is_call(call->node, "ROUND")) {
+    if (is_among(call->node->name, " ROUND TRUNCATE ")) {
         *out_is_one =
             (call->count == 1 || (call->count == 2 && type_is_integer(call->arguments[1]->type))) &&
             type_is_exact(call->arguments[0]->type);

@@ -1,6 +1,7 @@
 /* GROUP BY: its terms, which of them end windows, and its operator. */
 #include <stdio.h>
 
+#include "lib/sql/plan/differences.h"
 #include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
@@ -111,6 +112,9 @@ bool query_bind_terms(struct query *query)
             terms->kinds[i] == TERM_TIMED ? bind_node(&binder, node) : terms->list[i];
         if (!terms->list[i] || !terms->probes[i]) {
             return false;
+        }
+        if (terms->kinds[i] == TERM_KEY) {
+            key_note_differences(planner, query->select, node);
         }
         timed += terms->kinds[i] != TERM_KEY;
         bare += terms->kinds[i] == TERM_TIMED && is_rowtime(&binder, node);

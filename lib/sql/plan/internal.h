@@ -164,6 +164,25 @@ static inline bool follows_ksqldb(const struct planner *planner)
     return planner->is_standard && planner->script->is_ksqldb;
 }
 
+/* Whether the present statement has Flink's values, where earlier rules had others. */
+static inline bool follows_flink(const struct planner *planner)
+{
+    return planner->is_standard && planner->plan->rules >= SQL_RULES_2;
+}
+
+static inline const struct node *node_in_dialect(const struct planner *planner,
+                                                 const struct node *node)
+{
+    return node->in_flink && follows_flink(planner) ? node->in_flink : node;
+}
+
+static inline struct sort_term sort_term_of(const struct planner *planner,
+                                            const struct order *order, struct expression *value)
+{
+    return (struct sort_term){value, order->descending,
+                              follows_flink(planner) && !order->places_nulls};
+}
+
 /* A step is about one comparison of names. Whatever a short text can multiply counts its steps, and
  * may give any answer once they are spent, since the plan fails. */
 enum { PLAN_STEPS_MAX = 50000000, STORED_STEPS_MAX = 2000000000, NODE_STEPS = 8 };

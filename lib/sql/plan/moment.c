@@ -93,3 +93,33 @@ struct expression *call_span(struct call *call)
     struct expression *e = expression_call(call->arena, type, run_coalesce, call->arguments, 1);
     return e;
 }
+
+static bool is_whole_days(const struct expression *interval)
+{
+    union cell ms;
+    if (interval->run == run_multiply || interval->run == run_negate) {
+        return is_whole_days(interval->arguments[0]);
+    }
+    return constant_of(interval, &ms) && ms.integer % MS_DAY == 0;
+}
+
+struct type call_moved_type(const struct call *call, size_t time, size_t interval)
+{
+    struct type type = call->arguments[time]->type;
+    if (type.kind == TYPE_DATE && follows_flink(call->binder->planner)) {
+        if (is_whole_days(call->arguments[interval])) {
+            return type;
+        }
+        if (call->node->written.size == 0) {
+            plan_note_difference(call->binder->planner, call->node->place,
+                                 DIFFERENCE_DATE_PLUS_HOURS);
+        }
+    }
+    return type.kind == TYPE_TIME ? type : type_of(TYPE_TIMESTAMP);
+}
+
+bool call_reads_fractions(const struct call *call)
+{
+    return follows_flink(call->binder->planner) && call->node->is_built_in &&
+           (is_call(call->node, "CHAR_TO_TIMESTAMP") || is_call(call->node, "PARSE TIME"));
+}

@@ -3,17 +3,19 @@
 
 #include "lib/sql/plan/internal.h"
 
-/* An expression may be bound twice, and a view is planned at each use. */
-static void add_once(struct sql_errors *errors, struct place place, const char *hint,
+/* An expression may be bound twice, and a view is planned at each use. False: the list is full. */
+static bool add_once(struct sql_errors *errors, struct place place, const char *hint,
                      const char *text)
 {
     for (size_t i = 0; i < errors->count; i++) {
         if (errors->list[i].place.offset == place.offset &&
             strcmp(errors->list[i].text, text) == 0) {
-            return;
+            return true;
         }
     }
+    bool has_room = errors->count < SQL_ERRORS_MAX;
     sql_error_add(errors, place, hint, "%s", text);
+    return has_room;
 }
 
 void plan_error(struct planner *planner, struct place place, const char *hint, const char *format,
@@ -25,7 +27,7 @@ void plan_error(struct planner *planner, struct place place, const char *hint, c
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     planner->failed = true;
-    add_once(planner->errors, place, hint, text);
+    (void)add_once(planner->errors, place, hint, text);
 }
 
 void plan_warn(struct plan *plan, struct place place, const char *hint, const char *format, ...)
@@ -36,7 +38,11 @@ void plan_warn(struct plan *plan, struct place place, const char *hint, const ch
     va_start(arguments, format);
     (void)vsnprintf(text + at, sizeof(text) - at, format, arguments);
     va_end(arguments);
-    add_once(&plan->warnings, place, hint, text);
+    if (!add_once(&plan->warnings, place, hint, text)) {
+        struct sql_error *last = &plan->warnings.list[SQL_ERRORS_MAX - 1];
+        (void)snprintf(last->hint, sizeof(last->hint), "there are more warnings; only %d are shown",
+                       SQL_ERRORS_MAX);
+    }
 }
 
 bool is_same_name(const struct planner *planner, struct bytes a, struct bytes b)
@@ -318,6 +324,11 @@ static bool same_window(const struct binder *binder, const struct window *a, con
 
 bool node_same(const struct binder *binder, const struct node *a, const struct node *b)
 {
+    a = node_in_dialect(binder->planner, a);
+    b = node_in_dialect(binder->planner, b);
+    if (follows_flink(binder->planner) && a->respects_nulls != b->respects_nulls) {
+        return false;
+    }
     if (!plan_spend(binder->planner, 1) || a->kind != b->kind || a->unit != b->unit ||
         a->distinct != b->distinct || a->arguments.count != b->arguments.count ||
         a->type.kind != b->type.kind || a->ignores_nulls != b->ignores_nulls) {

@@ -22,6 +22,7 @@ static struct time_offset moved(struct time_offset offset, int64_t low_ms, int64
 
 static struct time_offset offset_of_call(const struct binder *binder, const struct node *node)
 {
+    node = node_in_dialect(binder->planner, node);
     const struct node *second = node->arguments.count == 2 ? node->arguments.list[1] : NULL;
     bool has_interval =
         second && second->kind == NODE_LITERAL && second->type.kind == TYPE_INTERVAL;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/sql/operator/zones.h"
-#include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/differences.h"
 #include "lib/sql/scratch/scratch.h"
 
 /* ---- what there is in the end ---- */
@@ -481,6 +481,7 @@ static void build(struct planner *planner)
     add_error_stream(planner);
     for (const struct statement *s = planner->statements; s; s = s->next) {
         planner->is_standard = s->dialect == DIALECT_STANDARD;
+        columns_note_differences(planner, s->columns);
         if (s->kind == STATEMENT_STREAM) {
             (void)add_stream(planner, s, STREAM_INNER);
         } else if (s->kind == STATEMENT_INPUT) {

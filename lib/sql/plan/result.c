@@ -172,8 +172,8 @@ static bool plan_order(struct query *query, struct expression **columns, struct 
         struct expression *value = query->order_values[count];
         columns[width + count] = value;
         types[width + count] = value->type;
-        terms[count].value = expression_column(&planner->plan->arena, value->type, width + count);
-        terms[count].descending = order->descending;
+        terms[count] = sort_term_of(
+            planner, order, expression_column(&planner->plan->arena, value->type, width + count));
         if (!terms[count].value) {
             return false;
         }

@@ -250,7 +250,7 @@ static bool add_operator(struct ranked *r)
         options->keys[i] = term_value(r, i);
     }
     for (const struct order *order = r->over->order; order; order = order->next, i++) {
-        terms[i - options->key_count] = (struct sort_term){term_value(r, i), order->descending};
+        terms[i - options->key_count] = sort_term_of(planner, order, term_value(r, i));
         sum = node_checksum(planner, sum + order->descending, order->value);
     }
     options->terms = terms;

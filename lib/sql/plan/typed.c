@@ -174,18 +174,6 @@ static struct expression *extreme(struct call *call, int64_t sign)
                : NULL;
 }
 
-static struct expression *try_cast(struct call *call, int64_t unused)
-{
-    (void)unused;
-    struct type type = call->node->type;
-    if (type_is_nested(type) && call->binder->planner->plan->rules >= SQL_RULES_2) {
-        struct expression *given = call->arguments[0], *e = call_as(call, 0, type, "this");
-        return e == given ? e : call_with(e, MISMATCH_NULL);
-    }
-    return type_converts(call->arguments[0]->type, type) ? call_scalar(call, type, scalar_try_cast)
-                                                         : call_as(call, 0, type, "this");
-}
-
 static struct expression *row_time(struct call *call, int64_t of_arrival)
 {
     if (of_arrival && call->binder->relation->own_time) {
@@ -212,7 +200,9 @@ const struct typed_function *typed_function_find(const struct node *node)
         {"ARRAY_CONTAINS", 2, contains, 0, "write ARRAY_CONTAINS(array, x)"},
         {"GREATER OF", 2, extreme, 1, ""},
         {"LESSER OF", 2, extreme, -1, ""},
-        {"TRY CAST", 1, try_cast, 0, ""},
+        {"TRY CAST", 1, call_cast, true, ""},
+        {"TO NUMERIC", 1, call_numeric, 0, ""},
+        {"EPOCH SECONDS", 1, call_epoch_seconds, 0, ""},
         {"SPLIT PAIRS", 3, split_pairs, 0, ""},
         {"AT TIME ZONE", 2, call_time_zone, ZONE_TO_LOCAL, ""},
         {"FROM TIME ZONE", 2, call_time_zone, ZONE_FROM_LOCAL, ""},

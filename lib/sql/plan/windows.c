@@ -1,5 +1,5 @@
 /* Aggregates: behind GROUP BY, and over sliding windows. */
-#include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/differences.h"
 #include "lib/sql/plan/nested.h"
 
 bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out)
@@ -165,7 +165,9 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
                         ? bind_boolean(binder, node->arguments.list[0], "the argument")
                         : bind_node(binder, node->arguments.list[0]);
     out->distinct = node->distinct && out->kind != AGGREGATE_MIN && out->kind != AGGREGATE_MAX;
-    out->ignores_nulls = node->ignores_nulls;
+    bool is_end = out->kind == AGGREGATE_FIRST || out->kind == AGGREGATE_LAST;
+    out->ignores_nulls =
+        node->ignores_nulls || (is_end && follows_flink(binder->planner) && !node->respects_nulls);
     out->argument = out->distinct ? nested_key(binder->planner, out->argument) : out->argument;
     bool sorts = out->kind == AGGREGATE_MIN || out->kind == AGGREGATE_MAX;
     if (!out->argument ||
@@ -182,6 +184,7 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
                    "%.*s needs numbers, not %s", NAME_ARGUMENTS(node->name), text);
         return false;
     }
+    aggregate_note_differences(binder->planner, node, out);
     bool wants_double =
         takes_numbers(out->kind) && out->kind != AGGREGATE_SUM && out->kind != AGGREGATE_AVG;
     if (wants_double) {

@@ -55,6 +55,7 @@ struct expression *call_time_zone(struct call *call, int64_t function)
         call_scalar(call, type_of(functions[function].to), functions[function].run);
     if (e) {
         e->memory = zone;
+        e->parameter = call_reads_fractions(call);
         e->subject = functions[function].subject;
     }
     return e;

@@ -87,6 +87,7 @@ static void extract_field(struct parser *parser, struct node *call)
 {
     call->unit = parser_is(parser, "MILLISECOND") ? UNIT_NONE : parser_unit(parser);
     if (call->unit == UNIT_NONE) {
+        call->written = call->name;
         call->name = bytes_of_string("DATE_PART");
         node_argument(parser, call, parser_sum(parser));
     }
@@ -216,7 +217,12 @@ static struct node *function(struct parser *parser, struct node *call)
     if (parser_take_two(parser, "WITHIN", "GROUP")) {
         within_group(parser, call);
     }
+    const struct node *given = call;
     struct node *result = parser_rewrite(parser, call, &call);
+    if (result != given && !parser->rewritten) {
+        result->written = given->name;
+        parser_rewrite_for_flink(parser, given, result);
+    }
     if (parser_take_two(parser, "FILTER", "(")) {
         filter(parser, call);
     }
@@ -225,6 +231,7 @@ static struct node *function(struct parser *parser, struct node *call)
         call->ignores_nulls = true;
     } else if (parser_take(parser, "RESPECT")) {
         parser_want(parser, "NULLS");
+        call->respects_nulls = true;
     }
     if (parser_take(parser, "OVER")) {
         call->over = parser_window(parser);
@@ -264,7 +271,8 @@ static struct node *any_call(struct parser *parser, struct node *call)
         call->name = tries ? bytes_of_string("TRY CAST") : call->name;
         node_argument(parser, call, parser_expression(parser));
         parser_want(parser, "AS");
-        call->type = parser_type(parser);
+        call->is_built_in = parser->rewritten != NULL;
+        parser_cast_type(parser, call);
     } else {
         return function(parser, call);
     }

@@ -168,8 +168,9 @@ static struct node *primary(struct parser *parser)
     }
     if (parser_is(parser, "INTERVAL") && parser->after.kind != TOKEN_SIGN) {
         parser_step(parser);
-        union cell value = {.integer = parser_interval(parser)};
-        return literal(parser, place, type_of(TYPE_INTERVAL), value);
+        struct node *months = parser_months(parser);
+        union cell value = {.integer = months ? 0 : parser_interval(parser)};
+        return months ? months : literal(parser, place, type_of(TYPE_INTERVAL), value);
     }
     if (parser_is(parser, "NULL") || parser_is(parser, "TRUE") || parser_is(parser, "FALSE")) {
         union cell value = {.integer = parser_is(parser, "TRUE")};
@@ -184,6 +185,18 @@ static struct node *primary(struct parser *parser)
                                                                 : name(parser);
 }
 
+/* As in PostgreSQL, a NUMERIC without digits keeps the fraction. */
+static struct node *colon_cast(struct parser *parser, struct place place, struct node *value)
+{
+    struct node *cast = node_call(parser, "CAST", place, value, NULL);
+    cast->is_built_in = true;
+    parser_cast_type(parser, cast);
+    if (cast->type.kind == TYPE_DECIMAL && !token_is(&parser->before, ")")) {
+        cast->in_flink = node_call(parser, "TO NUMERIC", place, value, NULL);
+    }
+    return cast;
+}
+
 /* x::type, x[1], x[1].a, x->'a', x->>'a', x AT TIME ZONE 'name' */
 static struct node *postfix(struct parser *parser)
 {
@@ -191,8 +204,7 @@ static struct node *postfix(struct parser *parser)
     for (;; parser->saw_standard = true) {
         struct place place = parser->token.place;
         if (parser_take(parser, "::")) {
-            node = node_call(parser, "CAST", place, node, NULL);
-            node->type = parser_type(parser);
+            node = colon_cast(parser, place, node);
         } else if (parser_take(parser, "[")) {
             node = parser_subscript(parser, place, node);
             if (!parser_take(parser, "]")) {
@@ -222,7 +234,7 @@ static struct node *unary(struct parser *parser)
     }
     struct node *node;
     if (parser_take(parser, "-")) {
-        node = node_call(parser, "NEGATE", place, unary(parser), NULL);
+        node = node_arithmetic(parser, "NEGATE", place, unary(parser), NULL);
     } else {
         (void)parser_take(parser, "+");
         node = postfix(parser);
@@ -238,7 +250,7 @@ static struct node *product(struct parser *parser)
         const char *sign = parser_is(parser, "*") ? "*" : parser_is(parser, "/") ? "/" : "MOD";
         struct place place = parser->token.place;
         parser_step(parser);
-        left = node_call(parser, sign, place, left, unary(parser));
+        left = node_arithmetic(parser, sign, place, left, unary(parser));
     }
     return left;
 }
@@ -250,7 +262,7 @@ struct node *parser_sum(struct parser *parser)
         const char *sign = parser_is(parser, "+") ? "+" : parser_is(parser, "-") ? "-" : "||";
         struct place place = parser->token.place;
         parser_step(parser);
-        left = node_call(parser, sign, place, left, product(parser));
+        left = node_arithmetic(parser, sign, place, left, product(parser));
     }
     return left;
 }

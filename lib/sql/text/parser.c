@@ -418,8 +418,8 @@ int64_t parser_interval(struct parser *parser)
         memmem(amount.text.data, amount.text.size, "year", 4)) {
         parser_refuse(
             parser, place,
-            "specify it in days, or write TIMESTAMPADD(MONTH, 1, t) or GROUP BY DATE_TRUNC('month', t)",
-            "intervals of months and years are not supported");
+            "specify it in days, or write t + INTERVAL '1' MONTH or GROUP BY DATE_TRUNC('month', t)",
+            "intervals of months and years are not supported here");
     }
     if (unit == UNIT_NONE) {
         parser_fail(parser, "write it as INTERVAL '10' SECOND", "SECOND, MINUTE, HOUR or DAY");
@@ -493,6 +493,9 @@ struct script *sql_parse(struct bytes code, enum sql_rules rules, struct arena *
         if (parser.failed) {
             parser_recover(&parser);
         } else if (statement) {
+            if (statement->dialect == DIALECT_STANDARD) {
+                parser_widen_columns(&parser, statement->columns);
+            }
             script->has_standard |= statement->dialect == DIALECT_STANDARD;
             *end = statement;
             end = &statement->next;

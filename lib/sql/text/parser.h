@@ -33,6 +33,7 @@ struct parser {
     const char *form; /* the syntax of the present clause: the hint where there is no better one */
     bool saw_standard, saw_kinesis; /* the present statement has syntax of only that dialect */
     struct script *script;          /* NULL: only columns are parsed */
+    uint32_t time_digits;           /* after the seconds, of the last TIMESTAMP type */
     size_t node_count;              /* of all expressions so far, shared ones each time */
     size_t inherited_count;         /* columns and options that LIKE has copied */
     struct place open_set;          /* of the STATEMENT SET that awaits its END; line 0: none */
@@ -77,6 +78,11 @@ uint32_t parser_count(struct parser *parser, const char *what, uint32_t most);
 void parser_interval_end(struct parser *parser, bool is_needed);
 /* An interval or a number of rows, as windows have it. */
 int64_t parser_interval(struct parser *parser);
+/* Behind INTERVAL in an expression. NULL: it is not of months or years, and nothing was taken. */
+struct node *parser_months(struct parser *parser);
+/* As node_call(), for operators that may have such an interval on a side. */
+struct node *node_arithmetic(struct parser *parser, const char *sign, struct place place,
+                             struct node *left, struct node *right);
 
 /* Zeroed. NULL: memory is short, and parsing has failed. */
 void *parser_allocate(struct parser *parser, size_t size);
@@ -101,8 +107,13 @@ const char *parser_nested_definition(const struct parser *parser, const struct n
 bool parser_is_nested_call(const struct parser *parser, const struct node *call);
 /* Within the brackets of left[index] or MAP[key, value, …]. */
 struct node *parser_subscript(struct parser *parser, struct place place, struct node *left);
+/* Sets result->in_flink if the call has another definition there. */
+void parser_rewrite_for_flink(struct parser *parser, const struct node *call, struct node *result);
 struct type parser_type(struct parser *parser);
 void parser_column_type(struct parser *parser, struct definition *column); /* with `is_instant` */
+void parser_cast_type(struct parser *parser, struct node *cast); /* that has its argument */
+/* Gives them the types of type_unlimited(). */
+void parser_widen_columns(const struct parser *parser, struct definition *columns);
 enum unit parser_unit(struct parser *parser); /* UNIT_NONE: the word is none, nothing was taken */
 
 /* (PARTITION BY … RANGE …), or a name; behind OVER. */

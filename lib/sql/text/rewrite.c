@@ -40,8 +40,11 @@ static const struct {
     {" RADIANS ", 1, "(degrees)", "?1 * PI() / 180"},
     {" DEGREES ", 1, "(radians)", "?1 * 180 / PI()"},
     {" SIGN ", 1, "(x)", "CASE WHEN ?1 > 0 THEN 1 WHEN ?1 < 0 THEN -1 WHEN ?1 = 0 THEN 0 END"},
-    {" TRUNC TRUNCATE ", 1, "(x), or ROUND(x, digits)",
-     "CASE WHEN ?1 < 0 THEN CEIL(?1) ELSE FLOOR(?1) END"},
+    {" TRUNC TRUNCATE ", 1, "(x [, digits])", "CASE WHEN ?1 < 0 THEN CEIL(?1) ELSE FLOOR(?1) END"},
+    {" TRUNC ", 2, "", "TRUNCATE(?1, ?2)"},
+    {" SHA224 ", 1, "(text)", "SHA2(?1, 224)"},
+    {" SHA384 ", 1, "(text)", "SHA2(?1, 384)"},
+    {" SHA512 ", 1, "(text)", "SHA2(?1, 512)"},
     {" NOW CURRENT_TIMESTAMP CURRENT_ROW_TIMESTAMP ", 0, "()", "CURRENT_ROW_TIMESTAMP"},
     {" PROCTIME ", 0, "()", "\"ARRIVAL TIME\"()"},
     {" YEAR ", 1, "(t)", "EXTRACT(YEAR FROM ?1)"},
@@ -108,7 +111,7 @@ static const char standard_functions[] =
     " REPLACE SPLIT SPLIT_PART SPLIT_INDEX LEFT RIGHT LPAD RPAD REPEAT REVERSE MD5 SHA256 "
     "TO_BASE64 FROM_BASE64 REGEXP_EXTRACT REGEXP_LIKE REGEXP_REPLACE CARDINALITY ARRAY_JOIN "
     "ARRAY_CONTAINS JSON_VALUE JSON_QUERY JSON_EXISTS TO_JSON SIN COS TAN ASIN ACOS ATAN ATAN2 LOG2 "
-    "FROM_UNIXTIME ";
+    "FROM_UNIXTIME TRUNCATE SHA1 SHA2 PARSE_URL ";
 
 /* The definitions of functions whose first argument is a unit. NULL: not for this unit. */
 static const struct unit_rules {
@@ -219,6 +222,27 @@ static struct node *with_unit(struct parser *parser, struct node *call)
     return call;
 }
 
+void parser_rewrite_for_flink(struct parser *parser, const struct node *call, struct node *result)
+{
+    if (parser->failed || parser->rules < SQL_RULES_2) {
+        return;
+    }
+    struct bytes name = call->name;
+    if (bytes_equal(call->written, bytes_of_string("EXTRACT"))) {
+        name = call->arguments.list[0]->name;
+    }
+    const char *definition = is_among(name, " DOW ")     ? "DAYOFWEEK(?2)"
+                             : is_among(name, " EPOCH ") ? "\"EPOCH SECONDS\"(?2)"
+                             : is_among(name, " SIGN ")
+                                 ? "CASE WHEN ?1 > 0 THEN 1 WHEN ?1 < 0 THEN -1 ELSE ?1 END"
+                                 : NULL;
+    if (definition) {
+        struct node *other = expand(parser, call, definition, NULL);
+        other->written = name;
+        result->in_flink = other;
+    }
+}
+
 /* ---- any number of arguments ---- */
 
 /* The arguments from `first` on are added to `start`, `width` at a time: in `step`, ?1 is the result so
@@ -307,7 +331,8 @@ static void adapt_constants(struct parser *parser, struct node *call)
         list[0]->type = type_of(TYPE_INTERVAL);
         list[0]->value.integer = ms;
     } else if (is_call(call, "REGEXP_EXTRACT") && is_text(list[0]) &&
-               list[1]->kind != NODE_LITERAL) {
+               list[1]->kind != NODE_LITERAL &&
+               !(parser->rules >= SQL_RULES_2 && parser->script && parser->script->is_flink)) {
         struct node *pattern = list[0]; /* ksqlDB has it first */
         list[0] = list[1];
         list[1] = pattern;

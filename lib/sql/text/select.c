@@ -29,17 +29,19 @@ static struct item *items(struct parser *parser)
     return first;
 }
 
-/* NULL sorts as the largest value. For the other way, a term `x IS NULL` goes before x. */
+/* With NULLS FIRST or LAST, NULL is the largest value. For the other way, `x IS NULL` goes before x. */
 static struct order *with_nulls(struct parser *parser, struct order *order)
 {
     bool is_first = parser_take_two(parser, "NULLS", "FIRST");
-    if ((!is_first && !parser_take_two(parser, "NULLS", "LAST")) || is_first == order->descending) {
+    order->places_nulls = is_first || parser_take_two(parser, "NULLS", "LAST");
+    if (!order->places_nulls || is_first == order->descending) {
         return order;
     }
     struct order *nulls = parser_allocate(parser, sizeof(*nulls));
     if (nulls) {
         *nulls = (struct order){
-            order, node_call(parser, "IS NULL", order->value->place, order->value, NULL), is_first};
+            order, node_call(parser, "IS NULL", order->value->place, order->value, NULL), is_first,
+            true};
     }
     return nulls;
 }

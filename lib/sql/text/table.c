@@ -192,6 +192,7 @@ void parser_options(struct parser *parser, struct statement *table)
         parser_want(parser, "=");
         option->value = option_word(parser, "the option's value");
         parser->script->is_ksqldb |= is_among(option->name, " kafka_topic value_format ");
+        parser->script->is_flink |= is_among(option->name, " connector connector.type ");
         end = &option->next;
     } while (parser_take(parser, ","));
     parser_want(parser, ")");

@@ -87,15 +87,27 @@ struct node {
     enum unit unit;         /* of FLOOR(x TO unit), EXTRACT, (a - b) unit */
     bool distinct, negated; /* COUNT(DISTINCT x); NOT LIKE … */
     bool ignores_nulls;     /* FIRST_VALUE(x) IGNORE NULLS */
+    bool respects_nulls;    /* RESPECT NULLS */
     bool is_built_in;       /* even if the application has a function of this name */
     bool has_filter;        /* FILTER (WHERE …) has become a CASE around the first argument */
     struct window *over;    /* NULL: none */
     struct select *query;   /* of NODE_QUERY */
+    struct bytes written;   /* the function whose definition this is; empty: none */
+    const struct node *in_flink; /* takes its place where values are Flink's; NULL: it stays */
 };
 
 static inline bool is_call(const struct node *node, const char *name)
 {
     return node->kind == NODE_CALL && bytes_equal(node->name, bytes_of_string(name));
+}
+
+/* In standard SQL, VARCHAR and VARBINARY without a length are as long as a record. */
+static inline struct type type_unlimited(struct type type)
+{
+    if (type_has_bytes(type) && type.length == TEXT_LENGTH_MAX) {
+        type.length = STRING_LENGTH_MAX;
+    }
+    return type;
 }
 
 /* PARTITION BY … RANGE … or ROWS …; or only the name of one. */
@@ -157,6 +169,7 @@ struct order {
     struct order *next;
     struct node *value;
     bool descending;
+    bool places_nulls; /* NULLS FIRST or NULLS LAST */
 };
 
 struct select {
@@ -292,6 +305,9 @@ struct script {
     bool has_standard;            /* some statement is DIALECT_STANDARD */
     bool is_ksqldb;               /* it has options that only ksqlDB has */
     struct place ttl_place;       /* where a TTL was last set; line 0: nowhere */
+    bool is_flink;                /* it has the option 'connector' */
+    bool has_other_time_digits;   /* a TIMESTAMP is not TIMESTAMP(3) */
+    struct place first_float;     /* line 0: no type is FLOAT or REAL */
     bool has_grace;
     int64_t grace_ms;          /* the longest GRACE PERIOD */
     struct json_shape *shapes; /* by the number in type_json(); the planner adds some */

@@ -79,7 +79,13 @@ static void decimal_digits(struct parser *parser, struct type *type)
 
 static struct type scalar_type(struct parser *parser)
 {
+    struct script *script = parser->script;
+    if (script && script->first_float.line == 0 &&
+        (parser_is(parser, "FLOAT") || parser_is(parser, "REAL"))) {
+        script->first_float = parser->token.place;
+    }
     struct type type = named_type(parser);
+    parser->time_digits = 6;
     if (type.kind == TYPE_DOUBLE) {
         (void)parser_take(parser, "PRECISION");
     }
@@ -98,9 +104,13 @@ static struct type scalar_type(struct parser *parser)
             decimal_digits(parser, &type);
         } else {
             uint32_t length = parser_count(parser, "a length", TEXT_LENGTH_MAX + 1);
-            type.length = type_has_bytes(type) ? length : 0; /* TIMESTAMP(3) is what it is */
+            type.length = type_has_bytes(type) ? length : 0;
+            parser->time_digits = length;
         }
         parser_want(parser, ")");
+    }
+    if (script && type.kind == TYPE_TIMESTAMP) {
+        script->has_other_time_digits |= parser->time_digits != 3;
     }
     if (type_is_time(type) && (parser_take(parser, "WITH") || parser_take(parser, "WITHOUT"))) {
         (void)parser_take(parser, "LOCAL");
@@ -110,9 +120,18 @@ static struct type scalar_type(struct parser *parser)
     return type;
 }
 
+void parser_widen_columns(const struct parser *parser, struct definition *columns)
+{
+    for (struct definition *d = columns; d && parser->rules >= SQL_RULES_2; d = d->next) {
+        d->type = type_unlimited(d->type);
+    }
+}
+
 static struct type shaped(struct parser *parser, struct json_shape shape)
 {
     struct type type = type_json(SHAPE_ANY);
+    parser_widen_columns(parser, shape.fields);
+    shape.element = parser->rules >= SQL_RULES_2 ? type_unlimited(shape.element) : shape.element;
     if (!parser->script || !shape_add(parser->script->shapes, shape, parser->rules, &type)) {
         parser_refuse(parser, parser->before.place, "declare it as JSON",
                       "there are too many ARRAY, MAP and ROW types");
@@ -165,4 +184,18 @@ struct type parser_type(struct parser *parser)
     }
     parser->depth--;
     return type;
+}
+
+void parser_cast_type(struct parser *parser, struct node *cast)
+{
+    cast->type = parser_type(parser);
+    if (cast->type.kind == TYPE_TIMESTAMP && parser->time_digits < 3 &&
+        parser->rules >= SQL_RULES_2) {
+        struct node *precise = node_new(parser, NODE_CALL, cast->place);
+        struct node *step = node_new(parser, NODE_LITERAL, cast->place);
+        *precise = *cast;
+        step->type = type_of(TYPE_INTERVAL);
+        step->value.integer = power_of_ten(3 - (int)parser->time_digits);
+        cast->in_flink = node_call(parser, "STEP", cast->place, precise, step);
+    }
 }

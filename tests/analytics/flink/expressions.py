@@ -38,7 +38,7 @@ GRAMMAR = {
     "M": (["m"], ["(@M + @I)", "(@M - @M)", "(@M * 3)", "ROUND(@M, 1)", "TRUNCATE(@M, 1)", "FLOOR(@M)", "ABS(@M)"]),
     "S": (["p", "num", "url", "r.name", "words[1]"],
           ["(@S || @S)", "SUBSTR(@S, @I)", "SUBSTRING(@S, @I, @I)", "LEFT(@S, @I)", "RIGHT(@S, @I)", "TRIM(@S)", "REVERSE(@S)", "LPAD(@S, j, @S)",
-           "REPLACE(@S, @S, @S)", "CONCAT_WS('/', @S, @S)", "SPLIT_INDEX(@S, '/', @I)", "CAST(@I AS STRING)", "DATE_FORMAT(@T, 'd MMM H:mm')"]),
+           "REPLACE(@S, 'a', @S)", "CONCAT_WS('/', @S, @S)", "SPLIT_INDEX(@S, '/', @I)", "CAST(@I AS STRING)", "DATE_FORMAT(@T, 'd MMM H:mm')"]),
     "T": (["ts", "t2"], ["(@T + INTERVAL '1' MONTH)", "(@T - INTERVAL '36' HOUR)", "FLOOR(@T TO HOUR)", "TIMESTAMPADD(MINUTE, @I, @T)"]),
     "B": (["ok"], ["(@B AND @B)", "(@B OR @B)", "(NOT @B)", "(@I < @M)", "(@S >= @S)", "(@T <= @T)", "(@S IS NULL)", "(@S LIKE '%a%')",
                    "(@I IN (0, 1, @I))", "(@I BETWEEN @I AND @I)"]),

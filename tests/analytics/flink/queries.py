@@ -10,7 +10,7 @@ from .values import COLUMNS, OPTIONS, ROWS, SEED, VALUES
 NAMES = ["i", "j", "k", "m", "ok", "p", "num", "url", "ts", "t2", "arr", "words", "mp", "r"]
 # The watermark is 5 s behind. For each table: by how many seconds a row may be delayed, and the unit of its times in milliseconds.
 TABLES = {"calm": ([0, 0, 2, 4], 1), "wild": ([0, 0, 0, 2, 4, 8, 15, 40], 1), "tied": ([0, 2], 2000), "changing": ([0, 0, 2, 4], 1)}
-AGGREGATES = ["SUM(@I)", "SUM(@M)", "MIN(@S)", "MAX(@T)", "MAX(@M)", "COUNT(@S)", "COUNT(DISTINCT @S)", "SUM(DISTINCT @I)", "AVG(@I * 1e0)",
+AGGREGATES = ["SUM(@I)", "SUM(@M)", "MIN(@S)", "MAX(@T)", "MAX(@M)", "COUNT(@S)", "AVG(@I * 1e0)",
               "MIN(@I) FILTER (WHERE @B)", "COUNT(*) FILTER (WHERE @B)"]
 
 
@@ -20,7 +20,9 @@ def filled(form: Case) -> Case:
     size = step * choose.randint(2, 4)
 
     def fill(text: str) -> str:
-        chosen = ["COUNT(*)", *choose.sample(AGGREGATES, 5)]
+        chosen = ["COUNT(*)", *choose.sample(AGGREGATES, 4)]
+        if "SESSION" not in text:  # Flink miscounts distinct values when sessions merge, and cannot merge their sums
+            chosen += ["COUNT(DISTINCT @S)"] + ["SUM(DISTINCT @I)"] * (not re.search("HOP|CUMULATE", text))
         for word, meaning in (("@AGGREGATES", ", ".join(f"{one} AS a{i}" for i, one in enumerate(chosen))),
                               ("@WHERE", "WHERE n % 2 = 0 OR @B"), ("@LENGTHS", "@SIZE" if "TUMBLE" in text else "@STEP, @SIZE"),
                               ("@STEP", f"INTERVAL '{step}' SECOND"), ("@SIZE", f"INTERVAL '{size}' SECOND")):

@@ -160,7 +160,7 @@ public final class FlinkSql {
         } else if (value instanceof LocalDateTime time) {
             return time.toLocalDate() + " " + TIME.format(time);
         } else if (value instanceof LocalTime time) {
-            return TIME.format(time);
+            return TIME.format(time).replace(".000", "");
         }
         return value instanceof LocalDate ? value.toString() : value;
     }
@@ -178,7 +178,11 @@ public final class FlinkSql {
     }
 
     public static void main(String[] arguments) throws Exception {
-        var settings = Configuration.fromMap(Map.of("rest.bind-address", "127.0.0.1", "rest.bind-port", "0", "heartbeat.timeout", "10 min",
+        Thread.currentThread().setUncaughtExceptionHandler((thread, problem) -> {
+            problem.printStackTrace();
+            System.exit(1); // Flink's threads would keep the process alive
+        });
+        var settings = Configuration.fromMap(Map.of("rest.bind-address", "127.0.0.1", "rest.bind-port", "0", "heartbeat.timeout", "600000",
                                                     "taskmanager.memory.managed.size", "64m"));
         var cluster = new MiniCluster(new MiniClusterConfiguration.Builder().setConfiguration(settings).setNumSlotsPerTaskManager(2).build());
         cluster.start();

@@ -1,0 +1,54 @@
+/* CAST, TRY_CAST and x::type. The last is PostgreSQL's, so it does not follow Flink. */
+#include "lib/sql/operator/nested.h"
+#include "lib/sql/plan/nested.h"
+
+struct type type_as_declared(const struct planner *planner, struct type type)
+{
+    return follows_flink(planner) ? type_unlimited(type) : type;
+}
+
+/* 1.0 and TRUE. ksqlDB has the first, too. */
+static bool prints_as_flink(const struct call *call)
+{
+    const struct planner *planner = call->binder->planner;
+    struct type from = call->arguments[0]->type, to = call->node->type;
+    bool is_double = type_is_double(from) && from.kind != TYPE_NUMBER && !type_is_quotient(from) &&
+                     from.length != FRACTION_CUT;
+    return follows_flink(planner) && !call->node->is_built_in && type_is_text(to) &&
+           !type_is_json(to) &&
+           (is_double ? to.length >= DOUBLE_TEXT_MAX
+                      : from.kind == TYPE_BOOLEAN && !follows_ksqldb(planner));
+}
+
+struct expression *call_cast(struct call *call, int64_t tries)
+{
+    struct type from = call->arguments[0]->type;
+    struct type to = type_as_declared(call->binder->planner, call->node->type);
+    if (tries && type_is_nested(to) && call->binder->planner->plan->rules >= SQL_RULES_2) {
+        struct expression *given = call->arguments[0], *e = call_as(call, 0, to, "this");
+        return e == given ? e : call_with(e, MISMATCH_NULL);
+    }
+    if (prints_as_flink(call)) {
+        call->arguments[0] = call_scalar(call, type_string(), scalar_text_in_flink);
+    } else if (tries && type_converts(from, to)) {
+        return call_scalar(call, to, scalar_try_cast);
+    } else if (from.kind == TYPE_DOUBLE && from.length == FRACTION_CUT_BY_COLUMN) {
+        from.length = FRACTION_ROUNDED;
+        (void)call_as(call, 0, from, "this");
+    }
+    return call_as(call, 0, to, "this");
+}
+
+/* PostgreSQL, too, takes 15 digits of a DOUBLE. */
+struct expression *call_numeric(struct call *call, int64_t unused)
+{
+    (void)unused;
+    struct type from = call->arguments[0]->type;
+    const struct type exact = {TYPE_DECIMAL, DECIMAL_DIGITS_MAX, from.scale, 0};
+    const struct type nearest = {.kind = TYPE_DOUBLE, .precision = QUOTIENT_DIGITS};
+    bool may_be_long = type_is_text(from) || from.kind == TYPE_NUMBER;
+    if (may_be_long) {
+        plan_note_difference(call->binder->planner, call->node->place, DIFFERENCE_NUMERIC_DIGITS);
+    }
+    return call_as(call, 0, type_is_exact(from) ? exact : nearest, "this");
+}
