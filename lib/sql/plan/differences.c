@@ -84,6 +84,25 @@ static bool is_binary_fraction(struct type type)
     return type_is_double(type) && !type_is_quotient(type);
 }
 
+/* Of the elements and fields of two nested types. */
+static void note_members(const struct call *call, struct type from, struct type to)
+{
+    if (!type_is_nested(from) || !type_is_nested(to)) {
+        note_if(call, type_is_integer(to) && type_is_number(from) && !type_is_integer(from),
+                DIFFERENCE_CAST_ROUNDS);
+        return;
+    }
+    const struct json_shape *shapes = call->binder->planner->script->shapes;
+    const struct json_shape *old = &shapes[from.precision], *new = &shapes[to.precision];
+    bool is_by_name = old->fields && new->fields && !shape_converts_by_position(old, new);
+    note_members(call, old->element, new->element);
+    for (const struct definition *a = old->fields, *b = new->fields;
+         a &&b &&plan_spend(call->binder->planner, 1); a = a->next, b = b->next) {
+        note_if(call, is_by_name && !is_same_in_any_case(a->name, b->name), DIFFERENCE_ROW_CAST);
+        note_members(call, a->type, b->type);
+    }
+}
+
 static void note_cast(const struct call *call)
 {
     struct type from = type_at(call, 0), to = call->node->type;
@@ -101,6 +120,9 @@ static void note_cast(const struct call *call)
             is_call(call->node, "TRY CAST") && type_is_integer(to) && type_is_number(from) &&
                 from.kind > to.kind,
             DIFFERENCE_TRY_OVERFLOW);
+    if (type_is_nested(to)) {
+        note_members(call, from, to);
+    }
     note_if(call, to.kind == TYPE_CHAR, DIFFERENCE_PADDING);
     note_if(call, prints && type_is_double(from) && to.length < DOUBLE_TEXT_MAX,
             DIFFERENCE_SHORT_DOUBLE);
@@ -171,6 +193,7 @@ static void note_nested(const struct call *call)
     note_if(call, is_written(call, " JSON_OBJECT JSON_ARRAY JSON_ARRAYAGG JSON_QUERY "),
             DIFFERENCE_JSON_RESULT);
     note_if(call, is_written(call, " JSON_VALUE JSON_EXISTS "), DIFFERENCE_JSON_PATH);
+    note_if(call, is_written(call, " MAP_KEYS MAP_VALUES MAP_ENTRIES "), DIFFERENCE_MAP_ORDER);
     note_if(call, is_written(call, " JSON_STRING "), DIFFERENCE_JSON_STRING);
 }
 
@@ -224,6 +247,10 @@ void aggregate_note_differences(const struct planner *planner, const struct node
     struct type type = aggregate->argument->type;
     bool divides =
         kind == AGGREGATE_AVG || (kind >= AGGREGATE_VAR_POP && kind <= AGGREGATE_STDDEV_SAMP);
+    bool has_order = kind == AGGREGATE_FIRST || kind == AGGREGATE_LAST || kind == AGGREGATE_LISTAGG;
+    if (has_order && planner->has_event_time && !call->over) {
+        plan_note_difference(planner, call->place, DIFFERENCE_VALUE_ORDER);
+    }
     if (divides && type_is_exact(type)) {
         plan_note_difference(planner, call->place,
                              type_is_integer(type) ? DIFFERENCE_AVERAGE : DIFFERENCE_QUOTIENT);

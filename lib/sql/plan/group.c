@@ -129,6 +129,9 @@ static struct op *running_totals(struct query *query)
     struct planner *planner = query->planner;
     const struct grouping *g = &query->grouping;
     struct changes changes;
+    if (query->select->having) {
+        plan_note_difference(planner, query->select->having->place, DIFFERENCE_NO_DELETE);
+    }
     if (!relation_changes(planner, &query->rows, query->select->place, &changes)) {
         return NULL;
     }

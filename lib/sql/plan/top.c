@@ -3,6 +3,7 @@
  *
  * The SELECT is planned with the terms of PARTITION BY and ORDER BY as further columns, the top
  * operator ranks its rows, and a SELECT * drops those columns again. */
+#include "lib/sql/plan/differences.h"
 #include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
@@ -215,6 +216,9 @@ static bool take_order(struct ranked *r)
     const struct visible *first = &r->rows.columns[r->first_term + r->options.key_count];
     bool is_by_time = order && !order->next && offset_is_exact(first->offset);
     r->options.prefers_later = order && order->descending && first->type.kind == TYPE_TIMESTAMP;
+    if (r->options.prefers_later && !is_by_time && !order->next) {
+        plan_note_difference(r->planner, order->value->place, DIFFERENCE_EQUAL_TIMES);
+    }
     if (r->options.window) {
         return false;
     }

@@ -398,6 +398,9 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
         if (number == SIZE_MAX) {
             return NULL;
         }
+        if (!window->is_rows && !node->is_built_in) {
+            plan_note_difference(binder->planner, window->place, DIFFERENCE_PEERS);
+        }
         sliding->aggregates[i].window = number;
         sliding->calls[sliding->count++] = (struct node *)(uintptr_t)node;
     }

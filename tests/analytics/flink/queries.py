@@ -20,9 +20,9 @@ def filled(form: Case) -> Case:
     size = step * choose.randint(2, 4)
 
     def fill(text: str) -> str:
-        chosen = ["COUNT(*)", *choose.sample(AGGREGATES, 4)]
-        if "SESSION" not in text:  # Flink miscounts distinct values when sessions merge, and cannot merge their sums
-            chosen += ["COUNT(DISTINCT @S)"] + ["SUM(DISTINCT @I)"] * (not re.search("HOP|CUMULATE", text))
+        chosen = ["COUNT(*)", "COUNT(DISTINCT @S)", *choose.sample(AGGREGATES, 4)]
+        if not re.search("HOP|CUMULATE|SESSION", text):  # Flink cannot merge all such sums
+            chosen.append("SUM(DISTINCT @I)")
         for word, meaning in (("@AGGREGATES", ", ".join(f"{one} AS a{i}" for i, one in enumerate(chosen))),
                               ("@WHERE", "WHERE n % 2 = 0 OR @B"), ("@LENGTHS", "@SIZE" if "TUMBLE" in text else "@STEP, @SIZE"),
                               ("@STEP", f"INTERVAL '{step}' SECOND"), ("@SIZE", f"INTERVAL '{size}' SECOND")):
