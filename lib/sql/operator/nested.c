@@ -301,12 +301,14 @@ enum fault scalar_split_pairs(struct scalar *s, const union cell *a, union cell 
     if (!pairs) {
         return FAULT_MEMORY;
     }
-    for (rest = a[0].text; parts > 0; parts--) {
+    rest = a[0].text;
+    for (size_t i = 0; parts > 0; parts--) {
         (void)text_next_part(&rest, a[1].text, &part);
-        if (part.size > 0) {
-            pairs[count].has_value = text_next_part(&part, a[2].text, &pairs[count].key.text);
-            pairs[count++].value = part;
-        }
+        bool is_empty = part.size == 0;
+        pairs[i].has_value = text_next_part(&part, a[2].text, &pairs[i].key.text);
+        pairs[i].value = part;
+        i += !is_empty || s->e->parameter; /* Flink drops empty pairs only at the end */
+        count = is_empty ? count : i;
     }
     struct builder made = {0};
     builder_add(&made, bytes_of_string("{"));

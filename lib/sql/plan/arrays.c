@@ -344,6 +344,9 @@ static struct expression *bind_function(struct call *call, const struct nested_f
             return NULL;
         }
     }
+    if (function->bind == of_maps && function->variant != MAP_UNION && !call->node->is_built_in) {
+        plan_note_difference(call->binder->planner, call->node->place, DIFFERENCE_MAP_ORDER);
+    }
     return m.values ? function->bind(&m, function->variant) : NULL;
 }
 

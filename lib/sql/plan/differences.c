@@ -193,7 +193,6 @@ static void note_nested(const struct call *call)
     note_if(call, is_written(call, " JSON_OBJECT JSON_ARRAY JSON_ARRAYAGG JSON_QUERY "),
             DIFFERENCE_JSON_RESULT);
     note_if(call, is_written(call, " JSON_VALUE JSON_EXISTS "), DIFFERENCE_JSON_PATH);
-    note_if(call, is_written(call, " MAP_KEYS MAP_VALUES MAP_ENTRIES "), DIFFERENCE_MAP_ORDER);
     note_if(call, is_written(call, " JSON_STRING "), DIFFERENCE_JSON_STRING);
 }
 

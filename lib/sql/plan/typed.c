@@ -156,7 +156,9 @@ static struct expression *split_pairs(struct call *call, int64_t unused)
                 "patterns are not supported as delimiters");
         }
     }
-    return call_scalar(call, nested_strings(call->binder->planner, true), scalar_split_pairs);
+    return call_with(
+        call_scalar(call, nested_strings(call->binder->planner, true), scalar_split_pairs),
+        follows_flink(call->binder->planner));
 }
 
 /* ---- others ---- */

@@ -1,0 +1,112 @@
+/* Values that depend on the dialect and on the rules, and the warnings of those that differ elsewhere. */
+#include <stdio.h>
+
+#include "tests/unit/lib/sql/task/replayed.h"
+
+#define COLUMNS "(s VARCHAR, i INT, d DOUBLE, ts TIMESTAMP(3), a ARRAY<INT>)"
+#define RECORD \
+    "{\"s\":\"abcdef\",\"i\":7,\"d\":19.987,\"ts\":\"2026-03-01 10:00:05.678\",\"a\":[5,null]}"
+#define STANDARD "CREATE TABLE e " COLUMNS "; SELECT"
+#define FLINK    "CREATE TABLE e " COLUMNS " WITH ('connector' = 'kinesis'); SELECT"
+#define KSQLDB   "CREATE STREAM e " COLUMNS " WITH (VALUE_FORMAT = 'JSON'); SELECT"
+#define KINESIS  "CREATE INPUT e " COLUMNS " FROM STREAM 'e' FORMAT JSON; SELECT STREAM"
+#define ELEMENTS " FROM e CROSS JOIN UNNEST(a) AS u(x)"
+
+static const char *rows(enum sql_rules rules, const char *sql)
+{
+    return replayed_with(&(struct plan_given){.rules = rules}, sql, NULL, bytes_of_string(RECORD));
+}
+
+static const char *value(enum sql_rules rules, const char *begin, const char *expression)
+{
+    char sql[1024];
+    (void)snprintf(sql, sizeof(sql), "%s %s FROM e", begin, expression);
+    return rows(rules, sql);
+}
+
+TEST(only_new_standard_sql_has_other_values_than_the_releases)
+{
+    static const struct {
+        const char *expression, *released, *now;
+    } cases[] = {
+        {"SUBSTR(s, 0, 3), SUBSTRING(s, -2)", "ab,abcdef", "abc,ef"},
+        {"LEFT(s, -1) || RIGHT(s, -5) || '.'", "abcdef.", "."},
+        {"LPAD(s, 9, ''), SPLIT_INDEX('', ',', 0) IS NULL", "abcdef,false", "NULL,true"},
+        {"CAST(i * 1e0 AS STRING), CAST(1e7 AS STRING), CAST(i > 0 AS STRING)", "7,10000000,true",
+         "7.0,1.0E7,TRUE"},
+        {"(i * 1e0)::TEXT, (i > 0)::TEXT, DATE_PART('dow', ts)", "7,true,0", "7,true,0"},
+        {"ROUND(d::NUMERIC, 2)", "20", "19.99"},
+        {"ROUND(i) / 2, SIGN(d) / 2", "3.5,0", "3,0.5"},
+        {"EXTRACT(DOW FROM ts), EXTRACT(EPOCH FROM ts)", "0,1772359205.678", "1,1772359205"},
+        {"EXTRACT(EPOCH FROM (ts - FLOOR(ts TO HOUR)) MINUTE)", "5.678", "5.678"},
+        {"CAST(ts AS TIMESTAMP(0))", "2026-03-01 10:00:05.678", "2026-03-01 10:00:05.000"},
+        {"EXTRACT(MILLISECOND FROM TO_TIMESTAMP('01.5', 'ss.S'))", "5", "500"},
+        {"CAST(ts AS DATE) - INTERVAL '1' DAY", "2026-02-28 00:00:00.000", "2026-02-28"},
+        {"CHAR_LENGTH(CAST(CAST(REPEAT(s, 20000) AS STRING) AS VARCHAR))", "65534", "120000"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_string_equal(value(SQL_RULES_1, STANDARD, cases[i].expression), cases[i].released);
+        assert_string_equal(value(SQL_RULES_2, KINESIS, cases[i].expression), cases[i].released);
+        assert_string_equal(value(SQL_RULES_2, STANDARD, cases[i].expression), cases[i].now);
+    }
+}
+
+TEST(null_is_neither_the_largest_nor_the_last_value)
+{
+    const char *top = STANDARD " x" ELEMENTS " QUALIFY ROW_NUMBER() OVER (ORDER BY x DESC) = 1";
+    const char *last = STANDARD " LAST_VALUE(x), LAST_VALUE(x) RESPECT NULLS" ELEMENTS;
+    assert_string_equal(rows(SQL_RULES_1, top), "5\nNULL");
+    assert_string_equal(rows(SQL_RULES_2, top), "5");
+    assert_string_equal(rows(SQL_RULES_1, last), "5,5\nNULL,NULL");
+    assert_string_equal(rows(SQL_RULES_2, last), "5,5\n5,NULL");
+}
+
+TEST(stored_patterns_match_and_fail_as_they_did)
+{
+    const char *brackets = "s SIMILAR TO '[^0-9]+'";
+    const char *deep = "REPEAT(s, 1000) ~ '^(?:[a-f]|xy)*$'";
+    const char *slow = "REPEAT(s, 4000) || ' @' ~ '[a-z]+@'";
+    assert_string_equal(value(SQL_RULES_1, STANDARD, brackets), "false");
+    assert_string_equal(value(SQL_RULES_2, STANDARD, brackets), "true");
+    assert_has(value(SQL_RULES_1, STANDARD, deep), "INVALID_ARGUMENT");
+    assert_string_equal(value(SQL_RULES_2, STANDARD, deep), "true");
+    assert_string_equal(value(SQL_RULES_1, STANDARD, slow), "false");
+    assert_has(value(SQL_RULES_2, STANDARD, slow), "steps");
+}
+
+TEST(months_are_only_added_and_subtracted)
+{
+    assert_string_equal(
+        value(SQL_RULES_2, STANDARD, "DATE '2026-01-31' - -INTERVAL '1-1' YEAR TO MONTH"),
+        "2027-02-28");
+    assert_has(value(SQL_RULES_2, STANDARD, "INTERVAL '1' MONTH / 2"), "can only be added");
+    assert_has(value(SQL_RULES_2, STANDARD, "ts + INTERVAL '1.5' MONTH"), "invalid interval");
+}
+
+/* `expected` NULL: there is no warning. Else there is one. */
+static void assert_warning(const char *sql, const char *expected)
+{
+    struct sql_errors errors = {0};
+    struct plan *plan = plan_new(bytes_of_string(sql), NULL, &errors);
+    assert_non_null(plan);
+    assert_int_equal(plan->warnings.count, expected != NULL);
+    assert_has(plan->warnings.list[0].text, expected ? expected : "");
+    plan_free(plan);
+}
+
+TEST(a_difference_is_told_once_to_the_files_that_it_concerns)
+{
+    assert_warning(STANDARD " CAST(d AS INT), CAST(-d AS INT) FROM e", "in Flink it truncates");
+    assert_warning(KINESIS " CAST(d AS INT) FROM e", NULL);
+    assert_warning(FLINK " CAST(TRUNCATE(d) AS INT), SECOND(ts), EXTRACT(DOW FROM ts) FROM e",
+                   NULL);
+    assert_warning(FLINK " UPPER(s) FROM e", "beyond ASCII");
+    assert_warning(STANDARD " UPPER(s), GREATEST(i, 1), DATE_PART('second', ts) FROM e", NULL);
+    assert_warning(KSQLDB " GREATEST(i, 1) FROM e", "in ksqlDB it skips it");
+    assert_warning(KSQLDB " AVG(i) FROM e GROUP BY s", "in ksqlDB it is dropped");
+    assert_warning(KSQLDB " AVG(i) FROM e WHERE s IS NOT NULL GROUP BY s", NULL);
+    assert_warning(STANDARD " EXTRACT(DOW FROM ts) FROM e", "in PostgreSQL it counts Sunday as 0");
+    assert_warning(STANDARD " LEFT(s, -1) FROM e", "in PostgreSQL it leaves out");
+    assert_warning(STANDARD " CAST(d AS NUMERIC) FROM e", "in PostgreSQL it keeps the fraction");
+    assert_warning(STANDARD " s::NUMERIC FROM e", "in PostgreSQL it keeps all");
+}
