@@ -35,7 +35,7 @@ def compare_expression(weir, flink, case):
 
 
 def compare_query(weir, flink, case):
-    """The same for rows that only one engine has. Where Weir reports errors, those that it lacks count as failed."""
+    """The same for rows that only one engine has. Where Weir reports errors, they count as failed."""
     tables, records = list(map(queries.declaration, queries.tables_of(case.weir))), queries.records(case.weir)
     theirs = queries.applied(flink.run(tables, case.flink, records))
     ours, errors, warnings = weir.run(";\n".join([*tables, case.weir]), records)
@@ -48,8 +48,8 @@ def compare_query(weir, flink, case):
             wrong.append(("Weir", row))
         if found is not None:
             del theirs[found]
-    lacking = [("Flink", row) for row in theirs]
-    return (wrong, lacking, warnings) if errors and not wrong else (wrong + lacking, [], warnings)
+    wrong += [("Flink", row) for row in theirs]
+    return ([], wrong, warnings) if errors else (wrong, [], warnings)
 
 
 CASES = [(compare_expression, case) for case in EXPRESSIONS] + [(compare_query, case) for case in QUERIES]

@@ -233,6 +233,9 @@ void columns_note_differences(const struct planner *planner, const struct defini
 {
     for (const struct definition *d = columns; d && plan_spend(planner, 1); d = d->next) {
         note_type(planner, d->place, d->type);
+        if (type_is_binary(d->type)) {
+            plan_note_difference(planner, d->place, DIFFERENCE_BYTES);
+        }
     }
     if (planner->script->first_float.line > 0) {
         plan_note_difference(planner, planner->script->first_float, DIFFERENCE_FLOAT);
