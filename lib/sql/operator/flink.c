@@ -55,12 +55,19 @@ static enum fault split_index(struct scalar *s, const union cell *a, union cell 
     return s->is_null ? FAULT_NONE : scalar_split_index(s, a, out);
 }
 
+static enum fault split(struct scalar *s, const union cell *a, union cell *out)
+{
+    out->text = bytes_of_string("[]");
+    return a[0].text.size == 0 ? FAULT_NONE : scalar_split(s, a, out);
+}
+
 scalar_fn *scalar_in_flink(scalar_fn *run)
 {
     static scalar_fn *const pairs[][2] = {
         {scalar_substring, substring}, {scalar_left, left},
         {scalar_right, right},         {scalar_pad_left, pad_left},
-        {scalar_pad_right, pad_right}, {scalar_split_index, split_index}};
+        {scalar_pad_right, pad_right}, {scalar_split_index, split_index},
+        {scalar_split, split}};
     for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
         if (pairs[i][0] == run) {
             return pairs[i][1];

@@ -17,7 +17,8 @@ struct expression *scalar_new(struct binder *binder, const struct node *node, st
     struct expression *e =
         expression_call(&binder->planner->plan->arena, type, run_scalar, arguments, count);
     if (e) {
-        e->scalar = follows_flink(binder->planner) ? scalar_in_flink(run) : run;
+        bool is_ksqldbs = follows_ksqldb(binder->planner) && is_call(node, "SPLIT");
+        e->scalar = follows_flink(binder->planner) && !is_ksqldbs ? scalar_in_flink(run) : run;
         e->rules = binder->planner->plan->rules;
         e->line = node->place.line;
         e->column = node->place.column;

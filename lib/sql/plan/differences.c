@@ -142,7 +142,9 @@ static void note_text(const struct call *call)
     note_if(call, is_written(call, " REPLACE SPLIT SPLIT_INDEX REGEXP ") && may_have(call, 1, ""),
             DIFFERENCE_EMPTY_PATTERN);
     bool is_similar = is_call(call->node, "SIMILAR TO");
-    note_if(call, (is_similar || is_written(call, " LIKE ")) && may_have(call, 1, "_"),
+    note_if(call,
+            (is_similar || (is_call(call->node, "LIKE") && !nodes[call->count - 1]->is_built_in)) &&
+                may_have(call, 1, "_"),
             DIFFERENCE_UNDERSCORE);
     note_if(call, is_similar && (may_have(call, 1, ".") || may_have(call, 1, "SPACE:")),
             DIFFERENCE_SIMILAR);

@@ -129,8 +129,12 @@ static struct op *running_totals(struct query *query)
     struct planner *planner = query->planner;
     const struct grouping *g = &query->grouping;
     struct changes changes;
-    if (query->select->having) {
-        plan_note_difference(planner, query->select->having->place, DIFFERENCE_NO_DELETE);
+    const struct node *having = query->select->having;
+    bool stays_true = having && (is_call(having, ">") || is_call(having, ">=")) &&
+                      is_call(having->arguments.list[0], "COUNT") &&
+                      having->arguments.list[1]->kind == NODE_LITERAL && !query->rows.is_updating;
+    if (having && !stays_true) {
+        plan_note_difference(planner, having->place, DIFFERENCE_NO_DELETE);
     }
     if (!relation_changes(planner, &query->rows, query->select->place, &changes)) {
         return NULL;

@@ -110,7 +110,8 @@ struct type call_moved_type(const struct call *call, size_t time, size_t interva
         if (is_whole_days(call->arguments[interval])) {
             return type;
         }
-        if (call->node->written.size == 0) {
+        /* Not in TIMESTAMPADD, nor for the difference of two times, which Flink lacks. */
+        if (call->node->written.size == 0 && call->arguments[interval]->run != run_subtract) {
             plan_note_difference(call->binder->planner, call->node->place,
                                  DIFFERENCE_DATE_PLUS_HOURS);
         }

@@ -314,6 +314,16 @@ static void translate_format(struct parser *parser, struct node *format)
     format->value.text = bytes_of_string(text ? text : "");
 }
 
+/* In a file for Flink, a constant first argument without \, ( or [ is the text to search. */
+static bool may_be_pattern(const struct parser *parser, struct bytes text)
+{
+    bool may = parser->rules < SQL_RULES_2 || !parser->script || !parser->script->is_flink;
+    for (size_t i = 0; i < text.size; i++) {
+        may |= strchr("\\([", text.data[i]) != NULL;
+    }
+    return may;
+}
+
 static void adapt_constants(struct parser *parser, struct node *call)
 {
     struct node **list = call->arguments.list;
@@ -331,8 +341,7 @@ static void adapt_constants(struct parser *parser, struct node *call)
         list[0]->type = type_of(TYPE_INTERVAL);
         list[0]->value.integer = ms;
     } else if (is_call(call, "REGEXP_EXTRACT") && is_text(list[0]) &&
-               list[1]->kind != NODE_LITERAL &&
-               !(parser->rules >= SQL_RULES_2 && parser->script && parser->script->is_flink)) {
+               list[1]->kind != NODE_LITERAL && may_be_pattern(parser, list[0]->value.text)) {
         struct node *pattern = list[0]; /* ksqlDB has it first */
         list[0] = list[1];
         list[1] = pattern;

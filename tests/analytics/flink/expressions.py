@@ -33,7 +33,7 @@ def listed(name: str) -> list[Case]:
 # For each type: its columns, and its forms. @I stands for an expression of type I.
 GRAMMAR = {
     "I": (["i", "j", "k", "r.age", "arr[2]", "mp['a']"],
-          ["(@I + @I)", "(@I - @I)", "(@I / 3)", "MOD(@I, 5)", "ABS(@I)", "CHAR_LENGTH(@S)", "POSITION(@S IN @S)", "GREATEST(@I, @I)",
+          ["(@I + @I)", "(@I - @I)", "(@I / 3)", "MOD(@I, 5)", "ABS(@I)", "CHAR_LENGTH(@S)", "LOCATE(@S, @S)", "GREATEST(@I, @I)",
            "CAST(EXTRACT(DOW FROM @T) AS INT)", "TIMESTAMPDIFF(DAY, @T, @T)", "NULLIF(@I, @I)", "ROUND(@I, -1)"]),
     "M": (["m"], ["(@M + @I)", "(@M - @M)", "(@M * 3)", "ROUND(@M, 1)", "TRUNCATE(@M, 1)", "FLOOR(@M)", "ABS(@M)"]),
     "S": (["p", "num", "url", "r.name", "words[1]"],
