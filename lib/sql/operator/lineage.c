@@ -130,7 +130,7 @@ void lineage_sort_terms(struct lineage *l, const struct sort_term *terms, size_t
 {
     for (size_t i = 0; i < count; i++) {
         lineage_expressions(l, 0, &terms[i].value, 1);
-        sign(l, terms[i].descending);
+        sign(l, 2U * terms[i].is_null_least + terms[i].descending);
     }
 }
 

@@ -255,6 +255,9 @@ static bool add_operator(struct ranked *r)
     }
     for (const struct order *order = r->over->order; order; order = order->next, i++) {
         terms[i - options->key_count] = sort_term_of(planner, order, term_value(r, i));
+        /* A time attribute is not NULL, so the first rows that earlier rules kept remain valid. */
+        terms[i - options->key_count].is_null_least &=
+            order->descending || !offset_is_exact(r->rows.columns[r->first_term + i].offset);
         sum = node_checksum(planner, sum + order->descending, order->value);
     }
     options->terms = terms;
