@@ -255,6 +255,9 @@ void aggregate_note_differences(const struct planner *planner, const struct node
     if (has_order && planner->has_event_time && !call->over) {
         plan_note_difference(planner, call->place, DIFFERENCE_VALUE_ORDER);
     }
+    if (kind == AGGREGATE_LAG && call->arguments.count > 2) {
+        plan_note_difference(planner, call->place, DIFFERENCE_LAG_DEFAULT);
+    }
     if (divides && type_is_exact(type)) {
         plan_note_difference(planner, call->place,
                              type_is_integer(type) ? DIFFERENCE_AVERAGE : DIFFERENCE_QUOTIENT);

@@ -111,7 +111,7 @@ class Flink:
 
     def prepare(self, expressions: list[str]) -> None:
         """Computes many in each job. What Flink refuses is left for evaluate() to report."""
-        new = [text for text in dict.fromkeys(expressions) if not self.file_of_expression(text).exists() and self.is_valid(text)]
+        new = [text for text in dict.fromkeys(expressions) if not self.file_of_expression(text).exists()]
         jobs = [new[at:at + JOB_EXPRESSIONS] for at in range(0, len(new), JOB_EXPRESSIONS)]
         while jobs:
             job = jobs.pop()
@@ -119,13 +119,6 @@ class Flink:
                 self.run_job(job)
             except Refused:
                 jobs += [job[:len(job) // 2], job[len(job) // 2:]] if len(job) > 1 else []
-
-    def is_valid(self, expression: str) -> bool:
-        try:
-            self.ask(tables=[values.table(list(values.COLUMNS))], query=f"SELECT {expression} FROM e")
-        except Refused:
-            return False
-        return True
 
     def evaluate(self, expression: str) -> list:
         """The value for each of values.records()."""

@@ -1,5 +1,6 @@
 """Makes queries of the forms in queries.txt, and the rows that they read."""
 import datetime
+import functools
 import json
 import random
 import re
@@ -44,6 +45,7 @@ def declaration(table: str) -> str:
     return f"CREATE TABLE {table} (n INT, {columns}, t TIMESTAMP(3), WATERMARK FOR t AS t - INTERVAL '5' SECOND{key}) {OPTIONS}"
 
 
+@functools.cache
 def record(table: str, n: int) -> dict:
     """About one a second."""
     choose = random.Random(f"{SEED} {table} {n}")
