@@ -37,8 +37,8 @@ def manual() -> str:
 
 
 def functions() -> set[str]:
-    """The names in the rows of all tables of functions, but for those that only the planner calls."""
-    text = "".join(path.read_text() for folder in ("text", "plan", "operator") for path in (SQL / folder).glob("*.c"))
+    """The names in the rows of all tables of functions, but for those that only the planner calls, and the Kinesis dialect's log parsers."""
+    text = "".join(path.read_text() for folder in ("text", "plan", "operator") for path in (SQL / folder).glob("*.c") if path.name != "records.c")
     single = re.findall(r'''\{"([A-Z]\w+)",\s+(?:"[\w?]*",\s+'.'|\d|AGGREGATE_)''', text)
     several = re.findall(r'\{" ([^"]+) ",\s+\d,', text)
     return {*single, *re.findall(r"[A-Z]\w+", " ".join(several))} - {"FIELD", "CHARACTERS", "SPAN"}
