@@ -261,7 +261,7 @@ CREATE TABLE clicks (ms BIGINT); SELECT MAX(ms) - MIN(ms) d FROM clicks;
 --> d: 0 | 60000
 
 SELECT STR_TO_MAP('b=1,a=x=y,,c,b="2"') a, STR_TO_MAP('k:1|l:2', '|', ':')['l'] b, STR_TO_MAP('') c, STR_TO_MAP(url) d FROM carts WHERE id = 2;
---> a, b, c, d: {"a":"x=y","b":"\"2\"","c":null}, 2, {}, null
+--> a, b, c, d: {"":null,"a":"x=y","b":"\"2\"","c":null}, 2, {}, null
 
 CREATE TABLE clicks (n INT, zone STRING); SELECT CONVERT_TZ('2026-03-01 12:00:00', zone, 'UTC') t FROM clicks;
 --> t: 06:30:00 | 15:30:00

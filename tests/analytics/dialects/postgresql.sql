@@ -22,6 +22,7 @@ select date_bin('1 minute', ts, timestamp '2026-01-01 00:00:20') b, count(*) n f
 
 select ts::date as day, percentile_cont(0.9) within group (order by amount) c, percentile_disc(0.5) within group (order by amount) d,
 median(amount) filter (where id < 5) m, bool_or(id = 5) o, variance(id) v from orders group by 1;
+--> warning: AVG, a variance or a deviation of integers has a fraction; in Flink it is an integer
 --> day, c, d, m, o, v: 2026-03-01, 36, 20, 25, true, 2.5
 
 select string_agg(userId, ';') s, array_agg(id) filter (where id > 3) a from orders group by date_trunc('week', ts);
@@ -68,14 +69,16 @@ select json_build_object('id', id, 'at', created) j, '{"a": [1]}'::jsonb k FROM 
 
 select split_part(url, '/', 4) a, split_part('a.b.c', '.', -1) b, split_part('a', '.', 2) c, replace('banana', 'an', '') d, lpad(id::text, 4, 'öx') e,
 rpad('abc', 2) f, right('Köln', 3) g, left('Köln', -1) h, reverse('Köln') i, repeat('ab', 2) j, starts_with(url, 'https') k FROM carts WHERE id = 1;
---> a, b, c, d, e, f, g, h, i, j, k: Köln, c, "", ba, öxö1, ab, öln, Köl, nlöK, abab, true
+--> warning: LEFT or RIGHT with a negative length is empty; in PostgreSQL it leaves out so many characters
+--> a, b, c, d, e, f, g, h, i, j, k: Köln, c, "", ba, öxö1, ab, öln, "", nlöK, abab, true
 
 select greatest(id, 2.5, 2) a, least('b', 'a') b, sign(-3) c, trunc(-2.7) d, log(2, 8) e, round(degrees(atan2(1, 1))) f, cos(pi()) g FROM carts WHERE id = 1;
 --> a, b, c, d, e, f, g: 2.5, a, -1, -2, 3, 45, -1
 
 select extract(epoch from created) a, extract(dow from created) b, extract(doy from created) c, extract(week from date '2027-01-01') d,
 date_part('quarter', created) e, date_trunc('week', created) f, date_trunc('quarter', date '2026-06-30') g, extract(epoch from interval '1 hour 30 minutes') h FROM carts WHERE id = 1;
---> a, b, c, d, e, f, g, h: 1769902215.25, 6, 31, 53, 1, 2026-01-26 00:00:00, 2026-04-01 00:00:00, 5400
+--> warning: EXTRACT of DOW or EPOCH counts Sunday as 1, and whole seconds; in PostgreSQL it counts Sunday as 0, and has a fraction
+--> a, b, c, d, e, f, g, h: 1769902215, 7, 31, 53, 1, 2026-01-26 00:00:00, 2026-04-01 00:00:00, 5400
 
 select to_char(created, 'YYYY-MM-DD"T"HH24:MI:SS Mon') a, to_date('01.03.2026', 'DD.MM.YYYY') b, created at time zone 'Europe/Berlin' c,
 created at time zone '-03:30' d, created + interval '1 week' e FROM carts WHERE id = 1;
@@ -168,8 +171,7 @@ select * from orders where (id, userId) = (1, 'ann');
 --> hint: write a = 1 AND b = 2, or JSON_ARRAY(a, b) for one value
 
 select ts + interval '1 month' from orders;
---> error: intervals of months and years are not supported
---> hint: specify it in days, or write TIMESTAMPADD(MONTH, 1, t) or GROUP BY DATE_TRUNC('month', t)
+--> EXPR$0: 2026-04-01 10:00:05 | 2026-04-01 10:00:40 | 2026-04-01 10:00:30 | 2026-04-01 10:01:10 | 2026-04-01 10:02:30
 
 select ts at time zone 'Berlin' from orders;
 --> error: time zone Berlin is not installed on this system (Debian package: tzdata)

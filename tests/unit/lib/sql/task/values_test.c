@@ -207,7 +207,7 @@ TEST(an_unknown_function_is_named_with_what_to_write)
     assert_has(value("datetrunc('minute', e.ROWTIME)"), "DATE_TRUNC(");
     assert_has(value("ISNULL(1, 2)"), "COALESCE");
     assert_has(value("LOG(2)"), "LN(x)");
-    assert_has(value("SHA1('a')"), "SHA256(text)");
+    assert_has(value("CRC32('a')"), "SHA256(text)");
     assert_has(value("SESSION(e.ROWTIME, INTERVAL '1' MINUTE)"), "GROUP BY");
     assert_has(value("COALESE(1, 2)"), "did you mean COALESCE?");
 }
