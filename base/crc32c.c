@@ -46,16 +46,19 @@ static uint32_t shift(uint32_t operator[4][256], uint32_t crc)
     operator[3][crc >> 24];
 }
 
+/* Shifting is linear, so only single bits are shifted: every program pays for this at its start. */
 static void make_shift(uint32_t operator[4][256], size_t zeroes)
 {
     static const uint8_t zero[256];
     for (uint32_t byte = 0; byte < 4; byte++) {
-        for (uint32_t n = 0; n < 256; n++) {
-            uint32_t crc = n << (8 * byte);
+        for (uint32_t bit = 1; bit < 256; bit <<= 1) {
+            uint32_t crc = bit << (8 * byte);
             for (size_t done = 0; done < zeroes; done += sizeof(zero)) {
                 crc = crc_by_table(crc, zero, sizeof(zero));
             }
-            operator[byte][n] = crc;
+            for (uint32_t n = 0; n < bit; n++) {
+                operator[byte][bit | n] = crc ^ operator[byte][n];
+            }
         }
     }
 }
