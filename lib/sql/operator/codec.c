@@ -33,11 +33,43 @@ void raw_encode(struct encoder *out, struct bytes bytes)
 
 /* ---- values ---- */
 
+#define HIGH_BITS UINT64_C(0x8080808080808080)
+
+/* As put_varint(), with room for VARINT_BYTES_MAX. A loop would be mispredicted for most values. */
+ALWAYS_INLINE uint8_t *write_varint(uint8_t *at, uint64_t number)
+{
+    if (number < 0x80 || number >> 56 != 0) {
+        return put_varint(at, number);
+    }
+    unsigned last = (63 - (unsigned)__builtin_clzll(number)) / 7;
+    number = (number & 0x000000000fffffff) | (number & 0x00fffffff0000000) << 4;
+    number = (number & 0x00003fff00003fff) | (number & 0x0fffc0000fffc000) << 2;
+    number = (number & 0x007f007f007f007f) | (number & 0x3f803f803f803f80) << 1;
+    put_u64(at, number | HIGH_BITS >> (64 - 8 * last));
+    return at + last + 1;
+}
+
+/* The same for reader_varint(). */
+ALWAYS_INLINE uint64_t read_varint(struct reader *in)
+{
+    uint64_t number = in->rest.size >= sizeof(number) ? get_u64(in->rest.data) : 0;
+    uint64_t ends = ~number & HIGH_BITS;
+    if ((number & 0x80) == 0 || ends == 0) {
+        return reader_varint(in);
+    }
+    size_t size = (size_t)__builtin_ctzll(ends) / 8 + 1;
+    in->rest = bytes_of(in->rest.data + size, in->rest.size - size);
+    number &= ends ^ (ends - 1);
+    number = (number & 0x007f007f007f007f) | (number & 0x7f007f007f007f00) >> 1;
+    number = (number & 0x00003fff00003fff) | (number & 0x3fff00003fff0000) >> 2;
+    return (number & 0x000000000fffffff) | (number & 0x0fffffff00000000) >> 4;
+}
+
 static inline void varint_encode(struct encoder *out, uint64_t number)
 {
     uint8_t *at = reserve(out, VARINT_BYTES_MAX);
     if (at) {
-        commit(out, put_varint(at, number));
+        commit(out, write_varint(at, number));
     }
 }
 
@@ -48,7 +80,7 @@ void integer_encode(struct encoder *out, int64_t number)
 
 int64_t integer_decode(struct reader *in)
 {
-    return unzigzag(reader_varint(in));
+    return unzigzag(read_varint(in));
 }
 
 /* With its bytes swapped, a round number is small. */
@@ -59,7 +91,7 @@ void double_encode(struct encoder *out, double number)
 
 double double_decode(struct reader *in)
 {
-    return (union cell){.integer = (int64_t)__builtin_bswap64(reader_varint(in))}.number;
+    return (union cell){.integer = (int64_t)__builtin_bswap64(read_varint(in))}.number;
 }
 
 void bytes_encode(struct encoder *out, struct bytes bytes)
@@ -70,7 +102,7 @@ void bytes_encode(struct encoder *out, struct bytes bytes)
 
 struct bytes bytes_decode(struct reader *in)
 {
-    return reader_take(in, reader_varint(in));
+    return reader_take(in, read_varint(in));
 }
 
 /* It starts with 0 for NULL; else with 1, plus the size of text. */
@@ -82,30 +114,30 @@ ALWAYS_INLINE void write_cell(struct encoder *out, struct type type, const union
     if (!at) {
         return;
     }
-    at = put_varint(at, size + !is_null);
+    at = write_varint(at, size + !is_null);
     if (size > 0) {
         memcpy(at, cell->text.data, size);
     } else if (!is_null && !type_has_bytes(type)) {
-        at = put_varint(at, type_is_double(type) ? __builtin_bswap64((uint64_t)cell->integer)
-                                                 : zigzag(cell->integer));
-        at = type.kind == TYPE_NUMBER ? put_varint(at, zigzag(cell->exact.rest)) : at;
+        at = write_varint(at, type_is_double(type) ? __builtin_bswap64((uint64_t)cell->integer)
+                                                   : zigzag(cell->integer));
+        at = type.kind == TYPE_NUMBER ? write_varint(at, zigzag(cell->exact.rest)) : at;
     }
     commit(out, at + size);
 }
 
 ALWAYS_INLINE bool read_cell(struct reader *in, struct type type, union cell *out)
 {
-    uint64_t head = type.kind == TYPE_NULL ? 0 : reader_varint(in);
+    uint64_t head = type.kind == TYPE_NULL ? 0 : read_varint(in);
     if (head == 0) {
         return true;
     }
     if (type_has_bytes(type)) {
         out->text = reader_take(in, head - 1);
     } else if (type_is_double(type)) {
-        out->integer = (int64_t)__builtin_bswap64(reader_varint(in));
-        out->exact.rest = type.kind == TYPE_NUMBER ? unzigzag(reader_varint(in)) : 0;
+        out->integer = (int64_t)__builtin_bswap64(read_varint(in));
+        out->exact.rest = type.kind == TYPE_NUMBER ? unzigzag(read_varint(in)) : 0;
     } else {
-        out->integer = unzigzag(reader_varint(in));
+        out->integer = unzigzag(read_varint(in));
     }
     return false;
 }
