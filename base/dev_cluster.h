@@ -15,6 +15,8 @@
 #define DEV_CLUSTER_PREFIX "weir-dev"
 /* The IAM user of all requests whose access key the cluster has not issued. */
 #define DEV_USER "dev"
+/* In the directory in which the servers run, once the hooks have ended: their results, in JSON. */
+#define DEV_HOOKS_FILE "hooks.json"
 
 static inline bool is_dev_cluster(const uint8_t id[CLUSTER_ID_BYTES])
 {

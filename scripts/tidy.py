@@ -74,7 +74,7 @@ LAYERS = {
     "broker/cluster/controllers": "lib/iam/rights proto/net proto/schema broker/storage/crypt broker/cluster/health broker/gateway/keys "
                                   "broker/cluster/peers proto/route broker/queue/catalog broker/storage/disks broker/stream/shard",
     "broker/cluster/repair": "proto/net proto/schema broker/cluster/peers proto/route broker/stream/shard",
-    "broker/server": "lib/access lib/aws lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
+    "broker/server": "lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
                      "broker/storage/crypt broker/cluster/health broker/gateway/keys broker/gateway broker/gateway/* broker/cluster/peers "
                      "broker/cluster/repair proto/route broker/stream/shard broker/replica broker/queue/catalog broker/storage/disks "
                      "broker/queue/router broker/stream/history broker/queue/leader broker/queue/relay broker/stream/route",
@@ -142,7 +142,7 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
         "lib/access", "lib/delivery/name", "lib/delivery/spec", "lib/dynamodb", "lib/iam", "lib/iam/rights", "lib/objects", "lib/process",
         "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
-PUBLIC = ("lib/sql/plan/diff.h", "lib/sql/value/rules.h",
+PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",

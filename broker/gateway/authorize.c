@@ -4,8 +4,8 @@
 
 #include "base/check.h"
 #include "base/date.h"
-#include "base/dev_cluster.h"
 #include "base/trace.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/private.h"
 #include "broker/queue/catalog/catalog.h"
 
@@ -74,7 +74,7 @@ struct access_caller gateway_caller(struct gateway_request *r)
                                           .region = r->caller.region,
                                           .source = r->http->source,
                                           .door = r->http->door,
-                                          .is_secure = r->http->tls,
+                                          .is_secure = r->http->tls || gateway_is_dev(r->gateway),
                                           .now_ms = gateway_wall_ms(r->gateway),
                                           .user_agent = gateway_header(r, "user-agent"),
                                           .referer = gateway_header(r, "referer"),
@@ -226,7 +226,7 @@ static enum sigv4_key access_key_state(const struct gateway_request *r)
     enum sigv4_key found = source->signing_key(r->entry->signing, r->caller.access_key, date,
                                                r->caller.token, key, principal, source->context);
     explicit_bzero(key, sizeof(key));
-    return is_dev_cluster(route_cluster(r->options->route)) ? SIGV4_KEY_FOUND : found;
+    return gateway_is_dev(r->gateway) ? SIGV4_KEY_FOUND : found;
 }
 
 /* A session that merely expires keeps the reads that it has begun. */

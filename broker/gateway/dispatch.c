@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "base/dev_cluster.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/private.h"
-#include "lib/aws/api_shapes.h"
 
 static bool is_method(const struct gateway_request *r, const char *method)
 {
@@ -13,11 +13,6 @@ static bool is_method(const struct gateway_request *r, const char *method)
 static bool is_forwarded(const struct gateway_request *r)
 {
     return r->entry->signing == SIGNING_SERVICES;
-}
-
-static bool is_dev(const struct gateway_request *r)
-{
-    return is_dev_cluster(route_cluster(r->options->route));
 }
 
 /* ---- the head ---- */
@@ -85,19 +80,9 @@ struct bytes gateway_operation_name(const struct gateway_request *r, struct byte
     return name;
 }
 
-static uint32_t number_of(const struct gateway_request *r, struct bytes name)
-{
-    for (uint32_t i = 0; i < r->entry->operation_count; i++) {
-        if (bytes_equal(name, bytes_of_string(entry_operation_name(r->entry, i)))) {
-            return i;
-        }
-    }
-    return GATEWAY_NO_OPERATION;
-}
-
 uint32_t gateway_find_operation(const struct gateway_request *r, struct bytes body)
 {
-    return number_of(r, gateway_operation_name(r, body));
+    return entry_operation(r->entry, gateway_operation_name(r, body));
 }
 
 /* Finds protocol and operation. False: the request has been rejected. */
@@ -123,74 +108,6 @@ static bool read_head(struct gateway_request *r)
     return true;
 }
 
-/* ---- weir dev, which gets the requests that a test suite made for LocalStack ---- */
-
-static bool is_dev_health_check(const struct gateway_request *r)
-{
-    return is_dev(r) && is_method(r, "GET") && r->http->query.size == 0 &&
-           (bytes_equal(r->http->path, bytes_of_string("/health")) ||
-            bytes_equal(r->http->path, bytes_of_string("/_localstack/health")));
-}
-
-static void respond_to_health_check(struct gateway_request *r)
-{
-    struct bytes list = bytes_of_string("");
-    for (uint32_t i = 0; i < GATEWAY_ENTRIES; i++) {
-        const struct service_entry *entry = &r->gateway->entries[i];
-        if (entry->service != NULL && entry->is_open) {
-            list = arena_format(&r->arena, "%.*s%s\"%s\": \"running\"", PRINT_BYTES(list),
-                                list.size > 0 ? ", " : "",
-                                entry->signing == SIGNING_SERVICES ? entry->scope
-                                                                   : entry->service->name);
-        }
-    }
-    struct bytes json = arena_format(&r->arena, "{\"services\": {%.*s}}\n", PRINT_BYTES(list));
-    struct buf body = {0};
-    if (r->arena.failed || buf_append(&body, json.data, json.size) != STATUS_OK) {
-        gateway_reject_status(r, STATUS_NO_MEMORY, NULL);
-        return;
-    }
-    r->content_type = "application/json";
-    r->undecided = 0; /* it is public */
-    gateway_respond(r, 200, &body);
-}
-
-/* What names no service falls to Kinesis, whose errors the clients of others cannot read. */
-static bool is_dev_stray(const struct gateway_request *r)
-{
-    return is_dev(r) && r->entry == &r->gateway->entries[0] &&
-           api_operation_find(gateway_header(r, "x-amz-target")) >= API_OPERATIONS &&
-           !bytes_equal(sigv4_service(gateway_header(r, "authorization")),
-                        bytes_of_string(r->entry->scope));
-}
-
-static void reject_stray(struct gateway_request *r)
-{
-    struct bytes service = sigv4_service(gateway_header(r, "authorization"));
-    if (!aws_protocol_of(gateway_header(r, "smithy-protocol"), gateway_header(r, "content-type"),
-                         &r->protocol)) {
-        r->protocol = bytes_equal(service, bytes_of_string("s3")) ? AWS_QUERY : AWS_JSON_1_1;
-    }
-    r->content_type = aws_protocol_type(r->protocol);
-    struct aws_fault fault = {
-        .code = "MissingAuthenticationToken",
-        .http = 403,
-        .text = bytes_of_string(
-            "weir dev accepts any access key, but needs one: the signature names the service.")};
-    if (service.size > 0) {
-        fault = (struct aws_fault){
-            .code = "UnknownOperationException",
-            .http = 400,
-            .text = arena_format(&r->arena, "Weir does not serve the AWS service '%.*s'.",
-                                 PRINT_BYTES(service))};
-    }
-    struct buf body = {0};
-    if (aws_fault_encode(r->protocol, NULL, &fault, r->id, &body) != STATUS_OK) {
-        buf_release(&body);
-    }
-    gateway_respond(r, fault.http, &body);
-}
-
 /* ---- the caller ---- */
 
 static void admit(struct gateway_request *r)
@@ -214,7 +131,7 @@ static void authenticate(struct gateway_request *r)
                        r->http->body.size == 0;
     const struct verify_rules rules = {.service = r->entry->signing,
                                        .region = gateway_region(r->gateway),
-                                       .is_dev = is_dev(r),
+                                       .is_dev = gateway_is_dev(r->gateway),
                                        .any_path = r->entry->service->any_path,
                                        .any_query = is_in_query,
                                        .any_encoding = r->entry->service->any_encoding};
@@ -240,7 +157,7 @@ static void authenticate(struct gateway_request *r)
  * the port to open must not find a cluster without its streams. */
 static bool is_dev_starting(const struct gateway_request *r)
 {
-    if (!is_dev(r)) {
+    if (!gateway_is_dev(r->gateway)) {
         return false;
     }
     const Weir__RightsRow *user =
@@ -251,8 +168,8 @@ static bool is_dev_starting(const struct gateway_request *r)
 static void begin(struct gateway_request *r)
 {
     bool is_ready = !is_dev_starting(r);
-    if (is_ready && is_dev_health_check(r)) {
-        respond_to_health_check(r);
+    if (is_ready && dev_is_status_request(r)) {
+        dev_respond_status(r);
     } else if (is_ready) {
         (is_forwarded(r) ? forward_request : authenticate)(r);
     } else if (verify_may_wait(&r->patience)) {
@@ -271,7 +188,7 @@ static void begin_anonymous(struct gateway_request *r)
     r->undecided = 0;
     r->protocol = AWS_QUERY;
     r->content_type = aws_protocol_type(AWS_QUERY);
-    r->operation = number_of(r, form_action(r->http->query));
+    r->operation = entry_operation(r->entry, form_action(r->http->query));
     (void)snprintf(r->caller.region, sizeof(r->caller.region), "%s", gateway_region(r->gateway));
     if (r->gateway->closing ||
         !r->options->signatures.knows_metadata(r->options->signatures.context)) {
@@ -281,9 +198,19 @@ static void begin_anonymous(struct gateway_request *r)
     }
 }
 
+/* False: the request has been rejected. */
+static bool is_served(struct gateway_request *r)
+{
+    struct bytes service = service_called(r, gateway_header(r, "authorization"));
+    if (service.size > 0 && entry_find(r->gateway, service) == NULL) {
+        reject_unserved(r, service);
+        return false;
+    }
+    return true;
+}
+
 static void dispatch(struct gateway_request *r)
 {
-    const struct gateway_service *service = r->entry->service;
     if (is_method(r, "OPTIONS")) {
         respond_to_preflight(r);
         return;
@@ -292,14 +219,15 @@ static void dispatch(struct gateway_request *r)
         begin_anonymous(r);
         return;
     }
-    if (is_dev_health_check(r)) {
+    if (dev_is_status_request(r)) {
         begin(r);
         return;
     }
-    if (is_dev_stray(r)) {
-        reject_stray(r);
+    bool is_federated = is_federation(r->http);
+    if (!(gateway_is_dev(r->gateway) ? dev_prepare(r) : is_served(r))) {
         return;
     }
+    const struct gateway_service *service = r->entry->service;
     if (!(service->on_head != NULL ? service->on_head(r) : read_head(r))) {
         return;
     }
@@ -309,7 +237,7 @@ static void dispatch(struct gateway_request *r)
         gateway_reject(r, EXCEPTION_UNKNOWN_OPERATION,
                        "This broker does not serve %s: its configuration has neighbours = false.",
                        service->name);
-    } else if (is_forwarded(r) && is_federation(r->http)) {
+    } else if (is_forwarded(r) && is_federated) {
         gateway_reject_code(r, 400, "InvalidAction",
                             "This cluster has no identity providers, so AssumeRoleWithWebIdentity "
                             "and AssumeRoleWithSAML are not supported. Use AssumeRole with an "

@@ -1,6 +1,7 @@
 /* Requests about identities and keys go whole to the active controller, which checks their
  * signature itself: a broker that was taken over can forge none. */
 #include "broker/gateway/controller_call.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/private.h"
 #include "proto/schema/service.pb-c.h"
 
@@ -71,7 +72,7 @@ static Weir__ServiceRequest *pack(struct gateway_request *r)
     message->source = (char *)(uintptr_t)http->source;
     message->endpoint = (char *)(uintptr_t)(http->door == NULL ? "" : http->door->id);
     message->network = (char *)(uintptr_t)(http->door == NULL ? "" : http->door->network);
-    message->is_secure = http->tls;
+    message->is_secure = http->tls || gateway_is_dev(r->gateway);
     message->id = r->id;
     return message;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/private.h"
 
 /* ---- what services ask ---- */
@@ -68,6 +69,26 @@ const char *entry_operation_name(const struct service_entry *entry, uint32_t ope
     return operation < service->operation_count ? service->operations[operation].name : NULL;
 }
 
+uint32_t entry_operation(const struct service_entry *entry, struct bytes name)
+{
+    for (uint32_t i = 0; i < entry->operation_count; i++) {
+        if (bytes_equal(name, bytes_of_string(entry_operation_name(entry, i)))) {
+            return i;
+        }
+    }
+    return GATEWAY_NO_OPERATION;
+}
+
+struct service_entry *entry_find(struct gateway *g, struct bytes scope)
+{
+    for (struct service_entry *entry = g->entries; entry < g->entries + GATEWAY_ENTRIES; entry++) {
+        if (entry->service != NULL && bytes_equal(scope, bytes_of_string(entry->scope))) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
 /* ---- opening ---- */
 
 static struct service_entry entry_at(const struct gateway_options *options, uint32_t i)
@@ -123,6 +144,10 @@ NODISCARD static enum status open_server(struct gateway *g, struct error *error)
     http.first = g->options.first == NULL ? NULL : g->options.first->server;
     http.limits.connections_per_source_max = g->options.source_connections;
     http.limits.handshakes_per_source = g->options.source_handshakes;
+    if (gateway_is_dev(g)) { /* objects for S3 may pass through */
+        http.limits.body_max = http.limits.unverified_per_connection =
+            http.limits.unverified_per_source = http.limits.unverified_total;
+    }
     g->server = http_server_open(&http);
     return g->server != NULL ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "out of memory");
 }

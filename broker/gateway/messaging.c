@@ -2,8 +2,8 @@
 
 #include <ctype.h>
 
-#include "base/dev_cluster.h"
 #include "base/sha256.h"
+#include "broker/gateway/dev.h"
 #include "broker/queue/catalog/catalog.h"
 #include "lib/aws/body.h"
 #include "lib/aws/message_names.h"
@@ -111,7 +111,7 @@ char *messaging_base_url(struct gateway_request *r)
 
 const char *messaging_region(const struct gateway_request *r)
 {
-    return is_dev_cluster(route_cluster(r->options->route)) ? NULL : r->caller.region;
+    return gateway_is_dev(r->gateway) ? NULL : r->caller.region;
 }
 
 ProtobufCBinaryData messaging_token(struct gateway_request *r, bool with_attempt)

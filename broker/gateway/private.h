@@ -35,6 +35,8 @@ struct gateway {
     struct router router;
     uint32_t forwarded; /* requests in flight at the active controller */
     bool draining, closing;
+    void (*pass_on)(void *context, struct http_request *request); /* dev.h; may be NULL */
+    void *pass_on_context;
 };
 
 /* The first service at or after `entry` that is turned on; NULL if there is none. */
@@ -52,8 +54,33 @@ static inline struct service_entry *open_service_from(struct gateway *g,
     for (struct service_entry *entry = open_service_from((g), (g)->entries); entry != NULL; \
          entry = open_service_from((g), entry + 1))
 
+static inline bool starts_with(struct bytes text, const char *start)
+{
+    return text.size > 0 && text.size >= strlen(start) &&
+           memcmp(text.data, start, strlen(start)) == 0;
+}
+
+static inline bool has_text(struct bytes text, const char *part)
+{
+    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+}
+
 /* dispatch.c: the HTTP server's callback; `data` is the gateway. */
 void gateway_on_request(struct http_request *http, void *data);
+
+/* unserved.c: the service that a request is for, as signatures name it. Empty: unknown. */
+struct bytes service_called(const struct gateway_request *r, struct bytes authorization);
+void reject_unserved(struct gateway_request *r, struct bytes service);
+void reject_for_any_client(struct gateway_request *r, uint16_t http_status, const char *code,
+                           struct bytes text);
+
+/* dev.c: selects the service anew. False: the request has been rejected or passed on. */
+bool dev_prepare(struct gateway_request *r);
+/* dev_browser.c */
+bool dev_is_foreign_page(const struct gateway_request *r);
+/* dev_status.c: always false in a production cluster. */
+bool dev_is_status_request(const struct gateway_request *r);
+void dev_respond_status(struct gateway_request *r);
 
 /* authorize.c: from r->input. */
 void request_read_tags(struct gateway_request *r);
@@ -63,6 +90,9 @@ void operation_begin(struct gateway_request *r);
 
 /* gateway.c: NULL after the last. */
 const char *entry_operation_name(const struct service_entry *entry, uint32_t operation);
+/* GATEWAY_NO_OPERATION, and NULL, if there is none of that name. */
+uint32_t entry_operation(const struct service_entry *entry, struct bytes name);
+struct service_entry *entry_find(struct gateway *gateway, struct bytes scope);
 
 /* request.c: a new request, held once. NULL when out of memory. */
 struct gateway_request *request_new(struct gateway *gateway, struct service_entry *entry,
@@ -72,6 +102,8 @@ void requests_free(struct gateway *gateway);
 
 /* response.c: to a browser's OPTIONS. */
 void respond_to_preflight(struct gateway_request *r);
+/* Takes over `body`, which is `fault` encoded. */
+void respond_with_fault(struct gateway_request *r, const struct aws_fault *fault, struct buf *body);
 
 /* native.c, for requests with `is_native`. `fault` is NULL unless it is an error. */
 void native_identify(const struct gateway_request *r, struct rights_request *by);

@@ -164,6 +164,14 @@ void gateway_stream_end(struct gateway_request *r, bool aborted)
 
 /* ---- errors ---- */
 
+void respond_with_fault(struct gateway_request *r, const struct aws_fault *fault, struct buf *body)
+{
+    struct head head;
+    head_begin(&head, r, r->content_type);
+    add(&head, "x-amzn-ErrorType", fault->code);
+    send_response(r, fault->http, &head, fault, body);
+}
+
 static void log_server_error(const struct gateway_request *r, const struct aws_fault *fault)
 {
     const struct gateway_service *service = r->entry->service;

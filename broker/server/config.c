@@ -118,6 +118,8 @@ static const struct config_key keys[] = {
         "clock skew allowed in request signatures, 1 to 15 minutes"),
     KEY("sqs-url-base", CONFIG_STRING, sqs_url_base, "",
         "Scheme and host of queue URLs, behind a proxy that ends TLS; empty: those of the request"),
+    KEY("dev-forward", CONFIG_STRING, dev_forward, "",
+        "set by weir dev --forward; any other cluster rejects it"),
     KEY("neighbours", CONFIG_BOOL, neighbours, "true",
         "serve the DynamoDB, CloudWatch, STS and IAM APIs beside Kinesis, Firehose and KMS"),
     KEY("client-metrics", CONFIG_U32, client_metrics, "20000",

@@ -1,6 +1,8 @@
 /* The AWS gateway within the broker: what it needs of the rest, and where it listens. */
+#include "base/dev_cluster.h"
 #include "base/trace.h"
 #include "broker/gateway/native.h"
+#include "broker/server/dev_port.h"
 #include "broker/server/server_internal.h"
 #include "broker/stream/history/history.h"
 #include "proto/net/stream.h"
@@ -98,6 +100,12 @@ NODISCARD static enum status open_gateway(struct server_loop *l, struct error *e
     return gateway_open(&options, &l->gateway, error);
 }
 
+static bool has_dev_port(const struct server *s)
+{
+    return is_dev_cluster(net_tls_identity(s->tls)->cluster) &&
+           s->config->kinesis_cleartext_port != 0;
+}
+
 enum status aws_open(struct server_loop *l, struct error *error)
 {
     const struct server *s = l->server;
@@ -105,6 +113,14 @@ enum status aws_open(struct server_loop *l, struct error *error)
     for (uint32_t i = 0; status == STATUS_OK && i < s->aws_port_count; i++) {
         status =
             gateway_listen(l->gateway, NULL, 0, s->aws_ports[i].tls, s->aws_ports[i].door, error);
+    }
+    if (status == STATUS_OK && has_dev_port(s)) {
+        const struct dev_port_options options = {.loop = l->net,
+                                                 .gateway = l->gateway,
+                                                 .listener = s->aws_port_count - 1,
+                                                 .tls = s->public_tls,
+                                                 .forward = s->config->dev_forward};
+        status = dev_port_open(&options, &l->dev_port, error);
     }
     return status;
 }
@@ -179,8 +195,12 @@ enum status aws_prepare(struct server *s, struct error *error)
     const char *cert = c->kinesis_cert_file[0] == '\0' ? c->cert_file : c->kinesis_cert_file;
     const char *key = c->kinesis_cert_file[0] == '\0' ? c->key_file : c->kinesis_key_file;
     struct entrances *e = &s->entrances;
+    if (c->dev_forward[0] != '\0' && !has_dev_port(s)) {
+        return error_set(error, STATUS_INVALID, "dev-forward: only weir dev forwards requests");
+    }
     enum status status = entrances_read(e, c, error);
-    if (status == STATUS_OK && (c->kinesis_listen_port != 0 || e->kinesis.count > 0)) {
+    if (status == STATUS_OK &&
+        (c->kinesis_listen_port != 0 || e->kinesis.count > 0 || has_dev_port(s))) {
         status = net_tls_open_public(cert, key, &s->public_tls, error);
     }
     status = status == STATUS_OK ? entrances_open(e, error) : status;
@@ -205,7 +225,12 @@ enum status aws_prepare(struct server *s, struct error *error)
 static void on_connection(void *context, uint32_t index, int fd)
 {
     const struct aws_port *at = context;
-    gateway_adopt(at->server->loops[index].gateway, (uint32_t)(at - at->server->aws_ports), fd);
+    const struct server_loop *l = &at->server->loops[index];
+    if (l->dev_port != NULL && at->tls == NULL) {
+        dev_port_adopt(l->dev_port, fd);
+    } else {
+        gateway_adopt(l->gateway, (uint32_t)(at - at->server->aws_ports), fd);
+    }
 }
 
 enum status aws_listen(struct server *s, struct error *error)

@@ -1,5 +1,6 @@
 /* The life of one event loop's parts. */
 #include "base/tick.h"
+#include "broker/server/dev_port.h"
 #include "broker/server/server_internal.h"
 
 enum { HOUSEKEEPING_MS = 1000 };
@@ -153,6 +154,8 @@ void loop_close(struct server_loop *l)
     }
     if (l->gateway != NULL) {
         gateway_close(l->gateway);
+        dev_port_close(l->dev_port);
+        l->dev_port = NULL;
     }
     FOR_EACH_GROUP (l) {
         group_close(g);

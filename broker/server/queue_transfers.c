@@ -1,8 +1,10 @@
 #include "broker/server/queue_transfers.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/server/health.h"
+#include "lib/iam/rights/accounts.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/queue_transfer.pb-c.h"
 
@@ -102,16 +104,19 @@ NODISCARD static enum status decide(const struct transfer *t, const Weir__QueueR
     }
     const struct judge *judge = t->calls->judge;
     const Weir__ClusterSettings *settings = route_settings(judge->route);
+    char queue[ARN_BYTES];
+    (void)snprintf(queue, sizeof(queue), "%s", t->request->queue_arn);
+    rights_adopt_arn(judge->rights, queue);
     const struct iam_service_request request = {.service = service,
                                                 .source_arn = t->request->topic_arn,
                                                 .action = "sqs:SendMessage",
-                                                .resource = t->request->queue_arn,
+                                                .resource = queue,
                                                 .account = settings->account_id,
                                                 .region = settings->region,
                                                 .now_ms = health_cluster_ms(judge->health)};
     struct iam_policy *policy = NULL;
     enum status status =
-        iam_compile(bytes_of_string(row->settings->policy), IAM_RESOURCE, &policy, error);
+        rights_compile(judge->rights, row->settings->policy, IAM_RESOURCE, &policy, error);
     if (status == STATUS_OK) {
         *out = iam_decide_service(policy, &request);
         iam_policy_free(policy);

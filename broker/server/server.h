@@ -24,7 +24,7 @@ struct server_config {
     uint64_t copy_bandwidth, shutdown_handover_ms, shutdown_drain_ms;
     uint32_t slow_factor;
     uint64_t scrub_period_ms, scrub_rate;
-    char *queue_memory, *sqs_url_base;
+    char *queue_memory, *sqs_url_base, *dev_forward;
     uint64_t queue_cache_bytes;
     char *cache_bytes, *disk_reserve, *io_backend, *log_level, *log_format, *metrics_listen;
     bool direct_io;

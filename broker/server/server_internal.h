@@ -114,7 +114,8 @@ struct server_loop {
     struct catalog_listener front_rows;
     struct queue_calls queue_calls;
     struct relays *relays;
-    struct gateway *gateway; /* NULL: not served here */
+    struct gateway *gateway;   /* NULL: not served here */
+    struct dev_port *dev_port; /* NULL in a production cluster */
     struct net_listener *listener;
     struct caller caller, *own; /* of sessions; of calls that this broker makes itself */
     struct net_timer housekeeping;

@@ -10,6 +10,7 @@
 #include "controller/context/rights.h"
 #include "controller/core/lease/lease.h"
 #include "controller/rpc/internal.h"
+#include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/rights.h"
 
 static void turn_fired(struct net_turn *turn)
@@ -299,6 +300,7 @@ struct controller *controller_new(const struct controller_options *options)
         controller_free(c);
         return NULL;
     }
+    rights_set_cluster(c->engine->rights, c->cluster);
     (void)snprintf(c->engine->state_path, size, "%s/state.db", options->dir);
     fill_controllers(c);
     return c;

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/dev_cluster.h"
+#include "proto/schema/command_version.h"
 
 void ring_key_free(Weir__RingKey **key)
 {
@@ -42,11 +43,14 @@ static const char *without_arn(struct db *db, const char *name)
     if (settings == NULL) {
         return NULL;
     }
-    char named[33]; /* a development cluster is in every region */
-    bool is_any =
-        is_dev_cluster(db_meta(db)->cluster) && sscanf(name, "arn:aws:kms:%32[^:]", named) == 1;
-    (void)snprintf(prefix, sizeof(prefix), "arn:aws:kms:%s:%s:", is_any ? named : settings->region,
-                   settings->account_id);
+    char region[33], account[13]; /* a development cluster is in every region and account */
+    int named = is_dev_cluster(db_meta(db)->cluster)
+                    ? sscanf(name, "arn:aws:kms:%32[^:]:%12[0-9]", region, account)
+                    : 0;
+    bool any_account = named == 2 && settings->command_version >= COMMAND_VERSION_5;
+    (void)snprintf(prefix, sizeof(prefix),
+                   "arn:aws:kms:%s:%s:", named > 0 ? region : settings->region,
+                   any_account ? account : settings->account_id);
     size_t length = strlen(prefix);
     if (strncmp(name, prefix, length) != 0) {
         return NULL;

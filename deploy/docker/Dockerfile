@@ -1,8 +1,9 @@
-# One image for all servers, the tools and `weir dev`.
+# One image for all servers, the tools and `weir dev`. The target `dev` adds what set-ups for LocalStack expect.
 #
 #   docker build -t weir -f deploy/docker/Dockerfile .
+#   docker build -t weir-dev --target dev -f deploy/docker/Dockerfile .
 #
-# BASE      what both stages stand on: Debian 12 or 13, the release or a slim variant of it
+# BASE      what all stages stand on: Debian 12 or 13, the release or a slim variant of it
 # PACKAGES  a folder of the build context with Weir's Debian packages for that release (build/release/packages,
 #           which scripts/packages makes); empty: they are built from the sources here
 ARG BASE=debian:bookworm-slim
@@ -13,7 +14,7 @@ WORKDIR /source
 COPY . .
 RUN deploy/docker/make-packages "${PACKAGES}" /packages
 
-FROM ${BASE}
+FROM ${BASE} AS servers
 # openssl makes certificates, curl asks health ports and the Kubernetes API.
 COPY --from=packages /packages /packages
 RUN export DEBIAN_FRONTEND=noninteractive \
@@ -35,3 +36,24 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=5s --start-period=30s --retries=3 CMD ["/usr/lib/weir/healthcheck"]
 ENTRYPOINT ["/usr/lib/weir/entrypoint"]
 CMD ["help"]
+
+FROM servers AS dev
+# Hooks and volumes are mounted for root.
+USER root
+RUN export DEBIAN_FRONTEND=noninteractive \
+ && apt-get update -qq \
+ && apt-get install -y -qq --no-install-recommends awscli jq python3-boto3 \
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/* /usr/share/doc/*
+# Scripts are written for version 1 of the AWS CLI, which takes data as it is and has no pager.
+RUN mkdir -p /root/.aws /etc/localstack/init/ready.d && install -d -m 1777 /var/lib/localstack /run/weir \
+ && printf '[default]\ncli_binary_format = raw-in-base64-out\ncli_pager =\n' >/root/.aws/config
+COPY deploy/docker/awslocal /usr/local/bin/
+# Testcontainers for Java starts it by this name.
+COPY deploy/docker/dev-entrypoint /usr/local/bin/docker-entrypoint.sh
+EXPOSE 4566
+HEALTHCHECK --interval=2s --timeout=5s --start-period=10m --retries=5 CMD ["/usr/lib/weir/healthcheck"]
+ENTRYPOINT ["docker-entrypoint.sh"]
+CMD ["dev"]
+
+# Last, so that it is the default.
+FROM servers

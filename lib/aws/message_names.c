@@ -84,7 +84,8 @@ struct bytes sqs_name_in_url(struct bytes url, const char *account)
     struct bytes path = path_of(url);
     struct bytes name = take_segment(&path);
     struct bytes owner = take_segment(&path);
-    bool is_ours = owner.size == 0 || bytes_equal(owner, bytes_of_string(account)) ||
+    bool is_ours = account == NULL || owner.size == 0 ||
+                   bytes_equal(owner, bytes_of_string(account)) ||
                    (bytes_equal(owner, bytes_of_string("queue")) && take_segment(&path).size == 0);
     return is_ours && sqs_is_queue_name(name) ? name : no_name;
 }

@@ -14,7 +14,8 @@ bool sqs_is_fifo_name(struct bytes name);
 /* A host name or an IP address, with or without a port. */
 bool sqs_is_host(struct bytes host);
 
-/* These return a part of their input: a valid name, or nothing if it names no queue of `account`. */
+/* These return a part of their input: a valid name, or nothing if it names no queue of `account`
+ * (NULL: any). */
 
 /* SCHEME://HOST/ACCOUNT/NAME, its path alone, or NAME. The host is ignored. ACCOUNT may be left out,
  * or be "queue" as in the URLs of ElasticMQ. */

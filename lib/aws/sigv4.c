@@ -433,30 +433,11 @@ static bool is_our_key(struct bytes id)
     return id.size == ID_CHARACTERS && (has_prefix(id, "WEIR") || has_prefix(id, "WEIT"));
 }
 
-static bool is_local_origin(struct bytes origin)
-{
-    static const char *const local[] = {"http://localhost",  "http://127.0.0.1",  "http://[::1]",
-                                        "https://localhost", "https://127.0.0.1", "https://[::1]"};
-    for (size_t i = 0; i < sizeof(local) / sizeof(*local); i++) {
-        size_t size = strlen(local[i]);
-        if (has_prefix(origin, local[i]) && (origin.size == size || origin.data[size] == ':')) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static enum status accept_unverified(const struct sigv4_request *request,
                                      const struct sigv4_parts *parts, const struct sigv4_time *when,
                                      const struct sigv4_rules *rules, struct arena *arena,
                                      struct sigv4_result *out, struct api_error *error)
 {
-    /* Loopback does not keep out the web pages that the developer's browser has open. */
-    const struct sigv4_header *origin = sigv4_find(request, "origin", NULL);
-    if (origin != NULL && !is_local_origin(origin->value)) {
-        return api_error_set(error, arena, EXCEPTION_ACCESS_DENIED,
-                             "weir dev accepts browser requests only from pages on localhost.");
-    }
     if (!bytes_equal(parts->service, bytes_of_string(rules->service))) {
         return api_error_set(error, arena, EXCEPTION_UNKNOWN_OPERATION,
                              "Weir does not implement the service '%.*s'.",

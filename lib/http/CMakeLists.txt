@@ -18,7 +18,7 @@ else()
 endif()
 
 weir_library(http
-    SOURCES server.c connection.c exchange.c answer.c date.c http1.c http1_check.c ${head_source}
+    SOURCES proxy.c server.c connection.c exchange.c answer.c date.c http1.c http1_check.c ${head_source}
             http1_conn.c http2.c http2_answer.c
     LINK base proto_net PkgConfig::NGHTTP2 ${head_library})
 

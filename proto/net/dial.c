@@ -90,6 +90,9 @@ static void on_connected(uv_connect_t *connect, int rc)
         return;
     }
     start(conn);
+    if (conn->tls == NULL && !conn->is_closing) {
+        conn->events->established(conn);
+    }
 }
 
 static void connect_next(struct conn *conn)

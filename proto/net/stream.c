@@ -257,6 +257,20 @@ void stream_resume(struct stream *stream)
     }
 }
 
+struct stream *stream_dial(struct net_loop *loop, const char *host, uint16_t port,
+                           const struct stream_handlers *handlers, void *data)
+{
+    struct stream *stream = calloc(1, sizeof(*stream));
+    if (stream != NULL) {
+        stream->handlers = handlers;
+        stream->data = data;
+        net_turn_init(&stream->again, on_again);
+        list_init(&stream->relayed);
+        conn_dial(&stream->conn, loop, NULL, &events, host, port);
+    }
+    return stream;
+}
+
 /* ---- listening ---- */
 
 static void refuse_now(struct stream *stream)

@@ -1,4 +1,4 @@
-/* Accepted byte streams for protocols of other people: TLS 1.2 or 1.3 without client certificates,
+/* Byte streams for protocols of other people: TLS 1.2 or 1.3 without client certificates,
  * or cleartext. HTTP runs on them.
  *
  * A stream lives on its listener's loop and is touched only from its thread. Callbacks come from
@@ -67,6 +67,11 @@ void stream_adopt(struct stream_listener *listener, int fd);
 uint16_t stream_listener_port(const struct stream_listener *listener);
 /* Accepts no more; its streams live on. */
 void stream_listener_close(struct stream_listener *listener);
+
+/* A plaintext connection to another server. `accepted` does not come, and `opened` only if it succeeds.
+ * NULL when out of memory. */
+struct stream *stream_dial(struct net_loop *loop, const char *host, uint16_t port,
+                           const struct stream_handlers *handlers, void *data);
 
 void stream_set_data(struct stream *stream, void *data);
 void *stream_data(const struct stream *stream);

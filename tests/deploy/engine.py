@@ -12,16 +12,18 @@ from debian import CACHE, TREE, debian_root, lock, packages, run
 from network import shield
 from cluster import Skipped, need_program, wait_until
 
-IMAGE, BASE = "weir:test", "weir-base:test"
-SAVED = os.path.join(CACHE, "image.tar")
+IMAGE, DEV_IMAGE, BASE = "weir:test", "weir-dev", "weir-base:test"
+SAVED, SAVED_DEV = os.path.join(CACHE, "image.tar"), os.path.join(CACHE, "dev-image.tar")
 
 
 class Engine:
     """with Engine() as e: e.docker("ps"). A daemon of our own, in a directory of our own, ended by its process id.
     It has its own /etc, /opt and /run, so it neither sees nor changes an engine of the machine.
-    `place`: a command that runs the rest of its arguments where the daemon is to be."""
+    `place`: a command that runs the rest of its arguments where the daemon is to be.
+    `has_bridge`: with Docker's default network; only in a network namespace of the test."""
 
-    def __init__(self, place=()):
+    def __init__(self, place=(), has_bridge=False):
+        self.bridge = "--bip=172.30.74.1/24" if has_bridge else "--bridge=none"
         self.process, self.dir, self.env, self.place = None, None, dict(os.environ, DOCKER_BUILDKIT="0"), place
 
     def __enter__(self):
@@ -48,7 +50,7 @@ class Engine:
         with open(self.log, "wb") as log:
             self.process = subprocess.Popen(
                 [*self.place, "unshare", "--mount", "--propagation", "private", "sh", "-c", private, "sh",
-                 "dockerd", "--iptables=false", "--ip6tables=false", "--ip-forward=false", "--bridge=none", "--host", self.env["DOCKER_HOST"],
+                 "dockerd", "--iptables=false", "--ip6tables=false", "--ip-forward=false", self.bridge, "--host", self.env["DOCKER_HOST"],
                  "--data-root", os.path.join(self.dir, "data"), "--exec-root", os.path.join(self.dir, "exec"),
                  "--pidfile", os.path.join(self.dir, "pid"), "--containerd-namespace", "weir-test",
                  "--containerd-plugins-namespace", "weir-test-plugins"],
@@ -78,9 +80,9 @@ class Engine:
     def docker(self, *arguments, check=True, timeout=300, stdin=None):
         return run("docker", *arguments, check=check, timeout=timeout, env=self.env, stdin=stdin)
 
-    def load(self):
-        """Takes IMAGE from where build_image() has saved it."""
-        self.docker("load", "--input", SAVED)
+    def load(self, saved=SAVED):
+        """Takes an image from where build_image() has saved it."""
+        self.docker("load", "--input", saved)
 
 
 def checksum(context):
@@ -99,17 +101,18 @@ def checksum(context):
 
 
 def build_image():
-    """Saves IMAGE, made of this tree's packages and a Debian root, as SAVED, unless it is there already. Needs the network."""
+    """Saves IMAGE and DEV_IMAGE, made of this tree's packages and a Debian root, unless they are there already. Needs the network."""
     with lock("image"), Engine() as engine:
         context, stamp = os.path.join(engine.dir, "context"), SAVED + ".checksum"
         packages(os.path.join(context, "packages"))
         shutil.copytree(os.path.join(TREE, "deploy", "docker"), os.path.join(context, "deploy", "docker"))
         wanted = checksum(context)
-        if os.path.exists(SAVED) and run("cat", stamp, check=False).stdout == wanted:
+        if os.path.exists(SAVED) and os.path.exists(SAVED_DEV) and run("cat", stamp, check=False).stdout == wanted:
             return
         engine.docker("import", debian_root(), BASE)
-        engine.docker("build", "--network", "host", "--build-arg", f"BASE={BASE}", "--build-arg", "PACKAGES=packages", "-t", IMAGE,
-                      "-f", os.path.join(context, "deploy/docker/Dockerfile"), context, timeout=900)
-        engine.docker("save", "--output", SAVED, IMAGE)
+        for name, saved, target in ((IMAGE, SAVED, ()), (DEV_IMAGE, SAVED_DEV, ("--target", "dev"))):
+            engine.docker("build", "--network", "host", "--build-arg", f"BASE={BASE}", "--build-arg", "PACKAGES=packages", "-t", name, *target,
+                          "-f", os.path.join(context, "deploy/docker/Dockerfile"), context, timeout=900)
+            engine.docker("save", "--output", saved, name)
         with open(stamp, "w", encoding="ascii") as file:
             file.write(wanted)

@@ -119,9 +119,6 @@ def any_key_and_region():
 
 
 def habits_from_other_emulators():
-    import boto3
-    import botocore.config
-    import pytest
     with dev("--queue", "jobs", "--queue", "jobs.fifo") as weir:
         for path in ("/health", "/_localstack/health"):
             with urllib.request.urlopen(weir.endpoint + path, timeout=patient(20)) as response:
@@ -130,15 +127,6 @@ def habits_from_other_emulators():
         sqs = client(weir.endpoint, "sqs")
         expect(len(sqs.list_queues()["QueueUrls"]) == 2, "--queue did not create both")
         sqs.send_message(QueueUrl=f"{weir.endpoint}/queue/jobs", MessageBody="x")
-        unsigned = boto3.client("sqs", REGION, endpoint_url=weir.endpoint, config=botocore.config.Config(signature_version=botocore.UNSIGNED))
-        for text, call in ((f"/{ACCOUNT}/NAME", lambda: sqs.purge_queue(QueueUrl=f"{weir.endpoint}/123456789012/jobs")),
-                           ("any access key", unsigned.list_queues),
-                           ("service 's3'", lambda: client(weir.endpoint, "s3").create_bucket(Bucket="logs")),
-                           ("service 'cloudformation'", client(weir.endpoint, "cloudformation").list_stacks),
-                           ("service 'lambda'", client(weir.endpoint, "lambda").list_functions),
-                           ("service 'ssm'", client(weir.endpoint, "ssm").describe_parameters)):
-            with pytest.raises(botocore.exceptions.ClientError, match=text):
-                call()
 
 
 def issued_keys_have_their_policies():

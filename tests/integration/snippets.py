@@ -122,6 +122,7 @@ TYPED = [
 
 OTHERS = {
     ("README.md", "./deploy/local/quickstart"): "installs packages and builds; tests/integration/local_cluster and tests/run are these commands",
+    ("docs/using/localstack.md", ""): "tests/system/test_dev_emulation.py, and with Docker tests/deploy/dev_image",
     ("docs/using/dev.md", ""): "starts clusters of its own, or needs Docker: tests/integration/dev.py",
     ("docs/internals/gateway.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
     ("docs/internals/queues.md", ""): "a diagram, the record format, and a benchmark",

@@ -21,7 +21,8 @@ int run_dev(struct program *program, const char *const *words)
 {
     (void)words;
     const struct args *args = &program->args;
-    const char *streams[ARGS_GIVEN_MAX], *queues[ARGS_GIVEN_MAX], *settings[ARGS_GIVEN_MAX];
+    const char *streams[ARGS_GIVEN_MAX], *queues[ARGS_GIVEN_MAX], *settings[ARGS_GIVEN_MAX],
+        *hooks[ARGS_GIVEN_MAX];
     const struct dev_options options = {
         .port = args_given(args, "--port", 0),
         .host = args_given(args, "--host", 0),
@@ -33,6 +34,10 @@ int run_dev(struct program *program, const char *const *words)
         .queue_count = all_values(args, "--queue", queues),
         .settings = settings,
         .setting_count = all_values(args, "--set", settings),
+        .buckets = args_given(args, "--buckets", 0),
+        .forward = args_given(args, "--forward", 0),
+        .hooks = hooks,
+        .hook_count = all_values(args, "--hooks", hooks),
         .verbose = args_given(args, "--verbose", 0) != NULL,
     };
     struct error error;

@@ -2,6 +2,7 @@
 #include "apps/cli/dev/dev.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <poll.h>
 #include <signal.h>
@@ -14,6 +15,7 @@
 
 #include "apps/cli/common/args.h"
 #include "apps/cli/dev/internal.h"
+#include "base/address.h"
 #include "base/cleanup.h"
 
 /* ---- options and ports ---- */
@@ -47,6 +49,50 @@ static enum status check_options(struct dev *dev)
                    host == NULL || strcmp(host, "localhost") == 0 ? "127.0.0.1" : host);
     dev->is_any_host = strcmp(dev->host, "0.0.0.0") == 0 || strcmp(dev->host, "::") == 0;
     return status;
+}
+
+static enum status check_hooks(struct dev *dev)
+{
+    for (size_t i = 0; i < dev->options->hook_count; i++) {
+        const char *path = dev->options->hooks[i];
+        AUTO(close_fd) int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd < 0) {
+            return error_set(dev->error, STATUS_INVALID, "--hooks: %s: %s", path, strerror(errno));
+        }
+    }
+    return STATUS_OK;
+}
+
+static const char *variable_or(const char *name, const char *otherwise)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : otherwise;
+}
+
+static enum status check_forward(struct dev *dev)
+{
+    static const char scheme[] = "http://";
+    const char *url = dev->options->forward;
+    dev->region = variable_or("AWS_REGION", variable_or("AWS_DEFAULT_REGION", "us-east-1"));
+    dev->access_key = url == NULL ? "test" : variable_or("AWS_ACCESS_KEY_ID", "test");
+    dev->secret_key = url == NULL ? "test" : variable_or("AWS_SECRET_ACCESS_KEY", "test");
+    if (url == NULL) {
+        return STATUS_OK;
+    }
+    if (dev->options->buckets != NULL) {
+        return error_set(dev->error, STATUS_INVALID, "give either --buckets or --forward");
+    }
+    const char *host = strncmp(url, scheme, strlen(scheme)) == 0 ? url + strlen(scheme) : "";
+    size_t size = strcspn(host, "/?#@,;= \t\r\n");
+    (void)snprintf(dev->forward, sizeof(dev->forward), "%.*s%s", (int)size, host,
+                   memchr(host, ':', size) == NULL ? ":80" : "");
+    const char *text = dev->forward;
+    if (size == 0 || (host[size] != '\0' && strcmp(host + size, "/") != 0) ||
+        address_next(&text, &(struct address){0}, dev->error) != STATUS_OK) {
+        return error_set(dev->error, STATUS_INVALID, "--forward: '%s' is not http://HOST:PORT",
+                         url);
+    }
+    return STATUS_OK;
 }
 
 static bool allow_reuse(int fd)
@@ -163,6 +209,7 @@ static enum status run_step(struct dev *dev, bool (*step)(const struct dev *dev)
         enum status status = read_signal(dev);
         if (status != STATUS_OK) {
             (void)kill(child, SIGKILL);
+            (void)kill(-child, SIGKILL); /* and a hook that it runs */
             (void)waitpid(child, NULL, 0);
             return status;
         }
@@ -190,7 +237,10 @@ static enum status start(struct dev *dev)
         status = dev_servers_start(dev, DEV_BROKER_1,
                                    dev->cluster.console[0] != '\0' ? DEV_CONSOLE : DEV_ANALYST);
     }
-    return status == STATUS_OK ? run_step(dev, dev_create_resources) : status;
+    if (status == STATUS_OK) {
+        status = run_step(dev, dev_create_resources);
+    }
+    return status == STATUS_OK ? run_step(dev, dev_run_hooks) : status;
 }
 
 /* The cluster is of use without it. */
@@ -209,6 +259,10 @@ static enum status serve(struct dev *dev)
     (void)printf("Weir is ready at %s\n", dev->cluster.endpoint);
     (void)fflush(stdout);
     enum status status = dev->cluster.console[0] != '\0' ? run_step(dev, print_link) : STATUS_OK;
+    if (status == STATUS_OK) {
+        (void)puts("Ready."); /* what set-ups for LocalStack wait for */
+        (void)fflush(stdout);
+    }
     while (status == STATUS_OK) {
         struct pollfd ready[] = {{.fd = dev->signals, .events = POLLIN},
                                  {.fd = dev->discovery, .events = POLLIN}};
@@ -226,8 +280,8 @@ enum status dev_run(const struct dev_options *options, struct error *error)
 {
     /* The directory comes before the sockets, which its cleaner must not inherit. */
     static enum status (*const steps[])(struct dev *) = {
-        check_options, open_signals, dev_directory_open, reserve_ports, dev_discovery_open,
-        start,         serve};
+        check_options, check_hooks,        check_forward, open_signals, dev_directory_open,
+        reserve_ports, dev_discovery_open, start,         serve};
     struct dev dev = {.options = options,
                       .error = error,
                       .endpoint.fd = -1,

@@ -9,13 +9,15 @@
 
 /* As typed on the command line, borrowed. NULL: the default. */
 struct dev_options {
-    const char *port, *console_port, *host, *dir;
+    const char *port, *console_port, *host, *dir, *buckets, *forward;
     const char *const *streams; /* NAME or NAME:SHARDS */
     size_t stream_count;
     const char *const *queues;
     size_t queue_count;
     const char *const *settings; /* KEY=VALUE, for the brokers */
     size_t setting_count;
+    const char *const *hooks; /* directories */
+    size_t hook_count;
     bool verbose;
 };
 

@@ -140,7 +140,19 @@ static enum status open_persistent(struct dev *dev, const char *path)
         return error_set(dev->error, STATUS_INVALID,
                          "--dir: %s is not empty, and was not created by weir dev", path);
     }
+    (void)unlinkat(dev->in_use, DEV_HOOKS_FILE, 0); /* they run at every start */
     return set_dir(dev, path, "");
+}
+
+char *dev_make_buckets(const struct dev *dev)
+{
+    char own[DEV_PATH_BYTES];
+    dev_path(dev, "buckets", "", own);
+    const char *path = dev->options->buckets != NULL ? dev->options->buckets : own;
+    make_parents(path);
+    (void)mkdir(path, 0777);
+    AUTO(close_fd) int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd >= 0 && access(path, W_OK) == 0 ? realpath(path, NULL) : NULL;
 }
 
 /* ---- keys and certificates ---- */
@@ -174,6 +186,12 @@ static enum status issue(const struct dev *dev, const struct authority *ca, cons
     return authority_issue(ca, dev->dir, &wish, &is_new, dev->error);
 }
 
+static const struct certificate_wish endpoint = {
+    .name = "endpoint",
+    .alternatives = "IP:127.0.0.1,IP:::1,DNS:localhost,DNS:weir,DNS:localstack,"
+                    "DNS:localhost.localstack.cloud,DNS:*.localhost.localstack.cloud",
+    .days = CERTIFICATE_DAYS};
+
 static enum status make_credentials(const struct dev *dev)
 {
     uint8_t noise[UUID_BYTES + CLUSTER_KEY_BYTES];
@@ -195,6 +213,9 @@ static enum status make_credentials(const struct dev *dev)
     }
     if (status == STATUS_OK) {
         status = issue(dev, ca, cluster, "admin", "admin");
+    }
+    if (status == STATUS_OK) {
+        status = authority_issue(ca, dev->dir, &endpoint, &(bool){false}, dev->error);
     }
     authority_close(ca);
     return status;

@@ -45,7 +45,9 @@ struct dev {
     bool is_any_host; /* that is all of the machine's addresses: the console listens there too */
     struct dev_port endpoint, console, ports[DEV_LISTENERS];
     struct dev_cluster cluster;
-    char dir[DEV_DIR_BYTES]; /* absolute */
+    char forward[HOST_BYTES + 8];                 /* HOST:PORT, or "" */
+    const char *access_key, *secret_key, *region; /* for that server, and for hooks */
+    char dir[DEV_DIR_BYTES];                      /* absolute */
     /* Inherited by every child, so it is closed when the last has exited: the lock of --dir, or
      * the pipe whose end tells the cleaner to remove the temporary directory. */
     int in_use;
@@ -59,6 +61,8 @@ struct dev {
 NODISCARD enum status dev_directory_open(struct dev *dev);
 /* After the servers have exited. Removes the directory if it is temporary. */
 void dev_directory_close(struct dev *dev);
+/* Creates the directory that Firehose delivers to. Its absolute path from malloc(), or NULL and errno. */
+char *dev_make_buckets(const struct dev *dev);
 void dev_path(const struct dev *dev, const char *name, const char *suffix,
               char out[DEV_PATH_BYTES]);
 
@@ -85,6 +89,10 @@ NODISCARD enum status dev_stream_parse(const char *text, struct dev_stream *out,
 /* Steps that block, and therefore run in a child process. False: the reason has been printed. */
 bool dev_wait_for_controller(const struct dev *dev);
 bool dev_create_resources(const struct dev *dev);
+
+/* ---- hooks.c: such a step, too. A script that fails is reported, and is no reason to stop. ---- */
+
+bool dev_run_hooks(const struct dev *dev);
 
 /* ---- console.c ---- */
 

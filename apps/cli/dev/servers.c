@@ -79,8 +79,13 @@ static void print_config(const struct dev *dev, enum dev_server server, FILE *fi
     if (server == DEV_CONTROLLER) {
         (void)fprintf(file, "cluster-key-file = cluster-key\n%s", controller_settings);
     } else if (server == DEV_BROKER_1) {
-        (void)fprintf(file, "kinesis-listen-host = %s\nkinesis-cleartext-port = %u\n", dev->host,
-                      dev->endpoint.number);
+        (void)fprintf(file,
+                      "kinesis-listen-host = %s\nkinesis-cleartext-port = %u\n"
+                      "kinesis-cert-file = endpoint.crt\nkinesis-key-file = endpoint.key\n",
+                      dev->host, dev->endpoint.number);
+        if (dev->forward[0] != '\0') {
+            (void)fprintf(file, "dev-forward = %s\n", dev->forward);
+        }
     } else if (server == DEV_DELIVERY) {
         (void)fputs("allow = 127.0.0.0/8,::1\n", file); /* where a test has its destinations */
     } else if (server == DEV_ANALYST) {

@@ -1,4 +1,5 @@
 /* What weir dev does as a client of its cluster: waits, and creates streams, queues and its user. */
+#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,8 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/dev_cluster.h"
+#include "base/json.h"
+#include "lib/delivery/spec/target.h"
 
 enum { TIMEOUT_MS = 60000, POLL_MS = 10, HTTP_OK = 200, HTTP_CONFLICT = 409 };
 
@@ -100,10 +103,67 @@ static bool create_stream(struct weir_client *client, const char *text)
 {
     struct dev_stream stream = {0};
     struct weir_error error;
-    status_ignore(dev_stream_parse(text, &stream, &(struct error){0}), "checked at the start");
+    struct error wrong;
+    if (dev_stream_parse(text, &stream, &wrong) != STATUS_OK) {
+        return fail(text, wrong.text);
+    }
     const struct weir_create_options options = {.shards = stream.shards, .timeout_ms = TIMEOUT_MS};
     enum weir_status status = weir_stream_create(client, stream.name, &options, &error);
     return status == WEIR_OK || status == WEIR_EXISTS || fail(text, error.text);
+}
+
+/* LocalStack's variable: NAME:SHARDS[:REGION], ... */
+static bool create_listed_streams(struct weir_client *client)
+{
+    static const char variable[] = "KINESIS_INITIALIZE_STREAMS";
+    const char *value = getenv(variable);
+    AUTO(free_pointer) char *list = strdup(value == NULL ? "" : value);
+    bool good = list != NULL;
+    for (char *rest = list; good && rest != NULL;) {
+        char *item = strsep(&rest, ", \n");
+        const char *name = strsep(&item, ":"), *shards = strsep(&item, ":");
+        char text[2 * STREAM_NAME_MAX];
+        (void)snprintf(text, sizeof(text), "%s:%s", name,
+                       shards == NULL || shards[0] == '\0' ? "1" : shards);
+        good = name[0] == '\0' || create_stream(client, text);
+    }
+    return good || fail(variable, "expected NAME:SHARDS,NAME:SHARDS");
+}
+
+/* Where Firehose delivers for every role. It is set anew at each start. */
+static bool set_default_target(const struct dev *dev, struct weir_client *client)
+{
+    struct target target = {.type = dev->forward[0] != '\0' ? TARGET_S3 : TARGET_FOLDER,
+                            .buckets = "*"};
+    if (target.type == TARGET_S3) {
+        (void)snprintf(target.url, sizeof(target.url), "http://%s", dev->forward);
+        (void)snprintf(target.region, sizeof(target.region), "%s", dev->region);
+        (void)snprintf(target.access_key, sizeof(target.access_key), "%s", dev->access_key);
+        target.path_style = true;
+    } else {
+        AUTO(free_pointer) char *path = dev_make_buckets(dev);
+        if (path == NULL) {
+            return fail("--buckets", strerror(errno));
+        }
+        (void)snprintf(target.path, sizeof(target.path), "%s", path);
+    }
+    AUTO(json_release) struct json json = {0};
+    target_write(&target, &json);
+    const struct weir_secret secret = {TARGET_SECRET, dev->secret_key, strlen(dev->secret_key)};
+    struct weir_define_options options = {.what = WEIR_DEFINE_CREATE,
+                                          .definition = {.kind = TARGET_KIND,
+                                                         .name = "weir-dev",
+                                                         .body = json.out.data,
+                                                         .body_size = json.out.size,
+                                                         .secrets = &secret,
+                                                         .secret_count = target.type == TARGET_S3}};
+    struct weir_error error;
+    enum weir_status status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
+    if (status == WEIR_EXISTS) {
+        options.what = WEIR_DEFINE_UPDATE;
+        status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
+    }
+    return status == WEIR_OK || fail("creating the target for buckets", error.text);
 }
 
 static bool create_queue(struct weir_client *client, const char *name)
@@ -123,7 +183,8 @@ bool dev_wait_for_controller(const struct dev *dev)
 bool dev_create_resources(const struct dev *dev)
 {
     AUTO(close_client) struct weir_client *client = NULL;
-    bool good = open_client(dev, &client) && wait_for_brokers(dev, client);
+    bool good = open_client(dev, &client) && set_default_target(dev, client) &&
+                wait_for_brokers(dev, client) && create_listed_streams(client);
     for (size_t i = 0; good && i < dev->options->stream_count; i++) {
         good = create_stream(client, dev->options->streams[i]);
     }

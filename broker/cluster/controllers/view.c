@@ -1,6 +1,7 @@
 #include "broker/cluster/controllers/view.h"
 
 #include "base/check.h"
+#include "lib/iam/rights/accounts.h"
 
 enum status cluster_view_open(struct cluster_view *view, const uint8_t cluster[CLUSTER_ID_BYTES])
 {
@@ -9,6 +10,7 @@ enum status cluster_view_open(struct cluster_view *view, const uint8_t cluster[C
         view->catalog == NULL) {
         return STATUS_NO_MEMORY;
     }
+    rights_set_cluster(view->rights, cluster);
     rights_set_version(view->rights, RIGHTS_UNKNOWN);
     return STATUS_OK;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/minmax.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/kinesis/change.h"
 #include "proto/schema/queue_settings.h"
 
@@ -313,7 +314,7 @@ static bool passes(struct gateway_request *r, const struct value *filters,
         struct arn arn;
         if (arn_parse(value_bytes(filter, "StreamARN"), &arn) &&
             bytes_equal(arn.stream, bytes_of_string(stream->name)) &&
-            bytes_equal(arn.account, bytes_of_string(gateway_account(r->gateway))) &&
+            gateway_is_owner(r, arn.account) &&
             value_int(filter, "StreamCreationTimestamp", created_ms) / 1000 == created_ms / 1000) {
             return true;
         }

@@ -4,6 +4,7 @@
 
 #include "base/shard_metrics.h"
 #include "base/stream_name.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/kinesis/internal.h"
 #include "broker/gateway/messaging.h"
 
@@ -221,7 +222,7 @@ static bool parse_own(struct gateway_request *r, struct bytes text, struct arn *
                        "%.*s is not the ARN of a stream or consumer.", PRINT_BYTES(text));
         return false;
     }
-    if (!bytes_equal(out->account, bytes_of_string(gateway_account(r->gateway)))) {
+    if (!gateway_is_owner(r, out->account)) {
         gateway_reject(r, EXCEPTION_RESOURCE_NOT_FOUND, "Stream %.*s under account %.*s not found.",
                        PRINT_BYTES(out->stream), PRINT_BYTES(out->account));
         return false;

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/date.h"
 #include "base/minmax.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/sns/private.h"
 #include "lib/aws/api_time.h"
 #include "lib/aws/message_attribute.h"
@@ -143,7 +144,7 @@ static bool store_redrive_policy(struct sns_request *q, const char *name, char *
     Weir__SubscriptionSettings *settings = q->control->subscription->settings;
     const struct value *policy = tree_of(q, text);
     struct bytes queue = sqs_name_in_arn(value_bytes(policy, "deadLetterTargetArn"),
-                                         messaging_region(q->r), gateway_account(q->r->gateway));
+                                         messaging_region(q->r), gateway_owner(q->r));
     settings->dead_letter_queue = messaging_text(q->r, queue);
     settings->may_send_dead_letters =
         queue.size > 0 && sns_could_send(q, settings->dead_letter_queue);

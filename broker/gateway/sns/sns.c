@@ -4,6 +4,7 @@
  * ConfirmSubscription with its token, and Unsubscribe, whose random ARN is the secret. */
 #include <stdlib.h>
 
+#include "broker/gateway/dev.h"
 #include "broker/gateway/sns/private.h"
 #include "broker/gateway/sns/shapes.h"
 #include "lib/aws/body.h"
@@ -157,8 +158,7 @@ static bool read_topic(struct sns_request *q, enum naming naming)
                            "Topic Name: it has 1 to 256 letters, digits, hyphens and underscores");
     }
     bool is_target = value_bytes(q->input, "TargetArn").size > 0;
-    const char *member = is_target ? "TargetArn" : members[naming],
-               *account = gateway_account(q->r->gateway);
+    const char *member = is_target ? "TargetArn" : members[naming], *account = gateway_owner(q->r);
     struct bytes arn = value_bytes(q->input, member);
     if (value_bytes(q->input, "PhoneNumber").size > 0 ||
         (is_target && contains(arn, ":endpoint/"))) {
@@ -171,7 +171,8 @@ static bool read_topic(struct sns_request *q, enum naming naming)
     bool has_id = naming != BY_SUBSCRIPTION || take_uuid(&arn, q->subscription);
     struct bytes name = arn_resource(arn, "sns", messaging_region(q->r), account);
     q->name = messaging_text(q->r, name);
-    q->arn = messaging_text(q->r, arn);
+    bool has_our_account = arn_resource(arn, "sns", NULL, gateway_account(q->r->gateway)).size > 0;
+    q->arn = has_our_account ? messaging_text(q->r, arn) : gateway_arn(q->r, ARN_TOPIC, q->name);
     return (has_id && sns_is_topic_name(name)) ||
            sns_invalid(
                q, "%s: expected %s", member,

@@ -5,6 +5,7 @@
 
 #include "base/stream_name.h"
 #include "base/url.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/sns/endpoint.h"
 #include "broker/gateway/sns/private.h"
 #include "broker/gateway/targets.h"
@@ -69,7 +70,7 @@ static bool read_arn(struct sns_request *q, struct bytes arn, struct subscriber 
 {
     const struct protocol *p = &protocols[s->protocol];
     const char *resource = messaging_text(
-        q->r, arn_resource(arn, p->name, messaging_region(q->r), gateway_account(q->r->gateway)));
+        q->r, arn_resource(arn, p->name, messaging_region(q->r), gateway_owner(q->r)));
     s->endpoint = (struct endpoint){.shown = arn, .bare = arn};
     s->name = strncmp(resource, p->kind, strlen(p->kind)) == 0 ? resource + strlen(p->kind) : "";
     const char *colon = p->arn == ARN_FUNCTION ? strchr(s->name, ':') : NULL;
@@ -102,7 +103,7 @@ bool sns_read_subscriber(struct sns_request *q)
     /* Scripts written for LocalStack subscribe a queue by its URL, so `weir dev` takes that. */
     if (s->protocol == WEIR__SUBSCRIPTION_ROW__PROTOCOL__SQS && messaging_region(q->r) == NULL &&
         text.size > 0 && memchr(text.data, '/', text.size) != NULL) {
-        struct bytes name = sqs_name_in_url(text, gateway_account(q->r->gateway));
+        struct bytes name = sqs_name_in_url(text, gateway_owner(q->r));
         text = bytes_of_string(gateway_arn(q->r, ARN_QUEUE, messaging_text(q->r, name)));
     }
     if (protocols[s->protocol].kind != NULL) {

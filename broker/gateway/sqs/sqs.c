@@ -1,5 +1,6 @@
 /* The SQS service: its operations, and how a request names its queue. */
 
+#include "broker/gateway/dev.h"
 #include "broker/gateway/sqs/private.h"
 #include "broker/gateway/sqs/shapes.h"
 #include "lib/aws/body.h"
@@ -50,7 +51,7 @@ void sqs_respond(struct sqs_request *q, const struct value *output)
 
 struct bytes sqs_read_arn(const struct sqs_request *q, struct bytes arn)
 {
-    return sqs_name_in_arn(arn, messaging_region(q->r), gateway_account(q->r->gateway));
+    return sqs_name_in_arn(arn, messaging_region(q->r), gateway_owner(q->r));
 }
 
 const char *sqs_arn(struct sqs_request *q, const char *name)
@@ -97,7 +98,7 @@ static bool find(struct gateway_request *r)
 
 static bool read_name(struct sqs_request *q, enum naming naming)
 {
-    const char *account = gateway_account(q->r->gateway);
+    const char *account = gateway_owner(q->r);
     struct bytes name = value_bytes(q->input, "QueueName");
     if (naming == BY_URL) {
         struct bytes url = value_bytes(q->input, "QueueUrl");
@@ -110,7 +111,7 @@ static bool read_name(struct sqs_request *q, enum naming naming)
         name = sqs_read_arn(q, value_bytes(q->input, "SourceArn"));
     } else if (naming == BY_TASK_HANDLE) {
         name = sqs_name_in_task_handle(value_bytes(q->input, "TaskHandle"));
-    } else if (value_bytes(q->input, "QueueOwnerAWSAccountId").size > 0 &&
+    } else if (account != NULL && value_bytes(q->input, "QueueOwnerAWSAccountId").size > 0 &&
                !value_is(q->input, "QueueOwnerAWSAccountId", account)) {
         name.size = 0;
     }

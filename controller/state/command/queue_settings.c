@@ -6,10 +6,12 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/dev_cluster.h"
 #include "base/json_reader.h"
 #include "base/text.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/queues.h"
+#include "proto/schema/command_version.h"
 
 enum {
     STANDARD = 1 << WEIR__QUEUE_ROW__KIND__STANDARD,
@@ -175,6 +177,12 @@ static bool read_allow_policy(struct queue_change *c, const char *text, struct a
                 : is(out->permission, "allowAll") || is(out->permission, "denyAll"));
 }
 
+static struct bytes last_field(struct bytes arn)
+{
+    const uint8_t *colon = arn.size == 0 ? NULL : memrchr(arn.data, ':', arn.size);
+    return colon == NULL ? arn : bytes_of(colon + 1, arn.size - (size_t)(colon + 1 - arn.data));
+}
+
 static bool target_allows(struct queue_change *c, const Weir__QueueRow *target, const char *source)
 {
     struct allow_policy policy;
@@ -185,8 +193,11 @@ static bool target_allows(struct queue_change *c, const Weir__QueueRow *target, 
     }
     (void)snprintf(arn, sizeof(arn), "arn:aws:sqs:%s:%s:%s", settings_region(cluster),
                    settings_account(cluster), source);
+    /* A development cluster is in every region and account. */
+    bool by_name =
+        is_dev_cluster(db_meta(c->db)->cluster) && cluster->command_version >= COMMAND_VERSION_5;
     for (size_t i = 0; i < policy.source_count; i++) {
-        if (is(policy.sources[i], arn)) {
+        if (by_name ? is(last_field(policy.sources[i]), source) : is(policy.sources[i], arn)) {
             return true;
         }
     }

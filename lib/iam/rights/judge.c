@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/journal.h"
 #include "lib/iam/rights/private.h"
 #include "lib/iam/rights/resource.h"
@@ -59,7 +60,7 @@ const struct iam_policy *rights_document(struct rights *rights, const char *text
     document_release(document);
     document->text = strdup(text);
     if (document->text == NULL ||
-        iam_compile(bytes_of(text, size), kinds[use], &document->policy, &error) != STATUS_OK) {
+        rights_compile(rights, text, kinds[use], &document->policy, &error) != STATUS_OK) {
         document->policy = NULL;
     }
     return document->policy;

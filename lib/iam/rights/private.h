@@ -47,6 +47,7 @@ enum { KINDS = 7 }; /* of rows; the first is none */
 struct rights {
     struct holders of[KINDS];
     uint64_t version, changes;
+    bool is_every_account; /* accounts.h */
     struct iam_policy **builtin;
     struct remembered *remembered;
     struct document *documents; /* of resources and sessions, as they were last seen */

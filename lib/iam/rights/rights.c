@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/private.h"
 
 /* ---- holders ---- */
@@ -34,7 +35,7 @@ static Weir__RightsRow *copy_row(const Weir__RightsRow *row)
 }
 
 /* NULL: out of memory. */
-static struct holder *holder_new(const Weir__RightsRow *row)
+static struct holder *holder_new(const struct rights *rights, const Weir__RightsRow *row)
 {
     struct holder *holder = calloc(1, sizeof(*holder));
     if (holder == NULL || (holder->row = copy_row(row)) == NULL ||
@@ -49,8 +50,8 @@ static struct holder *holder_new(const Weir__RightsRow *row)
     size_t count = is_policy && row->n_documents > 1 ? 1 : row->n_documents;
     for (size_t i = 0; i < count; i++) {
         struct error error;
-        enum status status = iam_compile(bytes_of_string(row->documents[i]->text), kind,
-                                         &holder->own[holder->own_count], &error);
+        enum status status = rights_compile(rights, row->documents[i]->text, kind,
+                                            &holder->own[holder->own_count], &error);
         if (status == STATUS_NO_MEMORY) {
             holder_free(holder);
             return NULL;
@@ -152,7 +153,7 @@ enum status rights_take(struct rights *rights, const Weir__RightsRow *row)
     struct holders *holders = &rights->of[row->kind];
     bool is_there;
     size_t at = place_of(holders, row->name, &is_there);
-    struct holder *made = row->gone ? NULL : holder_new(row);
+    struct holder *made = row->gone ? NULL : holder_new(rights, row);
     if (!row->gone && (made == NULL || (!is_there && !ARRAY_ROOM(holders->holder, holders->count,
                                                                  holders->capacity)))) {
         holder_free(made);

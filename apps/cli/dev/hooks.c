@@ -1,0 +1,116 @@
+/* --hooks: scripts that set up the cluster before it counts as ready, as in LocalStack's ready.d. */
+#include <dirent.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "apps/cli/dev/internal.h"
+#include "base/cleanup.h"
+#include "base/dev_cluster.h"
+#include "base/json.h"
+
+enum { DEPTH_MAX = 8 };
+
+/* As `weir dev env` prints them. */
+static void set_variables(const struct dev *dev)
+{
+    const struct dev_cluster *cluster = &dev->cluster;
+    const char *const variables[][2] = {{"AWS_ENDPOINT_URL", cluster->endpoint},
+                                        {"AWS_ACCESS_KEY_ID", dev->access_key},
+                                        {"AWS_SECRET_ACCESS_KEY", dev->secret_key},
+                                        {"AWS_DEFAULT_REGION", dev->region},
+                                        {"WEIR_KINESIS_ENDPOINT", cluster->endpoint},
+                                        {"WEIR_BOOTSTRAP", cluster->bootstrap},
+                                        {"WEIR_CA", cluster->ca_file},
+                                        {"WEIR_CERT", cluster->cert_file},
+                                        {"WEIR_KEY", cluster->key_file}};
+    for (size_t i = 0; i < sizeof(variables) / sizeof(*variables); i++) {
+        (void)setenv(variables[i][0], variables[i][1], 1);
+    }
+    (void)unsetenv("AWS_SESSION_TOKEN");
+    (void)unsetenv("WEIR_ACCESS_KEY_ID");
+}
+
+/* Its output goes to standard error, because programs read our first line. */
+static bool run_script(const char *path, const char *interpreter)
+{
+    pid_t child = fork();
+    if (child == 0) {
+        (void)signal(SIGPIPE, SIG_DFL);
+        (void)dup2(STDERR_FILENO, STDOUT_FILENO);
+        if (freopen("/dev/null", "r", stdin) != NULL) {
+            execl(path, path, NULL);
+            execlp(interpreter, interpreter, path, NULL);
+        }
+        perror(interpreter);
+        _exit(EXIT_FAILURE);
+    }
+    int result = -1;
+    return child > 0 && waitpid(child, &result, 0) == child && result == 0;
+}
+
+static void run_file(const char *path, const char *name, struct json *results)
+{
+    const char *suffix = strrchr(name, '.');
+    if (suffix == NULL || (strcmp(suffix, ".sh") != 0 && strcmp(suffix, ".py") != 0)) {
+        return;
+    }
+    bool good = run_script(path, strcmp(suffix, ".sh") == 0 ? "bash" : "python3");
+    if (!good) {
+        (void)fprintf(stderr, "weir: warning: the hook %s failed\n", path);
+    }
+    json_object_begin(results, NULL);
+    json_string(results, "stage", "READY");
+    json_string(results, "name", name);
+    json_string(results, "state", good ? "SUCCESSFUL" : "ERROR");
+    json_object_end(results);
+}
+
+/* Its scripts by name, then those of its directories. Does nothing if `dir` is a file. */
+static void run_directory(const char *dir, int depth, /* NOLINT(misc-no-recursion) */
+                          struct json *results)
+{
+    struct dirent **entries = NULL;
+    int count = depth < DEPTH_MAX ? scandir(dir, &entries, NULL, alphasort) : 0;
+    for (int i = 0; i < 2 * count; i++) {
+        const char *name = entries[i % count]->d_name;
+        char path[PATH_MAX];
+        (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+        if (name[0] != '.' && i < count) {
+            run_file(path, name, results);
+        } else if (name[0] != '.') {
+            run_directory(path, depth + 1, results);
+        }
+    }
+    for (int i = 0; i < count; i++) {
+        free(entries[i]);
+    }
+    free(entries);
+}
+
+bool dev_run_hooks(const struct dev *dev)
+{
+    AUTO(json_release) struct json results = {0};
+    (void)fcntl(dev->in_use, F_SETFD, FD_CLOEXEC); /* a script may leave a process behind */
+    set_variables(dev);
+    json_array_begin(&results, NULL);
+    for (size_t i = 0; i < dev->options->hook_count; i++) {
+        run_directory(dev->options->hooks[i], 0, &results);
+    }
+    json_array_end(&results);
+
+    char draft[DEV_PATH_BYTES], path[DEV_PATH_BYTES];
+    dev_path(dev, DEV_HOOKS_FILE, ".new", draft);
+    dev_path(dev, DEV_HOOKS_FILE, "", path);
+    AUTO(close_fd) int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0 || results.failed ||
+        write(fd, results.out.data, results.out.size) != (ssize_t)results.out.size ||
+        rename(draft, path) != 0) {
+        perror(path);
+        return false;
+    }
+    return true;
+}
