@@ -20,10 +20,21 @@ enum {
     NAME_BYTES = 64,
     DATA_KEY_AGE_DAYS = 90, /* then a stream gets another */
     EVERY_MS = 60 * 1000,
+    MANAGED_SINCE = 4, /* the version of commands that can create all built-in keys */
     OPENED_MAX = 2048, /* a page each; more than one stream can need */
 };
 
 static const uint64_t day_ms = 24ULL * 60 * 60 * 1000;
+
+struct ring_duty {
+    struct idmap opened;
+    bool has_builtin_keys; /* they exist, or have been proposed */
+};
+
+static struct ring_duty *own(const struct controller *c)
+{
+    return duty_state(c, DUTY_RING);
+}
 
 /* ---- keys in clear ---- */
 
@@ -114,7 +125,7 @@ struct opened {
 
 static void forget_opened(struct controller *c)
 {
-    struct idmap *all = duty_state(c, DUTY_RING);
+    struct idmap *all = &own(c)->opened;
     IDMAP_FOR_EACH (node, all) {
         struct opened *opened = CONTAINER_OF(node, struct opened, node);
         idmap_remove(all, node);
@@ -128,7 +139,7 @@ NODISCARD static enum status borrow_version(struct controller *c, const Weir__Ri
                                             const Weir__RingKeyVersion *version,
                                             const struct secret_ring **out)
 {
-    struct idmap *all = duty_state(c, DUTY_RING);
+    struct idmap *all = &own(c)->opened;
     uint64_t hash = hash_name(bytes_of(version->sealed.data, version->sealed.len));
     struct idmap_node *node = idmap_find(all, hash);
     if (node != NULL) {
@@ -242,6 +253,10 @@ static void submit_ring(struct controller *c, Weir__CmdRing *ring)
 static void make_default(struct controller *c, const char *name, const char *users)
 {
     char id[DB_RING_ID_BYTES], alias[NAME_BYTES], description[NAME_BYTES];
+    AUTO(ring_key_free) Weir__RingKey *there = ring_find(c->db, name);
+    if (there != NULL) {
+        return;
+    }
     (void)snprintf(alias, sizeof(alias), "%s", name);
     (void)snprintf(description, sizeof(description), "made by the cluster, for %s without another",
                    users);
@@ -390,9 +405,28 @@ void ring_look(struct controller *c)
     roll_streams(c);
 }
 
+/* Tools look their aliases up before they create the first queue or topic. */
+static bool lacks_builtin_keys(struct controller *c)
+{
+    return c->options.secrets != NULL && !own(c)->has_builtin_keys &&
+           command_version_is_known(c, MANAGED_SINCE) && sealing_closed(c) == 0;
+}
+
+static void on_applied(struct controller *c, const struct db_changes *changes)
+{
+    if (changes->settings && lacks_builtin_keys(c)) {
+        duty_at(c, DUTY_RING, controller_now(c));
+    }
+}
+
 static uint64_t tick(struct controller *c)
 {
     forget_opened(c);
+    if (lacks_builtin_keys(c)) {
+        make_default(c, RING_QUEUES_ALIAS, "queues");
+        make_default(c, RING_TOPICS_ALIAS, "topics");
+        own(c)->has_builtin_keys = true;
+    }
     ring_look(c);
     return controller_now(c) + EVERY_MS;
 }
@@ -407,11 +441,13 @@ static uint64_t begin(struct controller *c)
     if (look.keys == 0 && sealing_closed(c) == 0) {
         make_default(c, RING_DEFAULT_ALIAS, "streams");
     }
+    own(c)->has_builtin_keys = false;
     return tick(c);
 }
 
-const struct duty ring_duty = {.state_bytes = sizeof(struct idmap),
+const struct duty ring_duty = {.state_bytes = sizeof(struct ring_duty),
                                .release = forget_opened,
                                .begin = begin,
                                .tick = tick,
+                               .applied = on_applied,
                                .end = forget_opened};

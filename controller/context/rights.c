@@ -23,6 +23,7 @@ static void take_key(const Weir__RingKey *key, void *context)
     Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
     row.kind = WEIR__RIGHTS_ROW__KIND__KEY;
     row.name = key->id;
+    row.trust = key->policy;
     row.tags = key->tags;
     row.n_tags = key->n_tags;
     row.attached = key->aliases;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "controller/gateway/requests.h"
+#include "controller/state/command/command.h"
 #include "controller/state/secret/secret.h"
 #include "proto/schema/in_arena.h"
 
@@ -13,6 +14,9 @@ struct under_way {
     struct pipeline_request request;
     struct aws_request r; /* with nothing that was borrowed from its message */
     char id[64], operation[32];
+    bool sets_policy; /* then the answer waits until the brokers have it */
+    struct rights_wait wait;
+    struct db_result result;
 };
 
 static struct kms_call call_of(struct aws_request *r)
@@ -56,15 +60,34 @@ static void answer_result(struct aws_request *r, const struct db_result *result)
     }
 }
 
-static void committed(struct pipeline_request *request, const struct db_result *result)
+static void finish(struct under_way *u, const struct db_result *result)
 {
-    struct under_way *u = CONTAINER_OF(request, struct under_way, request);
     const Weir__ClusterSettings *settings = watch_settings(u->r.c->watch);
     u->r.account = settings->account_id;
     u->r.region = u->r.caller.region;
     answer_result(&u->r, result);
     arena_release(&u->r.arena);
+    buf_release(&u->result.body);
     free(u);
+}
+
+static void confirmed(struct controller *c, struct rights_wait *wait, uint32_t late)
+{
+    struct under_way *u = CONTAINER_OF(wait, struct under_way, wait);
+    (void)c;
+    (void)late;
+    finish(u, &u->result);
+}
+
+static void committed(struct pipeline_request *request, const struct db_result *result)
+{
+    struct under_way *u = CONTAINER_OF(request, struct under_way, request);
+    if (u->sets_policy && result->status == STATUS_OK &&
+        buf_append(&u->result.body, result->body.data, result->body.size) == STATUS_OK) {
+        rights_wait(u->r.c, &u->wait, confirmed);
+    } else {
+        finish(u, result);
+    }
 }
 
 NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call,
@@ -79,6 +102,7 @@ NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call
     }
     (void)snprintf(u->id, sizeof(u->id), "%s", r->id);
     (void)snprintf(u->operation, sizeof(u->operation), "%.*s", PRINT_BYTES(r->operation));
+    u->sets_policy = call->command.change->sets_policy;
     u->r = (struct aws_request){.c = r->c,
                                 .call = r->call,
                                 .id = u->id,
@@ -115,6 +139,9 @@ void kms_requested(struct aws_request *r)
         if (!call.has_command || r->arena.failed) {
             answer(r, &call);
         } else if ((result.status = submit(r, &call, token)) != STATUS_OK) {
+            if (command_is_held_back(r->c, command_version(&call.command.base), why)) {
+                (void)snprintf(result.text, sizeof(result.text), "%s", why);
+            }
             answer_result(r, &result);
         }
     }

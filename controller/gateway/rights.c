@@ -390,13 +390,16 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
 }
 
 /* `weirctl iam explain` takes the resource's policy and tags into account; AWS's simulator does not. */
-static void add_explained(const struct controller *c, const struct rights_ask *ask,
-                          struct iam_call *call)
+static void add_explained(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
 {
     struct bytes name = arena_copy(ask->arena, form_get(ask->form, "ResourceArns.member.1"));
     bool is_explaining = form_get(ask->form, "PolicySourceKind").size > 0 &&
                          form_get(ask->form, "ResourceArns.member.2").size == 0;
     if (is_explaining && name.data != NULL) {
+        char source[NET_SOURCE_BYTES];
+        const struct access_caller caller = rights_caller_of(c, ask->call, source);
+        call->find_stream = caller.find_stream;
+        call->metadata = caller.metadata;
         call->stream = rights_stream(c, (const char *)name.data).stream;
         call->queue = db_queue_find(c->db, 0, (const char *)name.data, ask->arena);
         call->topic = db_topic_find(c->db, 0, (const char *)name.data, ask->arena);

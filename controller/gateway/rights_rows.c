@@ -45,6 +45,9 @@ static void add_to_part(const Weir__RightsRow *row, void *context)
 {
     struct part *part = context;
     size_t bytes = 0;
+    if (row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
+        return;
+    }
     Weir__RightsRow *copy = copy_for_brokers(row, &bytes);
     if (copy == NULL) {
         part->message.version = 0; /* it asks again */

@@ -127,6 +127,12 @@ static void change(struct controller *c, struct session_call *call, Weir__RingCo
     ring.key = in->key;
     ring.alias = in->alias;
     ring.description = in->description;
+    Weir__CmdRing__Change reset = WEIR__CMD_RING__CHANGE__INIT;
+    if (in->action == WEIR__RING_CONTROL__ACTION__RESET_POLICY) {
+        reset.sets_policy = true;
+        ring.action = WEIR__RING_CONTROL__ACTION__NONE;
+        ring.change = &reset;
+    }
     enum status status = ring_prepare(c, &ring, in->days, id, sealed);
     if (status == STATUS_KEY_NOT_FOUND) {
         refuse_unknown(call, in->key);

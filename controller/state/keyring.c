@@ -113,6 +113,16 @@ enum status ring_named_key(struct db *db, const char *managed, const char *name,
     return status;
 }
 
+bool ring_key_is_builtin(const Weir__RingKey *key)
+{
+    for (size_t i = 0; i < key->n_aliases; i++) {
+        if (strncmp(key->aliases[i], "alias/aws/", strlen("alias/aws/")) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const Weir__RingKeyVersion *ring_key_newest(const Weir__RingKey *key)
 {
     return key->n_versions == 0 ? NULL : key->versions[key->n_versions - 1];

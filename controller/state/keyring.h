@@ -8,8 +8,8 @@
 #include "proto/schema/keyring.pb-c.h"
 
 #define RING_DEFAULT_ALIAS "alias/aws/kinesis"
-#define RING_QUEUES_ALIAS  "alias/aws/sqs" /* created with the first ledger that needs it */
-#define RING_TOPICS_ALIAS  "alias/aws/sns" /* the same for topics */
+#define RING_QUEUES_ALIAS  "alias/aws/sqs"
+#define RING_TOPICS_ALIAS  "alias/aws/sns"
 
 enum {
     RING_KEYS_MAX = 1000,
@@ -36,6 +36,9 @@ NODISCARD enum status ring_key_usable(const Weir__RingKey *key);
  * KEY_NOT_FOUND, or as ring_key_usable(). */
 NODISCARD enum status ring_named_key(struct db *db, const char *managed, const char *name,
                                      char out[DB_RING_ID_BYTES]);
+
+/* Whether the cluster made it, for a service's data without another key. */
+bool ring_key_is_builtin(const Weir__RingKey *key);
 
 /* The version that wraps. NULL: a damaged row. */
 const Weir__RingKeyVersion *ring_key_newest(const Weir__RingKey *key);

@@ -29,8 +29,7 @@ static bool find_resource(const char *text, struct access_lookup lookup, struct 
     return strcmp(text, "*") == 0 || strncmp(text, "arn:", 4) == 0;
 }
 
-/* The first rule with this action is that of the operation of the same name. */
-static enum access_rule rule_of(const char *action)
+enum access_rule access_rule_of(const char *action)
 {
     for (enum access_rule rule = ACCESS_NO_RULE; rule < ACCESS_RULES; rule++) {
         if (strcmp(access_action(rule), action) == 0) {
@@ -45,7 +44,7 @@ static bool is_allowed(const struct access_caller *caller, const char *action,
 {
     bool is_named = resource->arn == NULL;
     bool is_on_key = is_named && strncmp(action, "kms:", strlen("kms:")) == 0;
-    enum access_rule rule = access_queue_rule(rule_of(action), resource);
+    enum access_rule rule = access_queue_rule(access_rule_of(action), resource);
     if (is_named && !is_on_key && access_kind(rule) == resource->kind) {
         return access_probe(caller, rule, resource);
     }

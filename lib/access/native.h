@@ -35,6 +35,8 @@ NODISCARD enum status access_status(enum access_verdict verdict);
 
 enum { ACCESS_PERMISSIONS_MAX = 256 };
 
+/* The first rule with this action, which is that of the operation of the same name; or NO_RULE. */
+enum access_rule access_rule_of(const char *action);
 /* What a rule requires on the key of its own resource; NULL: nothing. */
 const char *access_key_action(enum access_rule rule);
 

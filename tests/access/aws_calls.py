@@ -3,6 +3,7 @@ import json
 import re
 
 from harness import ACCOUNT, policy
+from harness.clients import NO_ADDRESSES
 
 from .entries import TAGGING, UNTAGGING, Aws, service_model
 from .resources import BUCKET, HARMLESS, ITEM, PUMP, SCHEMA, SHARD, TABLE, TRUST, VIEWER, Scene, arn
@@ -19,6 +20,7 @@ USUAL_VALUES = {
     **dict.fromkeys(["Data", "Message", "MessageBody", "Label", "Description", "ConsumerName", "PolicyName", "RoleSessionName", "Namespace",
                      "MetricName"], "text"),
     "QueueUrl": "{@.url}", "ReceiptHandle": "{receipt}", "VisibilityTimeout": 0, "SubscriptionArn": "{subscription}", "Token": "{token}",
+    "InstanceProfileName": "{@}",
     "Tags": TAGS, "TagKeys": ["name"], "ShardId": SHARD, "ShardIteratorType": "LATEST", "ShardLevelMetrics": ["ALL"], "EncryptionType": "KMS",
     "Key": ITEM, "Item": ITEM, "CurrentApplicationVersionId": 1, "InputId": "1.1", "StartTime": 0, "EndTime": 60, "Period": 60,
     "CurrentDeliveryStreamVersionId": "1", "DestinationId": "destinationId-000000000001", "AliasName": "alias/{alias}", "TargetKeyId": "{@.arn}",
@@ -120,6 +122,7 @@ def sns():
     yield aws("sns_ListSubscriptions", "all_topics")
     yield aws("sns_SetTopicAttributes", AttributeName="DisplayName", AttributeValue="news")
     yield from undone(aws("sns_AddPermission", AWSAccountId=[ACCOUNT], ActionName=["Publish"]), "sns_RemovePermission")
+    yield aws("sns_PutDataProtectionPolicy", DataProtectionPolicy=NO_ADDRESSES, is_released=False)
     yield aws("sns_Publish", given="subscribed")
     yield aws("sns_PublishBatch", PublishBatchRequestEntries=[{"Id": "a", "Message": "m"}], given="subscribed")
     yield aws("sns_Subscribe", "topic DESTINATION=queue DEAD_LETTERS=dead", Protocol="sqs", Endpoint="{queue.arn}",
@@ -219,6 +222,12 @@ def iam():
     yield aws("iam_UpdateAccessKey", Status="Inactive")
     yield aws("iam_UpdateAssumeRolePolicy", PolicyDocument=TRUST.replace("sts:*", "sts:AssumeRole"))
     yield aws("iam_SimulatePrincipalPolicy", PolicySourceArn="{user.arn}", ActionNames=["sqs:ListQueues"])
+    yield aws("iam_CreateInstanceProfile", "new_profile", Tags=TAGS, is_released=False)
+    yield aws("iam_ListInstanceProfiles", is_released=False)
+    for operation in "GetInstanceProfile", "DeleteInstanceProfile", "TagInstanceProfile", "UntagInstanceProfile", "ListInstanceProfileTags":
+        yield aws(f"iam_{operation}", "profile", is_released=False)
+    role = {"RoleName": "{role}", "is_released": False}
+    yield from undone(aws("iam_AddRoleToInstanceProfile", "profile", **role), "iam_RemoveRoleFromInstanceProfile", **role)
     yield aws("iam_GetLoginProfile", then="NoSuchEntity")
     yield aws("iam_DeleteLoginProfile", then="NoSuchEntity")
     yield aws("sts_AssumeRole", context={"sts:RoleSessionName": "text"})
@@ -228,6 +237,9 @@ def iam():
 def kms():
     tags = [{"TagKey": "a", "TagValue": "b"}]
     yield aws("kms_CreateKey", Tags=tags, given="key")
+    yield aws("kms_PutKeyPolicy", Policy=policy("kms:*", Principal={"AWS": ACCOUNT}), is_released=False)
+    yield aws("kms_ListKeyPolicies", is_released=False)
+    yield aws("kms_ListGrants", is_released=False)
     yield aws("kms_TagResource", Tags=tags)
     yield from undone(aws("kms_DisableKey"), "kms_EnableKey")
     yield from undone(aws("kms_EnableKeyRotation"), "kms_DisableKeyRotation")

@@ -279,7 +279,7 @@ class Scene(contextlib.ExitStack):
     def topic_state(self, topic):
         sns = self.admin.sns
         found = read(sns.get_topic_attributes, sns.list_subscriptions_by_topic, TopicArn=topic.arn)
-        return found and [found, read(sns.list_tags_for_resource, ResourceArn=topic.arn),
+        return found and [found, read(sns.list_tags_for_resource, sns.get_data_protection_policy, ResourceArn=topic.arn),
                           [read(sns.get_subscription_attributes, SubscriptionArn=row["SubscriptionArn"])
                            for row in found[1]["Subscriptions"] if row["SubscriptionArn"].startswith("arn:")]]
 
@@ -450,6 +450,14 @@ class Scene(contextlib.ExitStack):
     policy = resource("IAM", lambda self: self.create_identity("policy", PolicyDocument=HARMLESS))
     access_key = value(lambda self: self.admin.iam.create_access_key(UserName=self.user.name)["AccessKey"]["AccessKeyId"])
     endpoint_policy = value(lambda self: self.file(policy("*", Principal="*")))
+
+    new_profile = resource("IAM", lambda self: self.identity("instance-profile"))
+
+    @resource("IAM")
+    def profile(self):
+        item = self.identity("instance-profile")
+        self.admin.iam.create_instance_profile(InstanceProfileName=item.name, Tags=tag_list(item))
+        return item
 
     @resource("IAM")
     def endpoint(self):

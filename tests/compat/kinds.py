@@ -153,7 +153,8 @@ class Encrypted(Stream):
     def read(self, cluster):
         stream = super().read(cluster)
         expect(stream["shards"][0]["Records"][-1]["EncryptionType"] == "KMS", "the last record is encrypted")
-        return {**stream, "keyring": cluster.json("weirctl", "keyring", "list")}
+        keys = cluster.json("weirctl", "keyring", "list")["keys"]  # an upgrade adds the built-in ones that are missing
+        return {**stream, "keyring": [key for key in keys if key["aliases"] not in (["alias/aws/sqs"], ["alias/aws/sns"])]}
 
 
 class Checkpoints(Stream):

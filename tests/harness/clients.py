@@ -6,6 +6,9 @@ from .base import Failed
 
 ACCOUNT = "000000000000"
 NUMBERS = itertools.count(1)
+NO_ADDRESSES = json.dumps({"Name": "private", "Version": "2021-06-01", "Statement": [{  # a topic's data protection policy
+    "DataDirection": "Inbound", "Principal": ["*"], "Operation": {"Deny": {}},
+    "DataIdentifier": ["arn:aws:dataprotection::aws:data-identifier/EmailAddress"]}]})
 
 
 def unique(prefix):

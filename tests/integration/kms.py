@@ -74,7 +74,7 @@ def test_what_is_refused(cluster):
     key = kms.create_key()["KeyMetadata"]["KeyId"]
     for call, arguments, code in (
             (kms.create_key, {"KeySpec": "RSA_2048"}, "UnsupportedOperationException"),
-            (kms.create_key, {"Policy": "{}"}, "UnsupportedOperationException"),
+            (kms.create_key, {"Policy": "{}"}, "MalformedPolicyDocumentException"),
             (kms.create_key, {"Description": "x" * 2000}, "ValidationException"),
             (kms.encrypt, {"KeyId": key, "Plaintext": b"x"}, "UnsupportedOperationException"),
             (kms.describe_key, {"KeyId": "alias/nobody"}, "NotFoundException"),

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Terraform's provider for AWS, as it is, makes streams, queues, topics, keys, rights, a table of leases and delivery streams, finds nothing left to do,
-changes and destroys them, in a network that has only loopback.
+changes, imports and destroys them, in a network that has only loopback.
 
 usage: opentofu.py --bin DIR"""
 import glob
@@ -8,12 +8,32 @@ import json
 import os
 import shutil
 
-from cluster import TREE, Cluster, alone, arguments_of, run_all, wait_until, with_modules
+from cluster import TREE, Cluster, alone, arguments_of, expect, run_all, wait_until, with_modules
 from delivery import Folder
 from iam import World, put
 from tools import PREFIXES, run_main, tool
 
 HOME = os.path.join(PREFIXES, "opentofu")
+# Where a resource is not imported by its id.
+IMPORT_IDS = {"aws_kinesis_stream": "{name}", "aws_iam_user_policy_attachment": "{user}/{policy_arn}",
+              "aws_iam_role_policy_attachment": "{role}/{policy_arn}", "aws_iam_user_group_membership": "{user}/{groups[0]}"}
+# Secrets, and arguments that only the provider knows.
+NEVER_READ = {"access_key", "hec_token", "force_destroy", "deletion_window_in_days", "bypass_policy_lockout_safety_check",
+              "enforce_consumer_deletion", "confirmation_timeout_in_minutes", "endpoint_auto_confirms"}
+
+
+def import_block(resource):
+    values = resource["values"]
+    name = IMPORT_IDS.get(resource["type"], "{id}").format(**values)
+    if resource["type"].startswith("aws_sqs_"):
+        name = f"https://sqs.{values['region']}.amazonaws.com/{name.split('/', 3)[3]}"
+    return f'import {{\n  to = {resource["address"]}\n  id = "{name}"\n}}\n'
+
+
+def readable(value):
+    if isinstance(value, dict):
+        return {name: readable(member) for name, member in value.items() if member and name not in NEVER_READ}
+    return [readable(item) for item in value] if isinstance(value, list) else value
 
 
 def tests_of(cluster, program):
@@ -32,12 +52,24 @@ def tests_of(cluster, program):
         tofu("apply", "-auto-approve", size=size)
         tofu("plan", "-detailed-exitcode", size=size)
 
+    def import_all():
+        resources = json.loads(tofu("show", "-json"))["values"]["root_module"]["resources"]
+        with open(os.path.join(module, "imports.tf"), "w", encoding="utf-8") as file:
+            file.writelines(import_block(resource) for resource in resources if resource["mode"] == "managed")
+        tofu("plan", "-state=empty", "-out=imported", size=2)
+        os.remove(file.name)
+        for resource in json.loads(tofu("show", "-json", "imported"))["resource_changes"]:
+            change = resource["change"]
+            before, after = readable(change["before"]), readable(change["after"])
+            waits = change["actions"] == ["read"] or (change["actions"] == ["update"] and change["after_unknown"].get("policy"))
+            expect(before == after or waits, f"{resource['address']} is imported as {before}, not {after}")
+
     def use():
         put(World(cluster).client("kinesis", json.loads(tofu("output", "-json", "key"))), "orders")
         wait_until(lambda: [body for _, body in lake.objects("")] == [b"x"], 60, "the user's record is not delivered")
 
     return [("everything is made, and nothing is left to do", lambda: apply(1)), ("it is changed", lambda: apply(2)), ("it works", use),
-            ("it is destroyed", lambda: tofu("destroy", "-auto-approve", size=2).splitlines()[-1])]
+            ("it is imported", import_all), ("it is destroyed", lambda: tofu("destroy", "-auto-approve", size=2).splitlines()[-1])]
 
 
 def main():

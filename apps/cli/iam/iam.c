@@ -70,6 +70,7 @@ const char *iam_why_words(struct bytes why)
     static const char *const words[][2] = {
         {"no identity", "no policy of the caller allows it"},
         {"no resource", "the resource's policy does not allow it"},
+        {"no key", "the resource is allowed, but its key is not"},
         {"no boundary", "the permissions boundary does not allow it"},
         {"no session", "the session policy does not allow it"},
         {"no endpoint", "the endpoint's policy does not allow it"},

@@ -241,6 +241,11 @@ int run_keyring_cancel_deletion(struct program *program, const char *const *word
     return ask_for_key(program, WEIR_RING_CANCEL_DELETION, words[0]);
 }
 
+int run_keyring_reset_policy(struct program *program, const char *const *words)
+{
+    return ask_for_key(program, WEIR_RING_RESET_POLICY, words[0]);
+}
+
 int run_keyring_alias(struct program *program, const char *const *words)
 {
     char text[WEIR_RING_ALIAS_BYTES];

@@ -86,7 +86,8 @@ static void tell_index(struct call *c, struct json *json, const Weir__TableInfo 
     }
     json_object_end(json);
     json_string(json, "IndexStatus", "ACTIVE");
-    tell_units(json, index->read_units, index->write_units);
+    tell_units(json, info->on_demand ? 0 : index->read_units,
+               info->on_demand ? 0 : index->write_units);
     json_number(json, "IndexSizeBytes", counts == NULL ? 0 : counts->bytes);
     json_number(json, "ItemCount", counts == NULL ? 0 : counts->items);
     json_string(json, "IndexArn", arn);

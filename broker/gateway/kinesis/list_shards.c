@@ -1,5 +1,6 @@
 /* ListShards: every filter, in pages. */
 #include "broker/gateway/kinesis/internal.h"
+#include "lib/aws/sigv4.h"
 
 enum { LIST_SHARDS_MAX = 1000, TOKEN_BYTES = 21 };
 
@@ -212,12 +213,9 @@ static bool take_filter(struct gateway_request *r, const struct route_stream *st
                        filter_names[out->filter]);
         return false;
     }
-    if (timestamp->number > (int64_t)gateway_wall_ms(r->gateway) ||
-        (out->filter == FILTER_AT_TIMESTAMP &&
-         timestamp->number / 1000 < (int64_t)stream->created_ms / 1000)) {
+    if (timestamp->number > (int64_t)gateway_wall_ms(r->gateway) + SIGV4_SKEW_DEFAULT_MS) {
         gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
-                       "The Timestamp of the ShardFilter lies before the creation of the stream or "
-                       "in the future.");
+                       "The Timestamp of the ShardFilter lies in the future.");
         return false;
     }
     out->at_ms = timestamp->number < 0 ? 0 : (uint64_t)timestamp->number;

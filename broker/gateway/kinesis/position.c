@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/gateway/kinesis/internal.h"
+#include "lib/aws/sigv4.h"
 
 static bool is_type(const struct position *p, const char *type)
 {
@@ -85,7 +86,7 @@ static void from_timestamp(struct gateway_request *r, struct position *p,
         return;
     }
     int64_t at_ms = p->timestamp->number;
-    if (at_ms > now_ms) {
+    if (at_ms > now_ms + SIGV4_SKEW_DEFAULT_MS) { /* no client that can sign means "now" */
         gateway_reject(r, TEXT_ITERATOR_FUTURE, (long long)at_ms, (long long)now_ms);
     } else if (shard->closed_ms != 0 && at_ms > (int64_t)shard->closed_ms) {
         p->done(r, ITERATOR_OFFSET, shard->final_offset);

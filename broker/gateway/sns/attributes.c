@@ -94,6 +94,11 @@ static bool store_archive_policy(struct sns_request *q, const char *name, char *
     return store_inert(q, name, text);
 }
 
+static bool store_protection(struct sns_request *q, const char *name, char *text)
+{
+    return sns_check_protection(q, text) && store_inert(q, name, text);
+}
+
 static bool check_fifo(struct sns_request *q, const char *name, char *text)
 {
     if (q->control->action != WEIR__TOPIC_CONTROL__ACTION__CREATE) {
@@ -265,15 +270,25 @@ static bool read_all(struct sns_request *q, const struct attribute *table, void 
     return true;
 }
 
+/* It is stored like an attribute, but has operations and permissions of its own. */
+static bool read_protection(struct sns_request *q)
+{
+    static const struct attribute policy = {SNS_PROTECTION, DOCUMENT, .check = store_protection,
+                                            .max = POLICY_MAX};
+    return !value_has(q->input, policy.name) ||
+           read_text(q, &policy, value_bytes(q->input, policy.name), q->control->settings);
+}
+
 bool sns_read_topic_attributes(struct sns_request *q, const Weir__TopicRow *row)
 {
     Weir__TopicSettings *settings = q->control->settings;
-    Weir__Tag **inert = gateway_take(q->r, ATTRIBUTES_MAX * sizeof(Weir__Tag *));
+    Weir__Tag **inert = gateway_take(q->r, (ATTRIBUTES_MAX + 1) * sizeof(Weir__Tag *));
     if (inert == NULL) {
         return false;
     }
     settings->inert = inert;
-    if (!read_all(q, of_topics, settings) || !sns_check_policy(q, settings->policy)) {
+    if (!read_all(q, of_topics, settings) || !read_protection(q) ||
+        !sns_check_policy(q, settings->policy)) {
         return false;
     }
     if (row == NULL) {
@@ -390,7 +405,9 @@ void sns_write_topic_attributes(struct sns_request *q, const Weir__TopicRow *row
         value_add_text(q->arena, map, "BeginningArchiveTime", time);
     }
     for (size_t i = 0; i < settings->n_inert; i++) {
-        value_add_text(q->arena, map, settings->inert[i]->key, settings->inert[i]->value);
+        if (strcmp(settings->inert[i]->key, SNS_PROTECTION) != 0) {
+            value_add_text(q->arena, map, settings->inert[i]->key, settings->inert[i]->value);
+        }
     }
     write_effective_policy(q, row, NULL, map);
     write_all(q, of_topics, settings, map);

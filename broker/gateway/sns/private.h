@@ -18,9 +18,8 @@ enum { SNS_BATCH_MAX = 10, SNS_MESSAGE_BYTES = 256 * 1024, SNS_PAGE = 100 };
 
 enum sns_error { SNS_OK, SNS_NOT_FOUND, SNS_NO_RESOURCE }; /* for a topic that does not exist */
 
-#define SNS_NO_SMS        "Weir sends no SMS: subscribe an HTTP service that does."
-#define SNS_NO_PUSH       "Weir has no mobile push: subscribe an HTTP service that sends notifications."
-#define SNS_NO_INSPECTION "Weir does not inspect messages for personal data."
+#define SNS_NO_SMS  "Weir sends no SMS: subscribe an HTTP service that does."
+#define SNS_NO_PUSH "Weir has no mobile push: subscribe an HTTP service that sends notifications."
 
 struct sns_request;
 typedef void sns_control_done(struct sns_request *q, const Weir__TopicControlReply *reply);
@@ -96,6 +95,15 @@ void sns_write_subscription_attributes(struct sns_request *q, const Weir__TopicR
 bool sns_check_policy(struct sns_request *q, const char *text);
 /* The topic's own, or the default. Never NULL. */
 char *sns_policy(struct sns_request *q, const Weir__TopicRow *row);
+
+/* ---- protection.c ---- */
+
+#define SNS_PROTECTION "DataProtectionPolicy" /* the member, and its name in TopicSettings.inert */
+
+/* `text` is a JSON object, or empty. */
+bool sns_check_protection(struct sns_request *q, const char *text);
+/* Whether the topic's policy lets the message in. */
+bool sns_inspect(struct sns_request *q, const Weir__TopicRow *row, const Weir__TopicRecord *record);
 
 /* ---- append.c ---- */
 

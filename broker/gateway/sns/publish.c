@@ -180,7 +180,8 @@ static bool read_message(struct sns_request *q, const Weir__TopicRow *row, const
         return false;
     }
     if (p->bytes <= most) {
-        return read_variants(q, in, out) && read_subject(q, in, out) && read_ids(q, row, in, out);
+        return read_variants(q, in, out) && read_subject(q, in, out) && read_ids(q, row, in, out) &&
+               sns_inspect(q, row, out);
     }
     if (p->is_single) {
         return sns_invalid(q, "Message too long: with its attributes it has up to %u bytes", most);

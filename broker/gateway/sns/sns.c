@@ -192,8 +192,6 @@ static void on_unknown(struct gateway_request *r)
         (void)sns_invalid(q, "Action: " SNS_NO_SMS);
     } else if (contains(name, "Platform") || contains(name, "Endpoint")) {
         (void)sns_invalid(q, "Action: " SNS_NO_PUSH);
-    } else if (contains(name, "DataProtection")) {
-        (void)sns_invalid(q, "Action: " SNS_NO_INSPECTION);
     } else {
         gateway_reject(q->r, EXCEPTION_UNKNOWN_OPERATION, "The request names no operation of SNS.");
     }

@@ -64,10 +64,8 @@ static void on_created(struct sns_request *q, const Weir__TopicControlReply *rep
 
 void sns_create_topic(struct sns_request *q, const Weir__TopicRow *row)
 {
-    if (value_bytes(q->input, "DataProtectionPolicy").size > 0) {
-        (void)sns_invalid(q, "DataProtectionPolicy: " SNS_NO_INSPECTION);
-    } else if (sns_begin_control(q, WEIR__TOPIC_CONTROL__ACTION__CREATE) && read_tags(q) &&
-               sns_read_topic_attributes(q, row)) {
+    if (sns_begin_control(q, WEIR__TOPIC_CONTROL__ACTION__CREATE) && read_tags(q) &&
+        sns_read_topic_attributes(q, row)) {
         sns_call_control(q, on_created);
     }
 }
@@ -157,10 +155,4 @@ void sns_edit_policy(struct sns_request *q, const Weir__TopicRow *row)
         q->control->if_version = row->version;
         sns_call_control(q, NULL);
     }
-}
-
-void sns_get_protection(struct sns_request *q, const Weir__TopicRow *row)
-{
-    (void)row;
-    sns_respond_text(q, "DataProtectionPolicy", NULL); /* no topic has one */
 }

@@ -71,6 +71,7 @@ enum weir_ring_action {
     WEIR_RING_CANCEL_DELETION = 8, /* it is disabled then */
     WEIR_RING_ALIAS = 9,           /* `key` gets `alias`, whichever key had it */
     WEIR_RING_UNALIAS = 10,        /* `alias` is removed */
+    WEIR_RING_RESET_POLICY = 11,   /* only the policies of users and roles decide again */
 };
 
 /* What is not needed is NULL or 0. A key is named by its id, an alias, or the ARN of either. */

@@ -44,7 +44,10 @@ struct iam_call {
     const Weir__StreamAttributes *stream;
     const Weir__QueueRow *queue; /* the same of a queue */
     const Weir__TopicRow *topic; /* and of a topic */
-    uint8_t random[16];          /* of an id that is made */
+    /* For their keys; as in struct access_caller. */
+    const Weir__StreamAttributes *(*find_stream)(const void *metadata, uint32_t id);
+    const void *metadata;
+    uint8_t random[16]; /* of an id that is made */
 
     /* What comes of it. `http` 0: it is done once `rows` are committed. */
     uint16_t http;

@@ -4,11 +4,12 @@
 #include "controller/gateway/iam/iam.h"
 #include "lib/access/access.h"
 
-#define USER   WEIR__RIGHTS_ROW__KIND__USER
-#define GROUP  WEIR__RIGHTS_ROW__KIND__GROUP
-#define ROLE   WEIR__RIGHTS_ROW__KIND__ROLE
-#define POLICY WEIR__RIGHTS_ROW__KIND__POLICY
-#define DOOR   WEIR__RIGHTS_ROW__KIND__DOOR
+#define USER    WEIR__RIGHTS_ROW__KIND__USER
+#define GROUP   WEIR__RIGHTS_ROW__KIND__GROUP
+#define ROLE    WEIR__RIGHTS_ROW__KIND__ROLE
+#define POLICY  WEIR__RIGHTS_ROW__KIND__POLICY
+#define DOOR    WEIR__RIGHTS_ROW__KIND__DOOR
+#define PROFILE WEIR__RIGHTS_ROW__KIND__PROFILE
 
 /* What AWS calls a kind of row, and its limits. */
 struct kind_facts {
@@ -56,6 +57,8 @@ Weir__RightsRow *change_row(struct iam_call *call, const Weir__RightsRow *old);
 /* From the request's name, path, description and tags. NULL: refused. */
 Weir__RightsRow *new_row(struct iam_call *call, Weir__RightsRow__Kind of);
 void remove_row(struct iam_call *call, const Weir__RightsRow *old);
+/* Whether instance profiles allow the row to be deleted. False: refused. */
+bool is_free_of_profiles(struct iam_call *call, const Weir__RightsRow *row);
 /* Decides a rule on the resource in call->by. False: call->text says why. */
 bool call_is_allowed(struct iam_call *call, enum access_rule rule);
 
@@ -114,6 +117,7 @@ void tell_version(struct iam_call *call, const char *name, const Weir__RightsDoc
 void tell_builtin_version(struct iam_call *call, const char *name,
                           const struct rights_builtin *builtin, bool with_text);
 void tell_attached(struct iam_call *call, const char *list, const Weir__RightsRow *row);
+void tell_profile_roles(struct iam_call *call, const Weir__RightsRow *profile);
 void tell_tags(struct iam_call *call, const Weir__RightsRow *row);
 void tell_policy(struct iam_call *call, const char *name, const char *arn,
                  const Weir__RightsRow *row, const struct rights_builtin *builtin);

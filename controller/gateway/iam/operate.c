@@ -320,7 +320,6 @@ void list_nothing(struct iam_call *call, Weir__RightsRow__Kind of)
                  {"iam:ListSigningCertificates", "Certificates"},
                  {"iam:ListSSHPublicKeys", "SSHPublicKeys"},
                  {"iam:ListServiceSpecificCredentials", "ServiceSpecificCredentials"},
-                 {"iam:ListInstanceProfilesForRole", "InstanceProfiles"},
                  {"iam:ListAccountAliases", "AccountAliases"}};
     if (parameter(call, kind_facts[of].parameter)[0] != '\0' && named_row(call, of) == NULL) {
         return;

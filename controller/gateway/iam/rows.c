@@ -13,6 +13,8 @@ const struct kind_facts kind_facts[] = {
     [ROLE] = {"Role", "role", "RoleName", "RoleId", "AROA", 64, 1000, 10240},
     [POLICY] = {"Policy", "policy", "PolicyName", "PolicyId", "ANPA", 128, 1500, 0},
     [DOOR] = {"Endpoint", "vpc-endpoint", "EndpointId", "", "", 64, 300, 0},
+    [PROFILE] = {"InstanceProfile", "instance-profile", "InstanceProfileName", "InstanceProfileId",
+                 "AIPA", 128, 1000, 0},
 };
 
 /* ---- one row ---- */
@@ -120,6 +122,8 @@ void tell_row_members(struct iam_call *call, const Weir__RightsRow *row)
         answer_document(answer, "AssumeRolePolicyDocument", row->trust);
         answer_text(answer, "Description", row->description);
         answer_number(answer, "MaxSessionDuration", row->session_seconds);
+    } else if (row->kind == PROFILE) {
+        tell_profile_roles(call, row);
     }
     if (row->boundary[0] != '\0') {
         answer_object(answer, "PermissionsBoundary");
@@ -390,7 +394,8 @@ void remove_row(struct iam_call *call, const Weir__RightsRow *old)
 void delete_row(struct iam_call *call, Weir__RightsRow__Kind of)
 {
     const Weir__RightsRow *row = named_row(call, of);
-    if (row == NULL || (of == USER && !is_free_of_keys(call, row->name)) ||
+    if (row == NULL || !is_free_of_profiles(call, row) ||
+        (of == USER && !is_free_of_keys(call, row->name)) ||
         (of == GROUP && !is_free_of_members(call, row->name))) {
         return;
     }
@@ -418,7 +423,7 @@ void list_rows(struct iam_call *call, Weir__RightsRow__Kind of)
     struct page page;
     const char *prefix = parameter(call, "PathPrefix");
     const Weir__RightsRow *row;
-    char name[16];
+    char name[32];
     if (!page_begin(call, &page)) {
         return;
     }

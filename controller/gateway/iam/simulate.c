@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "controller/gateway/iam/internal.h"
+#include "lib/access/keys.h"
+#include "lib/access/native.h"
 
 enum { POLICIES_MAX = 256, CONTEXT_MAX = 100, OTHER_RESULTS_MAX = 300 };
 
@@ -17,6 +19,7 @@ struct simulation {
     struct iam_policy *policy[POLICIES_MAX];
     const char *name[POLICIES_MAX];
     size_t count;
+    char key_denial[RIGHTS_TEXT_BYTES]; /* of the current result; empty: none */
 };
 
 /* ---- who ---- */
@@ -214,8 +217,11 @@ static void tell_hint(void *context, uint32_t statement, const char *text)
 static void tell_why(struct simulation *s, const struct iam_decision *decision, const char *why)
 {
     const struct iam_place place = {s->request.account, s->request.region, s->request.action};
-    answer_text(&s->call->answer, "Why", why);
+    answer_text(&s->call->answer, "Why", s->key_denial[0] != '\0' ? "no key" : why);
     answer_list(&s->call->answer, "Hints");
+    if (s->key_denial[0] != '\0') {
+        answer_text(&s->call->answer, NULL, s->key_denial);
+    }
     for (size_t i = 0; i < s->count && decision->why == IAM_MISSING; i++) {
         iam_find_foreign(s->policy[i], &place, tell_hint, &(struct hinting){s->call, s->name[i]});
     }
@@ -265,6 +271,43 @@ static void add_resource(struct rights_request *request, Weir__Tag *const *tags,
     }
 }
 
+static struct access_resource explained(const struct iam_call *call, enum arn_kind kind,
+                                        const char *name)
+{
+    if (kind == ARN_TOPIC) {
+        return access_topic(name, call->topic,
+                            call->find_stream(call->metadata, access_topic_stream(call->topic)));
+    }
+    if (kind == ARN_QUEUE || kind == ARN_STREAM_QUEUE) {
+        return access_queue(name, call->queue,
+                            call->find_stream(call->metadata, access_queue_stream(call->queue)));
+    }
+    return access_stream(name, call->stream);
+}
+
+/* Whether the operation of this action would fail on the key of the resource that is explained.
+ * The result is then about that key. */
+static bool lacks_key(struct simulation *s, const char *name)
+{
+    const struct iam_call *call = s->call;
+    const struct access_caller caller = {.rights = call->rights,
+                                         .by = s->request,
+                                         .find_stream = call->find_stream,
+                                         .metadata = call->metadata};
+    enum access_rule rule = access_rule_of(s->request.action);
+    if (call->find_stream == NULL || name == NULL || access_key_action(rule) == NULL) {
+        return false;
+    }
+    const struct access_resource resource = explained(call, access_kind(rule), name);
+    if (access_decide(&caller, rule, ACCESS_OWN, &resource, s->key_denial) != ACCESS_KEY_DENIED) {
+        return false;
+    }
+    s->request.action = access_key_action(rule);
+    s->request.resource =
+        resource_named(s->call, s->request.action, access_current_key(resource.stream));
+    return true;
+}
+
 static void evaluate(struct simulation *s, const char *action, const char *resource)
 {
     s->request.action = action == NULL ? "" : action;
@@ -288,6 +331,11 @@ static void evaluate(struct simulation *s, const char *action, const char *resou
                      stream->policy_binds ? stream->policy : NULL);
     }
     struct iam_decision decision = rights_decide(s->call->rights, &request);
+    if (decision.is_allowed && lacks_key(s, resource)) {
+        decision = (struct iam_decision){.why = IAM_MISSING};
+    } else {
+        s->key_denial[0] = '\0';
+    }
     tell_result(s, &decision);
 }
 

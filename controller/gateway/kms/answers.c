@@ -23,16 +23,6 @@ static const char *state_of(const Weir__RingKey *key)
                                                            : "PendingDeletion";
 }
 
-static bool is_the_clusters(const Weir__RingKey *key)
-{
-    for (size_t i = 0; i < key->n_aliases; i++) {
-        if (strcmp(key->aliases[i], RING_DEFAULT_ALIAS) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void kms_describe_key(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
 {
     (void)input;
@@ -50,7 +40,7 @@ void kms_describe_key(struct kms_call *call, const struct value *input, const We
         json_number(out, "DeletionDate", key->deletion_ms / 1000);
     }
     json_string(out, "Origin", "AWS_KMS");
-    json_string(out, "KeyManager", is_the_clusters(key) ? "AWS" : "CUSTOMER");
+    json_string(out, "KeyManager", ring_key_is_builtin(key) ? "AWS" : "CUSTOMER");
     json_string(out, "CustomerMasterKeySpec", "SYMMETRIC_DEFAULT");
     json_string(out, "KeySpec", "SYMMETRIC_DEFAULT");
     json_raw(out, "EncryptionAlgorithms", bytes_of_string("[\"SYMMETRIC_DEFAULT\"]"));
@@ -58,17 +48,15 @@ void kms_describe_key(struct kms_call *call, const struct value *input, const We
     json_object_end(out);
 }
 
-/* The one that every key has: the policies of users and roles decide. */
+/* With the default, the policies of users and roles decide. */
 void kms_get_policy(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
 {
-    (void)key;
-    if (value_has(input, "PolicyName") && !value_is(input, "PolicyName", "default")) {
-        call->code = "NotFoundException";
-        call->text = "A key has only the policy named default.";
-        return;
-    }
-    json_text(&call->answer, "Policy",
-              arena_format(call->arena,
+    (void)input;
+    json_text(
+        &call->answer, "Policy",
+        key->policy[0] != '\0'
+            ? bytes_of_string(key->policy)
+            : arena_format(call->arena,
                            "{\"Version\":\"2012-10-17\",\"Id\":\"key-default-1\",\"Statement\":[{"
                            "\"Sid\":\"Enable IAM User Permissions\",\"Effect\":\"Allow\","
                            "\"Principal\":{\"AWS\":\"arn:aws:iam::%s:root\"},"
@@ -128,6 +116,25 @@ static size_t read_limit(struct kms_call *call, const struct value *input)
         return 0;
     }
     return (size_t)limit;
+}
+
+void kms_list_policies(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    (void)key;
+    if (read_limit(call, input) > 0) {
+        json_raw(&call->answer, "PolicyNames", bytes_of_string("[\"default\"]"));
+        json_bool(&call->answer, "Truncated", false);
+    }
+}
+
+/* None can be created. */
+void kms_list_grants(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    (void)key;
+    if (read_limit(call, input) > 0) {
+        json_raw(&call->answer, "Grants", bytes_of_string("[]"));
+        json_bool(&call->answer, "Truncated", false);
+    }
 }
 
 /* A key's tags are sorted, and a page ends at the key of a tag. */

@@ -5,6 +5,7 @@
 #include "lib/access/access.h"
 #include "lib/aws/api_error.h"
 #include "lib/aws/tree.h"
+#include "lib/iam/rights/accounts.h"
 
 enum { ROTATION_DAYS = 365 };
 _Static_assert((int)RING_ALIASES_MAX <= (int)RIGHTS_KEY_ALIASES_MAX, "policies see all aliases");
@@ -31,6 +32,8 @@ const char *kms_code_of(enum status status)
         return "DisabledException";
     case STATUS_KEY_STATE:
         return "KMSInvalidStateException";
+    case STATUS_UNSUPPORTED:
+        return "UnsupportedOperationException";
     case STATUS_INVALID:
     case STATUS_VALIDATION:
         return "ValidationException";
@@ -129,6 +132,13 @@ static bool describe(struct kms_call *call, const struct value *input,
     return (call->command.description = required(call, input, "Description")) != NULL;
 }
 
+static bool put_policy(struct kms_call *call, const struct value *input,
+                       Weir__CmdRing__Change *change)
+{
+    change->sets_policy = true;
+    return (change->policy = required(call, input, "Policy")) != NULL;
+}
+
 static bool create(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
 {
     /* The only value that each may have; NULL: none. */
@@ -136,7 +146,6 @@ static bool create(struct kms_call *call, const struct value *input, Weir__CmdRi
                                            {"KeySpec", "SYMMETRIC_DEFAULT"},
                                            {"CustomerMasterKeySpec", "SYMMETRIC_DEFAULT"},
                                            {"Origin", "AWS_KMS"},
-                                           {"Policy", NULL},
                                            {"CustomKeyStoreId", NULL},
                                            {"XksKeyId", NULL}};
     const char *other = value_bool(input, "MultiRegion", false) ? "MultiRegion" : NULL;
@@ -149,12 +158,13 @@ static bool create(struct kms_call *call, const struct value *input, Weir__CmdRi
     if (other != NULL) {
         return refuse(
             call, "UnsupportedOperationException",
-            arena_format(call->arena,
-                         "Leave out %s: keys of this cluster are symmetric and made by it, "
-                         "and only the policies of users and roles say who may use them.",
-                         other));
+            arena_format(
+                call->arena,
+                "Leave out %s: keys of this cluster are symmetric and made by it, in one region.",
+                other));
     }
     return (!value_has(input, "Description") || describe(call, input, change)) &&
+           (!value_has(input, "Policy") || put_policy(call, input, change)) &&
            tag(call, input, change);
 }
 
@@ -216,6 +226,9 @@ static const struct operation {
     {NAMED(GetKeyPolicy), "KeyId", "PolicyName", .read = kms_get_policy},
     {NAMED(GetKeyRotationStatus), "KeyId", "", .read = kms_get_rotation},
     {NAMED(ListAliases), NULL, "KeyId Limit Marker", .read = kms_list_aliases},
+    {NAMED(ListGrants), "KeyId", "Limit Marker GrantId GranteePrincipal GranteeServicePrincipal",
+     .read = kms_list_grants},
+    {NAMED(ListKeyPolicies), "KeyId", "Limit Marker", .read = kms_list_policies},
     {NAMED(ListKeys), NULL, "Limit Marker ResourceOwners", .read = kms_list_keys},
     {NAMED(ListResourceTags), "KeyId", "Limit Marker", .read = kms_list_tags},
     {NAMED(CancelKeyDeletion), "KeyId", "", .action = ACTION(CANCEL_DELETION)},
@@ -229,6 +242,8 @@ static const struct operation {
     {NAMED(DisableKeyRotation), "KeyId", "", .fill = rotate_off},
     {NAMED(EnableKey), "KeyId", "", .action = ACTION(ENABLE)},
     {NAMED(EnableKeyRotation), "KeyId", "RotationPeriodInDays", .fill = rotate_on},
+    {NAMED(PutKeyPolicy), "KeyId", "PolicyName Policy BypassPolicyLockoutSafetyCheck",
+     .fill = put_policy},
     {NAMED(RotateKeyOnDemand), "KeyId", "", .action = ACTION(ROTATE)},
     {NAMED(ScheduleKeyDeletion), "KeyId", "PendingWindowInDays", .action = ACTION(DELETE),
      .fill = schedule},
@@ -282,7 +297,7 @@ static void add_facts(struct kms_call *call, const struct operation *op, const s
     } else if (op->fill == rotate_on) {
         add_fact(call, IAM_KMS_ROTATION_DAYS,
                  arena_format(call->arena, "%u", call->command.change->rotation_days));
-    } else if (op->fill == create && value_bool(input, "BypassPolicyLockoutSafetyCheck", false)) {
+    } else if (value_bool(input, "BypassPolicyLockoutSafetyCheck", false)) {
         add_fact(call, IAM_KMS_BYPASS_LOCKOUT, bytes_of_string("true"));
     }
 }
@@ -332,6 +347,53 @@ static bool may_do_the_rest(struct kms_call *call, const struct operation *op)
            (!is_moved || take_key(call, op->rule, command->alias, &former));
 }
 
+/* Whether the policy would keep its author from replacing it. `key` is NULL for a new one. */
+static bool locks_out(struct kms_call *call, const Weir__RingKey *key,
+                      const struct iam_policy *policy)
+{
+    const struct iam_policies policies = {.of[IAM_OF_RESOURCE] = {&policy, 1}};
+    struct rights_request request = call->by;
+    request.action = "kms:PutKeyPolicy";
+    request.resource = kms_arn(call, "key/", key == NULL ? "new" : key->id);
+    request.resource_tags = request.request_tags;
+    request.resource_tag_count = request.request_tag_count;
+    request.request_tag_count = request.fact_count = 0;
+    request.simulated = &policies;
+    request.is_probe = true;
+    const struct iam_decision decision = rights_decide(call->rights, &request);
+    return !decision.is_allowed && decision.source == IAM_OF_RESOURCE;
+}
+
+static bool check_policy(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
+{
+    static const char malformed[] = "MalformedPolicyDocumentException";
+    const Weir__CmdRing__Change *change = call->command.change;
+    struct iam_policy *policy = NULL;
+    struct error error;
+    if (value_has(input, "PolicyName") && !value_is(input, "PolicyName", "default")) {
+        return refuse(call, "NotFoundException",
+                      bytes_of_string("A key has only the policy named default."));
+    }
+    if (!change->sets_policy) {
+        return true;
+    }
+    if (key != NULL && ring_key_is_builtin(key)) {
+        return refuse(call, "AccessDeniedException",
+                      bytes_of_string("The policy of a built-in key cannot be changed."));
+    }
+    if (rights_compile(call->rights, change->policy, IAM_RESOURCE, &policy, &error) != STATUS_OK) {
+        return refuse(call, malformed, arena_copy(call->arena, bytes_of_string(error.text)));
+    }
+    bool is_safe =
+        value_bool(input, "BypassPolicyLockoutSafetyCheck", false) || !locks_out(call, key, policy);
+    iam_policy_free(policy);
+    return is_safe ||
+           refuse(call, malformed,
+                  bytes_of_string("With this policy you could not change it again. Allow "
+                                  "kms:PutKeyPolicy to yourself or to the account, or set "
+                                  "BypassPolicyLockoutSafetyCheck."));
+}
+
 static void operate(struct kms_call *call, const struct operation *op, const struct value *input)
 {
     AUTO(ring_key_free) Weir__RingKey *key = NULL;
@@ -349,7 +411,7 @@ static void operate(struct kms_call *call, const struct operation *op, const str
     }
     add_facts(call, op, input, name);
     if (!(name == NULL ? is_allowed(call, op->rule, "*") : take_key(call, op->rule, name, &key)) ||
-        !may_do_the_rest(call, op)) {
+        !may_do_the_rest(call, op) || !check_policy(call, input, key)) {
         return;
     }
     if (op->read == NULL) {
@@ -386,6 +448,6 @@ void kms_operate(struct kms_call *call, struct bytes body)
     (void)refuse(
         call, "UnsupportedOperationException",
         bytes_of_string("This cluster manages the keys of its streams, with their aliases, "
-                        "tags and rotation. It encrypts nothing else, and has no grants or "
-                        "policies of keys."));
+                        "policies, tags and rotation. It encrypts nothing else, and has no grants, "
+                        "replicas or imported keys."));
 }

@@ -140,7 +140,9 @@ bool control_encryption(struct control *c)
                        settings_account(c->settings));
         return false;
     }
-    if (in->encrypt == a->encrypted && (same_key || !in->encrypt)) {
+    bool is_renamed =
+        strcmp(a->key_id, in->key_id) != 0 && command_has_reached(c->db, COMMAND_VERSION_5);
+    if (in->encrypt ? same_key && !is_renamed : !a->encrypted) {
         return true;
     }
     uint32_t limit =

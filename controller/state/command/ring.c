@@ -135,7 +135,21 @@ static bool sealed_is_good(const ProtobufCBinaryData *sealed, struct db_result *
     return false;
 }
 
-/* Changes its tags, description and rotation as the command says. False: result->status says why. */
+/* It counts as a change of rights, which brokers confirm. False: out of memory. */
+static bool set_policy(struct db *db, Weir__RingKey *key, const char *policy)
+{
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    if (settings == NULL || !text_set(&key->policy, policy)) {
+        return false;
+    }
+    settings->rights_version += settings->rights_version != 0;
+    db_settings_put(db, settings);
+    db_event(db, DB_TOPIC_RIGHTS, "", "the policy of key %s was %s", key->id,
+             policy[0] == '\0' ? "reset" : "set");
+    return true;
+}
+
+/* Changes its tags, description, policy and rotation as the command says. False: result->status says why. */
 static bool take_change(struct db *db, const Weir__CmdRing *in, Weir__RingKey *key,
                         struct db_result *result)
 {
@@ -152,7 +166,8 @@ static bool take_change(struct db *db, const Weir__CmdRing *in, Weir__RingKey *k
     } else if (strlen(in->description) > RING_DESCRIPTION_MAX) {
         command_refuse(result, STATUS_INVALID, "a description has at most %d characters",
                        RING_DESCRIPTION_MAX);
-    } else if (change->sets_description && !text_set(&key->description, in->description)) {
+    } else if ((change->sets_description && !text_set(&key->description, in->description)) ||
+               (change->sets_policy && !set_policy(db, key, change->policy))) {
         result->status = STATUS_NO_MEMORY;
     } else if (change->sets_rotation && change->rotation_days != key->rotation_days) {
         key->rotation_days = change->rotation_days;
@@ -351,7 +366,8 @@ void command_ring(struct db *db, const Weir__Command *command, struct db_result 
     } else if (in->action == WEIR__RING_CONTROL__ACTION__ALIAS) {
         name_key(db, in, key, result);
     } else if (in->action == WEIR__RING_CONTROL__ACTION__NONE && in->change != NULL) {
-        if (!refuse_pending(key, result) && take_change(db, in, key, result)) {
+        if ((in->change->sets_policy || !refuse_pending(key, result)) &&
+            take_change(db, in, key, result)) {
             store_key(db, key, result);
         }
     } else {

@@ -7,6 +7,7 @@
 #include "base/formats.h"
 #include "controller/state/command/internal.h"
 #include "proto/schema/command.pb-c.h"
+#include "proto/schema/command_version.h"
 
 /* All that is not here is of the oldest version. Whoever adds a kind, or a field at any depth, raises
  * FORMAT_COMMAND unless that has been done since the last release, and adds a row: a unit test
@@ -63,6 +64,8 @@ static const struct since {
     {&weir__cmd_queue__descriptor, 521 /* avoided_ledgers */, 5},
     {&weir__cmd_queue__descriptor, 522 /* lost_ledger */, 5},
     {&weir__cmd_queue__descriptor, 523 /* losing_queues */, 5},
+    {&weir__cmd_ring__change__descriptor, 8 /* sets_policy */, 5},
+    {&weir__cmd_ring__change__descriptor, 9 /* policy */, 5},
     {&weir__cmd_topic__descriptor, 570 /* free */, 5},
     {&weir__queue_task__descriptor, 11 /* keys_version */, 5},
     {&weir__queue_loads__part__descriptor, 13 /* is_empty */, 5},
@@ -141,10 +144,18 @@ static uint32_t version_of(const ProtobufCMessage *message, const ProtobufCField
     return one == NULL ? version : greater(version, command_version(one));
 }
 
+/* An older controller would store an instance profile, and then fail to load its rights. */
+static uint32_t version_of_kind(const ProtobufCMessage *message)
+{
+    bool is_profile = message->descriptor == &weir__rights_row__descriptor &&
+                      ((const Weir__RightsRow *)message)->kind == WEIR__RIGHTS_ROW__KIND__PROFILE;
+    return is_profile ? (uint32_t)COMMAND_VERSION_5 : OLDEST_COMMAND;
+}
+
 /* Ends: the schema of commands nests to a depth of its own, and what is unpacked is a tree. */
 uint32_t command_version(const ProtobufCMessage *message) /* NOLINT(misc-no-recursion) */
 {
-    uint32_t version = OLDEST_COMMAND;
+    uint32_t version = version_of_kind(message);
     for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
         version = greater(version, version_of(message, &message->descriptor->fields[i]));
     }

@@ -79,6 +79,9 @@ const struct rights_builtin rights_builtins[] = {
            "\"kms:DescribeKey\", \"kms:ListAliases\", \"kinesis:ListStreams\", "
            "\"kinesis:DescribeStream\", \"kinesis:DescribeStreamSummary\""),
      false},
+    INERT("/", "AmazonEC2ContainerRegistryFullAccess", "ecr:*"),
+    INERT("/", "AmazonEC2ContainerRegistryPowerUser", "ecr:PutImage"),
+    INERT("/", "AmazonEC2ContainerRegistryPullOnly", "ecr:BatchGetImage"),
     INERT("/", "AmazonEC2ContainerRegistryReadOnly", "ecr:BatchGetImage"),
     INERT("/service-role/", "AmazonEC2ContainerServiceforEC2Role", "ecs:Poll"),
     {"/service-role/", "AmazonEC2RoleforSSM", "Publishing metrics.",

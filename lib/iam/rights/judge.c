@@ -172,8 +172,10 @@ struct asking {
     struct rights *rights;
     const struct rights_request *request;
     struct holder *holder;
+    bool is_on_key;
+    const Weir__RightsRow *key; /* NULL if it does not exist */
     struct iam_policies policies;
-    const struct iam_policy *of_resource[2], *of_session[1 + RIGHTS_SESSION_POLICIES_MAX];
+    const struct iam_policy *of_resource[4], *of_session[1 + RIGHTS_SESSION_POLICIES_MAX];
     char arn[RIGHTS_ARN_BYTES], with_path[768];
     struct iam_caller caller;
 };
@@ -201,6 +203,29 @@ static bool gather_session(struct asking *a, struct iam_list *list)
         is_good = add(a->of_session, list, rights_policy(a->rights, caller->policies[i]));
     }
     return is_good;
+}
+
+/* All keys arrive anew when one changes, so a key's policy is compiled at its first use. It does not
+ * bind an administrator's certificate. */
+static bool gather_key(struct asking *a, struct iam_list *list)
+{
+    static const char service[] = "arn:aws:kms:", kind[] = ":key/";
+    const char *arn = a->request->resource;
+    const char *at = strncmp(arn, service, strlen(service)) == 0 ? strstr(arn, kind) : NULL;
+    struct holder *key =
+        at == NULL ? NULL
+                   : rights_holder(a->rights, WEIR__RIGHTS_ROW__KIND__KEY, at + strlen(kind));
+    struct error error;
+    a->is_on_key = at != NULL;
+    a->key = key == NULL ? NULL : key->row;
+    if (key == NULL || key->row->trust[0] == '\0' || a->request->caller.kind == RIGHTS_ROOT) {
+        return true;
+    }
+    if (key->own_count == 0 &&
+        rights_compile(a->rights, key->row->trust, IAM_RESOURCE, key->own, &error) == STATUS_OK) {
+        key->own_count = 1;
+    }
+    return add(a->of_resource, list, key->own[0]);
 }
 
 /* False: one of them cannot be read. */
@@ -238,7 +263,7 @@ static bool gather(struct asking *a)
             }
         }
     }
-    return gather_session(a, &of[IAM_OF_SESSION]);
+    return gather_key(a, &of[IAM_OF_RESOURCE]) && gather_session(a, &of[IAM_OF_SESSION]);
 }
 
 /* Users and roles have a path within their ARN, "/" or "/team/"; sessions have none. */
@@ -267,17 +292,6 @@ static void name_caller(struct asking *a)
     }
 }
 
-/* The key that the request is about, or NULL. */
-static const Weir__RightsRow *key_of(const struct rights *rights,
-                                     const struct rights_request *request)
-{
-    static const char service[] = "arn:aws:kms:", kind[] = ":key/";
-    const char *at = strncmp(request->resource, service, strlen(service)) == 0
-                         ? strstr(request->resource, kind)
-                         : NULL;
-    return at == NULL ? NULL : rights_find(rights, WEIR__RIGHTS_ROW__KIND__KEY, at + strlen(kind));
-}
-
 static struct iam_decision denied(enum iam_why why)
 {
     return (struct iam_decision){.why = why, .source = IAM_OF_IDENTITY};
@@ -299,8 +313,7 @@ static struct iam_decision judge(struct asking *a)
         }
     }
     name_caller(a);
-    facts_make(&facts, request, a->holder == NULL ? NULL : a->holder->row,
-               key_of(a->rights, request));
+    facts_make(&facts, request, a->holder == NULL ? NULL : a->holder->row, a->key);
     const struct iam_question question = {.caller = &a->caller,
                                           .action = bytes_of_string(request->action),
                                           .resource = bytes_of_string(request->resource),
@@ -312,10 +325,13 @@ static struct iam_decision judge(struct asking *a)
         return denied(IAM_UNJUDGED);
     }
     struct iam_decision decision = iam_decide(&a->policies, &question);
-    /* Whoever may assume all roles may do so with those that admit them. */
-    bool is_admitted = request->trust == NULL || decision.source == IAM_OF_RESOURCE ||
-                       iam_admits(a->of_resource[0], &question);
-    return decision.is_allowed && !is_admitted
+    /* Whoever may assume all roles, or use all keys, may do so with those that admit them. */
+    const struct iam_list *own = &a->policies.of[IAM_OF_RESOURCE];
+    bool must_admit = a->is_on_key
+                          ? own->count > 0 && (decision.is_allowed || decision.why == IAM_MISSING)
+                          : request->trust != NULL && decision.is_allowed;
+    return must_admit && decision.source != IAM_OF_RESOURCE &&
+                   !iam_admits(own->policies[0], &question)
                ? (struct iam_decision){.why = IAM_MISSING, .source = IAM_OF_RESOURCE}
                : decision;
 }

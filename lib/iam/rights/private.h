@@ -42,7 +42,7 @@ struct remembered {
     char name[REMEMBERED_NAME_BYTES], resource[REMEMBERED_BYTES];
 };
 
-enum { KINDS = 7 }; /* of rows; the first is none */
+enum { KINDS = 8 }; /* of rows; the first is none */
 
 struct rights {
     struct holders of[KINDS];

@@ -34,7 +34,8 @@ void rights_refusal(const struct rights_request *request, const struct iam_decis
     int size = snprintf(out, RIGHTS_TEXT_BYTES,
                         "User: %s is not authorized to perform: %s on resource: %.600s %s", arn,
                         request->action, request->resource, why);
-    if (decision->why == IAM_MISSING && size > 0 && size < RIGHTS_TEXT_BYTES) {
+    bool is_of_key = decision->source == IAM_OF_RESOURCE && request->trust == NULL;
+    if (decision->why == IAM_MISSING && !is_of_key && size > 0 && size < RIGHTS_TEXT_BYTES) {
         (void)snprintf(out + size, RIGHTS_TEXT_BYTES - (size_t)size,
                        ". This statement would: {\"Effect\": \"Allow\", %s\"Action\": \"%s\", "
                        "\"Resource\": \"%.600s\"}",

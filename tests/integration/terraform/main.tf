@@ -6,12 +6,35 @@ data "aws_caller_identity" "me" {}
 locals {
   lake = "arn:aws:iam::${data.aws_caller_identity.me.account_id}:role/lake"
   tags = { "cost:centre" = var.size }
+
+  units = var.size == "1" ? 5 : null
+}
+
+data "aws_iam_policy_document" "key" {
+  statement {
+    actions   = ["kms:*"]
+    resources = ["*"]
+    principals {
+      type        = "AWS"
+      identifiers = ["arn:aws:iam::${data.aws_caller_identity.me.account_id}:root"]
+    }
+  }
+  statement {
+    sid       = "Size${var.size}"
+    actions   = ["kms:Decrypt", "kms:GenerateDataKey*"]
+    resources = ["*"]
+    principals {
+      type        = "Service"
+      identifiers = ["sns.amazonaws.com"]
+    }
+  }
 }
 
 resource "aws_kms_key" "payments" {
   description             = "Size ${var.size}"
   deletion_window_in_days = 7
   enable_key_rotation     = true
+  policy                  = data.aws_iam_policy_document.key.json
   tags                    = local.tags
 }
 
@@ -24,7 +47,7 @@ resource "aws_kinesis_stream" "payments" {
   name            = "payments"
   shard_count     = 1
   encryption_type = "KMS"
-  kms_key_id      = aws_kms_key.payments.arn
+  kms_key_id      = var.size == "1" ? aws_kms_key.payments.key_id : aws_kms_key.payments.arn
 }
 
 resource "aws_kinesis_stream" "orders" {
@@ -43,10 +66,23 @@ resource "aws_kinesis_stream_consumer" "billing" {
 }
 
 resource "aws_dynamodb_table" "leases" {
-  name         = "billing"
-  billing_mode = "PAY_PER_REQUEST"
-  hash_key     = "leaseKey"
-  tags         = local.tags
+  name           = "billing"
+  billing_mode   = local.units == null ? "PAY_PER_REQUEST" : "PROVISIONED"
+  read_capacity  = local.units
+  write_capacity = local.units
+  hash_key       = "leaseKey"
+  tags           = local.tags
+  global_secondary_index {
+    name            = "owners"
+    hash_key        = "leaseOwner"
+    projection_type = "KEYS_ONLY"
+    read_capacity   = local.units
+    write_capacity  = local.units
+  }
+  attribute {
+    name = "leaseOwner"
+    type = "S"
+  }
   attribute {
     name = "leaseKey"
     type = "S"
@@ -102,6 +138,17 @@ resource "aws_iam_role" "loader" {
     { Effect = "Allow", Action = "sts:AssumeRole", Principal = { AWS = aws_iam_user.shop.arn } },
     { Effect = "Allow", Action = "sts:AssumeRole", Principal = { Service = "firehose.amazonaws.com" } },
   ] })
+}
+
+resource "aws_iam_role_policy_attachment" "loader" {
+  role       = aws_iam_role.loader.name
+  policy_arn = aws_iam_policy.put.arn
+}
+
+resource "aws_iam_instance_profile" "loader" {
+  name = "loader"
+  role = aws_iam_role.loader.name
+  tags = local.tags
 }
 
 resource "aws_iam_role_policy" "loader" {
@@ -168,6 +215,24 @@ resource "aws_kinesis_firehose_delivery_stream" "events" {
     access_key     = "secret"
     role_arn       = local.lake
     buffering_size = var.size
+    s3_configuration {
+      role_arn   = local.lake
+      bucket_arn = "arn:aws:s3:::failed"
+    }
+  }
+}
+
+resource "aws_kinesis_firehose_delivery_stream" "search" {
+  name        = "search"
+  destination = "splunk"
+  server_side_encryption {
+    enabled  = true
+    key_type = "CUSTOMER_MANAGED_CMK"
+    key_arn  = aws_kms_key.payments.arn
+  }
+  splunk_configuration {
+    hec_endpoint = "https://localhost:8088"
+    hec_token    = "secret"
     s3_configuration {
       role_arn   = local.lake
       bucket_arn = "arn:aws:s3:::failed"

@@ -34,3 +34,18 @@ resource "aws_sqs_queue_policy" "ordered" {
     }]
   })
 }
+
+resource "aws_sqs_queue" "payments" {
+  name_prefix       = "payments-"
+  kms_master_key_id = aws_kms_key.payments.key_id
+}
+
+resource "aws_sqs_queue_redrive_policy" "payments" {
+  queue_url      = aws_sqs_queue.payments.url
+  redrive_policy = jsonencode({ deadLetterTargetArn = aws_sqs_queue.dead.arn, maxReceiveCount = 3 })
+}
+
+resource "aws_sqs_queue_redrive_allow_policy" "dead" {
+  queue_url            = aws_sqs_queue.dead.url
+  redrive_allow_policy = jsonencode({ redrivePermission = "byQueue", sourceQueueArns = [aws_sqs_queue.jobs.arn, aws_sqs_queue.payments.arn] })
+}

@@ -1,8 +1,12 @@
+data "aws_kms_alias" "topics" {
+  name = "alias/aws/sns"
+}
+
 resource "aws_sns_topic" "events" {
   name              = "events"
   display_name      = "Size ${var.size}"
   signature_version = var.size
-  kms_master_key_id = "alias/aws/sns"
+  kms_master_key_id = data.aws_kms_alias.topics.name
   tags              = { "size-${var.size}" = "yes" }
 }
 
@@ -34,4 +38,14 @@ resource "aws_sns_topic_subscription" "jobs" {
   filter_policy_scope  = "MessageBody"
   filter_policy        = jsonencode({ order = { size = [var.size] } })
   redrive_policy       = jsonencode({ deadLetterTargetArn = aws_sqs_queue.dead.arn })
+}
+
+resource "aws_sns_topic_data_protection_policy" "events" {
+  arn = aws_sns_topic.events.arn
+  policy = jsonencode({ Name = "size-${var.size}", Version = "2021-06-01", Statement = [{
+    Operation      = { Deny = {} }
+    Principal      = ["*"]
+    DataDirection  = "Inbound"
+    DataIdentifier = ["arn:aws:dataprotection::aws:data-identifier/EmailAddress"]
+  }] })
 }

@@ -1,0 +1,84 @@
+"""A key's policy decides together with those of users, for data and for the key itself."""
+import json
+
+import pytest
+from harness import ACCOUNT, error_of, policy, unique, wait_for
+
+SERVICES = policy(["sqs:*", "sns:*", "kinesis:*"])
+KEY_DENIED = "KMS.AccessDeniedException"
+
+
+def statement(principal, action="kms:*", effect="Allow", **more):
+    return {"Effect": effect, "Principal": {"AWS": principal}, "Action": action, "Resource": "*", **more}
+
+
+def document(*statements):
+    return json.dumps({"Version": "2012-10-17", "Statement": statements})
+
+
+def queue_under(admin, *statements):
+    key, name = admin.kms.create_key(Policy=document(*statements))["KeyMetadata"]["Arn"], unique("queue")
+    admin.sqs.create_queue(QueueName=name, Attributes={"KmsMasterKeyId": key})
+    return key, {"QueueUrl": name, "MessageBody": "m"}
+
+
+@pytest.mark.main
+def test_who_is_admitted(admin):
+    named, powerful = admin.user(SERVICES), admin.user(SERVICES, policy("kms:*"))
+    key, message = queue_under(admin, statement(admin.arn), statement(named.arn, "kms:GenerateDataKey*"))
+    named.sqs.send_message(**message)
+    assert error_of(named.sqs.receive_message, QueueUrl=message["QueueUrl"]) == KEY_DENIED
+    assert error_of(powerful.sqs.send_message, **message) == KEY_DENIED
+    assert error_of(powerful.kms.disable_key, KeyId=key) == "AccessDeniedException"
+
+    admin.kms.put_key_policy(KeyId=key, Policy=(text := document(statement(ACCOUNT))))
+    assert error_of(named.sqs.send_message, **message) == KEY_DENIED
+    powerful.sqs.send_message(**message)
+    assert admin.kms.get_key_policy(KeyId=key)["Policy"] == text
+
+    admin.kms.put_key_policy(KeyId=key, Policy=document(statement(ACCOUNT), statement(powerful.arn, effect="Deny")))
+    assert error_of(powerful.sqs.send_message, **message) == KEY_DENIED
+
+
+def test_conditions_at_every_entry(admin, cluster):
+    user, name = admin.user(SERVICES, policy("kms:*")), unique("data")
+    key, message = queue_under(admin, statement(admin.arn), statement(ACCOUNT, Condition={"StringLike": {"kms:ViaService": "sqs.*"}}))
+    topic = admin.sns.create_topic(Name=name, Attributes={"KmsMasterKeyId": key})["TopicArn"]
+    cluster.create(name, 1)
+    cluster.run("weirctl", "stream", "encrypt", name, "--key", key)
+    record = {"StreamName": name, "PartitionKey": "k", "Data": b"x"}
+    wait_for("encryption", 30, lambda: admin.kinesis.put_record(**record).get("EncryptionType") == "KMS")
+
+    user.sqs.send_message(**message)
+    assert error_of(user.kinesis.put_record, **record) == "KMSAccessDeniedException"
+    assert error_of(user.sns.publish, TopicArn=topic, Message="m") == "KMSAccessDenied"
+    assert "kms:Decrypt" in user.run("weir", "get", name, check=False).stderr
+    assert cluster.run("weirctl", "iam", "explain", user.name, "sqs:SendMessage", message["QueueUrl"]).stdout.startswith("allowed")
+    for action in "put", "read", "sns:Publish":
+        said = cluster.run("weirctl", "iam", "explain", user.name, action, name).stdout
+        assert said.startswith("denied") and f"{key} because no resource-based policy" in said
+
+
+@pytest.mark.main
+def test_a_lockout_is_deliberate_and_can_be_undone(admin, cluster):
+    key, message = queue_under(admin, statement(ACCOUNT))
+    nobody = document(statement("*", effect="Deny"))
+    for text in nobody, document(statement(ACCOUNT, "kms:Decrypt")), document(), "{":
+        assert error_of(admin.kms.create_key, Policy=text) == "MalformedPolicyDocumentException"
+        assert error_of(admin.kms.put_key_policy, KeyId=key, Policy=text) == "MalformedPolicyDocumentException"
+    admin.kms.put_key_policy(KeyId=key, Policy=nobody, BypassPolicyLockoutSafetyCheck=True)
+    assert error_of(admin.kms.describe_key, KeyId=key) == "AccessDeniedException"
+    assert admin.run("weirctl", "keyring", "reset-policy", key, check=False).returncode != 0
+    cluster.run("weir", "queue", "send", message["QueueUrl"], stdin="m\n")
+    cluster.run("weirctl", "keyring", "reset-policy", key)
+    assert "key-default-1" in admin.kms.get_key_policy(KeyId=key)["Policy"]
+
+
+def test_builtin_keys(own_admin):
+    kms = own_admin.kms
+    for service in "kinesis", "sqs", "sns":
+        key = kms.describe_key(KeyId=f"alias/aws/{service}")["KeyMetadata"]
+        assert key["KeyManager"] == "AWS"
+        assert kms.list_grants(KeyId=key["Arn"])["Grants"] == []
+        assert kms.list_key_policies(KeyId=key["Arn"])["PolicyNames"] == ["default"]
+        assert error_of(kms.put_key_policy, KeyId=key["Arn"], Policy=document(statement(ACCOUNT))) == "AccessDeniedException"
