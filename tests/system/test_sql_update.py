@@ -1,6 +1,9 @@
 """Updates of SQL applications: the state that they keep, rebuild and lose, and the rules that they get."""
 import json
+import os
 import pathlib
+import signal
+import time
 
 import pytest
 from old_programs import programs_of
@@ -110,6 +113,7 @@ def test_state_outlives_its_input(own_cluster, tmp_path, monkeypatch):
     assert refusal.returncode != 0
     assert "--accept-loss" in refusal.stderr
     assert apps.sql("describe", "total")["version"] == 2
+    assert "--accept-loss" in own_cluster.run("weirctl", "sql", "scale", "window", "1+3", check=False).stderr
 
     own_cluster.create("more", 1)
     more = f"; CREATE STREAM p WITH ('stream' = 'more') AS {changed}"
@@ -127,6 +131,40 @@ def test_state_outlives_its_input(own_cluster, tmp_path, monkeypatch):
     apps.expect("window", -123)
     apps.update("stopped", changed, "--accept-loss")
     apps.expect("stopped", 100, 120, 880, 877, 3)
+    assert apps.sql("describe", "stopped")["state_lost_in_version"] == 4
+
+
+@pytest.mark.parametrize("tasks", ["1", "1+2"])
+def test_a_migration_is_killed_ever_later(own_cluster, tmp_path, tasks):
+    """The table changes, so a sum that was rebuilt would be ten times the one that is kept."""
+    apps, copies = Apps(own_cluster, tmp_path), 5000
+    apps.create("window", WINDOW)
+    apps.sql("scale", "window", tasks)
+    wait_for("the tasks", 60, lambda: len(apps.sql("describe", "window")["tasks"]) == sum(map(int, tasks.split("+"))))
+    apps.put(1, 0)
+    apps.put(1, 10, KEYS * copies)
+    apps.put(0, 11)
+    apps.expect("window", 1)
+    apps.sql("stop", "window")
+    own_cluster.local("term", "analyst-1")
+    own_cluster.create("more", 1)
+    apps.set_factor(10)
+    more = f"; CREATE STREAM p WITH ('stream' = 'more') AS {WINDOW.replace('v *', '-v *')}"
+    assert apps.update("window", WINDOW + more) == {"kept": ["watermark", "window"], "rebuilt": ["window"]}
+    apps.sql("start", "window")
+    for pause in (0, 0.02, 0.1, 0.2, 0.4, 0.8, 1.6):
+        seen = len(own_cluster.log("analyst-1"))
+        own_cluster.local("start", "analyst-1")
+        wait_for("a run", 60, lambda seen=seen: "resuming" in own_cluster.log("analyst-1")[seen:])
+        time.sleep(pause)
+        os.kill(own_cluster.pid("analyst-1"), signal.SIGSTOP)
+        own_cluster.local("kill", "analyst-1")
+    own_cluster.local("start", "analyst-1")
+    wait_for("the new version", 60, lambda: "the update keeps" in own_cluster.log("analyst-1"))
+    apps.put(2, 12)
+    apps.put(0, 30, "z")
+    apps.expect("window", 1, copies + 20)
+    apps.expect("more", -10, -10 * copies - 20)
 
 
 def test_applications_of_bc0af23f_get_the_new_rules_with_their_state(bin_dir, tmp_path, monkeypatch):

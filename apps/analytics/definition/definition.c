@@ -36,6 +36,9 @@ void definition_write(const struct definition_body *body, struct json *out)
         json_text(out, "reads", body->reads);
         json_text(out, "writes", body->writes);
     }
+    if (body->loss_version > 0) {
+        json_number(out, "loss_version", body->loss_version);
+    }
     if (body->api.size > 0) {
         json_text(out, "api", body->api);
     }
@@ -163,7 +166,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
 {
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
-    int64_t tasks = 0, compute = 0;
+    int64_t tasks = 0, compute = 0, loss_version = 0;
     const struct member members[] = {{.name = "sql", .text = &out->sql},
                                      {.name = "api", .text = &out->api},
                                      {.name = "from", .text = &from},
@@ -171,6 +174,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
                                      {.name = "since_ms", .number = &since_ms},
                                      {.name = "by_shard", .number = &by_shard},
                                      {.name = "revision", .number = &revision},
+                                     {.name = "loss_version", .number = &loss_version},
                                      {.name = "reread_ms", .number = &out->handover.reread_ms},
                                      {.name = "rewind_ms", .number = &out->handover.rewind_ms},
                                      {.name = "held_ms", .number = &out->handover.held_ms},
@@ -189,6 +193,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     out->sql = sql_without_fence(out->sql);
     /* weirctl of 557dabd writes a body back without its revision. */
     out->revision = has_fence && revision == 0 ? SQL_FENCE_REVISION : (uint32_t)revision;
+    out->loss_version = (uint32_t)loss_version;
     out->by_shard = by_shard != 0;
     out->since_ms = since_ms;
     out->begin = (uint32_t)begin;

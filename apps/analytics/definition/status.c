@@ -47,6 +47,11 @@ void application_status(const struct weir_definitions *list, const struct weir_d
                                              report) == STATUS_OK &&
                       (report->version == 0 || report->version == row->version);
     report->gaps = sum_gaps(list, row->id, &arena);
+    struct definition_body body;
+    if (row->body_size > 0 &&
+        definition_read(bytes_of(row->body, row->body_size), &arena, &body) == STATUS_OK) {
+        out->loss_version = body.loss_version;
+    }
     arena_release(&arena);
     if (row->paused) {
         report->task_count = 0;
@@ -77,6 +82,9 @@ void application_status_write(const struct application_status *status, struct js
     json_number(json, "records", report->records);
     json_number(json, "errors", report->errors);
     json_number(json, "gaps", report->gaps);
+    if (status->loss_version > 0) {
+        json_number(json, "state_lost_in_version", status->loss_version);
+    }
     json_number(json, "rows_put", report->put);
     json_number(json, "behind_s", status->behind_s);
     json_string(json, "trouble", report->trouble);

@@ -7,6 +7,7 @@ struct application_status {
     char name[132];
     const char *state; /* "STARTING", "RUNNING", "BLOCKED" or "STOPPED" */
     uint32_t version;
+    uint32_t loss_version;           /* as in its body; 0 if the row has none */
     struct definition_report report; /* the sums, and the tasks */
     uint64_t behind_s;
     uint64_t task_behind_s[APPLICATION_TASKS_MAX];

@@ -14,7 +14,6 @@ enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR };
 struct retained {
     struct weir_stream *stream; /* NULL: it is gone */
     int64_t from_ms;            /* no later record has expired; 0: none that was read has */
-    int64_t oldest_ms;          /* as first_arrival() */
 };
 
 struct outlook {
@@ -48,12 +47,11 @@ static enum weir_status fetch_report(struct outlook *o, struct weir_error *error
     return status;
 }
 
-/* Of the records from that time on in some of the shards; TIME_NEVER: none was found. */
-static int64_t first_arrival(const struct preparation *p, const struct weir_stream *stream,
-                             int64_t from_ms)
+/* Of the records in some of the shards; TIME_NEVER: none was found. */
+static int64_t first_arrival(const struct preparation *p, const struct weir_stream *stream)
 {
     const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
-                                             .timestamp_ms = (uint64_t)from_ms,
+                                             .timestamp_ms = 1,
                                              .confirm_tip = true,
                                              .read_bytes = 65536,
                                              .uncounted = true};
@@ -89,9 +87,8 @@ static void find_retained(const struct preparation *p, const struct plan_input *
         (int64_t)max_u64(stream->created_ms, reads_all ? 0 : (uint64_t)p->old->since_ms);
     r->from_ms = p->now_ms - (int64_t)stream->retention_hours * MS_HOUR;
     if (began_ms < p->now_ms - RETENTION_MIN_MS) {
-        r->oldest_ms = first_arrival(p, stream, 1);
-        int64_t cut_ms =
-            (int64_t)min_u64((uint64_t)r->oldest_ms, (uint64_t)(p->now_ms - RETENTION_MIN_MS));
+        int64_t cut_ms = (int64_t)min_u64((uint64_t)first_arrival(p, stream),
+                                          (uint64_t)(p->now_ms - RETENTION_MIN_MS));
         for (uint32_t i = 0; i < stream->shard_count;
              i++) { /* the retention may have been shorter */
             bool is_cut =
@@ -109,7 +106,7 @@ static enum weir_status fetch_inputs(struct outlook *o, struct weir_error *error
         struct retained *r = &o->inputs[i];
         char name[WEIR_STREAM_NAME_BYTES];
         (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(plan->inputs[i].source));
-        *r = (struct retained){.from_ms = TIME_NEVER, .oldest_ms = TIME_NEVER};
+        *r = (struct retained){.from_ms = TIME_NEVER};
         enum weir_status status =
             weir_stream_describe(o->p->client, name, true, o->p->timeout_ms, &r->stream, error);
         if (status == WEIR_OK) {
@@ -124,23 +121,27 @@ static enum weir_status fetch_inputs(struct outlook *o, struct weir_error *error
 
 /* ---- fates ---- */
 
+static size_t count_writers(const struct outlook *o, const struct definition_body *body)
+{
+    size_t writers = o->report.task_count == 0 ? body->parallelism.tasks : 0;
+    for (size_t i = 0; i < o->report.task_count; i++) {
+        writers += o->report.tasks[i].stage == STAGE_COMPUTE;
+    }
+    return writers;
+}
+
 /* Tasks that are divided by key can keep their state only with their keys. */
 static bool moves_keys(const struct outlook *o, const struct definition_body *body)
 {
     uint64_t before[PLAN_INPUTS_MAX] = {0}, after[PLAN_INPUTS_MAX] = {0};
     int64_t reach_ms;
-    size_t writers = o->report.task_count == 0 ? body->parallelism.tasks : 0;
-    for (size_t i = 0; i < o->report.task_count; i++) {
-        writers += o->report.tasks[i].stage == STAGE_COMPUTE;
-    }
-    return writers > 1 &&
+    return count_writers(o, body) > 1 &&
            definition_find_keys(o->p->old, o->diff->before.plan, o->hours, before, &reach_ms) &&
            (!definition_find_keys(body, o->diff->after.plan, o->hours, after, &reach_ms) ||
             memcmp(before, after, sizeof(after)) != 0);
 }
 
-/* A window in event time stays open while its input is quiet. It has closed if the retained records
- * span its length. */
+/* A window in event time stays open while its input is quiet or slow. Only its task knows since when. */
 static bool is_retained(const struct outlook *o, const struct op_diff *old,
                         const struct retained *r)
 {
@@ -150,9 +151,7 @@ static bool is_retained(const struct outlook *o, const struct op_diff *old,
     if (o->report.time_ms - old->reach_ms < r->from_ms) {
         return false;
     }
-    return !(old->op->own_time || old->op->sets_time) || o->report.from_ms >= r->from_ms ||
-           (r->oldest_ms != TIME_NEVER &&
-            first_arrival(o->p, r->stream, r->oldest_ms + old->reach_ms) != TIME_NEVER);
+    return !(old->op->own_time || old->op->sets_time) || o->report.from_ms >= r->from_ms;
 }
 
 static bool is_lost(const struct outlook *o, const struct op_diff *old)
@@ -203,6 +202,42 @@ static void list_fates(const struct outlook *o, struct forecast *out)
             add_fate(o, out, FATE_REBUILT, own->op);
         }
     }
+}
+
+/* Whether windows are rebuilt by other compute tasks. The number of a stopped application's is unknown. */
+static bool moves_windows(const struct outlook *o, struct parallelism wanted)
+{
+    uint64_t keys[PLAN_INPUTS_MAX];
+    int64_t reach_ms;
+    uint32_t writers = wanted.tasks <= 2 ? 1 : wanted.compute; /* 0: the workers decide */
+    return (o->report.task_count == 0 || max_u64(count_writers(o, o->p->old), 1) != writers) &&
+           definition_find_keys(o->p->old, o->p->plan, o->hours, keys, &reach_ms) &&
+           reach_ms != TIME_NEVER;
+}
+
+enum weir_status forecast_scale(const struct preparation *p, bool *out_loses,
+                                struct weir_error *error)
+{
+    struct plan_diff diff = {.before.plan = p->plan, .after.plan = p->plan};
+    struct outlook o = {.p = p, .diff = &diff, .hours = UINT32_MAX, .has_snapshots = true};
+    *out_loses = false;
+    if (p->old->parallelism.tasks == 0 || !task_needs_snapshots(p->plan, SNAPSHOT_INTERVAL_MS)) {
+        return WEIR_OK;
+    }
+    enum weir_status status = fetch_report(&o, error);
+    status = status == WEIR_OK ? fetch_inputs(&o, error) : status;
+    if (status == WEIR_OK && moves_windows(&o, p->old->parallelism)) {
+        *out_loses = !plan_diff(&diff, false);
+        for (size_t i = 0; !*out_loses && i < p->plan->operator_count; i++) {
+            const struct op_diff *old = &diff.before.operators[i];
+            *out_loses = !old->op->kind->takes_any_order && is_lost(&o, old);
+        }
+    }
+    for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
+        weir_stream_free(o.inputs[i].stream);
+    }
+    arena_release(&diff.arena);
+    return status;
 }
 
 enum weir_status forecast_update(const struct preparation *p, const struct definition_body *body,

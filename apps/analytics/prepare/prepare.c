@@ -179,7 +179,9 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     body->by_shard = plan->order == ORDER_BY_SHARD ||
                      (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
     status = replace_old(p, plan, body, out, error);
-    return status == WEIR_OK ? choose_rules(p, body, out, error) : status;
+    status = status == WEIR_OK ? choose_rules(p, body, out, error) : status;
+    body->loss_version = p->starts_over ? 0 : out->lost > 0 ? p->version : p->old->loss_version;
+    return status;
 }
 
 enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,

@@ -43,6 +43,11 @@ struct forecast {
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error);
 
+/* Whether open windows may lose expired records when p->old, whose plan is p->plan, gets the number of
+ * tasks that it now asks for. */
+enum weir_status forecast_scale(const struct preparation *p, bool *out_loses,
+                                struct weir_error *error);
+
 struct diff_side definition_diff_side(const struct definition_body *body, struct plan *plan);
 
 /* As plan_find_partition(), if the body allows it. `hours`: the shortest retention of its inputs.

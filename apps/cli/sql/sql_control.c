@@ -287,6 +287,33 @@ static int change(struct program *program, const char *name, const struct json *
     return define(program, &options, NULL);
 }
 
+/* For a body with a new number of tasks. Notes an accepted loss in it. */
+static int check_windows_survive(struct program *program, const struct weir_definition *row,
+                                 struct definition_body *body)
+{
+    const struct plan_given given = {
+        .is_lenient = true, .is_stored = true, .rules = definition_rules(body)};
+    struct preparation p = {.client = program->client,
+                            .timeout_ms = program->timeout_ms,
+                            .plan = plan_new(body->sql, &given, &(struct sql_errors){0}),
+                            .old = body,
+                            .name = row->name};
+    struct weir_error error = {0};
+    bool loses = false;
+    int exit_code = read_time(program, &p.now_ms);
+    if (exit_code == EXIT_CODE_OK && p.plan && forecast_scale(&p, &loses, &error) != WEIR_OK &&
+        !program->accept_loss) {
+        exit_code = program_error(program, &error);
+    }
+    plan_free(p.plan);
+    body->loss_version = loses ? row->version + 1 : body->loss_version;
+    return loses && !program->accept_loss
+               ? program_fail(
+                     program, WEIR_INVALID,
+                     "other compute tasks would rebuild the open windows, whose records may have expired: scale it while it runs and after they have closed, or confirm with --accept-loss")
+               : exit_code;
+}
+
 /* So that records which are put from now on are read by the new text. */
 static void wait_for_worker(struct program *program, const char *name)
 {
@@ -378,8 +405,11 @@ int run_sql_scale(struct program *program, const char *const *words)
     int exit_code = sql_get_body(program, words[0], &old, &arena, &body);
     if (exit_code == EXIT_CODE_OK && memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0) {
         body.parallelism = wanted;
+        exit_code = check_windows_survive(program, old->definitions, &body);
         definition_write(&body, &text);
-        exit_code = change(program, words[0], &text, old->definitions[0].version);
+        exit_code = exit_code == EXIT_CODE_OK
+                        ? change(program, words[0], &text, old->definitions[0].version)
+                        : exit_code;
     }
     weir_definitions_free(old);
     return finish(program, words[0], exit_code);
@@ -411,6 +441,7 @@ int run_sql_start(struct program *program, const char *const *words)
         if (exit_code == EXIT_CODE_OK) {
             body.begin++;
             body.handover = (struct handover){0};
+            body.loss_version = 0;
             definition_write(&body, &text);
             exit_code = change(program, words[0], &text, old->definitions[0].version);
         }
@@ -487,6 +518,10 @@ static void print_tasks(const struct application_status *status, struct parallel
     if (report->gaps > 0) {
         (void)printf("-- gaps: %llu, where its input had expired or was lost\n",
                      (unsigned long long)report->gaps);
+    }
+    if (status->loss_version > 0) {
+        (void)printf("-- version %u has lost state whose input had expired\n",
+                     status->loss_version);
     }
     if (wanted.tasks == 0) {
         (void)printf("-- tasks: %zu (automatic)", report->task_count);

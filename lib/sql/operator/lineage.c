@@ -2,6 +2,8 @@
 
 #include "base/hash.h"
 #include "base/minmax.h"
+#include "lib/sql/operator/arrays.h"
+#include "lib/sql/operator/expiry.h"
 
 /* ---- hashes ---- */
 
@@ -45,7 +47,9 @@ static uint64_t call_hash(const struct expression *e)
     uint64_t hash = lineage_mix((uintptr_t)e->run, (uintptr_t)e->scalar);
     hash = lineage_mix_type(lineage_mix(hash, (uint64_t)e->parameter), e->type);
     if (expression_converts(e) && !type_is_json(e->type)) {
-        hash = lineage_mix(hash, (uint64_t)e->type.length << 8 | e->type.precision);
+        const struct type from = e->arguments[0]->type;
+        hash = lineage_mix(hash + e->type.kind, (uint64_t)e->type.length << 8 | e->type.precision);
+        hash += type_is_double(from) && type_is_integer(e->type) ? from.length : 0;
     } else if (e->argument_count == 0 && !e->own.nulls[0]) {
         const union cell value = e->own.cells[0];
         hash = type_has_bytes(e->type) ? lineage_mix_text(hash, value.text)
@@ -53,6 +57,13 @@ static uint64_t call_hash(const struct expression *e)
         hash += e->type.kind == TYPE_NUMBER ? (uint64_t)value.exact.rest : 0;
     }
     return hash;
+}
+
+/* Whether it takes a nested argument as a whole. */
+static bool reads_shape(const struct expression *e)
+{
+    return expression_converts(e) || e->scalar == scalar_nested_convert || e->run == run_compare ||
+           e->run == run_distinct;
 }
 
 static struct column_lineage evaluate(const struct lineage *l, const struct row_lineage *rows,
@@ -70,8 +81,7 @@ static struct column_lineage evaluate(const struct lineage *l, const struct row_
     value.hash += type_is_nested(e->type) ? l->plan->shapes[e->type.precision] : 0;
     for (size_t i = 0; i < e->argument_count; i++) {
         const struct column_lineage argument = evaluate(l, rows, e->arguments[i]);
-        value.hash =
-            lineage_mix(value.hash, argument.hash - (expression_converts(e) ? 0 : argument.shape));
+        value.hash = lineage_mix(value.hash, argument.hash - (reads_shape(e) ? 0 : argument.shape));
         value.is_from_table |= argument.is_from_table;
     }
     return value;
@@ -139,7 +149,7 @@ void lineage_aggregates(struct lineage *l, const struct aggregate *aggregates, s
     for (size_t i = 0; i < count; i++) {
         const struct aggregate *a = &aggregates[i];
         lineage_expressions(l, 0, (struct expression *[]){a->argument, a->otherwise}, 2);
-        lineage_number(l, a->parameter);
+        sign(l, lineage_mix_type((uint64_t)a->parameter, a->type));
         lineage_number(l, (union cell){.number = a->fraction}.integer);
         sign(l, lineage_mix_text(4U * a->kind + 2U * a->distinct + a->ignores_nulls, a->separator));
     }
@@ -216,6 +226,7 @@ void lineage_pass_table(struct lineage *l, const struct reference *table)
         found++;
     }
     emit_all(l, &found->rows, found->rows.count, l->in[0].hash);
+    sign(l, found->rows.hash);
     l->out.tables += found->rows.tables;
     /* A retraction must find the partners that its row has found. */
     sign(l, l->out.has_retractions ? found->rows.tables : 0);
@@ -223,28 +234,50 @@ void lineage_pass_table(struct lineage *l, const struct reference *table)
 
 /* ---- the graph ---- */
 
-/* A union, whose hashes do not depend on the order of its parts. */
+struct union_part {
+    const struct union_part *next;
+    uint64_t hash;
+};
+
+/* Parts that have the same rows are numbered. Else they could exchange the values of a column. */
+static uint64_t part_hash(const struct union_part *part)
+{
+    uint64_t hash = part->hash;
+    for (const struct union_part *other = part->next; other; other = other->next) {
+        hash += other->hash == part->hash;
+    }
+    return hash;
+}
+
+/* A union, whose hashes do not depend on the order of parts with different rows. */
 static void add_rows(struct arena *arena, struct row_lineage *to, const struct row_lineage *rows)
 {
     if (to->hash == 0) {
         *to = *rows;
+        to->parts = NULL;
         return;
     }
     size_t count = max_u64(to->count, rows->count);
     struct column_lineage *columns = arena_take(arena, (count + 1) * sizeof(*columns));
-    if (!columns) {
+    struct union_part *parts = arena_take(arena, 2 * sizeof(*parts));
+    if (!columns || !parts) {
         return;
     }
+    parts[1].hash = to->hash;
+    parts[0] = (struct union_part){to->parts ? to->parts : &parts[1], rows->hash};
+    uint64_t part = part_hash(parts);
     for (size_t i = 0; i < count; i++) {
         uint64_t others = lineage_read(to, i);
-        columns[i].hash = (to->maker != 0 ? lineage_mix(to->hash, others) : others) +
-                          lineage_mix(rows->hash, lineage_read(rows, i));
+        columns[i].hash = (to->parts ? others : lineage_mix(to->hash, others)) +
+                          lineage_mix(part, lineage_read(rows, i));
         columns[i].is_from_table =
             column_at(to, i).is_from_table || column_at(rows, i).is_from_table;
     }
     *to = (struct row_lineage){.hash = to->hash + rows->hash,
                                .states = to->states + rows->states,
                                .tables = to->tables + rows->tables,
+                               .ttls = to->ttls + rows->ttls,
+                               .parts = parts,
                                .has_retractions = to->has_retractions || rows->has_retractions,
                                .columns = columns,
                                .count = count};
@@ -277,10 +310,14 @@ void lineage_trace(const struct lineage_plan *plan, struct op *op)
                                   .has_retractions = l->in[0].has_retractions};
     for (const struct row_lineage *in = l->in; in < l->in + WATERMARK_SIDES_MAX; in++) {
         l->out.tables += in->tables;
+        l->out.ttls += in->ttls;
         if (has_state) {
             sign(l,
                  lineage_mix_text(in->hash + in->has_retractions, bytes_of_string(op->kind->name)));
         }
+    }
+    for (const struct expiry *expiry = op->expiries; expiry; expiry = expiry->next) {
+        l->out.ttls = lineage_mix(l->out.ttls, (uint64_t)expiry->ttl_ms);
     }
     if (op->kind->describe) {
         op->kind->describe(op, l);

@@ -25,10 +25,12 @@ struct row_lineage {
     uint64_t hash;   /* of which rows they are; 0: none come */
     uint64_t states; /* of the operators with state that they have passed */
     uint64_t tables; /* of the contents of the reference tables that they have met */
+    uint64_t ttls;   /* of the TTLs of the operators that they have passed */
     bool has_retractions;
     struct column_lineage *columns; /* further ones are results of the operator with hash `maker` */
     size_t count;
     uint64_t maker;
+    const struct union_part *parts; /* NULL: they are no union */
 };
 
 struct stored_rows {

@@ -5,6 +5,7 @@
 /* A plan with its lineage. */
 struct traced {
     struct diff_side *side;
+    const struct plan_diff *diff;
     struct lineage_plan lineage;
     struct op **order; /* each after those that give it rows */
     size_t count;
@@ -59,6 +60,8 @@ static struct row_lineage source_rows(struct traced *t, uint64_t hash,
             const struct record_column *c = &columns[rows.count - COLUMN_FIRST];
             if (!format || format->kind != RECORD_CSV) {
                 own = lineage_mix_text(0, format && c->path.size > 0 ? c->path : c->name);
+            } else if (format->has_header) { /* by name, but by position if the header lacks it */
+                own = lineage_mix_text(own, c->name);
             }
             own = lineage_mix_type(own, c->type);
             shape = shape_hash(t, c->type);
@@ -67,6 +70,31 @@ static struct row_lineage source_rows(struct traced *t, uint64_t hash,
             (struct column_lineage){.hash = own, .shape = shape, .is_from_table = !format};
     }
     return rows;
+}
+
+/* Its index in the plan; else the number of tables. */
+static size_t find_table(const struct plan *plan, struct bytes name)
+{
+    size_t i = 0;
+    while (i < plan->table_count && !bytes_equal(plan->tables[i].name, name)) {
+        i++;
+    }
+    return i;
+}
+
+/* A reference table is the old one of its name, or else a renamed one with its path or contents. */
+static uint64_t table_identity(const struct traced *t, size_t index)
+{
+    const struct plan *old = t->diff->before.plan, *plan = t->side->plan;
+    size_t found = find_table(old, plan->tables[index].name);
+    for (size_t i = 0; found == old->table_count && i < old->table_count; i++) {
+        if (find_table(plan, old->tables[i].name) == plan->table_count &&
+            (bytes_equal(old->tables[i].file, plan->tables[index].file) ||
+             t->diff->before.tables[i] == t->side->tables[index])) {
+            found = i;
+        }
+    }
+    return found;
 }
 
 static void trace_sources(struct traced *t)
@@ -85,7 +113,7 @@ static void trace_sources(struct traced *t)
     for (size_t i = 0; i < plan->table_count; i++) {
         const struct plan_table *table = &plan->tables[i];
         t->lineage.tables[i] = (struct table_lineage){
-            table->rows, source_rows(t, 0, NULL, table->columns, table->count)};
+            table->rows, source_rows(t, table_identity(t, i), NULL, table->columns, table->count)};
         t->lineage.tables[i].rows.tables = t->side->tables[i];
     }
     for (size_t i = 0; i < plan->stream_count; i++) {
@@ -124,11 +152,14 @@ static void on_writer_traced(struct op *reader, void *context)
     }
 }
 
-static bool trace(struct traced *t, struct diff_side *side, struct arena *arena, bool counts_delays)
+static bool trace(struct traced *t, struct diff_side *side, struct plan_diff *diff,
+                  bool counts_delays)
 {
+    struct arena *arena = &diff->arena;
     const struct plan *plan = side->plan;
     size_t count = plan->operator_count;
-    *t = (struct traced){.side = side, .lineage = {.arena = arena, .counts_delays = counts_delays}};
+    *t = (struct traced){
+        .side = side, .diff = diff, .lineage = {.arena = arena, .counts_delays = counts_delays}};
     t->lineage.operators = arena_take(arena, count * sizeof(struct lineage));
     t->lineage.tables = arena_take(arena, PLAN_INPUTS_MAX * sizeof(struct table_lineage));
     t->order = arena_take(arena, count * sizeof(struct op *));
@@ -206,16 +237,27 @@ static const struct recoding *find_recoding(struct arena *arena, const struct li
     struct recoding *sides = arena_take(arena, WATERMARK_SIDES_MAX * sizeof(*sides));
     for (size_t i = 0; sides && i < WATERMARK_SIDES_MAX; i++) {
         sides[i] = (struct recoding){.from = &from->stored[i], .to = &to->stored[i]};
-        if (!find_places(arena, &sides[i])) {
+        bool has_no_reader = from->stored[i].width > 0 && to->stored[i].width == 0;
+        if (has_no_reader || !find_places(arena, &sides[i])) {
             return NULL;
         }
     }
     return sides;
 }
 
+/* Operators of one lineage can differ by their TTLs and their past, so the best matches come first. */
+static const struct likeness {
+    bool is_same_pump, has_same_ttls, may_copy;
+} likenesses[] = {{.is_same_pump = true, .has_same_ttls = true},
+                  {.is_same_pump = true},
+                  {.has_same_ttls = true},
+                  {0},
+                  {.has_same_ttls = true, .may_copy = true}};
+enum { LIKENESSES = sizeof(likenesses) / sizeof(likenesses[0]) };
+
 /* Several operators may copy one state, unless it may be recoded. */
 static void match(const struct traced *before, const struct traced *after, struct op *op,
-                  bool is_same_pump)
+                  struct likeness wanted)
 {
     struct op_diff *own = diff_of(after, op);
     const struct lineage *to = lineage_of(after, op);
@@ -227,8 +269,9 @@ static void match(const struct traced *before, const struct traced *after, struc
         struct op_diff *old = diff_of(before, before->order[i]);
         const struct lineage *from = lineage_of(before, old->op);
         if (from->state != to->state || !has_state(old->op) ||
-            (old->other && (is_same_pump || op->kind->recode)) ||
-            (is_same_pump && strcmp(old->op->pump, op->pump) != 0)) {
+            (old->other && (!wanted.may_copy || op->kind->recode)) ||
+            (wanted.has_same_ttls && from->out.ttls != to->out.ttls) ||
+            (wanted.is_same_pump && strcmp(old->op->pump, op->pump) != 0)) {
             continue;
         }
         bool fits = do_rows_fit(from, to);
@@ -247,12 +290,12 @@ static void match(const struct traced *before, const struct traced *after, struc
 static bool match_all(const struct traced *before, const struct traced *after)
 {
     bool keeps_all = true;
-    for (size_t i = 0; i < 2 * after->count; i++) {
+    for (size_t i = 0; i < LIKENESSES * after->count; i++) {
         struct op *op = after->order[i % after->count];
         if (has_state(op)) {
-            match(before, after, op, i < after->count);
-            keeps_all &=
-                i < after->count || diff_of(after, op)->other || !(op->own_time || op->sets_time);
+            match(before, after, op, likenesses[i / after->count]);
+            keeps_all &= i < (LIKENESSES - 1) * after->count || diff_of(after, op)->other ||
+                         !(op->own_time || op->sets_time);
         }
     }
     return keeps_all;
@@ -365,8 +408,8 @@ bool plan_diff(struct plan_diff *diff, bool may_keep)
 {
     struct traced before, after;
     for (int round = 0; round < 2; round++) {
-        if (!trace(&before, &diff->before, &diff->arena, round > 0) ||
-            !trace(&after, &diff->after, &diff->arena, round > 0)) {
+        if (!trace(&before, &diff->before, diff, round > 0) ||
+            !trace(&after, &diff->after, diff, round > 0)) {
             return false;
         }
         if (!may_keep || match_all(&before, &after)) {

@@ -52,8 +52,8 @@ static void start(struct run *run, const char *sql, const char *table)
         fail_msg("%s\n%s", sql, errors.list[0].text);
     }
     run->task = task_new(run->plan, &(struct task_limits){0}, on_rows, run);
-    if (run->plan->table_count > 0) {
-        task_put_table(run->task, 0, bytes_of_string(table));
+    for (size_t i = 0; i < run->plan->table_count; i++) {
+        task_put_table(run->task, i, bytes_of_string(table));
     }
 }
 
@@ -143,6 +143,25 @@ TEST(state_that_would_mean_something_else_is_rebuilt)
     check_update(E O "SUM(v) FROM e WHERE v > 1", E O "SUM(v) FROM e WHERE v > 2", "20 23");
     check_update(E O PAIRS, E O "b.w, " PAIRS, "9,3,20");
     check_update(E O "SUM(v)" MINUTES, INPUT("", 0) O "COUNT(v)" MINUTES, "2");
+}
+
+#define BOTH(first, second)                                                              \
+    "SUM(n) FROM (SELECT 1 AS side, " #first " AS n FROM e UNION ALL SELECT 2, " #second \
+    " FROM e) WHERE side = 1"
+#define TABLE(name, path) \
+    "CREATE TABLE " #name " (k STRING, name STRING) WITH ('path' = '" path "', 'format' = 'csv');"
+#define JOINED(table) "SUM(v) FROM e JOIN " #table " x ON e.k = x.k;"
+
+TEST(operators_that_only_look_alike_do_not_share_state)
+{
+    check_update(E O BOTH(v, w), E O BOTH(v, w), "130 131");
+    check_update(E O BOTH(v, w), E O BOTH(w, v), "9 28 98");
+    check_update(E O JOINED(r), E TABLE(q, "q.csv") O JOINED(r) OUT(p) JOINED(q), "130 23 131 24");
+    check_update(E O JOINED(r), E TABLE(q, "r.csv") O JOINED(q), "130 131");
+    check_update(E O JOINED(r), E O "SUM(v) FROM e JOIN r x ON LOWER(e.k) = x.k", "20 23 24");
+    check_update(E TTL O SUMS, E OUT(p) SUMS ";" TTL O SUMS, "a,23 a,3 b,1 b,1");
+    check_update(E O "SUM(TRY_CAST(v * 2 AS TINYINT)) FROM e",
+                 E O "SUM(TRY_CAST(v * 2 AS SMALLINT)) FROM e", "40 46 48");
 }
 
 TEST(each_key_gets_a_row_of_the_new_version)
