@@ -134,6 +134,7 @@ static void authenticate(struct gateway_request *r)
                                        .is_dev = gateway_is_dev(r->gateway),
                                        .any_path = r->entry->service->any_path,
                                        .any_query = is_in_query,
+                                       .is_rest = r->entry->service->is_rest,
                                        .any_encoding = r->entry->service->any_encoding};
     struct api_error error = {0};
     if (!source->knows_metadata(source->context)) {

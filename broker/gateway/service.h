@@ -52,6 +52,7 @@ struct gateway_service {
 
     const char *error_prefix;    /* before the code in the __type of errors: "com.amazon…#" */
     bool any_path, any_encoding; /* as struct sigv4_rules has them; bodies stay encoded */
+    bool is_rest;                /* paths and queries carry members, and may need escapes */
     bool has_checksum;           /* responses carry x-amz-crc32 */
     bool has_extended_id;        /* responses carry x-amz-id-2 */
     bool is_neighbour;           /* `neighbours = false` turns it off */

@@ -1,8 +1,10 @@
 #include "broker/gateway/verify.h"
 
+#include "base/cleanup.h"
 #include "base/hex.h"
 #include "base/random.h"
 #include "base/sha256.h"
+#include "base/url.h"
 
 enum { KEY_TRIES = 10, TRIES_AT_START = 60 };
 
@@ -20,6 +22,17 @@ static enum sigv4_key look_up(const char *access_key, const char *date, struct b
                                        lookup->source->context);
 }
 
+/* Clients sign the path encoded once more. False: out of memory. */
+static bool encode_path(struct sigv4_request *request, struct arena *arena)
+{
+    AUTO(buf_release) struct buf path = {0};
+    if (url_encode(request->path, true, &path) != STATUS_OK) {
+        return false;
+    }
+    request->path = arena_copy(arena, buf_bytes(&path));
+    return !arena->failed;
+}
+
 enum status verify_request(const struct verify_source *source, const struct verify_rules *rules,
                            const struct http_request *http, struct arena *arena,
                            uint8_t body_hash[32], struct sigv4_result *out, struct api_error *error)
@@ -30,7 +43,7 @@ enum status verify_request(const struct verify_source *source, const struct veri
                                     .query = http->query,
                                     .headers = headers,
                                     .header_count = http->header_count};
-    if (headers == NULL) {
+    if (headers == NULL || (rules->is_rest && !encode_path(&request, arena))) {
         return api_error_of_status(error, STATUS_NO_MEMORY);
     }
     sha256_of(http->body, request.body_hash);
@@ -44,8 +57,8 @@ enum status verify_request(const struct verify_source *source, const struct veri
     struct lookup lookup = {.source = source, .service = rules->service};
     const struct sigv4_rules checks = {.region = rules->region,
                                        .service = signing_services[rules->service],
-                                       .any_path = rules->any_path,
-                                       .any_query = rules->any_query,
+                                       .any_path = rules->any_path || rules->is_rest,
+                                       .any_query = rules->any_query || rules->is_rest,
                                        .any_encoding = rules->any_encoding,
                                        .is_dev = rules->is_dev,
                                        .now_ms = source->wall_ms(source->context),

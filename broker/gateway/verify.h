@@ -26,6 +26,7 @@ struct verify_rules {
     enum signing_service service;
     const char *region;
     bool any_path, any_query, any_encoding, is_dev; /* as struct sigv4_rules has them */
+    bool is_rest; /* any path and query, which are signed in their canonical form */
 };
 
 /* As sigv4_verify(). `body_hash` (SHA-256) may be NULL. */

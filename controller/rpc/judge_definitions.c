@@ -83,9 +83,11 @@ static const struct target *read_target(const struct asking *a, struct bytes bod
 /* Those APIs trust what they have stored, and delete the streams that it names. */
 static bool is_native(const struct asking *a)
 {
-    return !(a->spec->has_api || a->spec->has_channel || a->spec->own_target) ||
-           judge_reject(a->j, STATUS_DENIED,
-                        "users change a delivery of the Firehose or Kinesis API through that API");
+    return !(a->spec->has_api || a->spec->has_channel || a->spec->has_mapping ||
+             a->spec->own_target) ||
+           judge_reject(
+               a->j, STATUS_DENIED,
+               "users change a delivery of the Firehose, Kinesis or Lambda API through that API");
 }
 
 static bool allows_new_targets(const struct asking *a)

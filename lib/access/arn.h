@@ -17,6 +17,7 @@ enum arn_kind {
     ARN_DELIVERY,     /* firehose:deliverystream/NAME */
     ARN_SQL,          /* kinesisanalytics:application/NAME */
     ARN_FUNCTION,     /* lambda:function:NAME */
+    ARN_MAPPING,      /* lambda:event-source-mapping:UUID */
     ARN_APPLICATION,  /* weir:application/NAME */
     ARN_TARGET,       /* weir:target/NAME */
     ARN_SCHEMA,       /* weir:schema/NAME */

@@ -56,14 +56,15 @@ static bool query_is_signed(struct bytes query)
     return query.size && memmem(query.data, query.size, name, sizeof name - 1) != NULL;
 }
 
-/* Its canonical form is itself. */
+/* It needs no normalization. */
 static bool is_plain_path(struct bytes path)
 {
     bool plain = path.size > 0 && path.data[0] == '/';
     for (size_t i = 0; i < path.size && plain; i++) {
         uint8_t c = path.data[i];
         bool begins_segment = i > 0 && path.data[i - 1] == '/';
-        plain = isalnum(c) || c == '-' || c == '_' || ((c == '/' || c == '.') && !begins_segment);
+        plain = isalnum(c) || c == '-' || c == '_' || c == '%' ||
+                ((c == '/' || c == '.') && !begins_segment);
     }
     return plain;
 }

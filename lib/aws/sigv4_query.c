@@ -21,9 +21,11 @@ static const char *encoded(struct bytes text, struct arena *arena)
     return good ? (const char *)arena_copy(arena, buf_bytes(&out)).data : NULL;
 }
 
-static int by_name(const void *a, const void *b)
+static int by_name_and_value(const void *a, const void *b)
 {
-    return strcmp(((const struct pair *)a)->name, ((const struct pair *)b)->name);
+    const struct pair *left = a, *right = b;
+    int order = strcmp(left->name, right->name);
+    return order != 0 ? order : strcmp(left->value, right->value);
 }
 
 enum status sigv4_query(struct bytes query, struct arena *arena, struct bytes *out)
@@ -46,9 +48,10 @@ enum status sigv4_query(struct bytes query, struct arena *arena, struct bytes *o
             return STATUS_NO_MEMORY;
         }
     }
-    qsort(pairs, form.count, sizeof(*pairs), by_name);
+    qsort(pairs, form.count, sizeof(*pairs), by_name_and_value);
     for (uint32_t i = 0; i < form.count; i++) {
-        if (i > 0 && by_name(&pairs[i - 1], &pairs[i]) == 0) {
+        bool is_set = strcmp(pairs[i].name, "tagKeys") == 0; /* Lambda's, in which all count */
+        if (i > 0 && !is_set && strcmp(pairs[i - 1].name, pairs[i].name) == 0) {
             return STATUS_INVALID; /* the first one counts, and their order is not signed */
         }
         size += (size_t)snprintf(text + size, room - size, "%s%s=%s", i > 0 ? "&" : "",

@@ -106,7 +106,7 @@ void tree_write(struct json *json, const char *name, const struct value *value)
     if (value == NULL) {
         return;
     }
-    if (value->kind == VALUE_STRUCT) {
+    if (value->kind == VALUE_STRUCT || value->kind == VALUE_MAP) {
         json_object_begin(json, name);
         VALUE_FOR_EACH(item, value)
         {

@@ -69,7 +69,7 @@ int actions_about(const struct template *pattern)
             }
             matches_new = matches_new || matches;
         }
-        bool is_complete = strcmp(service->name, "lambda:") != 0; /* it lists one of many */
+        bool is_complete = strcmp(service->name, "lambda:") != 0; /* it lists a few of many */
         about = has_star(pattern) || !is_complete ? ACTIONS_NONE : ACTIONS_TYPO;
     }
     return matches_new ? ACTIONS_NEW : about;

@@ -11,7 +11,7 @@ from .rules import RULES
 
 TAGS = [{"Key": "a", "Value": "b"}]
 USUAL_RESOURCES = {"STREAM": "stream", "CONSUMER": "consumer", "STREAM_QUEUE": "stream_queue", "CHANNEL": "channel", "QUEUE": "queue", "TOPIC": "topic",
-                   "DELIVERY": "firehose", "SQL": "analytics", "TABLE": "table", "KMS": "key"}
+                   "DELIVERY": "firehose", "SQL": "analytics", "TABLE": "table", "KMS": "key", "MAPPING": "mapping"}
 # @ is the call's first resource.
 USUAL_VALUES = {
     **dict.fromkeys(["StreamName", "QueueName", "Name", "DeliveryStreamName", "ApplicationName", "TableName", "UserName", "GroupName", "RoleName"], "{@}"),
@@ -156,6 +156,17 @@ def firehose():
     yield from undone(aws("firehose_StartDeliveryStreamEncryption"), "firehose_StopDeliveryStreamEncryption")
 
 
+def mappings():
+    new, function = {"is_released": False}, "DESTINATION=function TARGET=invoked"
+    for source, mapping, more in ("stream", "mapping", {"StartingPosition": "LATEST"}), ("queue", "queue_mapping", {}):
+        yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE={source} {function}", EventSourceArn=f"{{{source}.arn}}", FunctionName="{function}",
+                  Enabled=False, **more, **new)
+        yield aws("lambda_UpdateEventSourceMapping", f"{mapping} SOURCE={source} {function}", UUID=f"{{{mapping}}}", BatchSize=7, **new)
+    yield aws("lambda_ListEventSourceMappings", **new)
+    yield from (aws(f"lambda_{verb}EventSourceMapping", UUID="{mapping}", **new) for verb in ("Get", "Delete"))
+    yield from (aws(f"lambda_{name}", Resource="{mapping.arn}", **new) for name in ("ListTags", "TagResource", "UntagResource"))
+
+
 def analytics():
     def change(operation, application="analytics", **more):
         return aws(f"kinesisanalytics_{operation}", f"{application} SOURCE=stream DESTINATION=sink", **more)
@@ -249,7 +260,7 @@ def kms():
 
 
 def all_calls():
-    rows = [call for service in (kinesis, sqs, sns, firehose, analytics, dynamodb, cloudwatch, iam, kms) for call in service()]
+    rows = [call for service in (kinesis, sqs, sns, firehose, mappings, analytics, dynamodb, cloudwatch, iam, kms) for call in service()]
     yield from rows
     for rule in sorted(RULES.keys() - {call.what for call in rows}):
         service, operation = rule.split("_")

@@ -377,6 +377,23 @@ class Scene(contextlib.ExitStack):
         self.callback(read, kinesis.delete_channel, ChannelARN=name)
         return Resource(name=self.unused, arn=name, state=lambda: read(kinesis.describe_channel, ChannelARN=name))
 
+    @resource("CLUSTER")
+    def new_mapping(self):
+        api, function = getattr(self.admin, "lambda"), self.function.name
+        item = Resource(name="*", arn="*", state=lambda: api.list_event_source_mappings(FunctionName=function)["EventSourceMappings"])
+        self.callback(lambda: [api.delete_event_source_mapping(UUID=row["UUID"]) for row in item.state()])
+        return item
+
+    def create_mapping(self, source, **more):
+        api = getattr(self.admin, "lambda")
+        made = api.create_event_source_mapping(EventSourceArn=source.arn, FunctionName=self.function.name, Enabled=False, Tags={"name": self.unused}, **more)
+        self.callback(read, api.delete_event_source_mapping, UUID=made["UUID"])
+        return Resource(name=made["UUID"], arn=made["EventSourceMappingArn"], tag=self.unused,
+                        state=lambda: self.site.stored("definitions", "mapping." + made["UUID"]))
+
+    mapping = resource("MAPPING", lambda self: self.create_mapping(self.stream, StartingPosition="LATEST"))
+    queue_mapping = resource("MAPPING", lambda self: self.create_mapping(self.queue))
+
     # ---- SQL applications ----
 
     select = value(lambda self: f"SELECT STREAM * FROM \"{self.stream}\"")

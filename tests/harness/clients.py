@@ -66,7 +66,7 @@ def assume_role(cluster, name, broker=0, **more):
 class Caller:
     """An access key's clients: caller.sqs.send_message(...), caller.run("weir", "get", "orders")."""
 
-    SERVICES = "kinesis", "sqs", "sns", "firehose", "kinesisanalytics", "dynamodb", "cloudwatch", "iam", "sts", "kms"
+    SERVICES = "kinesis", "sqs", "sns", "firehose", "kinesisanalytics", "dynamodb", "cloudwatch", "iam", "sts", "kms", "lambda"
 
     def __init__(self, cluster, name, key):
         self.cluster, self.name, self.key = cluster, name, key

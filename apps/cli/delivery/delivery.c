@@ -382,10 +382,11 @@ int run_delivery_update(struct program *program, const char *const *words)
     uint32_t version = row->version;
     enum status status = spec_parse(bytes_of(row->body, row->body_size), &spec, &why);
     weir_definitions_free(list);
-    if (status == STATUS_OK && spec.has_api) {
+    if (status == STATUS_OK && (spec.has_api || spec.has_mapping)) {
         return program_fail(program, WEIR_INVALID,
-                            "%s was created by the Firehose API: change it with UpdateDestination",
-                            words[0]);
+                            "%s was created by the %s API: change it with %s", words[0],
+                            spec.has_api ? "Firehose" : "Lambda",
+                            spec.has_api ? "UpdateDestination" : "UpdateEventSourceMapping");
     }
     int code = status == STATUS_OK
                    ? define(program, words[0], &spec, WEIR_DEFINE_UPDATE, version)

@@ -18,6 +18,7 @@ enum {
     CALL_MS = 10000,
     TICK_MS = 2000,
     STEP_MS = 50,
+    GATHER_STEP_MS = 250,
     PAUSE_FIRST_MS = 250,
     PAUSE_MAX_MS = 8000,
     DRAIN_MS = 20000, /* for invocations that run when the delivery stops */
@@ -38,6 +39,7 @@ struct poller {
     atomic_uint running;  /* slots */
     atomic_uint failures; /* of whole calls, in a row */
     pthread_mutex_t turn; /* to receive */
+    uint64_t empty_at_ms; /* with `turn`: when the queue was last seen without visible messages */
     pthread_t renewer;
     bool has_renewer;
     size_t slot_count;
@@ -126,8 +128,9 @@ static size_t invoke(struct poller *poller, struct sink *sink, struct outcome *o
     }
     bool responded = count > 0 && call_function(poller, sink, &event, ids, failed);
     for (size_t i = 0; i < count; i++) {
-        outcome->failed[indices[i]] =
-            !responded || failed[i] || follows_failure(outcome, indices[i]);
+        outcome->failed[indices[i]] = !responded ||
+                                      (failed[i] && !poller->plan->spec.whole_batches) ||
+                                      follows_failure(outcome, indices[i]);
         outcome->failure_count += outcome->failed[indices[i]];
     }
     return next;
@@ -176,6 +179,24 @@ static void set_batch(struct slot *slot, struct weir_queue_messages *batch)
 
 /* ---- the threads ---- */
 
+/* Whether to wait for a fuller batch. Messages wait in the queue, where that costs no receive. */
+static bool is_gathering(struct poller *poller)
+{
+    const struct spec *spec = &poller->plan->spec;
+    const struct weir_queue_query query = {.type = WEIR_QUEUE_COUNTS};
+    struct weir_queue_view *view = NULL;
+    if (spec->interval_ms == 0 || weir_queue_inspect(poller->delivery->worker->client, spec->source,
+                                                     &query, TICK_MS, &view, NULL) != WEIR_OK) {
+        return false;
+    }
+    uint64_t visible = view->counts.visible, now_ms = clock_steady_ms();
+    weir_queue_view_free(view);
+    if (visible == 0 || poller->empty_at_ms == 0) {
+        poller->empty_at_ms = now_ms;
+    }
+    return visible < spec->batch && now_ms < poller->empty_at_ms + spec->interval_ms;
+}
+
 /* While calls keep failing it pauses, so that an outage does not use up the receive counts of the
  * whole backlog. It also waits while the delivery has its share of memory. NULL: no messages. */
 static struct weir_queue_messages *receive(struct poller *poller)
@@ -183,6 +204,9 @@ static struct weir_queue_messages *receive(struct poller *poller)
     const struct spec *spec = &poller->plan->spec;
     const struct weir_queue_receive_options options = {
         .max_messages = (uint32_t)spec->batch, .visibility_ms = VISIBILITY_MS, .wait_ms = WAIT_MS};
+    while (!poller->stopping && is_gathering(poller)) {
+        clock_sleep_ms(GATHER_STEP_MS);
+    }
     for (uint64_t waited = 0; !poller->stopping; waited += STEP_MS) {
         unsigned failures = poller->failures;
         uint64_t pause_ms =

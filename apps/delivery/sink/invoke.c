@@ -99,7 +99,8 @@ enum status invoke_send(CURL *curl, const struct target *target, const struct pa
     receipt->tried = event.count;
     enum status status = invoke_post(curl, target, &event, ids, failed, error);
     size_t done = 0;
-    while (status == STATUS_OK && done < event.count && !failed[done]) {
+    while (status == STATUS_OK && done < event.count &&
+           (!failed[done] || parcel->spec->whole_batches)) {
         done++;
     }
     receipt_settle(receipt, parcel->first, done, RECORD_DELIVERED);

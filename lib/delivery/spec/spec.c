@@ -95,6 +95,7 @@ static const struct field fields[] = {
     NUMBER(concurrency),
     NUMBER(retry_delay_ms),
     TEXT(filter),
+    FLAG(whole_batches),
     TEXT(function),
     TEXT(function_name),
     NUMBER(function_tries),
@@ -106,6 +107,7 @@ static const struct field fields[] = {
     TEXT(query),
     {"keys", FIELD_KEYS, 0, 0, NULL},
     {"channel", FIELD_SKIP, offsetof(struct spec, has_channel), 0, NULL},
+    {"mapping", FIELD_SKIP, offsetof(struct spec, has_mapping), 0, NULL},
     {"api", FIELD_SKIP, offsetof(struct spec, has_api), 0, NULL},
 };
 enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };

@@ -160,7 +160,8 @@ const struct rights_builtin rights_builtins[] = {
            "\"iam:Simulate*\", \"kinesis:Describe*\", \"kinesis:Get*\", \"kinesis:List*\", "
            "\"kinesisanalytics:Describe*\", \"kinesisanalytics:Discover*\", "
            "\"kinesisanalytics:List*\", \"kms:Describe*\", \"kms:Get*\", \"kms:List*\", "
-           "\"sqs:Get*\", \"sqs:List*\", \"sqs:Receive*\", \"sns:Get*\", \"sns:List*\""),
+           "\"sqs:Get*\", \"sqs:List*\", \"sqs:Receive*\", \"sns:Get*\", \"sns:List*\", "
+           "\"lambda:Get*\", \"lambda:List*\""),
      false},
     {"/", "SecretsManagerReadWrite", "Listing keys.",
      ALLOW("\"kms:DescribeKey\", \"kms:ListAliases\", \"kms:ListKeys\""), false},
@@ -169,7 +170,7 @@ const struct rights_builtin rights_builtins[] = {
      ALLOW("\"kinesis:*\", \"firehose:*\", \"kinesisanalytics:*\", \"dynamodb:*\", "
            "\"cloudwatch:*\", \"kms:GenerateDataKey\", \"kms:Decrypt\", \"kms:DescribeKey\", "
            "\"iam:PassRole\", \"weir:*Application\", \"weir:DescribeCluster\", \"sqs:*\", "
-           "\"sns:*\", \"lambda:InvokeFunction\""),
+           "\"sns:*\", \"lambda:*\""),
      false},
     {"/", "WeirOperator", "Viewing and operating the cluster, without records.",
      ALLOW(VIEWING ", \"weir:OperateCluster\", \"weir:ReadAudit\", \"weir:ReadLogs\", "

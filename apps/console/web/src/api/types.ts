@@ -53,7 +53,7 @@ export type LiveEvents = { /** the first event */ hello: Hello; /** after each c
 export type Hello = { live: string };
 export type Tick = Envelope & Health & { features: Features };
 export type RecordsEvent = { /** the name that the client chose */ watch: string; /** oldest first */ records: RecordRow[]; /** not shown since the previous event */ skipped: number };
-export type RowsEvent = { watch: string; rows: SqlRow[]; skipped: number; /** they are the whole of an updating result, and replace the last such rows */ is_current?: boolean };
+export type RowsEvent = { watch: string; rows: SqlRow[]; skipped: number };
 export type SqlRow = { stream: string | null; rowtime: string; columns: string[]; /** each is JSON text, so that large numbers stay exact */ values: string[] };
 export type Progress = { watch: string; /** read so far */ records: number; bytes: number | null; found: number; /** of a query */ window_closes_ms: number | null; /** new warnings and record errors of a query */ notes: string[] };
 export type End = { watch: string; reason: "done" | "limit" | "stopped" | "error"; /** continues a search that has the same filters */ cursor: string | null; error: ApiError | null };
@@ -70,8 +70,8 @@ export type DeliveryReport = { /** here, an absent number is 0 */ records?: numb
 export type ObjectName = { object: string; /** false: the stream is empty */ from_record: boolean };
 export type Targets = { targets: Target[] };
 export type Target = { name: string; target: TargetSettings };
-export type TargetSettings = { /** absent: folder */ type?: string; path?: string; url?: string; region?: string; path_style?: boolean; access_key?: string };
-export type SqlCheck = { messages: SqlMessage[]; has_output: boolean; is_kinesis_select: boolean };
+export type TargetSettings = { /** absent: folder */ type?: string; path?: string; url?: string; region?: string; path_style?: boolean; access_key?: string; roles?: string; buckets?: string; functions?: string };
+export type SqlCheck = { messages: SqlMessage[]; has_output: boolean };
 export type SqlMessage = { severity: "error" | "warning"; line: number; /** both from 1 */ column: number; length: number; message: string; hint: string | null };
 export type Columns = { columns: Column[]; /** as CREATE INPUT */ sql: string };
 export type Column = { name: string; type: string };
@@ -185,8 +185,8 @@ export interface Routes {
   "POST /deliveries/:name/redrive": { path: { name: string }; params: { since?: string }; reply: Envelope & Done };
   "DELETE /deliveries/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "GET /targets": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Targets };
-  "POST /targets": { path: Record<never, never>; params: { name: string; folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
-  "PUT /targets/:name": { path: { name: string }; params: { folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
+  "POST /targets": { path: Record<never, never>; params: { name: string; folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
+  "PUT /targets/:name": { path: { name: string }; params: { folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
   "DELETE /targets/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /sql/check": { path: Record<never, never>; params: { sql: string }; reply: Envelope & SqlCheck };
   "GET /streams/:stream/columns": { path: { stream: string }; params: Record<never, never>; reply: Envelope & Columns };

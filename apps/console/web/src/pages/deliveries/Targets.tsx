@@ -90,6 +90,7 @@ export function CreateTarget() {
 
 function TargetActions({ row }: { row: Target }) {
   const { name, target } = row;
+  const { roles, buckets, functions } = target;
   const initial = {
     ...BLANK,
     name,
@@ -107,11 +108,11 @@ function TargetActions({ row }: { row: Target }) {
         title={`Replace ${name}`}
         route="PUT /targets/:name"
         initial={initial}
-        args={argsOf}
+        args={(values) => ({ ...argsOf(values), roles, buckets, functions })}
       >
         {(form) => (
           <>
-            <p>Replaces all settings, including the secret and a CA certificate.</p>
+            <p>Replaces all settings but its patterns, including the secret and a CA certificate.</p>
             <Fields form={form} />
           </>
         )}

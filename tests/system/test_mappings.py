@@ -1,0 +1,153 @@
+"""Lambda's event source mappings, through boto3 and Terraform. tests/access has their permissions."""
+import base64
+import json
+import pathlib
+
+import pytest
+from botocore.exceptions import ClientError
+from harness import ACCOUNT, error_of, unique, wait_until
+from tools import PREFIXES, tool
+
+pytestmark = pytest.mark.cluster(deliveries=1, controllers=1)
+
+
+@pytest.fixture
+def api(cluster, admin, subscriber):
+    cluster.run("weirctl", "delivery", "target", "create", "functions", "--function", subscriber.url + "/{name}", "--functions", "app-*")
+    client = admin.client("lambda")
+    yield client
+    cluster.run("weirctl", "delivery", "target", "delete", "functions")
+    for row in client.list_event_source_mappings()["EventSourceMappings"]:
+        assert client.update_event_source_mapping(UUID=row["UUID"], Enabled=False)["State"] == "Disabled"
+        client.delete_event_source_mapping(UUID=row["UUID"])
+        assert error_of(client.get_event_source_mapping, UUID=row["UUID"]) == "ResourceNotFoundException"
+
+
+@pytest.fixture
+def stream(cluster):
+    name = unique("stream")
+    cluster.create(name, 1)
+    return f"arn:aws:kinesis:us-east-1:{ACCOUNT}:stream/{name}"
+
+
+def new_queue(admin):
+    name = unique("queue")
+    return admin.sqs.create_queue(QueueName=name, Attributes={"VisibilityTimeout": "0"})["QueueUrl"], f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}"
+
+
+def batches(subscriber, function):
+    return [[record.get("body") or base64.b64decode(record["kinesis"]["data"]).decode() for record in request.json()["Records"]]
+            for request in subscriber.requests if request.path == f"/hook/{function}" and request.body]
+
+
+def expect_batches(subscriber, function, *expected):
+    wait_until(lambda: batches(subscriber, function) == list(expected), 30, lambda: f"{function} got {batches(subscriber, function)}")
+
+
+def filters(*patterns):
+    return {"Filters": [{"Pattern": json.dumps(pattern)} for pattern in patterns]}
+
+
+@pytest.mark.main
+def test_a_stream_is_filtered_and_batched(admin, api, stream, subscriber):
+    records = [json.dumps({"n": n}) for n in range(4)]
+    admin.kinesis.put_records(StreamARN=stream, Records=[{"PartitionKey": "k", "Data": data} for data in records])
+    made = api.create_event_source_mapping(EventSourceArn=stream, FunctionName="app-old", StartingPosition="TRIM_HORIZON", Enabled=False, BatchSize=1,
+                                           FilterCriteria=filters({"data": {"n": [1]}}, {"data": {"n": [3]}}))
+    assert made["State"] == "Disabled"
+    assert api.update_event_source_mapping(UUID=made["UUID"], FunctionName="app-new", Enabled=True)["State"] == "Enabled"
+    expect_batches(subscriber, "app-new", [records[1]], [records[3]])
+    assert not batches(subscriber, "app-old")
+
+
+def test_latest_is_the_time_of_creation(admin, api, stream, subscriber):
+    admin.kinesis.put_record(StreamARN=stream, PartitionKey="k", Data="before")
+    api.create_event_source_mapping(EventSourceArn=stream, FunctionName="app-all", StartingPosition="AT_TIMESTAMP", StartingPositionTimestamp=1)
+    expect_batches(subscriber, "app-all", ["before"])
+    made = api.create_event_source_mapping(EventSourceArn=stream, FunctionName="app-late", StartingPosition="LATEST", Enabled=False)
+    assert "UpdateEventSourceMapping" in admin.run("weirctl", "delivery", "update", "mapping." + made["UUID"], "--batch", "2", check=False).stderr
+    admin.kinesis.put_record(StreamARN=stream, PartitionKey="k", Data="after")
+    api.update_event_source_mapping(UUID=made["UUID"], Enabled=True)
+    expect_batches(subscriber, "app-late", ["after"])
+
+
+@pytest.mark.parametrize("types", [[], ["ReportBatchItemFailures"]])
+def test_item_failures_count_if_asked_for(admin, api, stream, subscriber, types):
+    def fail_once(request):
+        is_first = request.body and not batches(subscriber, request.path.split("/")[-1])
+        failed = request.json()["Records"] if is_first else []
+        return 200, {"batchItemFailures": [{"itemIdentifier": item.get("messageId") or item["kinesis"]["sequenceNumber"]} for item in failed]}
+
+    subscriber.respond, (url, queue), expected = fail_once, new_queue(admin), [["a"]] * len(types)
+    api.create_event_source_mapping(EventSourceArn=queue, FunctionName="app-queue", FunctionResponseTypes=types)
+    api.create_event_source_mapping(EventSourceArn=stream, FunctionName="app-stream", FunctionResponseTypes=types, StartingPosition="TRIM_HORIZON")
+    for text in "ab":
+        admin.sqs.send_message(QueueUrl=url, MessageBody=text)
+        admin.kinesis.put_record(StreamARN=stream, PartitionKey="k", Data=text)
+        expected.append([text])
+        expect_batches(subscriber, "app-queue", *expected)
+        expect_batches(subscriber, "app-stream", *expected)
+
+
+def test_a_queue_waits_for_its_batch_or_window(admin, api, subscriber):
+    (long_url, long), (short_url, short) = new_queue(admin), new_queue(admin)
+    api.create_event_source_mapping(EventSourceArn=long, FunctionName="app-long", BatchSize=2, MaximumBatchingWindowInSeconds=300)
+    api.create_event_source_mapping(EventSourceArn=short, FunctionName="app-short", BatchSize=2, MaximumBatchingWindowInSeconds=2)
+    for url in long_url, short_url:
+        admin.sqs.send_message(QueueUrl=url, MessageBody="m")
+    expect_batches(subscriber, "app-short", ["m"])
+    admin.sqs.send_message(QueueUrl=long_url, MessageBody="m")
+    expect_batches(subscriber, "app-long", ["m", "m"])
+
+
+@pytest.mark.main
+def test_lists_and_tags(api, stream):
+    settings = {"EventSourceArn": stream, "StartingPosition": "AT_TIMESTAMP", "StartingPositionTimestamp": 1700000000, "Enabled": False, "Tags": {"z z": "1"}}
+    made = [api.create_event_source_mapping(FunctionName=f"app-{n}", **settings) for n in range(3)]
+    assert error_of(api.create_event_source_mapping, FunctionName=made[0]["FunctionArn"], **settings) == "ResourceConflictException"
+    pages = api.get_paginator("list_event_source_mappings").paginate(EventSourceArn=stream, PaginationConfig={"PageSize": 2})
+    assert list(pages.search("EventSourceMappings[].UUID")) == sorted(row["UUID"] for row in made)
+    [row] = api.list_event_source_mappings(FunctionName=f"{ACCOUNT}:function:app-1")["EventSourceMappings"]
+    assert (row["UUID"], row["BatchSize"], row["StartingPositionTimestamp"].timestamp()) == (made[1]["UUID"], 100, 1700000000)
+    api.tag_resource(Resource=row["EventSourceMappingArn"], Tags={"a/ü": "2", "b": ""})
+    assert api.list_tags(Resource=row["EventSourceMappingArn"])["Tags"] == {"z z": "1", "a/ü": "2", "b": ""}
+    api.untag_resource(Resource=row["EventSourceMappingArn"], TagKeys=["z z", "a/ü"])
+    assert api.list_tags(Resource=row["EventSourceMappingArn"])["Tags"] == {"b": ""}
+
+
+@pytest.mark.main
+def test_what_cannot_be_honoured_is_rejected_by_name(api, stream):
+    good = {"EventSourceArn": stream, "FunctionName": "app-a", "StartingPosition": "LATEST", "Enabled": False}
+    for name, value in [("ParallelizationFactor", 2), ("TumblingWindowInSeconds", 5), ("MaximumRetryAttempts", 3), ("MaximumRecordAgeInSeconds", 60),
+                        ("BisectBatchOnFunctionError", True), ("DestinationConfig", {"OnFailure": {"Destination": "arn:aws:s3:::b"}}), ("Topics", ["t"]),
+                        ("KMSKeyArn", "arn"), ("ScalingConfig", {"MaximumConcurrency": 2}), ("FilterCriteria", filters({"partitionKey": ["k"]})),
+                        ("FilterCriteria", filters({"data": {"n": 1}})), ("StartingPositionTimestamp", 1), ("EventSourceArn", stream + "x"),
+                        ("EventSourceArn", stream + "/consumer/c:1"), ("EventSourceArn", f"arn:aws:sqs:us-east-1:{'1' * 12}:q"), ("FunctionName", stream)]:
+        with pytest.raises(ClientError, match=f"InvalidParameterValueException.*{name}"):
+            api.create_event_source_mapping(**good | {name: value})
+    with pytest.raises(ClientError, match="function other is not there"):
+        api.create_event_source_mapping(**good | {"FunctionName": "other"})
+    with pytest.raises(ClientError, match="'lambda'"):
+        api.list_functions()
+    api.create_event_source_mapping(**good, ParallelizationFactor=1, MaximumRetryAttempts=-1, DestinationConfig={"OnFailure": {}}, FilterCriteria={})
+
+
+def test_terraform_finds_no_drift(cluster, admin, api, stream, tmp_path):
+    plugin = next(path for path in pathlib.Path(PREFIXES, "opentofu/plugins").rglob("terraform-provider-aws*") if path.is_file())
+    (tmp_path / "settings").write_text(f'provider_installation {{ dev_overrides {{ "hashicorp/aws" = "{plugin.parent}" }} }}\n')
+    sources = {"stream": {"event_source_arn": stream, "starting_position": "LATEST"}, "queue": {"event_source_arn": new_queue(admin)[1]}}
+
+    def tofu(*words):
+        cluster.run(tool("tofu"), f"-chdir={tmp_path}", *words, "-no-color", timeout=600, env=dict(cluster.env, TF_CLI_CONFIG_FILE=str(tmp_path / "settings")))
+
+    def apply(**settings):
+        mappings = {name: source | {"function_name": "app-a"} | settings[name] for name, source in sources.items()}
+        (tmp_path / "main.tf.json").write_text(json.dumps({"resource": {"aws_lambda_event_source_mapping": mappings}}))
+        tofu("apply", "-auto-approve")
+        tofu("plan", "-detailed-exitcode")
+
+    more = {"batch_size": 20, "maximum_batching_window_in_seconds": 1, "function_response_types": ["ReportBatchItemFailures"], "tags": {"a b": "1", "c": "2"}}
+    apply(stream={}, queue=more | {"scaling_config": {"maximum_concurrency": 2}, "filter_criteria": {"filter": {"pattern": '{"body": {"n": [1]}}'}}})
+    apply(stream=more | {"enabled": False, "function_name": "app-b"}, queue={})
+    tofu("destroy", "-auto-approve")
+    assert not api.list_event_source_mappings()["EventSourceMappings"]
