@@ -148,6 +148,6 @@ def test_terraform_finds_no_drift(cluster, admin, api, stream, tmp_path):
 
     more = {"batch_size": 20, "maximum_batching_window_in_seconds": 1, "function_response_types": ["ReportBatchItemFailures"], "tags": {"a b": "1", "c": "2"}}
     apply(stream={}, queue=more | {"scaling_config": {"maximum_concurrency": 2}, "filter_criteria": {"filter": {"pattern": '{"body": {"n": [1]}}'}}})
-    apply(stream=more | {"enabled": False, "function_name": "app-b"}, queue={})
+    apply(stream=more | {"enabled": False, "function_name": "app-b"}, queue={"batch_size": 10})
     tofu("destroy", "-auto-approve")
     assert not api.list_event_source_mappings()["EventSourceMappings"]

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "broker/gateway/dev.h"
 #include "broker/gateway/lambda/private.h"
 #include "broker/gateway/messaging.h"
 #include "lib/aws/api_shapes.h"
@@ -55,8 +56,8 @@ static void reject_input(struct gateway_request *r, const struct api_error *erro
 const char *lambda_name_in_arn(struct gateway_request *r, struct bytes arn, const char *service,
                                const char *kind)
 {
-    const char *resource = messaging_text(
-        r, arn_resource(arn, service, messaging_region(r), gateway_account(r->gateway)));
+    const char *resource =
+        messaging_text(r, arn_resource(arn, service, messaging_region(r), gateway_owner(r)));
     return strncmp(resource, kind, strlen(kind)) == 0 ? resource + strlen(kind) : "";
 }
 
