@@ -1,5 +1,7 @@
 #include "lib/record/condition.h"
 
+#include <strings.h>
+
 #include "base/minmax.h"
 #include "lib/record/path.h"
 #include "lib/record/scalar.h"
@@ -8,6 +10,27 @@
 static bool is_quote(uint8_t byte)
 {
     return byte == '"' || byte == '\'';
+}
+
+/* As in `x and b > 1`, but not in `rock and roll` or within quotes. */
+static bool has_second_condition(struct bytes value)
+{
+    static const char *const joints[] = {" and ", " or ", "&&", "||"};
+    const uint8_t *closer = value.size > 1 && is_quote(value.data[0])
+                                ? memchr(value.data + 1, value.data[0], value.size - 1)
+                                : NULL;
+    bool is_joined = false;
+    for (size_t at = closer == NULL ? 0 : (size_t)(closer - value.data); at < value.size; at++) {
+        const char *rest = (const char *)value.data + at;
+        if (is_joined && (*rest == '=' || *rest == '<' || *rest == '>')) {
+            return true;
+        }
+        for (size_t i = 0; i < sizeof(joints) / sizeof(joints[0]); i++) {
+            size_t size = strlen(joints[i]);
+            is_joined |= size <= value.size - at && strncasecmp(rest, joints[i], size) == 0;
+        }
+    }
+    return false;
 }
 
 enum status json_condition_parse(struct bytes path, const char *op, struct bytes value,
@@ -34,6 +57,11 @@ enum status json_condition_parse(struct bytes path, const char *op, struct bytes
         return error_set(
             error, STATUS_INVALID,
             "the JSON filter needs a path such as user.id, items[0].sku or \"first name\"");
+    }
+    if (has_second_condition(value)) {
+        return error_set(
+            error, STATUS_INVALID,
+            "the JSON filter takes one comparison; if all this is one value, put it in quotes");
     }
     bool is_quoted =
         value.size > 1 && is_quote(value.data[0]) && value.data[value.size - 1] == value.data[0];

@@ -142,6 +142,24 @@ enum status path_enter(struct json_reader *json, const struct path_step *step, b
                                       : STATUS_NOT_FOUND;
 }
 
+/* From a member's value to that of the last member with its name, as far as the object is sound. */
+static enum status pass_to_last(struct json_reader *json, struct bytes name)
+{
+    struct json_reader ahead = *json;
+    struct scan_string raw;
+    while (scan_value(&ahead, NULL) && json_take(&ahead, ',') && scan_name(&ahead, &raw)) {
+        struct bytes found;
+        enum status status = scan_decode(&ahead, &raw, &found);
+        if (status == STATUS_NO_MEMORY) {
+            return status;
+        }
+        if (status == STATUS_OK && bytes_equal(found, name)) {
+            *json = ahead;
+        }
+    }
+    return STATUS_OK;
+}
+
 static enum status read_text(struct json_reader *json, struct bytes *out)
 {
     uint8_t first = json_peek(json);
@@ -168,6 +186,9 @@ enum status path_text(struct bytes path, struct bytes record, struct arena *aren
          status == STATUS_OK && steps.rest.size > 0;) {
         struct path_step step = path_next(&steps);
         status = path_enter(&json, &step, false);
+        if (status == STATUS_OK && step.kind == PATH_MEMBER) {
+            status = pass_to_last(&json, step.name);
+        }
     }
     return status == STATUS_OK ? read_text(&json, out) : status;
 }

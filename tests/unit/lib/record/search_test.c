@@ -3,6 +3,7 @@
 #include <regex.h>
 
 #include "base/cleanup.h"
+#include "lib/record/path.h"
 #include "tests/support/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -73,4 +74,31 @@ TEST(a_command_decides_a_posix_expression_that_backtracks)
     assert_int_equal(searched("([0-9]+)+$", text, SEARCH_BOUNDED), STATUS_LIMIT);
     assert_int_equal(searched("([0-9]+)+$", text, SEARCH_THOROUGH), STATUS_OK);
     assert_int_equal(searched("(\\d+)+$", text, SEARCH_THOROUGH), STATUS_LIMIT);
+}
+
+static enum status parsed(const char *value)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct json_condition condition;
+    return json_condition_parse(bytes_of_string("a"), "=", bytes_of_string(value), &arena,
+                                &condition, NULL);
+}
+
+TEST(a_second_comparison_is_rejected)
+{
+    assert_int_equal(parsed("x and b > 1"), STATUS_INVALID);
+    assert_int_equal(parsed("'x' OR b = 'y'"), STATUS_INVALID);
+    assert_int_equal(parsed("1&&b!=2"), STATUS_INVALID);
+    assert_int_equal(parsed("'x and b > 1'"), STATUS_OK);
+    assert_int_equal(parsed("rock and roll"), STATUS_OK);
+    assert_int_equal(parsed("/find?a=1&b=2"), STATUS_OK);
+}
+
+TEST(a_path_takes_the_last_of_equal_members_as_a_column_does)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct bytes record = bytes_of_string("{\"a\":{\"b\":1},\"a\":{\"b\":2,\"b\":3,\"c\":4},\"cut");
+    struct bytes found;
+    assert_int_equal(path_text(bytes_of_string("a.b"), record, &arena, &found), STATUS_OK);
+    assert_true(bytes_equal(found, bytes_of_string("3")));
 }
