@@ -180,10 +180,45 @@ static bool allows_moving_archive(const struct asking *a, bool moves)
                : judge_no_more(a->j, ACCESS_AFFECTED);
 }
 
-/* A target with patterns gets the records of other users, who never name it. */
+/* Whether another target's pattern serves the function of this target's name. */
+static bool overrides_function(const struct asking *a)
+{
+    const struct target_query query = {.name = a->definition->name};
+    struct target_choice choice = {0};
+    bool overrides = false;
+    Weir__Definition *row = db_definition_next(a->j->c->db, TARGET_KIND, "");
+    while (row != NULL && strcmp(row->kind, TARGET_KIND) == 0) {
+        AUTO(buf_release) struct buf body = {0};
+        struct target other;
+        if (db_definition_body_get(a->j->c->db, row->id, row->version, &body) &&
+            target_parse(buf_bytes(&body), &other, &(struct error){0}) == STATUS_OK) {
+            target_consider(&other, row->name, query, &choice);
+            overrides = choice.name != NULL ? strcmp(choice.name, query.name) != 0 : overrides;
+            choice.name = NULL; /* it is freed below */
+        }
+        Weir__Definition *next = db_definition_next(a->j->c->db, row->kind, row->name);
+        weir__definition__free_unpacked(row, NULL);
+        row = next;
+    }
+    weir__definition__free_unpacked(row, NULL);
+    return overrides;
+}
+
+static bool had_patterns(const struct asking *a)
+{
+    struct target stored;
+    return a->stored.size > 0 &&
+           target_parse(a->stored, &stored, &(struct error){0}) == STATUS_OK &&
+           target_has_patterns(&stored);
+}
+
+/* A target with patterns gets the records of other users, who never name it. So does a function that
+ * overrides a pattern: existing subscriptions move to it. */
 static bool allows_patterns(const struct asking *a, const struct target *target, bool is_changed)
 {
-    return !is_changed || !target_has_patterns(target) ||
+    bool affects_others = target_has_patterns(target) || had_patterns(a) ||
+                          (target->type == TARGET_FUNCTION && overrides_function(a));
+    return !is_changed || !affects_others ||
            judge_rule(a->j, ACCESS_weir_OperateCluster, access_cluster);
 }
 

@@ -261,6 +261,11 @@ static enum status ask(CURL *curl, struct request *r, struct error *error)
     if (status != STATUS_OK) {
         return error_set(error, status, "cannot create the request: %s", status_text(status));
     }
+    /* A store or proxy that normalizes paths would leave the bucket that the patterns allow. */
+    if (r->target->buckets[0] != '\0' && strstr((const char *)r->path.data, "/../") != NULL) {
+        return error_set(error, STATUS_VALIDATION,
+                         "a target with --buckets takes no object name with /../ in it");
+    }
     status = ask_signed(curl, r, error);
     return r->x.was_clock_off ? ask_signed(curl, r, error) : status;
 }

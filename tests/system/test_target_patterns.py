@@ -113,6 +113,13 @@ def test_only_operators_set_patterns(admin, stores):
     assert "--functions for a function" in user("create", "bad", "--folder", str(stores), "--functions", "*").stderr
 
 
+def test_only_operators_override_patterns(admin, stores, functions):
+    user = functools.partial(target, admin.user(policy("*"), policy("weir:OperateCluster", ["*"], "Deny")), check=False)
+    assert "weir:OperateCluster" in user("create", "app-taken", "--function", functions.url).stderr
+    assert "weir:OperateCluster" in user("update", "audit", "--folder", str(stores)).stderr
+    assert user("create", "unmatched", "--function", functions.url).returncode == 0
+
+
 def test_a_bucket_cannot_name_another_host(cluster, admin, subscribers):
     store, other = subscribers(lambda request: 200), subscribers(lambda request: 200)
     target(cluster, "create", "store", "--s3", f"http://localhost:{store.server_port}")
