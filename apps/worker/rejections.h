@@ -23,9 +23,9 @@ struct rejection {
     uint32_t endpoint;
     int64_t first_ms, last_ms;    /* of the rejections in a row; first_ms 0: the row has ended */
     int64_t yielded_ms, until_ms; /* the last yield; until_ms 0: it is over */
-    int64_t general_ms,
-        rest_ms;       /* since when all workers are rejected; no yield before the second */
-    bool has_stand_in; /* a worker to yield to */
+    int64_t general_ms;           /* since when all workers are rejected */
+    int64_t rest_ms;              /* no yield before it */
+    bool has_stand_in;            /* a worker to yield to */
     struct rejection_peers {
         uint32_t all, able, accepted;
         bool has_older; /* of a release that would not see the yield */

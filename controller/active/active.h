@@ -9,8 +9,6 @@
 struct metrics;
 struct plan_output;
 
-/* What sealed secrets are bound to. */
-
 /* False: out of memory; duties_close() follows all the same. */
 NODISCARD bool duties_open(struct controller *c);
 void duties_close(struct controller *c);

@@ -23,8 +23,7 @@ struct archive_view {
     uint64_t flush_ms;     /* a state waits for the records from before this time; 0: none does */
     uint32_t generation;   /* that this worker has claimed for a whole restore, or 0 (A31) */
     bool has_siblings;     /* the store has lines that are neither this cluster's nor old ones */
-    uint64_t
-        packed_end; /* of a RESTORING shard: how far this worker had uploaded it; 0: not known */
+    uint64_t packed_end;   /* how far this worker had uploaded a RESTORING shard; 0: not known */
 };
 
 /* What a sweep leaves for the next mark. */

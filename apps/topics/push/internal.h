@@ -25,8 +25,7 @@ struct push_owner {
     unsigned next_lane;
     uint32_t endpoints;
     struct push_pool pool;
-    struct list
-        readers; /* attempts with a response beyond the budget; all but the first are paused */
+    struct list readers; /* attempts whose response exceeds the budget; only the first reads */
 };
 
 struct push_host {
