@@ -23,6 +23,7 @@
  *   next      command 5                        45f686d
  *             archive 2                        70c9491
  *             escrow 1                         cfeea8d
+ *             SQL state 2, SQL tasks 2         83394b6
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
