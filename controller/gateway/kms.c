@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "controller/gateway/requests.h"
-#include "controller/state/command/command.h"
 #include "controller/state/secret/secret.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
 /* A request whose command is on its way. */
@@ -139,7 +139,8 @@ void kms_requested(struct aws_request *r)
         if (!call.has_command || r->arena.failed) {
             answer(r, &call);
         } else if ((result.status = submit(r, &call, token)) != STATUS_OK) {
-            if (command_is_held_back(r->c, command_version(&call.command.base), why)) {
+            if (call.command.change->sets_policy &&
+                command_is_held_back(r->c, COMMAND_VERSION_5, why)) {
                 (void)snprintf(result.text, sizeof(result.text), "%s", why);
             }
             answer_result(r, &result);

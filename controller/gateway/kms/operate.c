@@ -3,6 +3,7 @@
 #include "base/cleanup.h"
 #include "controller/gateway/kms/answers.h"
 #include "lib/access/access.h"
+#include "lib/access/lockout.h"
 #include "lib/aws/api_error.h"
 #include "lib/aws/tree.h"
 #include "lib/iam/rights/accounts.h"
@@ -347,23 +348,6 @@ static bool may_do_the_rest(struct kms_call *call, const struct operation *op)
            (!is_moved || take_key(call, op->rule, command->alias, &former));
 }
 
-/* Whether the policy would keep its author from replacing it. `key` is NULL for a new one. */
-static bool locks_out(struct kms_call *call, const Weir__RingKey *key,
-                      const struct iam_policy *policy)
-{
-    const struct iam_policies policies = {.of[IAM_OF_RESOURCE] = {&policy, 1}};
-    struct rights_request request = call->by;
-    request.action = "kms:PutKeyPolicy";
-    request.resource = kms_arn(call, "key/", key == NULL ? "new" : key->id);
-    request.resource_tags = request.request_tags;
-    request.resource_tag_count = request.request_tag_count;
-    request.request_tag_count = request.fact_count = 0;
-    request.simulated = &policies;
-    request.is_probe = true;
-    const struct iam_decision decision = rights_decide(call->rights, &request);
-    return !decision.is_allowed && decision.source == IAM_OF_RESOURCE;
-}
-
 static bool check_policy(struct kms_call *call, const struct value *input, const Weir__RingKey *key)
 {
     static const char malformed[] = "MalformedPolicyDocumentException";
@@ -384,8 +368,9 @@ static bool check_policy(struct kms_call *call, const struct value *input, const
     if (rights_compile(call->rights, change->policy, IAM_RESOURCE, &policy, &error) != STATUS_OK) {
         return refuse(call, malformed, arena_copy(call->arena, bytes_of_string(error.text)));
     }
-    bool is_safe =
-        value_bool(input, "BypassPolicyLockoutSafetyCheck", false) || !locks_out(call, key, policy);
+    bool is_safe = value_bool(input, "BypassPolicyLockoutSafetyCheck", false) ||
+                   !access_locks_out(call->rights, call->by,
+                                     kms_arn(call, "key/", key == NULL ? "new" : key->id), policy);
     iam_policy_free(policy);
     return is_safe ||
            refuse(call, malformed,
