@@ -76,10 +76,10 @@ CREATE OUTPUT FROM hops TO STREAM 'hops' FORMAT JSON;
 WITH_A_TABLE = """
 CREATE TABLE events (k STRING, n BIGINT, t BIGINT, e AS TO_TIMESTAMP_LTZ(t * 10, 3), WATERMARK FOR e AS e - INTERVAL '1' SECOND);
 CREATE TABLE rates (k STRING PRIMARY KEY, rate BIGINT, t BIGINT, e AS TO_TIMESTAMP_LTZ(t, 3), WATERMARK FOR e AS e IDLE INTERVAL '1' SECOND);
-CREATE STREAM priced AS SELECT n, rate FROM events s LEFT JOIN rates FOR SYSTEM_TIME AS OF s.e AS r ON s.k = r.k WHERE MOD(n, 4) = 0;
-CREATE STREAM quoted AS SELECT n, rate FROM events s JOIN rates FOR SYSTEM_TIME AS OF PROCTIME() AS r ON s.k = r.k WHERE MOD(n, 4) = 1;
-CREATE OUTPUT FROM priced TO STREAM 'priced' FORMAT JSON;
-CREATE OUTPUT FROM quoted TO STREAM 'quoted' FORMAT JSON;
+CREATE STREAM priced AS SELECT s.k, n, rate FROM events s LEFT JOIN rates FOR SYSTEM_TIME AS OF s.e AS r ON s.k = r.k WHERE MOD(n, 4) = 0;
+CREATE STREAM quoted AS SELECT s.k, n, rate FROM events s JOIN rates FOR SYSTEM_TIME AS OF PROCTIME() AS r ON s.k = r.k WHERE MOD(n, 4) = 1;
+CREATE OUTPUT FROM priced TO STREAM 'priced' FORMAT JSON KEY (k);
+CREATE OUTPUT FROM quoted TO STREAM 'quoted' FORMAT JSON KEY (k);
 """
 A_WINDOW = """CREATE STREAM counts (n BIGINT);
 CREATE PUMP q AS INSERT INTO counts SELECT STREAM COUNT(*) FROM small GROUP BY STEP(small.ROWTIME BY INTERVAL '1' SECOND);
@@ -207,6 +207,7 @@ class Tests:
             self.c.run("weirctl", "sql", "scale", name, "2+2")
         wait_until(lambda: len(self.watch_layouts()) == len(APPLICATIONS) and all(len(seen[-1]) > 1 for seen in self.layouts.values()),
                    60, lambda: f"not all are divided: {self.layouts}", every=0.5)
+        expect(self.layouts["with-a-table"][-1].count("compute") == 2, f"one task joins: {self.layouts}")
         with Feeder(self.c, "events", 400, record, pause=0.05) as feeder, Feeder(self.c, "rates", 10, rate, pause=0.05):
             self.kill(self.kills)
         count, wanted = self.undisturbed()

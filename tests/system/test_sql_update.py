@@ -195,3 +195,53 @@ def test_applications_of_bc0af23f_get_the_new_rules_with_their_state(bin_dir, tm
         apps.put(0, 30, "z")
         apps.expect("total", 100, 120, 123)
         apps.expect("window", 123)
+
+
+def test_a_table_in_several_tasks_outlives_its_input(own_cluster, tmp_path, monkeypatch):
+    apps, run = Apps(own_cluster, tmp_path), own_cluster.run
+
+    def file(name, value="v"):
+        (tmp_path / "join.sql").write_text(f"""CREATE TABLE e (k STRING PRIMARY KEY, v INT);
+            CREATE TABLE asks (k STRING); CREATE TABLE {name} (k STRING, s INT) PARTITIONED BY (k);
+            INSERT INTO {name} SELECT a.k, {value} FROM asks a LEFT JOIN e FOR SYSTEM_TIME AS OF PROCTIME() ON a.k = e.k""")
+        return str(tmp_path / "join.sql")
+
+    def ask(name, readers, computers, *answers):
+        def is_ready():
+            seen = apps.sql("describe", name)
+            return seen["state"] == "RUNNING" and [task["stage"] for task in seen["tasks"]] == ["read"] * readers + ["compute"] * computers
+
+        wait_for(f"{name} has {readers}+{computers} tasks", 90, is_ready)
+        run("weir", "put", "asks", stdin="".join(json.dumps({"k": k}) + "\n" for k in KEYS))
+        apps.expect(name, *answers)
+
+    for stream in ("asks", "joined", "halted", "fresh"):
+        own_cluster.create(stream, 1)
+    apps.put(7, 0)
+    for name in ("joined", "halted"):
+        apps.sql("create", name, file(name), "--tasks", "1+2")
+    ask("joined", 1, 2, 7)
+    apps.expect("halted", 7)
+    apps.sql("stop", "halted")
+    apps.sql("scale", "halted", "1")  # it is too late for that when it starts again
+    apps.sql("scale", "joined", "1+3")
+    ask("joined", 1, 3, 7, 7)
+    apps.let_the_input_expire(monkeypatch)
+
+    for tasks in ("1+2", "1", "auto"):
+        assert "the stream e may no longer have" in run("weirctl", "sql", "scale", "joined", tasks, check=False).stderr
+    apps.sql("start", "halted")
+    apps.sql("scale", "joined", "2+3")
+    apps.sql("update", "joined", file("joined", "v + 1"))
+    ask("joined", 2, 3, 7, 7, 8)
+    for command in ("kill", "start"):
+        own_cluster.local(command, "analyst-1")
+    ask("halted", 1, 2, 7, 7, 7, 7)
+    for key in KEYS:
+        run("weir", "put", "e", "--key", key, stdin="null\n")
+    ask("joined", 2, 3, 7, 7, 8, 8, None)
+    apps.put(9, 1)
+    apps.sql("create", "fresh", file("fresh"), "--tasks", "1+2")
+    ask("fresh", 1, 2, 9)
+    apps.sql("update", "fresh", file("fresh"), "--from", "latest", "--tasks", "1+3")
+    ask("fresh", 1, 3, 9, 9)

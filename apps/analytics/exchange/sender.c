@@ -8,6 +8,8 @@
 #include "lib/sql/operator/standard.h"
 #include "lib/sql/plan/partition.h"
 
+enum { ALL_WRITERS = INT32_MAX };
+
 struct outgoing {
     struct encoder block;
     struct encoder rows; /* of the present record */
@@ -65,9 +67,9 @@ static struct probe *probe_new(struct sender *sender, struct event_path path)
     }
     *probe = (struct probe){
         .op = {.kind = &kind, .flow = &sender->flow}, .path = path, .peak_ms = INT64_MIN};
-    if (path.computed) {
-        path.computed->flow = &sender->flow;
-        path.computed->next = &probe->op;
+    for (size_t i = 0; i < path.count; i++) {
+        path.projections[i]->flow = &sender->flow;
+        path.projections[i]->next = i + 1 < path.count ? path.projections[i + 1] : &probe->op;
     }
     return probe;
 }
@@ -118,6 +120,8 @@ static uint32_t writer_of(const struct sender *sender, const struct plan_stream 
         const struct column *column = &sender->row->columns[COLUMN_FIRST + i];
         if ((keys & 1) && !column->nulls[0]) {
             hash = cell_hash(stream->columns[i].type, column->cells[0], hash);
+        } else if ((keys & 1) && plan_broadcasts_nulls(sender->options.plan, sender->input)) {
+            return ALL_WRITERS;
         }
     }
     return (uint32_t)((hash >> 32) * sender->options.writers >> 32);
@@ -175,7 +179,7 @@ static void share_event_time(struct sender *sender, struct probe *probe, uint32_
     probe->peak_ms = before;
     task_record_stamp(sender->record, sender->row);
     sender->row->count = 1;
-    operator_push(probe->path.computed ? probe->path.computed : &probe->op, 0, sender->row);
+    operator_push(probe->path.count > 0 ? probe->path.projections[0] : &probe->op, 0, sender->row);
     sender->row->count = 0;
     for (uint32_t i = 0; probe->peak_ms > before && i < sender->options.writers; i++) {
         struct outgoing *lane = &sender->lanes[i];
@@ -190,18 +194,29 @@ static void share_event_time(struct sender *sender, struct probe *probe, uint32_
     }
 }
 
+static void encode_row(const struct sender *sender, const struct plan_stream *stream,
+                       struct encoder *out)
+{
+    integer_encode(out, (int64_t)stream->count);
+    for (size_t i = 0; i < stream->count; i++) {
+        const struct column *column = &sender->row->columns[COLUMN_FIRST + i];
+        cell_encode(out, stream->columns[i].type, column->cells[0], column->nulls[0]);
+    }
+}
+
 static void on_row(void *context)
 {
     struct sender *sender = context;
     const struct plan *plan = sender->options.plan;
     const struct plan_stream *stream = &plan->streams[plan->inputs[sender->input].stream];
     uint32_t writer = writer_of(sender, stream);
-    struct encoder *out = &sender->lanes[writer].rows;
-    integer_encode(out, (int64_t)stream->count);
-    for (size_t i = 0; i < stream->count; i++) {
-        const struct column *column = &sender->row->columns[COLUMN_FIRST + i];
-        cell_encode(out, stream->columns[i].type, column->cells[0], column->nulls[0]);
+    if (writer == ALL_WRITERS) {
+        for (uint32_t i = 0; i < sender->options.writers; i++) {
+            encode_row(sender, stream, &sender->lanes[i].rows);
+        }
+        return;
     }
+    encode_row(sender, stream, &sender->lanes[writer].rows);
     if (sender->probes[sender->input]) {
         sender->row->width = stream->width;
         share_event_time(sender, sender->probes[sender->input], writer);

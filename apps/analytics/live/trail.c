@@ -125,7 +125,7 @@ struct trail *trail_new(struct plan *plan)
     }
     trail->count = plan->operator_count;
     trail->from = TRAIL_BEGINNING;
-    trail->is_keyed = plan_find_partition(plan, keys);
+    trail->is_keyed = !plan_joins_table(plan) && plan_find_partition(plan, keys);
     trail->stages = arena_take(&trail->arena, trail->count * sizeof(struct stage));
     trail->order = arena_take(&trail->arena, trail->count * sizeof(struct stage *));
     if (!trail->stages || !trail->order) {

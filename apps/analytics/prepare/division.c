@@ -20,6 +20,11 @@ static bool allows_keys(const struct definition_body *body, const struct plan *p
 bool definition_find_keys(const struct definition_body *body, struct plan *plan, uint64_t hours,
                           uint64_t out_keys[PLAN_INPUTS_MAX], int64_t *out_reach_ms)
 {
+    if (plan_joins_table(plan)) {
+        bool is_found = allows_keys(body, plan) && plan_find_partition(plan, out_keys);
+        *out_reach_ms = is_found ? TIME_NEVER : 0;
+        return is_found;
+    }
     int64_t reach_ms = 0;
     for (size_t i = 0; i < plan->operator_count && reach_ms <= REACH_MAX_MS; i++) {
         reach_ms += operator_reach(plan->operators[i], body->since_ms);

@@ -267,3 +267,22 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     }
     return status;
 }
+
+/* A stream that is younger than the application may have replaced another. */
+enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error)
+{
+    struct outlook o = {.p = p, .diff = &(struct plan_diff){.before.plan = p->plan}};
+    enum weir_status status = fetch_inputs(&o, error);
+    for (size_t i = 0; i < p->plan->input_count; i++) {
+        const struct retained *r = &o.inputs[i];
+        if (status == WEIR_OK &&
+            (!r->stream || r->from_ms != 0 || (int64_t)r->stream->created_ms > p->old->since_ms)) {
+            status = error->status = WEIR_INVALID;
+            (void)snprintf(error->text, sizeof(error->text),
+                           "the stream %.*s may no longer have all the records that were read",
+                           NAME_ARGUMENTS(p->plan->inputs[i].source));
+        }
+        weir_stream_free(r->stream);
+    }
+    return status;
+}

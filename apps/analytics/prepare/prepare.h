@@ -51,9 +51,13 @@ enum weir_status forecast_scale(const struct preparation *p, bool *out_loses,
 struct diff_side definition_diff_side(const struct definition_body *body, struct plan *plan);
 
 /* As plan_find_partition(), if the body allows it. `hours`: the shortest retention of its inputs.
- * *out_reach_ms: the input that is read again when keys move. Pure. */
+ * *out_reach_ms: the input that is read again when keys move; TIME_NEVER: all. Pure. */
 bool definition_find_keys(const struct definition_body *body, struct plan *plan, uint64_t hours,
                           uint64_t out_keys[PLAN_INPUTS_MAX], int64_t *out_reach_ms);
+
+/* Whether the inputs of p->plan will, at p->now_ms, still have every record that p->old has read.
+ * INVALID: one may not, and the error names it. */
+enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error);
 
 /* Creates the stream whose leases workers take, unless it exists or the caller may not. */
 enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,

@@ -36,7 +36,7 @@ struct profile {
     uint32_t text_sum; /* checksum of its SQL and tables; never 0 */
     struct parallelism parallelism;
     uint32_t open_shards;
-    int64_t reach_ms;                      /* input that is read again when keys move */
+    int64_t reach_ms;                      /* input that is reread when keys move; INT64_MAX: all */
     uint32_t shards[SCHEDULE_STREAMS_MAX]; /* of each input, closed ones included */
     uint64_t keys[SCHEDULE_STREAMS_MAX];   /* of each input, as in plan/partition.h */
 };

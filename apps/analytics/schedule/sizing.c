@@ -70,7 +70,7 @@ static uint32_t clamp(uint32_t count, uint64_t most)
 }
 
 /* The nearest size that the application can have. Workers of 557dabd know only the producer
- * identity of a single writer. */
+ * identity of a single writer; but they run no plan whose keys cannot move. */
 static struct size possible_size(const struct schedule *schedule, const struct profile *profile,
                                  struct size size)
 {
@@ -81,7 +81,8 @@ static struct size possible_size(const struct schedule *schedule, const struct p
         uint64_t most = min_u64(profile->open_shards, APPLICATION_TASKS_MAX);
         return (struct size){clamp(size.writers + size.readers, most), 0};
     }
-    bool is_by_key = profile->division == DIVISION_BY_KEY && schedule->yielded == 0;
+    bool is_by_key = profile->division == DIVISION_BY_KEY &&
+                     (schedule->yielded == 0 || profile->reach_ms == INT64_MAX);
     return (struct size){clamp(size.writers, is_by_key ? COMPUTE_TASKS_MAX : 1),
                          clamp(size.readers, min_u64(profile->open_shards, READ_TASKS_MAX))};
 }
@@ -168,7 +169,7 @@ static bool can_rebuild(const struct scheduled_app *app)
 {
     const struct checkpoint last = app_checkpoint(app);
     return app->profile.division != DIVISION_BY_KEY ||
-           last.time_ms - last.from_ms <= app->profile.reach_ms + REBUILD_SLACK_MS;
+           last.time_ms - last.from_ms - REBUILD_SLACK_MS <= app->profile.reach_ms;
 }
 
 struct layout sizing_layout(const struct schedule *schedule, struct scheduled_app *app,

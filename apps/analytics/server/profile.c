@@ -2,8 +2,10 @@
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/minmax.h"
+#include "base/trace.h"
+#include "lib/sql/plan/partition.h"
 
-enum { REFRESH_MS = 1000 };
+enum { REFRESH_MS = 1000, REBUILD_MS = 20 * MS_MINUTE };
 _Static_assert((int)PLAN_INPUTS_MAX == (int)SCHEDULE_STREAMS_MAX, "a profile has all inputs");
 
 /* *out_hours: the shortest retention of the inputs. */
@@ -56,4 +58,49 @@ void profile_refresh(const struct app_text *text, struct weir_client *client,
     if (count_shards(text, client, REFRESH_MS, &fresh, &hours, &error) == WEIR_OK) {
         *profile = fresh;
     }
+}
+
+static void set_writers(struct profile *profile, uint32_t writers)
+{
+    struct parallelism *p = &profile->parallelism;
+    profile->division = writers > 1 ? DIVISION_BY_KEY : DIVISION_READING;
+    profile->reach_ms = writers > 1 ? TIME_NEVER : 0;
+    if (writers > 1) {
+        uint32_t readers = p->tasks > p->compute ? p->tasks - p->compute : 1;
+        *p = (struct parallelism){readers + writers, writers};
+    }
+}
+
+enum weir_status profile_pin(const struct run *run, struct profile *profile,
+                             struct weir_error *error)
+{
+    const struct task_view *view = &run->runner->view;
+    const struct layout *layout = &view->app.layout;
+    if (run->text.is_by_shard || !plan_joins_table(run->text.plan)) {
+        return WEIR_OK;
+    }
+    bool is_divisible = profile->division == DIVISION_BY_KEY || layout_is_by_key(layout);
+    bool has_read = profile->begin == view->app.profile.begin && view->app.limit_ms != 0;
+    uint32_t wanted = is_divisible ? (uint32_t)max_u64(profile->parallelism.compute, 1) : 1;
+    const struct preparation p = {.client = run->runner->client,
+                                  .timeout_ms = RUN_CALL_MS,
+                                  .plan = run->text.plan,
+                                  .old = &run->text.body,
+                                  .now_ms = view->now_ms + REBUILD_MS};
+    struct weir_error why = {0};
+    enum weir_status status =
+        has_read && wanted != layout->writers ? definition_check_retained(&p, &why) : WEIR_OK;
+    if (status == WEIR_INVALID) {
+        trace(TRACE_WARNING, "sql", "%s: the number of compute tasks stays %u: %s",
+              run->runner->label, layout->writers, why.text);
+        wanted = layout->writers;
+    } else if (status != WEIR_OK) {
+        *error = why;
+        return error->status = status;
+    }
+    if (layout_is_by_key(layout)) {
+        memcpy(profile->keys, layout->keys, sizeof(profile->keys));
+    }
+    set_writers(profile, wanted);
+    return WEIR_OK;
 }

@@ -99,6 +99,12 @@ bool tenancy_reserve_tables(struct run *run);                            /* fals
 void tenancy_tend(struct run *run);
 void tenancy_end(struct run *run);
 
+/* If the text joins a table that changes, fixes the profile's number of writers: at the one that was
+ * asked for if the inputs can rebuild the state, and else at the present one. A failure changes
+ * nothing. */
+enum weir_status profile_pin(const struct run *run, struct profile *profile,
+                             struct weir_error *error);
+
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 
 /* Restores the checkpoint's snapshot, if it has one. False: run.error; a snapshot that is lost has

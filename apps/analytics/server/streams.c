@@ -50,6 +50,7 @@ static enum weir_status check_layout(struct server *server, const struct request
         struct plan_diff diff = {.before = definition_diff_side(&old.body, old.plan),
                                  .after = definition_diff_side(&text->body, text->plan)};
         bool keeps_writers =
+            profile.reach_ms == TIME_NEVER || /* profile_pin() decides */
             memcmp(&profile.parallelism, &old.body.parallelism, sizeof(profile.parallelism)) == 0 ||
             profile.parallelism.tasks == 0 ||
             profile.parallelism.compute == request->layout.writers;

@@ -121,6 +121,7 @@ static void refresh_profile(struct run *run, uint64_t now_ms)
         runner->news.status.millicores * 4 >= runner->task->server->scaling.split_millicores;
     if (runner->task->index == 0 && matters && now_ms - run->profiled_ms >= PROFILE_MS) {
         profile_refresh(&run->text, runner->client, &runner->news.profile);
+        (void)profile_pin(run, &runner->news.profile, &(struct weir_error){0});
         run->profiled_ms = clock_steady_ms();
     }
 }
@@ -156,6 +157,10 @@ static int64_t wanted_limit(const struct run *run)
     int64_t behind_ms = view->now_ms > next_ms ? view->now_ms - next_ms : 0;
     if (view->app.profile.division != DIVISION_BY_KEY && !layout_is_by_key(&view->app.layout)) {
         return next_ms + behind_ms + SCHEDULE_LEASE_MS;
+    }
+    if (view->app.limit_ms == 0 && view->app.profile.reach_ms == TIME_NEVER &&
+        !layout_is_by_key(&view->app.layout)) {
+        return 0; /* once it has read a record, it may be too late to divide it */
     }
     if (next_ms <= 1) { /* it does not know yet where its input begins */
         return 0;
@@ -300,7 +305,8 @@ static enum weir_status announce(struct run *run)
     struct runner *runner = run->runner;
     const struct profile *known = &runner->view.app.profile;
     struct profile profile;
-    if (profile_find(&run->text, runner->client, &profile, &run->error) != WEIR_OK) {
+    if (profile_find(&run->text, runner->client, &profile, &run->error) != WEIR_OK ||
+        profile_pin(run, &profile, &run->error) != WEIR_OK) {
         return run->error.status;
     }
     runner->news.profile = profile;

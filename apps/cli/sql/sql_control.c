@@ -15,6 +15,7 @@
 #include "apps/cli/sql/forecast.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 /* ---- definitions ---- */
 
@@ -216,6 +217,33 @@ static int set_start(struct program *program, struct definition_body *body)
     return place.from == WEIR_AT_TIMESTAMP ? EXIT_CODE_OK : read_time(program, &body->since_ms);
 }
 
+/* "auto", "8" or "6+2" */
+static int read_parallelism(struct program *program, const char *text, struct parallelism *out)
+{
+    char first[8];
+    const char *plus = strchr(text, '+');
+    uint64_t tasks = 0, compute = 0;
+    struct error ignored;
+    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(text, "+"), text);
+    bool is_valid = strcmp(text, "auto") == 0 ||
+                    (args_number(first, "TASKS", 1, plus ? READ_TASKS_MAX : APPLICATION_TASKS_MAX,
+                                 &tasks, &ignored) == STATUS_OK &&
+                     (!plus || args_number(plus + 1, "TASKS", 1, COMPUTE_TASKS_MAX, &compute,
+                                           &ignored) == STATUS_OK));
+    *out = (struct parallelism){(uint32_t)(tasks + compute), (uint32_t)compute};
+    return is_valid ? EXIT_CODE_OK
+                    : program_fail(
+                          program, WEIR_INVALID,
+                          "TASKS must be auto, 1 to %d, or READ+COMPUTE up to %d+%d, not '%.40s'",
+                          APPLICATION_TASKS_MAX, READ_TASKS_MAX, COMPUTE_TASKS_MAX, text);
+}
+
+static int set_tasks(struct program *program, struct definition_body *body)
+{
+    const char *text = args_given(&program->args, "--tasks", 0);
+    return text ? read_parallelism(program, text, &body->parallelism) : EXIT_CODE_OK;
+}
+
 /* Before tables are stored for an application that cannot be created. */
 static int check_name(struct program *program, const char *name)
 {
@@ -233,6 +261,7 @@ int sql_create(struct program *program, const char *name, const struct sql_sourc
     struct weir_error error = {0};
     struct definition_body fresh = {.begin = 1, .api = source->api};
     int exit_code = set_start(program, &fresh);
+    exit_code = exit_code == EXIT_CODE_OK ? set_tasks(program, &fresh) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK ? check_name(program, name) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK ? make_body(program, source, &fresh, &draft) : exit_code;
     if (exit_code != EXIT_CODE_OK) {
@@ -354,6 +383,9 @@ int run_sql_update(struct program *program, const char *const *words)
     if (exit_code == EXIT_CODE_OK && (program->from || body.sql.size == 0)) {
         body.begin++;
         exit_code = set_start(program, &body);
+        exit_code = exit_code == EXIT_CODE_OK ? set_tasks(program, &body) : exit_code;
+    } else if (exit_code == EXIT_CODE_OK && args_given(&program->args, "--tasks", 0)) {
+        exit_code = program_fail(program, WEIR_INVALID, "--tasks needs --from; else use sql scale");
     }
     if (exit_code == EXIT_CODE_OK) {
         const struct sql_source source = {.path = words[1], .code = buf_bytes(&code)};
@@ -373,21 +405,42 @@ int run_sql_update(struct program *program, const char *const *words)
                : exit_code;
 }
 
-/* "auto", "8" or "6+2" */
-static bool read_parallelism(const char *text, struct parallelism *out)
+/* The workers would keep the present tasks, too. This looks further ahead, and says why. */
+static int check_tables_survive(struct program *program, const struct weir_definitions *list,
+                                const struct definition_body *body, struct parallelism wanted)
 {
-    char first[8];
-    const char *plus = strchr(text, '+');
-    uint64_t tasks = 0, compute = 0;
-    struct error ignored;
-    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(text, "+"), text);
-    bool is_valid = strcmp(text, "auto") == 0 ||
-                    (args_number(first, "TASKS", 1, plus ? READ_TASKS_MAX : APPLICATION_TASKS_MAX,
-                                 &tasks, &ignored) == STATUS_OK &&
-                     (!plus || args_number(plus + 1, "TASKS", 1, COMPUTE_TASKS_MAX, &compute,
-                                           &ignored) == STATUS_OK));
-    *out = (struct parallelism){(uint32_t)(tasks + compute), (uint32_t)compute};
-    return is_valid;
+    enum { AHEAD_MS = 30 * MS_MINUTE };
+    const struct plan_given given = {
+        .is_lenient = true, .is_stored = true, .rules = definition_rules(body)};
+    struct preparation p = {.client = program->client,
+                            .timeout_ms = program->timeout_ms,
+                            .plan = plan_new(body->sql, &given, &(struct sql_errors){0}),
+                            .old = body};
+    struct application_status seen;
+    struct weir_error error = {0};
+    uint64_t keys[PLAN_INPUTS_MAX];
+    int64_t reach_ms = 0;
+    application_status(list, list->definitions, clock_unix_ms(), &seen);
+    uint32_t present = seen.report.task_count == 0 ? body->parallelism.compute : 0;
+    for (size_t i = 0; i < seen.report.task_count; i++) {
+        present += seen.report.tasks[i].stage == STAGE_COMPUTE;
+    }
+    present = present > 0 ? present : 1;
+    bool moves = present != max_u64(wanted.compute, 1) && p.plan &&
+                 definition_find_keys(body, p.plan, 0, keys, &reach_ms) && reach_ms == TIME_NEVER;
+    int exit_code = moves ? read_time(program, &p.now_ms) : EXIT_CODE_OK;
+    p.now_ms += AHEAD_MS;
+    if (moves && exit_code == EXIT_CODE_OK && definition_check_retained(&p, &error) != WEIR_OK) {
+        exit_code =
+            error.status != WEIR_INVALID
+                ? program_error(program, &error)
+                : program_fail(
+                      program, WEIR_INVALID,
+                      "other compute tasks would rebuild the join with a table, but %s: keep their number with READ+%u, or drop all state with update --from --tasks",
+                      error.text, present);
+    }
+    plan_free(p.plan);
+    return exit_code;
 }
 
 int run_sql_scale(struct program *program, const char *const *words)
@@ -397,12 +450,11 @@ int run_sql_scale(struct program *program, const char *const *words)
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
     struct parallelism wanted;
-    if (!read_parallelism(words[1], &wanted)) {
-        return program_fail(program, WEIR_INVALID,
-                            "TASKS must be auto, 1 to %d, or READ+COMPUTE up to %d+%d, not '%.40s'",
-                            APPLICATION_TASKS_MAX, READ_TASKS_MAX, COMPUTE_TASKS_MAX, words[1]);
-    }
-    int exit_code = sql_get_body(program, words[0], &old, &arena, &body);
+    int exit_code = read_parallelism(program, words[1], &wanted);
+    exit_code = exit_code == EXIT_CODE_OK ? sql_get_body(program, words[0], &old, &arena, &body)
+                                          : exit_code;
+    exit_code =
+        exit_code == EXIT_CODE_OK ? check_tables_survive(program, old, &body, wanted) : exit_code;
     if (exit_code == EXIT_CODE_OK && memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0) {
         body.parallelism = wanted;
         exit_code = check_windows_survive(program, old->definitions, &body);

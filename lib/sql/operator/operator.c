@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/temporal.h"
 
 void flow_fail(struct flow *flow, const char *format, ...)
 {
@@ -158,6 +159,7 @@ struct project {
     struct op op;
     struct expression *const *columns;
     size_t count;
+    size_t completed; /* see project_completes_key(); 0: none */
     bool retimed;
     int64_t last;    /* time that was set */
     int64_t last_in; /* of the row that set it */
@@ -235,7 +237,13 @@ static bool project_partition(const struct op *op, const bool *const in[2], bool
         out[i] = partition_source(project->columns[i], in[0]) >=
                  (i == COLUMN_KEY ? COLUMN_KEY : COLUMN_FIRST);
     }
+    out[project->count - 1] |= project->completed != 0 && in[0][project->completed];
     return true;
+}
+
+void project_completes_key(struct op *op, size_t column)
+{
+    CONTAINER_OF(op, struct project, op)->completed = column;
 }
 
 static void retimed_persist(struct op *op, struct archive *archive)

@@ -243,6 +243,29 @@ static void temporal_rows(struct op *op, unsigned side, const struct rows *given
     }
 }
 
+static bool temporal_partition(const struct op *op, const bool *const in[2], bool *out)
+{
+    const struct temporal_options *o = &((const struct temporal *)op)->options;
+    const struct join_side *stream = &o->sides[TEMPORAL_STREAM], *table = &o->sides[TEMPORAL_TABLE];
+    bool is_keyed = false;
+    if (COLUMN_FIRST + stream->width + table->width > PARTITION_COLUMNS) {
+        return false;
+    }
+    for (size_t i = 0; i < o->key_count; i++) {
+        size_t key = partition_source(table->keys[i], in[TEMPORAL_TABLE]);
+        if (key >= COLUMN_FIRST &&
+            partition_source(stream->keys[i], in[TEMPORAL_STREAM]) >= COLUMN_FIRST) {
+            out[COLUMN_FIRST + stream->width + key] = !stream->keeps;
+            is_keyed = true;
+        }
+    }
+    for (size_t i = COLUMN_FIRST; i < stream->width; i++) {
+        out[COLUMN_FIRST + i] = in[TEMPORAL_STREAM][i];
+    }
+    out[COLUMN_KEY] = in[TEMPORAL_STREAM][COLUMN_KEY];
+    return is_keyed;
+}
+
 static void temporal_persist(struct op *op, struct archive *archive)
 {
     struct temporal *t = CONTAINER_OF(op, struct temporal, op);
@@ -298,6 +321,7 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
                                               .time = temporal_time,
                                               .next_time = temporal_next,
                                               .since = since_the_start,
+                                              .partition = temporal_partition,
                                               .persist = temporal_persist,
                                               .describe = temporal_describe,
                                               .recode = temporal_recode,
@@ -317,4 +341,9 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
     t->horizon = t->joined = t->next_expiry = INT64_MIN;
     t->out = batch_new(arena, COLUMN_FIRST + options->sides[TEMPORAL_STREAM].width + table->width);
     return t->out ? &t->op : NULL;
+}
+
+bool operator_is_temporal(const struct op *op)
+{
+    return op->kind->rows == temporal_rows;
 }

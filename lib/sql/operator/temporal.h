@@ -22,3 +22,8 @@ struct temporal_options {
 /* Emits at most one row for each of the stream, at once, with the columns of join_new(). The options
  * are copied; what they point to is borrowed. */
 struct op *temporal_new(struct arena *arena, const struct temporal_options *options);
+bool operator_is_temporal(const struct op *op);
+
+/* Says of a projection of a table's rows that its last column is their key: `column`, unless that is
+ * NULL. Rows where it is go to all tasks (plan/partition.h), so both count as one value. */
+void project_completes_key(struct op *op, size_t column);

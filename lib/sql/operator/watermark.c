@@ -100,6 +100,10 @@ static bool is_running(const struct watermark *w)
 static void note_time(struct watermark *w, struct source *source, int64_t time)
 {
     struct flow *flow = w->op.flow;
+    bool is_first = source->latest == INT64_MIN && !source->side.is_table && !is_running(w);
+    for (size_t i = 0; is_first && i < w->count; i++) {
+        w->sources[i].last_arrival = w->now;
+    }
     if (time > source->latest) {
         source->latest = time;
         source->latest_arrival = w->now;
@@ -227,9 +231,6 @@ static void hold_row(struct watermark *w, unsigned side, const struct batch *bat
 {
     struct source *source = &w->sources[side];
     struct encoder *value = reorder_begin(&w->reorder, time);
-    for (size_t i = 0; w->reorder.arrivals == 0 && i < w->count; i++) {
-        w->sources[i].last_arrival = w->now;
-    }
     integer_encode(value, side);
     row_encode(value, source->side.types, batch, row);
     reorder_add(&w->reorder, time, w->now, false);
@@ -499,8 +500,11 @@ void watermark_observe(struct op *op, unsigned side, int64_t arrival, int64_t ti
 {
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
     watermark_time(op, arrival);
+    w->sources[side].last_arrival = w->now;
     note_time(w, &w->sources[side], time);
-    release_rows(w, watermark_now(w));
+    if (is_running(w)) {
+        release_rows(w, watermark_now(w));
+    }
 }
 
 struct op *watermark_connect(struct arena *arena, struct op *const *operators, size_t count)

@@ -1,4 +1,5 @@
 /* Tables that change: relations in which a row replaces the earlier one of its key. */
+#include "lib/sql/operator/temporal.h"
 #include "lib/sql/plan/query.h"
 
 /* ---- PRIMARY KEY ---- */
@@ -42,6 +43,7 @@ static bool fall_back_on_partition_key(struct planner *planner, const struct nod
     if (!relation_extend(planner, rows, &item)) {
         return false;
     }
+    project_completes_key(rows->feed, rows->columns[at].index);
     rows->count--;
     rows->columns[at].index = rows->columns[rows->count].index;
     rows->columns[at].type = rows->columns[rows->count].type;

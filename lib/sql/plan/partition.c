@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/operator/temporal.h"
 
 enum { MARKS = PARTITION_COLUMNS, KEY_COLUMNS_MAX = 64, OPERATORS_MAX = 256 };
 
@@ -62,7 +63,8 @@ static void pass_marks(struct op *reader, unsigned side, void *context)
     const struct watermark_side *through = watermark_side_at(reader, side);
     struct marks *marks = &walk->marks[through ? through->next->number : reader->number];
     side = through ? 0 : side;
-    walk->mixes_clocks |= reader->follows_watermark != walk->giver->follows_watermark;
+    bool is_table = operator_is_temporal(reader) && side == TEMPORAL_TABLE;
+    walk->mixes_clocks |= !is_table && reader->follows_watermark != walk->giver->follows_watermark;
     for (size_t i = 0; i < MARKS; i++) {
         marks->sides[side][i] = walk->out[i] && (marks->sides[side][i] || !marks->is_fed[side]);
     }
@@ -138,14 +140,39 @@ static bool find_partners(struct walk *walk, const struct record_column *first)
     return columns[1] != SIZE_MAX;
 }
 
+bool plan_joins_table(const struct plan *plan)
+{
+    bool joins = false;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        joins |= operator_is_temporal(plan->operators[i]);
+    }
+    return joins;
+}
+
+bool plan_broadcasts_nulls(const struct plan *plan, size_t input)
+{
+    return plan->inputs[input].format.has_tombstones;
+}
+
+/* Rows that all tasks get may reach nothing but the tables of joins. */
+static bool would_repeat_rows(const struct plan *plan, size_t input)
+{
+    bool has_other_use = !plan->inputs[input].is_table;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        has_other_use |= plan->outputs[i].stream == plan->inputs[input].stream;
+    }
+    return has_other_use && plan_broadcasts_nulls(plan, input);
+}
+
 /* Other kinds of event time, and a watermark with IDLE, cannot be rebuilt for some keys from recent
- * input. */
-static bool has_shared_time(const struct op *op)
+ * input. With a table, all input is read again anyway. */
+static bool has_shared_time(const struct op *op, bool joins_table)
 {
     if (!watermark_side_at(op, 0)) {
-        return (!op->own_time || op->follows_watermark) && !op->sets_time && !op->is_open_ended;
+        return (!op->own_time || op->follows_watermark) && !op->sets_time &&
+               (!op->is_open_ended || operator_is_temporal(op));
     }
-    for (unsigned i = 0; watermark_side_at(op, i); i++) {
+    for (unsigned i = 0; !joins_table && watermark_side_at(op, i); i++) {
         if (watermark_side_at(op, i)->idle_ms > 0) {
             return false;
         }
@@ -157,10 +184,14 @@ static bool has_shared_time(const struct op *op)
 static bool can_be_divided(struct plan *plan)
 {
     bool can = plan->input_count > 0 && plan->operator_count <= OPERATORS_MAX;
+    bool joins_table = plan_joins_table(plan);
+    for (size_t i = 0; i < plan->input_count; i++) {
+        can &= !would_repeat_rows(plan, i);
+    }
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op *op = plan->operators[i];
         op->number = i;
-        can &= has_shared_time(op) && op->width <= MARKS;
+        can &= has_shared_time(op, joins_table) && op->width <= MARKS;
     }
     for (size_t i = 0; i < plan->stream_count; i++) {
         can &= plan->streams[i].kind != STREAM_ERRORS || !plan->streams[i].is_read;
@@ -192,22 +223,17 @@ bool plan_find_partition(struct plan *plan, uint64_t out_keys[PLAN_INPUTS_MAX])
     return out_keys[0] != 0;
 }
 
-static void find_watermark(struct op *reader, unsigned side, void *context)
-{
-    if (watermark_side_at(reader, side)) {
-        *(struct event_path *)context = (struct event_path){.watermark = reader, .side = side};
-    }
-}
-
-/* As input.c connects them: directly, or through a projection and a stream. */
+/* As input.c connects them: directly, or through projections that each feed a stream. */
 static void find_path(struct op *reader, unsigned side, void *context)
 {
     struct event_path *path = context;
-    struct op *next = reader->next;
-    find_watermark(reader, side, path);
-    if (!path->watermark && next) {
-        operator_each_edge(next, find_watermark, path);
-        path->computed = path->watermark ? reader : NULL;
+    if (watermark_side_at(reader, side)) {
+        path->watermark = reader;
+        path->side = side;
+    } else if (!path->watermark && reader->next && path->count < EVENT_PATH_MAX) {
+        path->projections[path->count++] = reader;
+        operator_each_edge(reader->next, find_path, path);
+        path->count -= !path->watermark;
     }
 }
 

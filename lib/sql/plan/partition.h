@@ -12,10 +12,19 @@
  * one type. False: there are none, or memory is short. */
 bool plan_find_partition(struct plan *plan, uint64_t out_keys[PLAN_INPUTS_MAX]);
 
+/* Whether it joins a table that changes. Then only all of its input rebuilds its state. */
+bool plan_joins_table(const struct plan *plan);
+/* Whether the input's rows must go to all tasks if their column is NULL: a table then takes its key
+ * from the record's partition key. */
+bool plan_broadcasts_nulls(const struct plan *plan, size_t input);
+
+enum { EVENT_PATH_MAX = 3 }; /* computed columns, ksqlDB's TIMESTAMP, the arrival time */
+
 /* The way of an input's rows to the watermark. */
 struct event_path {
     struct op *watermark; /* NULL: there is none */
     unsigned side;
-    struct op *computed; /* the projection that adds its computed columns; NULL: it has none */
+    struct op *projections[EVENT_PATH_MAX]; /* that add columns on the way, in their order */
+    size_t count;
 };
 struct event_path plan_event_path(const struct plan *plan, size_t input);

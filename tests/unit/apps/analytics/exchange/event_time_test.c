@@ -15,6 +15,9 @@ enum { WRITERS = 3, KEYS = 8, RECORDS = 4000 };
 #define SECONDS(n) "INTERVAL '" #n "' SECOND"
 #define TUMBLE     "k, SUM(n) FROM a GROUP BY k, TUMBLE(t, " SECONDS(2) ")"
 #define JOINED     " JOIN b ON a.k = b.k AND b.t BETWEEN a.t - " SECONDS(1) " AND a.t + " SECONDS(2)
+#define RATES \
+    "CREATE TABLE r (k INT PRIMARY KEY, n INT, t TIMESTAMP(3), WATERMARK FOR t AS t IDLE INTERVAL '0.3' SECOND);"
+#define AS_OF(time) " JOIN r FOR SYSTEM_TIME AS OF " time " ON s.k = r.k"
 
 struct result {
     uint32_t sums[KEYS], rows, errors;
@@ -29,9 +32,9 @@ static struct plan *plan_of(const char *idle, const char *query)
         code, sizeof(code),
         "CREATE TABLE a (k INT, n INT, t TIMESTAMP(3), WATERMARK FOR t AS t - INTERVAL '1' SECOND %s) WITH ('stream' = 'a');"
         "CREATE TABLE b (n INT, k INT, e BIGINT, q AS 9 / n, t AS TO_TIMESTAMP_LTZ(e, 3), WATERMARK FOR t AS t) WITH ('stream' = 'b');"
-        "CREATE STREAM o (k INT, v BIGINT); INSERT INTO o SELECT %s;"
+        "%s CREATE STREAM o (k INT, v BIGINT); INSERT INTO o SELECT %s;"
         "CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON KEY (k);",
-        idle, query);
+        idle, strstr(query, " r ") ? RATES : "", query);
     struct plan *plan = plan_new(bytes_of_string(code), &(struct plan_given){0}, &errors);
     if (!plan) {
         fail_msg("%s: %s", query, errors.list[0].text);
@@ -96,17 +99,17 @@ static void send_records(struct sender *sender, size_t inputs)
     assert_true(sender_flush(sender, END_MS));
 }
 
-static struct result run(const char *query, uint32_t count)
+static struct result run(const char *idle, const char *query, uint32_t count)
 {
     struct result result = {0};
     struct writer writers[WRITERS];
-    struct plan *plan = plan_of("", query);
+    struct plan *plan = plan_of(idle, query);
     uint64_t keys[PLAN_INPUTS_MAX];
     if (!plan_find_partition(plan, keys)) {
         fail_msg("%s is not divided", query);
     }
     for (struct writer *w = writers; w < writers + count; w++) {
-        *w = (struct writer){plan_of("", query), .lane = {.plan = plan, .time_ms = 1}, &result};
+        *w = (struct writer){plan_of(idle, query), .lane = {.plan = plan, .time_ms = 1}, &result};
         w->task = task_new(w->plan, &(struct task_limits){0}, on_rows, w);
     }
     struct sender *sender = sender_new(
@@ -137,10 +140,29 @@ TEST(several_writers_give_the_rows_and_errors_of_one)
         "a.k, b.n FROM a LEFT" JOINED,
     };
     for (size_t i = 0; i < sizeof(queries) / sizeof(queries[0]); i++) {
-        const struct result one = run(queries[i], 1), several = run(queries[i], WRITERS);
+        const struct result one = run("", queries[i], 1), several = run("", queries[i], WRITERS);
         if (one.rows < 200 || one.errors < 200 || memcmp(&one, &several, sizeof(one)) != 0) {
             fail_msg("%s: %u rows and %u errors; one task has %u and %u", queries[i], several.rows,
                      several.errors, one.rows, one.errors);
+        }
+    }
+}
+
+/* Errors differ: a writer reports a late version only if it has joined a later row itself. */
+TEST(several_writers_join_a_table_as_one_does)
+{
+    static const char *const queries[] = {
+        "s.k, r.n FROM a s LEFT" AS_OF("s.t"),
+        "r.k, r.n FROM b s" AS_OF("s.t"),
+        "s.k, r.n FROM a s" AS_OF("PROCTIME()"),
+        "s.k, SUM(r.n) FROM b s" AS_OF("s.t") " GROUP BY s.k, TUMBLE(s.t, " SECONDS(2) ")",
+        "s.k, SUM(r.n) FROM a s" AS_OF("PROCTIME()") " GROUP BY s.k, TUMBLE(s.t, " SECONDS(2) ")",
+    };
+    for (size_t i = 0; i < 2 * sizeof(queries) / sizeof(queries[0]); i++) {
+        const char *idle = i % 2 ? "IDLE INTERVAL '0.4' SECOND" : "", *query = queries[i / 2];
+        const struct result one = run(idle, query, 1), several = run(idle, query, WRITERS);
+        if (one.rows < 200 || memcmp(one.sums, several.sums, sizeof(one.sums)) != 0) {
+            fail_msg("%s %s: %u rows; one task has %u", query, idle, several.rows, one.rows);
         }
     }
 }
@@ -151,6 +173,8 @@ TEST(state_that_recent_input_cannot_rebuild_is_not_divided)
         {"IDLE " SECONDS(9), TUMBLE},
         {"", "k, SUM(n) FROM a GROUP BY k, SESSION(t, " SECONDS(2) ")"},
         {"", "k, SUM(n) OVER (PARTITION BY k ORDER BY t) FROM a"},
+        {"", "r.k, s.n FROM a s LEFT" AS_OF("s.t")},
+        {"", "s.n, r.n FROM a s" AS_OF("s.t")},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct plan *plan = plan_of(cases[i][0], cases[i][1]);
