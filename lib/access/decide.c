@@ -284,34 +284,41 @@ static enum access_verdict decide_need(const struct check *c)
                                                      : decide(c, &request);
 }
 
-/* A Deny on a Firehose stream also holds for the same change of the stream that stores its records. */
-static enum access_verdict decide_as_firehose(const struct check *c)
+/* A Firehose stream owns the stream "firehose.NAME", and a mapping the delivery "mapping.UUID". */
+static bool has_owner(const struct access_resource *r)
+{
+    static const char mapping[] = "mapping.";
+    return r->kind == ARN_STREAM ? r->stream != NULL && r->stream->for_firehose
+                                 : r->kind == ARN_DELIVERY && r->name != NULL &&
+                                       strncmp(r->name, mapping, strlen(mapping)) == 0;
+}
+
+/* A Deny on the owner also holds for the same operation on what it owns. */
+static enum access_verdict decide_as_owner(const struct check *c)
 {
     static const struct {
-        const char *kinesis, *firehose;
+        const char *own, *of_owner;
     } actions[] = {{"kinesis:PutRecord", "firehose:PutRecord"},
                    {"kinesis:PutRecords", "firehose:PutRecordBatch"},
                    {"kinesis:DeleteStream", "firehose:DeleteDeliveryStream"},
                    {"kinesis:StartStreamEncryption", "firehose:StartDeliveryStreamEncryption"},
-                   {"kinesis:StopStreamEncryption", "firehose:StopDeliveryStreamEncryption"}};
+                   {"kinesis:StopStreamEncryption", "firehose:StopDeliveryStreamEncryption"},
+                   {"firehose:DescribeDeliveryStream", "lambda:GetEventSourceMapping"},
+                   {"firehose:UpdateDestination", "lambda:UpdateEventSourceMapping"},
+                   {"firehose:DeleteDeliveryStream", "lambda:DeleteEventSourceMapping"}};
     const char *name = strchr(c->resource->name, '.');
+    enum arn_kind kind = c->resource->kind == ARN_STREAM ? ARN_DELIVERY : ARN_MAPPING;
     for (size_t i = 0; name != NULL && i < sizeof(actions) / sizeof(actions[0]); i++) {
-        if (strcmp(c->need->action, actions[i].kinesis) == 0) {
+        if (strcmp(c->need->action, actions[i].own) == 0) {
             char arn[ARN_BYTES];
-            const struct need need = {actions[i].firehose, c->need->role, ARN_DELIVERY,
-                                      NEED_NOT_DENIED};
-            struct check delivery = *c;
-            delivery.need = &need;
-            delivery.arn = arn_format(scope_of(c->caller), ARN_DELIVERY, name + 1, arn);
-            return decide_need(&delivery);
+            const struct need need = {actions[i].of_owner, c->need->role, kind, NEED_NOT_DENIED};
+            struct check owner = *c;
+            owner.need = &need;
+            owner.arn = arn_format(scope_of(c->caller), kind, name + 1, arn);
+            return decide_need(&owner);
         }
     }
     return ACCESS_ALLOWED;
-}
-
-static bool is_of_firehose(const struct access_resource *r)
-{
-    return r->kind == ARN_STREAM && r->stream != NULL && r->stream->for_firehose;
 }
 
 static bool is_hidden(const struct access_resource *r)
@@ -334,8 +341,8 @@ static enum access_verdict decide_rule(struct check c, enum access_rule rule, en
     for (c.need = access_rules[rule].needs; c.need->action != NULL; c.need++) {
         if (c.need->role == role && c.need->kind == c.resource->kind) {
             verdict = decide_need(&c);
-            if (verdict == ACCESS_ALLOWED && is_of_firehose(c.resource)) {
-                verdict = decide_as_firehose(&c);
+            if (verdict == ACCESS_ALLOWED && has_owner(c.resource)) {
+                verdict = decide_as_owner(&c);
             }
             if (verdict != ACCESS_ALLOWED) {
                 return verdict;

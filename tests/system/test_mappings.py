@@ -5,7 +5,7 @@ import pathlib
 
 import pytest
 from botocore.exceptions import ClientError
-from harness import ACCOUNT, error_of, unique, wait_until
+from harness import ACCOUNT, error_of, policy, unique, wait_until
 from tools import PREFIXES, tool
 
 pytestmark = pytest.mark.cluster(deliveries=1, controllers=1)
@@ -58,6 +58,15 @@ def test_a_stream_is_filtered_and_batched(admin, api, stream, subscriber):
     assert api.update_event_source_mapping(UUID=made["UUID"], FunctionName="app-new", Enabled=True)["State"] == "Enabled"
     expect_batches(subscriber, "app-new", [records[1]], [records[3]])
     assert not batches(subscriber, "app-old")
+
+
+@pytest.mark.main
+def test_a_deny_holds_for_the_delivery_of_a_mapping(admin, api, stream):
+    name = "mapping." + api.create_event_source_mapping(EventSourceArn=stream, FunctionName="app-own", StartingPosition="LATEST")["UUID"]
+    user = admin.user(policy("*"), policy(["lambda:Update*", "lambda:Delete*"], effect="Deny"))
+    for command in "pause", "delete":
+        assert "EventSourceMapping" in user.run("weirctl", "delivery", command, name, check=False).stderr
+    assert user.json("weirctl", "delivery", "describe", name)["state"] != "paused"
 
 
 def test_latest_is_the_time_of_creation(admin, api, stream, subscriber):
