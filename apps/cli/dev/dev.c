@@ -74,8 +74,11 @@ static enum status check_forward(struct dev *dev)
     static const char scheme[] = "http://";
     const char *url = dev->options->forward;
     dev->region = variable_or("AWS_REGION", variable_or("AWS_DEFAULT_REGION", "us-east-1"));
-    dev->access_key = url == NULL ? "test" : variable_or("AWS_ACCESS_KEY_ID", "test");
-    dev->secret_key = url == NULL ? "test" : variable_or("AWS_SECRET_ACCESS_KEY", "test");
+    /* Anybody who reaches the port can use the target, so it never gets a key of AWS itself. */
+    const char *key = variable_or("AWS_ACCESS_KEY_ID", "test");
+    bool is_ignored = url == NULL || strncmp(key, "AKIA", 4) == 0 || strncmp(key, "ASIA", 4) == 0;
+    dev->access_key = is_ignored ? "test" : key;
+    dev->secret_key = is_ignored ? "test" : variable_or("AWS_SECRET_ACCESS_KEY", "test");
     if (url == NULL) {
         return STATUS_OK;
     }
