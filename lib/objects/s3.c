@@ -16,6 +16,7 @@
 #include "lib/objects/document.h"
 #include "lib/objects/exchange.h"
 #include "lib/objects/md5.h"
+#include "lib/objects/s3_errors.h"
 
 enum {
     HOST_BYTES = 512,
@@ -162,31 +163,6 @@ static bool lacks_key(const struct request *r)
     return r->x.code == 404 && strcmp(element_text(r->xml, "Code"), "NoSuchKey") == 0;
 }
 
-/* Of an error code with the HTTP status 400. */
-static enum status status_of_bad_request(const char *code)
-{
-    static const struct {
-        const char *code;
-        enum status status;
-    } known[] = {{"InvalidBucketName", STATUS_VALIDATION},
-                 {"InvalidObjectName", STATUS_VALIDATION},
-                 {"InvalidURI", STATUS_VALIDATION},
-                 {"KeyTooLongError", STATUS_VALIDATION},
-                 {"XMinioInvalidObjectName", STATUS_VALIDATION},
-                 {"XMinioInvalidResourceName", STATUS_VALIDATION},
-                 {"BadDigest", STATUS_IO},
-                 {"InvalidDigest", STATUS_IO},
-                 {"IncompleteBody", STATUS_IO},
-                 {"RequestTimeout", STATUS_IO},
-                 {"NoSuchUpload", STATUS_IO}};
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-        if (strcmp(code, known[i].code) == 0) {
-            return known[i].status;
-        }
-    }
-    return STATUS_INVALID;
-}
-
 /* A store may begin its response with 200 before it knows whether the request succeeds. */
 static enum status read_response(CURL *curl, struct request *r, struct error *error)
 {
@@ -222,7 +198,7 @@ static enum status read_response(CURL *curl, struct request *r, struct error *er
     }
     enum status status = code == 401 || code == 403                 ? STATUS_DENIED
                          : is_success || code == 429 || code >= 500 ? STATUS_UNAVAILABLE
-                                                                    : status_of_bad_request(why);
+                                                                    : s3_status_of_bad_request(why);
     return error_set(error, status, "%s returned %ld %s %s", url, code, why, text);
 }
 
