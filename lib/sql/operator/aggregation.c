@@ -1,5 +1,7 @@
 #include "lib/sql/operator/aggregation.h"
 
+#include <math.h>
+
 bool aggregation_init(struct aggregation *g, struct op *op, struct arena *arena,
                       const struct terms *terms, const struct aggregate *aggregates, size_t count)
 {
@@ -30,6 +32,7 @@ void aggregation_release(struct aggregation *g)
 
 void aggregation_run(struct aggregation *g, const struct rows *rows)
 {
+    g->batch = rows->batch;
     expressions_run(g->terms->list, g->terms->count, rows, g->term_values);
     for (size_t i = 0; i < g->count; i++) {
         struct expression *argument = g->aggregates[i].argument;
@@ -134,6 +137,43 @@ void group_delete(struct aggregation *g, struct map *map, struct bytes key)
 }
 
 /* ---- rows ---- */
+
+/* A sum that has overflowed already takes every row, since it may come back. */
+static bool overflows(const struct aggregate *a, const struct state *state, union cell cell)
+{
+    int64_t sum;
+    if (type_is_double(a->argument->type)) {
+        return isfinite(state->value.number) && !isfinite(state->value.number + cell.number);
+    }
+    return __builtin_add_overflow(state->value.integer, cell.integer, &sum) &&
+           a->kind == AGGREGATE_SUM && state->rest == 0;
+}
+
+const struct expression *group_overflow(const struct aggregation *g, const struct group *group,
+                                        size_t row)
+{
+    for (size_t i = 0; i < g->count; i++) {
+        const struct aggregate *a = &g->aggregates[i];
+        if ((a->kind == AGGREGATE_SUM || a->kind == AGGREGATE_AVG) && !a->distinct &&
+            !g->arguments[i]->nulls[row] &&
+            overflows(a, &group->states[i], g->arguments[i]->cells[row]) &&
+            g->op->flow->rules >= SQL_RULES_2) {
+            return a->argument;
+        }
+    }
+    return NULL;
+}
+
+bool group_admits(const struct aggregation *g, const struct group *group, size_t row)
+{
+    const struct expression *where = group_overflow(g, group, row);
+    if (where) {
+        const struct flow_fault fault = {
+            .at = g->op, .where = where, .fault = FAULT_OVERFLOW, .batch = g->batch, .row = row};
+        g->op->flow->fault(g->op->flow->context, &fault);
+    }
+    return !where;
+}
 
 void group_add(struct aggregation *g, const struct group *group, size_t row, struct arena *texts)
 {

@@ -31,6 +31,7 @@ struct aggregation {
     /* If set, values of COUNT(DISTINCT x) wait here once `members` has outgrown its hash table. */
     struct deferred *deferred;
     int64_t next_id;
+    const struct batch *batch;                      /* of the present rows */
     const struct column **term_values, **arguments; /* of the present rows */
     struct group group; /* the present one, where groups are kept in maps; its text is borrowed */
     struct batch *out;  /* [time, key, terms…, aggregates…] */
@@ -66,6 +67,11 @@ void group_delete(struct aggregation *g, struct map *map, struct bytes key);
 /* ---- any group ---- */
 
 void group_encode(const struct aggregation *g, const struct group *group, struct encoder *out);
+/* The argument with which the row would make a sum overflow; NULL: none. Such a row is left out. */
+const struct expression *group_overflow(const struct aggregation *g, const struct group *group,
+                                        size_t row);
+/* False: there is one, and the row has been reported. */
+bool group_admits(const struct aggregation *g, const struct group *group, size_t row);
 /* Text that a state keeps is copied to `texts`; NULL: it stays borrowed. */
 void group_add(struct aggregation *g, const struct group *group, size_t row, struct arena *texts);
 void group_retract(struct aggregation *g, const struct group *group, size_t row);

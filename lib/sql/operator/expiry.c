@@ -1,6 +1,7 @@
 #include "lib/sql/operator/expiry.h"
 
 #include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/retraction.h"
 
 /* Its map and spool are not among the operator's, which snapshots of format 1 consist of. */
 void expiry_init(struct expiry *expiry, struct op *op)
@@ -27,6 +28,16 @@ bool operator_set_ttl(struct op *op, unsigned side, int64_t ttl_ms)
         }
     }
     return is_set;
+}
+
+bool operator_renews(const struct op *op)
+{
+    for (; op; op = op->next) {
+        if (op->expiries && op->expiries->ttl_ms > 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* These two are about the key in `written`. */

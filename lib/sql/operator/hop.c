@@ -6,6 +6,8 @@
  *
  * Under SQL_RULES_1 each window has members of its own, and each row is added to each of its windows.
  * The windows that are open when the rules change keep that form. */
+#include <math.h>
+
 #include "lib/sql/operator/overlap.h"
 #include "lib/sql/operator/standard.h"
 
@@ -106,12 +108,17 @@ static bool shares_members(const struct hop *hop, int64_t end)
            end > hop->unshared_end;
 }
 
-/* The map's key is completed with the row's. */
-static void add_to_group(struct hop *hop, struct map *map, int64_t end, size_t row)
+/* The map's key is completed with the row's. False: it overflows a sum, and is left out. */
+static bool add_to_group(struct hop *hop, struct map *map, int64_t end, size_t row,
+                         bool is_reported)
 {
     struct aggregation *g = &hop->aggregation;
     aggregation_key(g, &map->key, row);
     (void)group_load(g, map, row);
+    if (is_reported ? group_overflow(g, &g->group, row) != NULL
+                    : !group_admits(g, &g->group, row)) {
+        return false;
+    }
     if (shares_members(hop, end)) {
         g->group.mark = SHARES_MEMBERS;
         overlap_add_unshared(&hop->overlap, row);
@@ -119,6 +126,22 @@ static void add_to_group(struct hop *hop, struct map *map, int64_t end, size_t r
         group_add(g, &g->group, row, NULL);
     }
     group_store(g, map);
+    return true;
+}
+
+/* Such a row bypasses the pane, so that each window can refuse it. */
+static bool has_huge_summand(const struct aggregation *g, size_t row)
+{
+    bool is_huge = false;
+    for (size_t i = 0; i < g->count; i++) {
+        const struct aggregate *a = &g->aggregates[i];
+        if (a->kind == AGGREGATE_SUM && !g->arguments[i]->nulls[row]) {
+            union cell x = g->arguments[i]->cells[row];
+            is_huge |= type_is_double(a->argument->type) ? fabs(x.number) > 1e300
+                                                         : fabs((double)x.integer) > 1e17;
+        }
+    }
+    return is_huge && g->op->flow->rules >= SQL_RULES_2;
 }
 
 /* To the pane's windows up to `last_end`, which are all of them unless it is a straggler. */
@@ -127,15 +150,18 @@ static void add_row(struct hop *hop, size_t row, int64_t last_end)
     if (shares_members(hop, last_end)) {
         overlap_add(&hop->overlap, row, last_end);
     }
-    if (last_end == hop->last_end &&
-        (!hop->aggregation.has_members || shares_members(hop, hop->first_end))) {
+    if (has_huge_summand(&hop->aggregation, row)) {
+        close_pane(hop);
+    } else if (last_end == hop->last_end &&
+               (!hop->aggregation.has_members || shares_members(hop, hop->first_end))) {
         (void)map_key(&hop->pane);
-        add_to_group(hop, &hop->pane, last_end, row);
+        (void)add_to_group(hop, &hop->pane, last_end, row, false);
         return;
     }
+    bool is_reported = false;
     for (int64_t end = hop->first_end; end <= last_end; end += hop->window.slide_ms) {
         key_encode_integer(map_key(&hop->windows), end);
-        add_to_group(hop, &hop->windows, end, row);
+        is_reported |= !add_to_group(hop, &hop->windows, end, row, is_reported);
     }
 }
 

@@ -1,11 +1,13 @@
 /* Hands rows to an operator, in groups whose expressions stay within a budget (struct budget). */
 #include "base/minmax.h"
 #include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/retraction.h"
 
 enum {
     FLOW_TEXT_MIB_MAX = 256,
     TEXT_UNIT = 64 * 1024, /* more than an arena keeps when it is reused */
     HOST_STEPS = 4096,
+    RETRACTION_MARK = 0x7e, /* in op.types: the length of the BOOLEAN that marks retractions */
 };
 
 /* 0, 1, 2, …: all rows of a batch. */
@@ -20,6 +22,31 @@ static const uint16_t *all_rows(void)
     return all;
 }
 
+void operator_mark_retractions(struct arena *arena, struct op *op, size_t column)
+{
+    struct type *types = arena_take(arena, op->width * sizeof(*types));
+    if (types && op->types && column > 0 && column < op->width) {
+        memcpy(types, op->types, op->width * sizeof(*types));
+        types[column].length = RETRACTION_MARK;
+        op->types = types;
+    }
+}
+
+static bool was_reported(const struct flow_fault *fault)
+{
+    const struct op *op = fault->at;
+    if (op->flow->rules < SQL_RULES_2 || fault->fault == FAULT_MEMORY || !op->types ||
+        op->width != fault->batch->width) {
+        return false;
+    }
+    for (size_t i = COLUMN_FIRST; i < op->width; i++) {
+        if (op->types[i].kind == TYPE_BOOLEAN && op->types[i].length == RETRACTION_MARK) {
+            return column_is_true(&fault->batch->columns[i], fault->row);
+        }
+    }
+    return false;
+}
+
 size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selection)
 {
     size_t count = 0;
@@ -32,7 +59,8 @@ size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selecti
                                    .row = r};
         selection[count] = (uint16_t)r;
         count += fault.fault == FAULT_NONE;
-        if (fault.fault != FAULT_NONE && !budget_is_void(&rows->faults->budget)) {
+        if (fault.fault != FAULT_NONE && !budget_is_void(&rows->faults->budget) &&
+            !was_reported(&fault)) {
             op->flow->fault(op->flow->context, &fault);
         }
     }

@@ -304,6 +304,12 @@ static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault 
         expiry_write(&frame->expiry);
         aggregation_key(g, map_key(&frame->groups), r);
         (void)group_load(g, &frame->groups, r);
+        const struct expression *overflow = group_overflow(g, &g->group, r);
+        if (overflow) {
+            report->fault = FAULT_OVERFLOW;
+            report->where = overflow;
+            return true;
+        }
         group_add(g, &g->group, r, NULL);
         g->group.mark = g->op->gets_stragglers ? time : 0;
     }

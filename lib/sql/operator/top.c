@@ -4,6 +4,7 @@
  * cannot return and is deleted, so most rows are rejected by one look at `heads`. With retractions it
  * can: then all rows are kept, and the top before a change is compared with the top after it. */
 #include "lib/sql/operator/reorder.h"
+#include "lib/sql/operator/retraction.h"
 #include "lib/sql/operator/standard.h"
 
 struct top {
@@ -12,9 +13,11 @@ struct top {
     struct edge edge;
     struct map rows; /* the value: the sizes of the key and of the key with the terms; the row */
     /* By key: the number of its rows, and the last one's key in `rows`. Where there is only one, that
-     * row follows, and `rows` is not used. */
+     * row follows, and `rows` is not used. With retractions, by key and identity: the row's key there. */
     struct map heads;
     struct expiry expiry;
+    const size_t *identity;
+    size_t identity_count;
     int64_t arrivals;
     struct outlet outlet;
     const struct column **keys;   /* of the present rows */
@@ -189,6 +192,7 @@ static void emit_difference(struct top *top, struct bytes list, struct bytes oth
 {
     struct reader in = reader_of(list), others = reader_of(other);
     struct bytes other_key = {0};
+    bool renews = !is_retraction && top->options.changes.retracts && operator_renews(top->op.next);
     for (int64_t rank = 1, other_rank = 0; in.rest.size > 0 && !top->op.flow->failed; rank++) {
         struct bytes key = bytes_decode(&in), value = bytes_decode(&in);
         for (; others.rest.size > 0 && btree_compare(other_key, key) < 0; other_rank++) {
@@ -197,6 +201,9 @@ static void emit_difference(struct top *top, struct bytes list, struct bytes oth
         }
         if (!bytes_equal(key, other_key) || (top->options.shows_rank && rank != other_rank)) {
             emit(top, value, rank, is_retraction);
+        } else if (renews) {
+            emit(top, value, rank, true);
+            emit(top, value, rank, false);
         }
     }
 }
@@ -206,6 +213,35 @@ static void end_change(struct top *top)
     list_top(top, &top->after);
     emit_difference(top, encoded(&top->before), encoded(&top->after), true);
     emit_difference(top, encoded(&top->after), encoded(&top->before), false);
+}
+
+void top_set_identity(struct op *op, const size_t *columns, size_t count)
+{
+    struct top *top = CONTAINER_OF(op, struct top, op);
+    top->identity = columns;
+    top->identity_count = count;
+}
+
+/* Deletes the earlier row with the present one's identity. */
+static void replace_identical(struct top *top, bool is_retraction)
+{
+    struct map *heads = &top->heads;
+    size_t key_size = heads->key.buf.size;
+    for (size_t i = 0; i < top->identity_count; i++) {
+        const struct column *column = &top->batch->columns[top->identity[i]];
+        key_encode(&heads->key, top->options.types[top->identity[i]], column->cells[top->row],
+                   column->nulls[top->row]);
+    }
+    if (is_retraction) {
+        map_delete(heads);
+    } else {
+        if (map_get(heads) && map_seek_to(&top->rows, SEEK_EQUAL, heads->found.rest, 0)) {
+            map_delete_found(&top->rows);
+        }
+        raw_encode(map_value(heads), encoded(&top->rows.key));
+        map_put(heads);
+    }
+    heads->key.buf.size = key_size;
 }
 
 /* Equal terms are sorted by the rest of the row, so that a retraction finds it at once. */
@@ -229,6 +265,9 @@ static void change_row(struct top *top, bool is_retraction, bool is_first)
     }
     size_t prefix = rows->key.buf.size;
     key_encode_integer(&rows->key, top->arrivals);
+    if (top->identity_count > 0) {
+        replace_identical(top, is_retraction);
+    }
     if (!is_retraction) {
         put_row(top);
     } else if (map_seek(rows, SEEK_BEFORE, prefix)) {
@@ -242,7 +281,11 @@ static void forget_key(struct expiry *expiry, struct bytes key)
 {
     struct top *top = CONTAINER_OF(expiry, struct top, expiry);
     raw_encode(map_key(&top->heads), key);
-    map_delete(&top->heads);
+    if (top->options.changes.retracted) {
+        map_delete_range(&top->heads);
+    } else {
+        map_delete(&top->heads);
+    }
     raw_encode(map_key(&top->rows), key);
     map_delete_range(&top->rows);
 }

@@ -3,6 +3,7 @@
  * An input with retractions comes in batches that each are one change. Its successive rows of one
  * group are applied together, so no result shows a row retracted but not yet replaced. */
 #include "lib/sql/operator/aggregation.h"
+#include "lib/sql/operator/retraction.h"
 #include "lib/sql/operator/standard.h"
 
 struct totals {
@@ -70,7 +71,8 @@ static void close_group(struct totals *t, const struct batch *batch, size_t row)
         group_forget(g, &g->group);
         map_delete(&t->groups);
     }
-    if (t->has_old && has_new && are_results_equal(g, out->count)) {
+    if (t->has_old && has_new && are_results_equal(g, out->count) &&
+        !(t->changes.retracts && operator_renews(&t->op))) {
         return;
     }
     if (t->has_old && t->changes.retracts) {
@@ -102,6 +104,9 @@ static void totals_rows(struct op *op, unsigned side, const struct rows *given)
     {
         if (!is_open) {
             open_group(t, rows.batch, r);
+        }
+        if (!retracted && !group_admits(g, &g->group, r)) {
+            continue;
         }
         if (!retracted || !column_is_true(retracted, r)) {
             group_add(g, &g->group, r, NULL);

@@ -2,7 +2,7 @@
  * inserted into is a stream with an output; one that is only read is an input or a reference table. */
 
 #include "lib/record/times.h"
-#include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/differences.h"
 
 struct connector {
     struct planner *planner;
@@ -180,7 +180,7 @@ static bool has_no_effect(struct bytes name)
         }
     }
     return is_among(
-        name, " partitions replicas json.ignore-parse-errors csv.ignore-parse-errors "
+        name, " partitions replicas "
               "sink.fail-on-error sink.parallelism scan.stream.recordpublisher shard-assigner "
               "scan.stream.initpos-timestamp-format source.init.timestamp.format ");
 }
@@ -215,7 +215,13 @@ static void take_option(struct connector *c, const struct table_option *option)
         }
         return;
     }
-    if (has_no_effect(option->name)) {
+    if (is_among(option->name, " json.ignore-parse-errors csv.ignore-parse-errors ")) {
+        if (is_among(option->value, " true ")) {
+            plan_note_difference(c->planner, option->place, DIFFERENCE_BAD_FIELD);
+        } else {
+            warn_of_no_effect(c->planner, option);
+        }
+    } else if (has_no_effect(option->name)) {
         warn_of_no_effect(c->planner, option);
     } else {
         plan_error(

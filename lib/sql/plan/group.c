@@ -139,6 +139,9 @@ static struct op *running_totals(struct query *query)
     if (!relation_changes(planner, &query->rows, query->select->place, &changes)) {
         return NULL;
     }
+    if (changes.retracted && !changes.retracts && g->terms.count > 0) {
+        plan_note_difference(planner, query->select->place, DIFFERENCE_NO_DELETE);
+    }
     for (size_t i = 0; changes.retracted && i < g->count; i++) {
         if (!aggregate_can_retract(&g->aggregates[i])) {
             (void)relation_require_appends(planner, &query->rows, g->calls[i]->place,

@@ -1,4 +1,5 @@
 /* Adding operators to the plan, and connecting them. */
+#include "lib/sql/operator/retraction.h"
 #include "lib/sql/plan/internal.h"
 
 enum { PLAN_MIB_MAX = 512 };
@@ -80,6 +81,9 @@ bool relation_connect(struct planner *planner, const struct relation *relation, 
     reader->types = relation->types;
     reader->width = relation->width;
     reader->shown = relation->count > 0 ? relation_shown(planner, relation) : NULL;
+    if (relation->is_updating && relation->retraction) {
+        operator_mark_retractions(&planner->plan->arena, reader, relation->retraction);
+    }
     if (!relation->is_stream) {
         relation->feed->next = reader;
         relation->feed->side = side;

@@ -1,4 +1,5 @@
 /* What a SELECT gives: computed columns, in their order. */
+#include "lib/sql/operator/retraction.h"
 #include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
@@ -280,6 +281,9 @@ static bool project(struct query *query, struct expression **columns, size_t cou
     query->grouped->next = op;
     op->types = types_behind(query, &op->width);
     op->shown = NULL;
+    if (query->retraction) {
+        operator_mark_retractions(&query->planner->plan->arena, op, query->retraction);
+    }
     return op->types != NULL;
 }
 

@@ -3,6 +3,7 @@
  *
  * The SELECT is planned with the terms of PARTITION BY and ORDER BY as further columns, the top
  * operator ranks its rows, and a SELECT * drops those columns again. */
+#include "lib/sql/operator/retraction.h"
 #include "lib/sql/plan/differences.h"
 #include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
@@ -238,6 +239,23 @@ static bool gives_versions(const struct ranked *r)
            first->is_event_time && offset_is_exact(first->offset);
 }
 
+/* If the ranked rows have all columns of their key. */
+static void set_identity(const struct ranked *r)
+{
+    const struct relation *rows = &r->rows;
+    size_t *columns = plan_take(r->planner, (rows->key_count + 1) * sizeof(*columns)), found = 0;
+    for (const struct visible *c = rows->columns; columns && c < rows->columns + rows->count; c++) {
+        if (c->key_part > 0 && c->key_part <= rows->key_count &&
+            rows->types[c->index].kind != TYPE_NULL) {
+            found += columns[c->key_part - 1] == 0;
+            columns[c->key_part - 1] = c->index;
+        }
+    }
+    if (rows->has_key && found == rows->key_count) {
+        top_set_identity(rows->feed, columns, found);
+    }
+}
+
 static bool add_operator(struct ranked *r)
 {
     struct planner *planner = r->planner;
@@ -286,6 +304,13 @@ static bool add_operator(struct ranked *r)
     if (planner->failed || planner->plan->arena.failed ||
         !relation_pipe(planner, &r->rows, top_new(&planner->plan->arena, options))) {
         return false;
+    }
+    if (options->changes.retracted && planner->plan->has_ttl) {
+        set_identity(r);
+    }
+    if (options->is_updating && options->limit > 1 && !options->shows_rank &&
+        !options->changes.retracts) {
+        plan_note_difference(planner, r->call->place, DIFFERENCE_NO_DELETE);
     }
     plan_set_ttl(planner, r->rows.feed, 0, r->select->from);
     r->rows.feed->filter.text = sum;

@@ -92,7 +92,6 @@ struct replay *replay_new(struct plan *plan, const struct task_limits *limits,
     if (!replay) {
         return NULL;
     }
-    const struct record_format json = {.kind = RECORD_JSON};
     replay->plan = plan;
     replay->text.compact = true;
     replay->write = write;
@@ -101,6 +100,9 @@ struct replay *replay_new(struct plan *plan, const struct task_limits *limits,
     replay->writers =
         arena_take(&replay->arena, (plan->stream_count + 1) * sizeof(struct record_writer *));
     for (size_t i = 0; replay->writers && i < plan->stream_count; i++) {
+        const struct plan_output *output = plan->streams[i].outputs;
+        const struct record_format json = {.kind = RECORD_JSON,
+                                           .has_iso_times = output && output->format.has_iso_times};
         replay->writers[i] = record_writer_new(&replay->arena, &json, plan->streams[i].columns,
                                                plan->streams[i].count);
     }

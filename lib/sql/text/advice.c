@@ -51,6 +51,7 @@ static const struct phrase {
 
 /* The same for the first word of a statement. */
 static const struct phrase commands[] = {
+    {"%", NULL, "a notebook's % line", "remove this line"},
     {"SHOW", NULL, "SHOW", HINT_LIST},
     {"LIST", NULL, "LIST", HINT_LIST},
     {"DESCRIBE", NULL, "DESCRIBE", HINT_LIST},

@@ -10,7 +10,8 @@ from .values import COLUMNS, OPTIONS, ROWS, SEED, VALUES
 
 NAMES = ["i", "j", "k", "m", "ok", "p", "num", "url", "ts", "t2", "arr", "words", "mp", "r"]
 # The watermark is 5 s behind. For each table: by how many seconds a row may be delayed, and the unit of its times in milliseconds.
-TABLES = {"calm": ([0, 0, 2, 4], 1), "wild": ([0, 0, 0, 2, 4, 8, 15, 40], 1), "tied": ([0, 2], 2000), "changing": ([0, 0, 2, 4], 1)}
+TABLES = {"calm": ([0, 0, 2, 4], 1), "wild": ([0, 0, 0, 2, 4, 8, 15, 40], 1), "tied": ([0, 2], 2000), "changing": ([0, 0, 2, 4], 1),
+          "lenient": ([0], 1)}
 AGGREGATES = ["SUM(@I)", "SUM(@M)", "MIN(@S)", "MAX(@T)", "MAX(@M)", "COUNT(@S)", "AVG(@I * 1e0)",
               "MIN(@I) FILTER (WHERE @B)", "COUNT(*) FILTER (WHERE @B)"]
 
@@ -42,7 +43,10 @@ def tables_of(query: str) -> list[str]:
 def declaration(table: str) -> str:
     columns = ", ".join(f"{name} {COLUMNS[name][0]}" for name in NAMES)
     key = ", PRIMARY KEY (j) NOT ENFORCED" if table == "changing" else ""
-    return f"CREATE TABLE {table} (n INT, {columns}, t TIMESTAMP(3), WATERMARK FOR t AS t - INTERVAL '5' SECOND{key}) {OPTIONS}"
+    options = OPTIONS
+    if table == "lenient":
+        columns, options = "num INT", OPTIONS.replace(")", ", 'json.ignore-parse-errors' = 'true')")
+    return f"CREATE TABLE {table} (n INT, {columns}, t TIMESTAMP(3), WATERMARK FOR t AS t - INTERVAL '5' SECOND{key}) {options}"
 
 
 @functools.cache
