@@ -45,7 +45,7 @@ def declaration(table: str) -> str:
     key = ", PRIMARY KEY (j) NOT ENFORCED" if table == "changing" else ""
     options = OPTIONS
     if table == "lenient":
-        columns, options = "num INT", OPTIONS.replace(")", ", 'json.ignore-parse-errors' = 'true')")
+        columns, options = "m INT", OPTIONS.replace(")", ", 'json.ignore-parse-errors' = 'true')")
     return f"CREATE TABLE {table} (n INT, {columns}, t TIMESTAMP(3), WATERMARK FOR t AS t - INTERVAL '5' SECOND{key}) {options}"
 
 
