@@ -52,6 +52,12 @@ def test_a_row_that_overflows_a_sum_is_one_error(run, rest, sums):
     assert run(f"{TABLE} SELECT SUM(n) {rest}", HUGE)[:2] == ([(n,) for n in sums], ["OVERFLOW"])
 
 
+def test_a_sum_of_the_kinesis_dialect_comes_back_from_an_overflow(run):
+    sql = """CREATE INPUT "s" ("n" BIGINT) FROM STREAM 's' FORMAT JSON;
+             SELECT STREAM SUM("n" - 5) FROM "s" GROUP BY STEP("s".ROWTIME BY INTERVAL '1' HOUR)"""
+    assert run(sql, f"a{2**63 - 1} a11 a0")[:2] == ([(2**63 - 5,)], [])
+
+
 @pytest.mark.parametrize("query", ["SUM(10 / n) FROM s", "SUM(x) FROM (SELECT 10 / n AS x FROM s)", "SUM(n + 3) FROM s WHERE 10 / n > 0",
                                    "SUM(x) FROM (SELECT 10 / MAX(n) AS x FROM s GROUP BY k)"])
 def test_a_bad_row_is_no_error_when_it_is_replaced(run, query):

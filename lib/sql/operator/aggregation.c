@@ -157,7 +157,7 @@ const struct expression *group_overflow(const struct aggregation *g, const struc
         if ((a->kind == AGGREGATE_SUM || a->kind == AGGREGATE_AVG) && !a->distinct &&
             !g->arguments[i]->nulls[row] &&
             overflows(a, &group->states[i], g->arguments[i]->cells[row]) &&
-            g->op->flow->rules >= SQL_RULES_2) {
+            g->op->flow->skips_overflows) {
             return a->argument;
         }
     }

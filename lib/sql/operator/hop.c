@@ -141,7 +141,7 @@ static bool has_huge_summand(const struct aggregation *g, size_t row)
                                                          : fabs((double)x.integer) > 1e17;
         }
     }
-    return is_huge && g->op->flow->rules >= SQL_RULES_2;
+    return is_huge && g->op->flow->skips_overflows;
 }
 
 /* To the pane's windows up to `last_end`, which are all of them unless it is a straggler. */

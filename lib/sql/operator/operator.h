@@ -69,6 +69,7 @@ struct straggler {
 /* What the operators of an application share. */
 struct flow {
     enum sql_rules rules;         /* of its plan */
+    bool skips_overflows;         /* a row that would overflow a sum is left out */
     const struct flow_host *host; /* NULL: none */
     uint64_t steps;               /* since host.on_work */
     size_t texts;                 /* bytes that operators hold while the next ones run */
@@ -173,6 +174,7 @@ struct op {
     size_t number;            /* for whoever walks the operators */
     const struct type *types; /* of the rows that come in, for the error stream; NULL: unknown */
     size_t width;
+    size_t retraction; /* the column that marks retractions among them; 0: none */
     const bool *shown; /* which of them the error stream shows; NULL: all */
     size_t rows_in, rows_out;
     /* Of what handles the rows: */

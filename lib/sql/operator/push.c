@@ -1,13 +1,11 @@
 /* Hands rows to an operator, in groups whose expressions stay within a budget (struct budget). */
 #include "base/minmax.h"
 #include "lib/sql/operator/internal.h"
-#include "lib/sql/operator/retraction.h"
 
 enum {
     FLOW_TEXT_MIB_MAX = 256,
     TEXT_UNIT = 64 * 1024, /* more than an arena keeps when it is reused */
     HOST_STEPS = 4096,
-    RETRACTION_MARK = 0x7e, /* in op.types: the length of the BOOLEAN that marks retractions */
 };
 
 /* 0, 1, 2, …: all rows of a batch. */
@@ -22,29 +20,13 @@ static const uint16_t *all_rows(void)
     return all;
 }
 
-void operator_mark_retractions(struct arena *arena, struct op *op, size_t column)
-{
-    struct type *types = arena_take(arena, op->width * sizeof(*types));
-    if (types && op->types && column > 0 && column < op->width) {
-        memcpy(types, op->types, op->width * sizeof(*types));
-        types[column].length = RETRACTION_MARK;
-        op->types = types;
-    }
-}
-
+/* The fault of a retraction was reported when its row came. */
 static bool was_reported(const struct flow_fault *fault)
 {
     const struct op *op = fault->at;
-    if (op->flow->rules < SQL_RULES_2 || fault->fault == FAULT_MEMORY || !op->types ||
-        op->width != fault->batch->width) {
-        return false;
-    }
-    for (size_t i = COLUMN_FIRST; i < op->width; i++) {
-        if (op->types[i].kind == TYPE_BOOLEAN && op->types[i].length == RETRACTION_MARK) {
-            return column_is_true(&fault->batch->columns[i], fault->row);
-        }
-    }
-    return false;
+    return op->flow->rules >= SQL_RULES_2 && fault->fault != FAULT_MEMORY && op->retraction > 0 &&
+           op->retraction < op->width && op->width == fault->batch->width &&
+           column_is_true(&fault->batch->columns[op->retraction], fault->row);
 }
 
 size_t operator_settle(struct op *op, const struct rows *rows, uint16_t *selection)

@@ -1,4 +1,4 @@
-/* Retractions where rows fail or state expires. */
+/* Retractions where state expires. */
 #pragma once
 
 #include "lib/sql/operator/operator.h"
@@ -6,9 +6,6 @@
 /* Whether it must retract and emit again a result that a row has left unchanged, so that state
  * which was built from that result does not expire. */
 bool operator_renews(const struct op *op);
-
-/* The faults of retractions are not reported: they were when the row came. Needs op.types. */
-void operator_mark_retractions(struct arena *arena, struct op *op, size_t column);
 
 /* A row of a running top replaces the one with the same values in these columns, also if that has
  * expired in the input and so is never retracted. `columns` must outlive the operator. */

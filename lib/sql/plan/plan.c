@@ -481,6 +481,7 @@ static void build(struct planner *planner)
     add_error_stream(planner);
     for (const struct statement *s = planner->statements; s; s = s->next) {
         planner->is_standard = s->dialect == DIALECT_STANDARD;
+        planner->plan->flow.skips_overflows |= follows_flink(planner);
         columns_note_differences(planner, s->columns);
         if (s->kind == STATEMENT_STREAM) {
             (void)add_stream(planner, s, STREAM_INNER);

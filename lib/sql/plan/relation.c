@@ -1,5 +1,4 @@
 /* Adding operators to the plan, and connecting them. */
-#include "lib/sql/operator/retraction.h"
 #include "lib/sql/plan/internal.h"
 
 enum { PLAN_MIB_MAX = 512 };
@@ -81,9 +80,7 @@ bool relation_connect(struct planner *planner, const struct relation *relation, 
     reader->types = relation->types;
     reader->width = relation->width;
     reader->shown = relation->count > 0 ? relation_shown(planner, relation) : NULL;
-    if (relation->is_updating && relation->retraction) {
-        operator_mark_retractions(&planner->plan->arena, reader, relation->retraction);
-    }
+    reader->retraction = relation->is_updating ? relation->retraction : 0;
     if (!relation->is_stream) {
         relation->feed->next = reader;
         relation->feed->side = side;

@@ -1,5 +1,4 @@
 /* What a SELECT gives: computed columns, in their order. */
-#include "lib/sql/operator/retraction.h"
 #include "lib/sql/plan/nested.h"
 #include "lib/sql/plan/query.h"
 
@@ -281,9 +280,7 @@ static bool project(struct query *query, struct expression **columns, size_t cou
     query->grouped->next = op;
     op->types = types_behind(query, &op->width);
     op->shown = NULL;
-    if (query->retraction) {
-        operator_mark_retractions(&query->planner->plan->arena, op, query->retraction);
-    }
+    op->retraction = query->retraction;
     return op->types != NULL;
 }
 
