@@ -230,19 +230,30 @@ static bool parse_field(struct parser *p)
     return is_letter(*p->at) ? take_name(p) : !take(p, "\"") || parse_string(p);
 }
 
-static bool parse_operand(struct parser *p)
+static bool parse_compound(struct parser *p)
 {
-    return take_number(p) || take(p, "..") ? true
-           : take(p, ".")                  ? parse_field(p)
-           : take(p, "$")  ? take(p, "ENV __loc__") || (p->has_variables && take_name(p))
-           : take(p, "\"") ? parse_string(p)
-           : take(p, "@")  ? parse_format(p)
-           : take(p, "(")  ? parse_until(p, ")")
+    if (take(p, "reduce foreach")) {
+        return parse_until(p, "(") && parse_arguments(p) > 1;
+    }
+    return take(p, "(")    ? parse_until(p, ")")
            : take(p, "[")  ? take(p, "]") || parse_until(p, "]")
            : take(p, "{")  ? parse_object(p)
            : take(p, "if") ? parse_if(p)
-           : take(p, "reduce foreach") ? parse_until(p, "(") && parse_arguments(p) > 1
-                                       : parse_call(p);
+                           : parse_call(p);
+}
+
+static bool parse_operand(struct parser *p)
+{
+    if (take_number(p) || take(p, "..")) {
+        return true;
+    }
+    if (take(p, "$")) {
+        return take(p, "ENV __loc__") || (p->has_variables && take_name(p));
+    }
+    return take(p, ".")    ? parse_field(p)
+           : take(p, "\"") ? parse_string(p)
+           : take(p, "@")  ? parse_format(p)
+                           : parse_compound(p);
 }
 
 /* [], [A], [A:], [:B] or [A:B], after the bracket. */
