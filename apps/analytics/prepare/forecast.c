@@ -260,7 +260,8 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         plan_diff(diff, !p->starts_over && !moves_keys(&o, body))) {
         list_fates(&o, out);
     } else if (status == WEIR_OK) {
-        *error = (struct weir_error){.status = status = WEIR_NO_MEMORY, .text = "out of memory"};
+        status = WEIR_NO_MEMORY;
+        *error = (struct weir_error){.status = status, .text = "out of memory"};
     }
     for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
         weir_stream_free(o.inputs[i].stream);

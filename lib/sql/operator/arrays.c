@@ -95,8 +95,9 @@ static int by_position(const void *left, const void *right)
 static int by_text(const void *left, const void *right)
 {
     const struct element *a = left, *b = right;
-    int order =
-        cell_compare(type_string(), (union cell){.text = a->value}, (union cell){.text = b->value});
+    const union cell first = {.text = a->value};
+    const union cell second = {.text = b->value};
+    int order = cell_compare(type_string(), first, second);
     return order != 0 ? order : by_position(a, b);
 }
 

@@ -118,7 +118,7 @@ bool operator_takes_runs(struct op *input, const struct op *watermark)
 static const struct batch *rows_with_time(struct stream *stream, const struct batch *batch)
 {
     const uint8_t *nulls = stream->time ? batch->columns[stream->time->index].nulls : NULL;
-    if (!nulls || !memchr(nulls, true, batch->count)) {
+    if (!nulls || !memchr(nulls, 1, batch->count)) {
         return batch;
     }
     stream->timed->count = 0;

@@ -143,7 +143,9 @@ static bool add_entry(struct rewriter *w, struct entry entry)
 
 static int compare_texts(struct bytes a, struct bytes b)
 {
-    return cell_compare(type_string(), (union cell){.text = a}, (union cell){.text = b});
+    const union cell first = {.text = a};
+    const union cell second = {.text = b};
+    return cell_compare(type_string(), first, second);
 }
 
 static int compare_entries(const void *left, const void *right)
