@@ -217,7 +217,7 @@ def test_the_default_policy_allows_nobody_anything(cluster):
                                                       if name in values or name in shape.required_members})
         expect((f"sns:{operation.removesuffix('Batch')} " if code == DENIED else "Weir ") in said, f"{operation}: {code}: {said}")
         codes.append(code)
-    same((codes.count(DENIED), codes.count(INVALID)), (20, 22))
+    same((codes.count(DENIED), codes.count(INVALID)), (21, 21))
 
 
 def test_a_subscriber_needs_permission_on_its_endpoint(cluster):
