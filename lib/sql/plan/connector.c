@@ -394,6 +394,7 @@ void resolve_connectors(struct planner *planner, struct statement *statements)
             continue;
         }
         struct connector c = {.planner = planner, .table = s};
+        planner->is_standard = s->dialect == DIALECT_STANDARD;
         s->target = s->name;
         s->target_place = s->name_place;
         for (const struct table_option *option = s->options; option; option = option->next) {
