@@ -295,6 +295,7 @@ static void watermark_rows(struct op *op, unsigned side, const struct rows *give
         } else if (!is_straggler || push_straggler(w, source, rows.batch, r, time)) {
             op->types = source->side.types;
             op->width = source->side.width;
+            op->shown = w->count == 1 ? op->shown : NULL; /* it is that of one side only */
             op->flow->fault(op->flow->context, &fault);
         }
         if (fault.fault == FAULT_NONE || is_straggler) {
