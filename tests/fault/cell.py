@@ -78,8 +78,7 @@ class Cell:
     # -- load -------------------------------------------------------------------------------------------
 
     def add_producer(self, name, rate, inside=()):
-        producer = workloads.Native(self, name, rate, max(self.keys, 8), inside)
-        producer.start()
+        producer = workloads.Native(self.world, self.stream, name, rate, max(self.keys, 8), inside, lambda shard: self.leaders.get(shard))
         self.producers.append(producer)
         self.running.append(producer)
 
@@ -106,7 +105,6 @@ class Cell:
                            ("catalogue", lambda: workloads.Catalogue(self, self.rng))):
             if name in self.more:
                 it = make()
-                it.start()
                 self.running.append(it)
                 if name in ("kinesis", "plain"):
                     self.producers.append(it)

@@ -1,6 +1,5 @@
 """How long a shard acknowledges nothing when its leader goes: from the fault to the first acknowledgement of what was sent
 after it, over all shards that the victim led."""
-import os
 import signal
 import time
 
@@ -8,14 +7,6 @@ import workloads
 from harness.base import Failed, expect
 
 SHARDS, RATE, HOLD = 8, 800, 2.0
-
-
-class Load:
-    """What workloads.Native wants of a cell."""
-
-    def __init__(self, world):
-        self.world, self.dir, self.stream, self.leaders = world, os.path.join(world.work, "failover"), "failover", {}
-        os.mkdir(self.dir)
 
 
 def kill(world, name):
@@ -69,12 +60,10 @@ def one_round(world, producer, fault):
 
 def measure(world, rounds):
     """Prints a table; returns what was measured."""
-    load = Load(world)
     world.create("failover", SHARDS)
     world.wait_leaders("failover")
-    producer = workloads.Native(load, "p", RATE, 128)
+    producer = workloads.Native(world, "failover", "p", RATE, 128)
     producer.round = 0
-    producer.start()
     table = {}
     try:
         time.sleep(2)

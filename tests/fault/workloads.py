@@ -9,6 +9,8 @@ import threading
 import time
 
 from harness.base import Failed, expect, wait_until
+from harness.feeder import AckedFeeder
+from harness.load import Load
 from harness.network import die_with_parent
 
 PAD = "x" * 400
@@ -34,90 +36,35 @@ def end_process(process, seconds=10):
             process.wait()
 
 
-class Native(threading.Thread):
+def new_put(producer, number, key, mode, **more):
+    """An entry of a history, and its record's text."""
+    text = f"{key} {producer}-{number} {PAD}"
+    return {"id": f"{producer}-{number}", "producer": producer, "rank": None, "key": key, "start": time.monotonic(), "end": None,
+            "broker": None, "result": "unknown", "shard": None, "seq": None, "hash": digest(text), "mode": mode, **more}, text
+
+
+class Native(AckedFeeder):
     """`weir put`, fed at a rate: numbered records of many keys, stored once, in order per key."""
-    mode = "once"
 
-    def __init__(self, cell, name, rate, keys, inside=()):
-        super().__init__(daemon=True)
-        self.cell, self.producer, self.rate = cell, name, rate
-        self.keys = [f"{name}-k{i}" for i in range(keys)]
-        self.path = os.path.join(cell.dir, name + ".acks")
-        self.history, self.over = [], threading.Event()
-        self.errors = open(os.path.join(cell.dir, name + ".errors"), "w", encoding="utf-8")
-        self.put = subprocess.Popen([*inside, "weir", "put", cell.stream, "--key-field", "1", "--ack-log", self.path, "--quiet",
-                                     "--give-up", "3m"], env=cell.world.env_inside(inside), stdin=subprocess.PIPE, stderr=self.errors, text=True,
-                                    preexec_fn=die_with_parent)
-        self.reader = threading.Thread(target=self.follow, daemon=True)
-        self.reader.start()
+    def __init__(self, world, stream, name, rate, keys, inside=(), leader_of=lambda shard: None):
+        self.name, self.keys, self.leader_of, self.history = name, keys, leader_of, []
+        super().__init__(world, stream, rate, self.next_line, "--give-up", "3m", pause=0.02, program=[*inside, "weir"],
+                         env=world.env_inside(inside), log=os.path.join(world.work, f"{stream}.{name}.acks"))
 
-    def run(self):
-        begin, done, ranks = time.monotonic(), 0, {}
-        while not self.over.is_set():
-            due, lines = int((time.monotonic() - begin) * self.rate), []
-            while done < due:
-                key = self.keys[done % len(self.keys)]
-                ranks[key] = ranks.get(key, -1) + 1
-                text = f"{key} {self.producer}-{done} {PAD}"
-                self.history.append({"id": f"{self.producer}-{done}", "producer": self.producer, "rank": ranks[key], "key": key,
-                                     "start": time.monotonic(), "end": None, "broker": None, "result": "unknown", "shard": None,
-                                     "seq": None, "hash": digest(text), "mode": self.mode})
-                lines.append(text + "\n")
-                done += 1
-            try:
-                self.put.stdin.write("".join(lines))
-                self.put.stdin.flush()
-            except OSError:
-                return
-            time.sleep(0.02)
+    def next_line(self, number):
+        op, text = new_put(self.name, number, f"{self.name}-k{number % self.keys}", "once", rank=number // self.keys)
+        self.history.append(op)
+        return text
 
-    def follow(self):
-        """Takes acknowledgements from the log as they come."""
-        while not os.path.exists(self.path):
-            if self.put.poll() is not None:
-                return
-            time.sleep(0.01)
-        rest = b""
-        with open(self.path, "rb") as file:
-            while True:
-                finished = self.put.poll() is not None
-                chunk = file.read()
-                if chunk:
-                    lines = (rest + chunk).split(b"\n")
-                    rest = lines.pop()
-                    now = time.monotonic()
-                    for line in lines:
-                        line_number, shard, seq = line.split()[:3]
-                        op = self.history[int(line_number) - 1]
-                        shard = shard.decode()
-                        op.update(end=now, result="ok", shard=shard, seq=int(seq), broker=self.cell.leaders.get(shard))
-                elif finished:
-                    return
-                else:
-                    time.sleep(0.004)
+    def take(self, acks, now):
+        for number, shard, seq in map(str.split, acks):
+            self.history[int(number) - 1].update(end=now, result="ok", shard=shard, seq=int(seq), broker=self.leader_of(shard))
 
-    def finish(self, seconds=120):
-        """Ends the feed; everything that was sent must be stored by now or soon."""
-        self.over.set()
-        self.join(60)
-        try:
-            self.put.stdin.close()
-            code = self.put.wait(timeout=seconds)
-        except (OSError, subprocess.TimeoutExpired) as problem:
-            self.stop()
-            missing = sum(op["result"] != "ok" for op in self.history)
-            raise Failed(f"{self.producer}: {missing} of {len(self.history)} records were not acknowledged {seconds} s after the "
-                         f"last was sent ({problem})") from problem
-        self.reader.join(30)
-        with open(self.errors.name, encoding="utf-8") as file:
-            expect(code == 0, f"weir put exited {code}: {file.read()[-500:]}")
+    def finish(self):
+        self.end(120)
 
     def stop(self):
-        self.over.set()
-        if self.put.poll() is None:
-            self.put.kill()
-            self.put.wait()
-        self.errors.close()
+        self.kill()
 
 
 def clients_of(env, attempts):
@@ -131,20 +78,15 @@ def clients_of(env, attempts):
             for endpoint in env["WEIR_KINESIS_ENDPOINTS"].split(",")]
 
 
-class Kinesis:
+class Kinesis(Load):
     """boto3 with its own retries, over the brokers in turn: batches whose records have keys at random."""
-    mode = "once"
 
     def __init__(self, cell, name, threads, shard_hint, attempts=3):
-        self.cell, self.name, self.history, self.lock = cell, name, [], threading.Lock()
-        self.over, self.keys = threading.Event(), [f"{name}-k{i}" for i in range(8 * shard_hint)]
-        self.until = 0.0
-        self.clients = clients_of(cell.world.env, attempts)
-        self.threads = [threading.Thread(target=self.work, args=(f"{name}{i}", i), daemon=True) for i in range(threads)]
-
-    def start(self):
-        for thread in self.threads:
-            thread.start()
+        super().__init__()
+        self.cell, self.history, self.until = cell, [], 0.0
+        self.keys, self.clients = [f"{name}-k{i}" for i in range(8 * shard_hint)], clients_of(cell.world.env, attempts)
+        for i in range(threads):
+            self.spawn(self.work, f"{name}{i}", i)
 
     def put(self, endpoint, ops):
         """The answer's rows; {}: unknown, the last attempt may have arrived."""
@@ -159,16 +101,9 @@ class Kinesis:
         rng, done = random.Random(seed), 0
         while not self.over.is_set():
             endpoint = rng.randrange(len(self.clients))
-            ops = []
-            for _ in range(6):
-                key = rng.choice(self.keys)
-                text = f"{key} {name}-{done} {PAD}"
-                ops.append(({"id": f"{name}-{done}", "producer": name, "rank": None, "key": key, "start": time.monotonic(),
-                             "end": None, "broker": f"broker-{endpoint + 1}", "result": "unknown", "shard": None, "seq": None,
-                             "hash": digest(text), "mode": self.mode}, text))
-                done += 1
-            with self.lock:
-                self.history += [op for op, _ in ops]
+            ops = [new_put(name, done + i, rng.choice(self.keys), "once", broker=f"broker-{endpoint + 1}") for i in range(6)]
+            done += 6
+            self.history.extend([op for op, _ in ops])
             answer = self.put(endpoint, ops)
             now = time.monotonic()
             for (op, _), row in zip(ops, answer):
@@ -180,19 +115,12 @@ class Kinesis:
 
     def finish(self):
         self.until = time.monotonic() + 20
-        self.over.set()
-        for thread in self.threads:
-            thread.join(90)
-            expect(not thread.is_alive(), "a call of boto3 does not end")
-
-    def stop(self):
-        self.over.set()
+        super().finish(90)
 
 
 class Plain(Kinesis):
     """A program that gets no help: one call of PutRecords is one attempt, and what was not acknowledged is simply sent again.
     So a record may be stored as often as it was sent and not refused."""
-    mode = "plain"
 
     def __init__(self, cell, name, threads, shard_hint):
         super().__init__(cell, name, threads, shard_hint, attempts=1)
@@ -202,13 +130,8 @@ class Plain(Kinesis):
         while not self.over.is_set() or again:
             ops = again[:6]
             while len(ops) < 6 and not self.over.is_set():
-                key = rng.choice(self.keys)
-                text = f"{key} {name}-{done} {PAD}"
-                op = {"id": f"{name}-{done}", "producer": name, "rank": None, "key": key, "start": time.monotonic(), "end": None,
-                      "broker": None, "result": "unknown", "shard": None, "seq": None, "hash": digest(text), "mode": self.mode,
-                      "attempts": 0}
-                with self.lock:
-                    self.history.append(op)
+                op, text = new_put(name, done, rng.choice(self.keys), "plain", attempts=0)
+                self.history.append(op)
                 ops.append((op, text))
                 done += 1
             if self.finished():
@@ -231,42 +154,36 @@ class Plain(Kinesis):
         return self.over.is_set() and time.monotonic() > self.until
 
 
-class Tips(threading.Thread):
+class Tips(Load):
     """Asks for LATEST of one shard after another, and which record comes first behind it."""
 
     def __init__(self, cell):
-        super().__init__(daemon=True)
-        self.cell, self.over, self.looks = cell, threading.Event(), []
+        super().__init__()
+        self.cell, self.looks = cell, []
         self.clients = clients_of(cell.world.env, 1)
+        self.repeat(0.1, self.look)
 
-    def run(self):
+    def look(self, turn):
         from botocore.exceptions import BotoCoreError, ClientError
-        turn = 0
-        while not self.over.wait(0.1):
-            client, shard, turn = self.clients[turn % len(self.clients)], self.cell.open[turn % len(self.cell.open)], turn + 1
-            try:
-                begin = time.monotonic()
-                at = client.get_shard_iterator(StreamName=self.cell.stream, ShardId=shard, ShardIteratorType="LATEST")
-                end, at = time.monotonic(), at["ShardIterator"]
-                while at is not None and time.monotonic() < end + 2 and not self.over.is_set():
-                    answer = client.get_records(ShardIterator=at, Limit=10)
-                    if answer["Records"]:
-                        self.looks.append((shard, begin, end, int(answer["Records"][0]["SequenceNumber"])))
-                        break
-                    at = answer.get("NextShardIterator")
-                    time.sleep(0.05)
-            except (BotoCoreError, ClientError):
-                pass  # not in step, or gone: that is availability's
+        client, shard = self.clients[turn % len(self.clients)], self.cell.open[turn % len(self.cell.open)]
+        try:
+            begin = time.monotonic()
+            at = client.get_shard_iterator(StreamName=self.cell.stream, ShardId=shard, ShardIteratorType="LATEST")
+            end, at = time.monotonic(), at["ShardIterator"]
+            while at is not None and time.monotonic() < end + 2 and not self.over.is_set():
+                answer = client.get_records(ShardIterator=at, Limit=10)
+                if answer["Records"]:
+                    self.looks.append((shard, begin, end, int(answer["Records"][0]["SequenceNumber"])))
+                    break
+                at = answer.get("NextShardIterator")
+                time.sleep(0.05)
+        except (BotoCoreError, ClientError):
+            pass  # not in step, or gone: that is availability's
 
     def finish(self):
-        self.over.set()
-        self.join(30)
-        expect(not self.is_alive(), "a look at the tip does not end")
+        super().finish(30)
         expect(len(self.looks) > 3, f"LATEST was answered {len(self.looks)} times only")
         return self.looks
-
-    def stop(self):
-        self.over.set()
 
 
 class Readers:
@@ -363,53 +280,47 @@ class Consumers:
         self.ended.set()
 
 
-class Resharding(threading.Thread):
+class Resharding(Load):
     """Splits and merges, one after another."""
 
     def __init__(self, cell, rng):
-        super().__init__(daemon=True)
-        self.cell, self.rng, self.over, self.done = cell, rng, threading.Event(), 0
+        super().__init__()
+        self.cell, self.rng, self.done = cell, rng, 0
+        self.repeat(1.5, self.change)
 
-    def run(self):
-        while not self.over.wait(1.5):
-            try:
-                rows = [s for s in self.cell.world.shards(self.cell.stream) if s["state"] == "ACTIVE"]
-                rows.sort(key=lambda s: int(s["hash_first"]))
-                at = self.rng.randrange(len(rows) - 1) if len(rows) > 1 else 0
-                split = len(rows) < 3 or (len(rows) < 10 and self.rng.random() < 0.5)
-                command = ["split", self.cell.stream, rows[at]["id"]] if split else \
-                    ["merge", self.cell.stream, rows[at]["id"], rows[at + 1]["id"]]
-                self.done += self.cell.world.run("weirctl", "shard", *command, check=False, timeout=60).returncode == 0
-            except (Failed, subprocess.TimeoutExpired, IndexError):
-                pass
+    def change(self, _):
+        try:
+            rows = [s for s in self.cell.world.shards(self.cell.stream) if s["state"] == "ACTIVE"]
+            rows.sort(key=lambda s: int(s["hash_first"]))
+            at = self.rng.randrange(len(rows) - 1) if len(rows) > 1 else 0
+            split = len(rows) < 3 or (len(rows) < 10 and self.rng.random() < 0.5)
+            command = ["split", self.cell.stream, rows[at]["id"]] if split else \
+                ["merge", self.cell.stream, rows[at]["id"], rows[at + 1]["id"]]
+            self.done += self.cell.world.run("weirctl", "shard", *command, check=False, timeout=60).returncode == 0
+        except (Failed, subprocess.TimeoutExpired, IndexError):
+            pass
 
     def finish(self):
-        self.over.set()
-        self.join(90)
-        expect(not self.is_alive(), "a split or merge does not end")
-
-    stop = finish
+        super().finish(90)
 
 
-class Upgrading(threading.Thread):
+class Upgrading(Load):
     """A cluster of older programs gets those under test, process by process, brokers first (docs/operating/upgrades.md), whatever else
     happens to it."""
 
     def __init__(self, cell):
-        super().__init__(daemon=True)
-        self.world, self.over, self.problem = cell.world, threading.Event(), None
+        super().__init__()
+        self.world = cell.world
+        self.spawn(self.run)
 
     def run(self):
-        try:
-            for name in self.world.names_of("broker") + self.world.names_of("controller"):
-                if self.over.is_set():
-                    return
-                self.world.upgrade(name)
-                end = time.monotonic() + 8  # as an operator would; a fault may keep it from being well
-                while time.monotonic() < end and not self.is_well() and not self.over.wait(0.2):
-                    pass
-        except (Failed, OSError) as problem:
-            self.problem = problem
+        for name in self.world.names_of("broker") + self.world.names_of("controller"):
+            if self.over.is_set():
+                return
+            self.world.upgrade(name)
+            end = time.monotonic() + 8  # as an operator would; a fault may keep it from being well
+            while time.monotonic() < end and not self.is_well() and not self.over.wait(0.2):
+                pass
 
     def is_well(self):
         try:
@@ -418,43 +329,40 @@ class Upgrading(threading.Thread):
             return False
 
     def finish(self):
-        self.join(180)
-        expect(not self.is_alive(), "an upgrade does not end")
-        expect(self.problem is None, f"upgrade: {self.problem}")
+        wait_until(lambda: not self.threads[0].is_alive(), 180, "an upgrade does not end")
+        self.check_clients()
         self.world.wait_serving()
         older = [name for name in self.world.all_names if not self.world.is_upgraded(name)]
         expect(not older, f"{older} still run the older programs")
 
     def stop(self):
-        self.over.set()
-        self.join(60)
+        super().stop(60)
 
 
-class Catalogue(threading.Thread):
+class Catalogue(Load):
     """Streams are made, tagged and deleted; what was told to have happened has happened at the end."""
 
     def __init__(self, cell, rng):
-        super().__init__(daemon=True)
-        self.cell, self.rng, self.over = cell, rng, threading.Event()
+        super().__init__()
+        self.cell, self.rng = cell, rng
         self.state, self.done = {}, 0  # name -> "there", "gone" or "unknown"
+        self.repeat(0.1, self.change)
 
-    def run(self):
-        count = 0
-        while not self.over.wait(0.1):
-            there = [name for name, state in self.state.items() if state == "there"]
-            if len(there) > 3:
-                name, command, after = self.rng.choice(there), "delete", "gone"
-                more = []
-            else:
-                name, command, after = f"{self.cell.stream}-c{count}", "create", "there"
-                more, count = ["--shards", "1"], count + 1
-            self.state[name] = "unknown"
-            try:
-                result = self.cell.world.run("weirctl", "stream", command, name, *more, check=False, timeout=60)
-            except subprocess.TimeoutExpired:
-                continue
-            if result.returncode == 0:
-                self.state[name], self.done = after, self.done + 1
+    def change(self, turn):
+        there = [name for name, state in self.state.items() if state == "there"]
+        if len(there) > 3:
+            name, command, after = self.rng.choice(there), "delete", "gone"
+            more = []
+        else:
+            name, command, after = f"{self.cell.stream}-c{turn}", "create", "there"
+            more = ["--shards", "1"]
+        self.state[name] = "unknown"
+        try:
+            result = self.cell.world.run("weirctl", "stream", command, name, *more, check=False, timeout=60)
+        except subprocess.TimeoutExpired:
+            return
+        if result.returncode == 0:
+            self.state[name], self.done = after, self.done + 1
 
     def check(self):
         names = {s["name"] for s in self.cell.world.json("weirctl", "stream", "list")["streams"]}
@@ -464,20 +372,17 @@ class Catalogue(threading.Thread):
                         name in names]
 
     def finish(self):
-        self.over.set()
-        self.join(90)
-        expect(not self.is_alive(), "an operation on the catalogue does not end")
-
-    stop = finish
+        super().finish(90)
 
 
-class Moves(threading.Thread):
+class Moves(Load):
     """Replicas come and go: a broker of the zone that has two is drained, then the other; leaderships move at random."""
     DRAINED = ("broker-1", "broker-4")
 
     def __init__(self, cell, rng):
-        super().__init__(daemon=True)
-        self.cell, self.rng, self.over, self.done = cell, rng, threading.Event(), 0
+        super().__init__()
+        self.cell, self.rng, self.done = cell, rng, 0
+        self.repeat(0.3, self.drain)
 
     def weirctl(self, *words):
         try:
@@ -492,34 +397,27 @@ class Moves(threading.Thread):
         except (Failed, subprocess.TimeoutExpired):
             return None
 
-    def run(self):
-        turn = 0
-        while not self.over.wait(0.3):
-            leaver, turn = self.DRAINED[turn % 2], turn + 1
-            before = self.held(leaver) or 0
-            if not self.weirctl("broker", "drain", leaver, "--no-wait"):
-                continue
-            end = time.monotonic() + self.rng.choice([2, 8])
-            while time.monotonic() < end and self.held(leaver) != 0 and not self.over.wait(0.3):
-                shard = self.rng.choice(self.cell.open)
-                self.weirctl("leader", "move", self.cell.stream, shard, f"broker-{self.rng.randrange(1, 5)}")
-            self.done += max(before - (self.held(leaver) or 0), 0)
-            self.weirctl("broker", "undrain", leaver)
+    def drain(self, turn):
+        leaver = self.DRAINED[turn % 2]
+        before = self.held(leaver) or 0
+        if not self.weirctl("broker", "drain", leaver, "--no-wait"):
+            return
+        end = time.monotonic() + self.rng.choice([2, 8])
+        while time.monotonic() < end and self.held(leaver) != 0 and not self.over.wait(0.3):
+            shard = self.rng.choice(self.cell.open)
+            self.weirctl("leader", "move", self.cell.stream, shard, f"broker-{self.rng.randrange(1, 5)}")
+        self.done += max(before - (self.held(leaver) or 0), 0)
+        self.weirctl("broker", "undrain", leaver)
 
     def finish(self):
         """Nothing is drained any more, and what moves has arrived."""
-        self.over.set()
-        self.join(120)
-        expect(not self.is_alive(), "a move does not end")
+        super().finish(120)
         for broker in self.DRAINED:
             wait_until(lambda broker=broker: self.weirctl("broker", "undrain", broker), 90, f"{broker} cannot be taken back", every=0.5)
 
         def moves():
             return self.cell.world.json("weirctl", "moves", "list")["moves"]
         wait_until(lambda: not moves(), 90, lambda: f"moves do not end: {moves()}", every=0.3)
-
-    def stop(self):
-        self.over.set()
 
 
 class Retention(threading.Thread):
@@ -535,7 +433,7 @@ class Retention(threading.Thread):
                                      env=cell.world.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                      preexec_fn=die_with_parent)
         self.threads = [threading.Thread(target=self.consume, daemon=True), threading.Thread(target=self.listen, daemon=True)]
-        for thread in self.threads:
+        for thread in (*self.threads, self):
             thread.start()
 
     def consume(self):

@@ -95,7 +95,7 @@ def with_fleet(bin_dir, version):
         try:
             return workers_come_and_go(fleet)
         finally:
-            fleet.feeder.over.set()
+            fleet.feeder.kill()
             for worker in fleet.workers:
                 worker.kill()
 

@@ -8,7 +8,7 @@ import sys
 import time
 
 sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from harness import crashes  # noqa: E402
+from harness import bridged, crashes  # noqa: E402
 from harness.base import (FAKETIME, LOCAL, PATIENCE, TOOLS, TREE, VENV, Failed, Skipped, expect, making, need_program,  # noqa: E402, F401
                           not_installed, patient, wait_for, wait_until)
 from harness.cluster import Cluster  # noqa: E402
@@ -72,6 +72,14 @@ def alone():
             sys.stdout.flush()
             os.execvp("unshare", [*command, sys.executable, *sys.argv])
     print("note: no network namespace can be made here, so this test runs in the machine's network", flush=True)
+
+
+def own_hub(name):
+    """Runs this program again in a new network namespace, for a bridged cluster. Where it cannot, `name` is skipped and the program ends."""
+    if os.environ.get("WEIR_TEST_HUB") != str(os.getpid()):
+        if reason := bridged.skip_reason():
+            sys.exit(skip_all(name, reason))
+        os.execvpe("unshare", ["unshare", "--net", sys.executable, *sys.argv], dict(os.environ, WEIR_TEST_HUB=str(os.getpid())))
 
 
 TOTAL = {"passed": 0, "failed": 0, "skipped": 0}  # of all calls of run_all()

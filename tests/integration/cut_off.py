@@ -4,18 +4,15 @@ and controllers that are away refuse nobody. The network is that of partition.py
 
 usage: cut_off.py --bin DIR"""
 import json
-import os
 import re
-import shutil
 import subprocess
 import sys
-import tempfile
-import threading
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, need_program, run_all, skip_all, wait_for, wait_until
-from harness.network import HUB, Network, address
-from partition import skip_reason, wrap_programs
+from cluster import arguments_of, expect, need_program, own_hub, run_all, wait_for, wait_until
+from harness.bridged import bridged_cluster
+from harness.load import Load
+from harness.network import HUB, address
 
 ORDERS = "orders"
 
@@ -105,28 +102,13 @@ def a_new_subscription(world):
     world.cluster.run("weirctl", "iam", "detach", "ann", "WeirFullAccess")
 
 
-class Steady:
-    """Puts at every broker, one after the other; none may fail."""
-
-    def __init__(self, world):
-        self.world, self.over, self.count, self.failed = world, threading.Event(), 0, []
-        self.threads = [threading.Thread(target=self.run, args=(broker,)) for broker in (1, 2, 3)]
-
-    def run(self, broker):
-        while not self.over.is_set():
-            said = self.world.put(broker, seconds=30)
-            self.count += 1
-            if said:
-                self.failed.append(f"broker-{broker}: {said}")
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-
-    def __exit__(self, *_):
-        self.over.set()
-        for thread in self.threads:
-            thread.join()
+def steady_puts(world):
+    """At every broker, one after the other; none may fail."""
+    def put(broker, turn):
+        said = world.put(broker, seconds=30)
+        expect(not said, f"broker-{broker} refused a put: {said}")
+        return turn
+    return Load(put, (1, 2, 3))
 
 
 def activations(cluster):
@@ -135,28 +117,22 @@ def activations(cluster):
 
 def an_election(world):
     world.allow()
-    steady = Steady(world)
-    with steady:
+    with steady_puts(world) as steady:
         active, earlier = world.cluster.active_controller(), activations(world.cluster)
         world.cluster.local("kill", active)
         wait_for("another controller is active", 60, lambda: activations(world.cluster) > earlier)
-        before = steady.count
-        wait_for("puts go on", 60, lambda: steady.count > before + 30)
+        steady.wait_for_more(31)
         world.cluster.local("start", active)
-    expect(steady.count > 10 and not steady.failed, f"{len(steady.failed)} of {steady.count} puts were refused: {steady.failed[:3]}")
-    return f"{steady.count} puts"
+    return f"{len(steady.results)} puts"
 
 
 def no_controllers(world):
     controllers = [name for name in world.cluster.names() if name.startswith("controller")]
-    steady = Steady(world)
-    with steady:
+    with steady_puts(world) as steady:
         for name in controllers:
             world.cluster.local("kill", name)
         time.sleep(7)  # for so long they are gone
-        before = steady.count
-        wait_for("puts go on", 60, lambda: steady.count > before + 20)
-    expect(steady.count > 20 and not steady.failed, f"{len(steady.failed)} of {steady.count} puts were refused: {steady.failed[:3]}")
+        steady.wait_for_more(21)
     try:
         for other in (2, 3):
             world.network.cut(1, other)
@@ -169,44 +145,22 @@ def no_controllers(world):
         for name in controllers:
             world.cluster.local("start", name)
     world.wait_put(1, "", seconds=40)
-    return f"{steady.count} puts without controllers"
-
-
-def inside(bin_dir):
-    network = None
-    directory = tempfile.mkdtemp(prefix="weir-cut-off-")
-    try:
-        network = Network((1, 2, 3))
-        programs = os.path.join(directory, "bin")
-        wrap_programs(programs, os.path.abspath(bin_dir), network)
-        with Cluster(programs) as cluster:
-            cluster.create(ORDERS, 1)
-            cluster.wait_in_sync(ORDERS)
-            world = World(cluster, network)
-            return run_all([("a right that is taken away ends at a broker that is cut off, too", lambda: a_right_that_is_taken_away(world)),
-                            ("a broker that has missed a subscription does not publish", lambda: a_new_subscription(world)),
-                            ("an election refuses nobody", lambda: an_election(world)),
-                            ("brokers go on without controllers, and none goes on alone", lambda: no_controllers(world)),
-                            ("no process found a fault in itself", cluster.no_reports)])
-    finally:
-        if network is not None:
-            network.close()
-        shutil.rmtree(directory, ignore_errors=True)
+    return f"{len(steady.results)} puts without controllers"
 
 
 def main():
     options = arguments_of(__doc__)
-    if os.environ.get("WEIR_TEST_INSIDE"):
-        try:
-            return inside(options.bin)
-        except Failed as problem:
-            print(f"FAILED  {problem}\n0 passed, 1 failed")
-            return 1
     need_program("curl", "--tests")
-    if reason := skip_reason():
-        return skip_all("a broker that is cut off", reason)
-    return subprocess.run(["unshare", "--net", sys.executable, os.path.abspath(__file__), *sys.argv[1:]], check=False,
-                          env=dict(os.environ, WEIR_TEST_INSIDE="1")).returncode
+    own_hub("a broker that is cut off")
+    with bridged_cluster(options.bin) as (cluster, network):
+        cluster.create(ORDERS, 1)
+        cluster.wait_in_sync(ORDERS)
+        world = World(cluster, network)
+        return run_all([("a right that is taken away ends at a broker that is cut off, too", lambda: a_right_that_is_taken_away(world)),
+                        ("a broker that has missed a subscription does not publish", lambda: a_new_subscription(world)),
+                        ("an election refuses nobody", lambda: an_election(world)),
+                        ("brokers go on without controllers, and none goes on alone", lambda: no_controllers(world)),
+                        ("no process found a fault in itself", cluster.no_reports)])
 
 
 if __name__ == "__main__":

@@ -16,15 +16,14 @@ import sys
 import time
 from pathlib import Path
 
-import steady_load
 from cluster import LOCAL, TREE, Cluster, arguments_of, expect, propagation, run_all, wait_for, wait_until
-from failures import AckWatcher
+from harness.steady_load import Native
 from old_programs import programs_of
 
 BROKERS = ("broker-1", "broker-2", "broker-3")
 STREAM = "spread"
 BEFORE_GROUPS = "557dabd"
-steady_load.KEYS = 256  # so that every shard gets records
+KEYS = 256  # so that every shard gets records
 SMALL = ("segment-bytes=1MiB", "ring-bytes=4MiB", "journal-file-bytes=4MiB", "block-bytes=256KiB")
 
 
@@ -80,7 +79,7 @@ class TwoDisks:
             cluster.configure(broker, f"data-dir = {home}/data, {home}/second/weir\nloops = 2")
         wait_for("six disks are registered", 30, lambda: len(disks_of(cluster)) == 6)
         cluster.create(STREAM, 6)
-        self.load = steady_load.Native(cluster, STREAM, "load", rate=200)
+        self.load = Native(cluster, STREAM, "load", rate=200, keys=KEYS)
 
     def disk(self, path):
         return next((disk for disk in disks_of(self.cluster, "broker-2") if disk["path"] == str(path)), collections.defaultdict(str))
@@ -108,8 +107,8 @@ class TwoDisks:
         return shards
 
     def expect_progress(self):
-        sent = self.load.sent + 200
-        wait_for("records are acknowledged", 30, lambda: self.load.acked > sent)
+        sent = self.load.count + 200
+        wait_for("records are acknowledged", 30, lambda: self.load.acks.count > sent)
 
     def expect_finding(self, text):
         said = self.cluster.run("weirctl", "health", check=False).stdout
@@ -251,11 +250,11 @@ class TwoDisks:
         with self.bad_disk(self.first) as control:
             self.lead_from(self.first)
             others = self.lead_from(self.second)
-            watcher = AckWatcher(self.load.log)
-            watcher.start()
+            self.load.last.clear()
+            self.load.gaps.clear()
 
             def observe():
-                pause = max(watcher.gap.pop(shard.encode(), 0) for shard in others)
+                pause = max(self.load.gaps.pop(shard, 0) for shard in others)
                 return [shard["epoch"] for shard in self.cluster.shards(STREAM) if shard["id"] in others], pause * 1000
 
             time.sleep(5)
@@ -263,7 +262,6 @@ class TwoDisks:
             (control / "hang").touch()
             wait_for("the hanging disk leads nothing", 90, lambda: self.disk(self.first)["leaders"] == 0)
             self.expect_progress()
-            watcher.done = True
             later, pause_ms = observe()
             expect(later == epochs, "shards of the other disk had elections")
             self.expect_finding(f"has a slow disk: {self.first}")
@@ -299,9 +297,9 @@ class TwoDisks:
         self.cluster.run("weirctl", "disk", "undrain", *disk)
 
     def nothing_is_lost(self):
-        self.load.stop()
+        self.load.end()
         expect_equal_replicas(self.cluster)
-        return f"{self.load.sent} records"
+        return f"{self.load.count} records"
 
 
 def expect_refused(cluster, broker, reason, program=None, **environment):
@@ -315,7 +313,7 @@ def an_earlier_release_is_spread_over_four_groups(new):
     old = programs_of(BEFORE_GROUPS)
     with Cluster(old, controllers=1, settings=SMALL, deliveries=0, analysts=0) as c:
         c.create(STREAM, 16)
-        load = steady_load.Native(c, STREAM, "older", bin_dir=old)
+        load = Native(c, STREAM, "older", bin_dir=old, keys=KEYS)
         for older in ("the active controller", "broker-2"):
             c.wait_in_sync(STREAM)
             c.local("term", "broker-1")
@@ -332,7 +330,7 @@ def an_earlier_release_is_spread_over_four_groups(new):
         rebalance(c)
         expect([disk["replicas"] for disk in disks_of(c)] == [4] * 12, str(disks_of(c)))
         matching = sum(len({replica["disk_gen"] for replica in shard["replicas"]}) == 1 for shard in c.shards(STREAM))
-        load.stop()
+        load.end()
         c.local("term", "broker-1")
         config = Path(c.dir, "broker-1", "config")
         config.write_text(config.read_text().replace("loops = 16\ngroups-per-dir = 4", ""))
@@ -341,7 +339,7 @@ def an_earlier_release_is_spread_over_four_groups(new):
         c.local("start", "broker-1")
         wait_for("groups that exist are opened without the setting", 60, lambda: len(disks_of(c, "broker-1")) == 4)
         expect_equal_replicas(c)
-    return f"{load.sent} records of an older client; {matching} of 16 shards are on matching groups"
+    return f"{load.count} records of an older client; {matching} of 16 shards are on matching groups"
 
 
 def main():

@@ -6,10 +6,9 @@ usage: encryption.py --bin DIR [--main]"""
 import contextlib
 import os
 import sys
-import threading
-import time
 
 from cluster import Cluster, arguments_of, expect, run_all, wait_for
+from harness.load import Load
 from kinesis_api import Api, fails, succeeds, told, with_boto3
 from neighbours import refused as refusal
 
@@ -58,36 +57,16 @@ def start_under_load(api):
     api.cluster.run("weirctl", "keyring", "create", "--alias", "records", "--description", "of a test")
     api.create(STREAM)
     put(api, "marker-before-all")
-    stop, problems, lock = threading.Event(), [], threading.Lock()
-    answers = []
-
-    def write(client):
-        while not stop.is_set():
-            try:
-                answer = client.put_record(StreamName=STREAM, Data=b"marker-under-way", PartitionKey="k")
-                with lock:
-                    answers.append(answer)
-            except Exception as problem:  # pylint: disable=broad-except
-                problems.append(problem)
-                return
-            time.sleep(0.01)
-    writers = [threading.Thread(target=write, args=(client,), daemon=True) for client in api.clients]
-    for writer in writers:
-        writer.start()
-    wait_for("writers are at work", 60, lambda: problems or len(answers) >= 30)
-    api.any().start_stream_encryption(StreamName=STREAM, EncryptionType="KMS", KeyId=KEY)
-    api.wait_active(STREAM)
-    for client in api.clients:
-        answer = put(api, "marker-after-start", client)
-        expect(answer.get("EncryptionType") == "KMS", f"after the start: {answer}")
-    before = len(answers)
-    wait_for("writers go on", 60, lambda: problems or len(answers) >= before + 30)
-    stop.set()
-    for writer in writers:
-        writer.join()
-    expect(not problems, f"a writer failed: {problems[:1]}")
-    State.numbers += [a["SequenceNumber"] for a in answers]
-    State.encrypted += sum(a.get("EncryptionType") == "KMS" for a in answers)
+    with Load(lambda client, _: client.put_record(StreamName=STREAM, Data=b"marker-under-way", PartitionKey="k"), api.clients, 0.01) as load:
+        load.wait_for_more(30)
+        api.any().start_stream_encryption(StreamName=STREAM, EncryptionType="KMS", KeyId=KEY)
+        api.wait_active(STREAM)
+        for client in api.clients:
+            answer = put(api, "marker-after-start", client)
+            expect(answer.get("EncryptionType") == "KMS", f"after the start: {answer}")
+        load.wait_for_more(30)
+    State.numbers += [a["SequenceNumber"] for a in load.results]
+    State.encrypted += sum(a.get("EncryptionType") == "KMS" for a in load.results)
     expect(State.encrypted > 0, "no writer was told of encryption")
     many = [{"Data": b"marker-of-many", "PartitionKey": "k"} for _ in range(20)]
     answer = api.any().put_records(StreamName=STREAM, Records=many)

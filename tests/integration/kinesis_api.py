@@ -12,6 +12,7 @@ import threading
 import time
 
 from cluster import FAKETIME, Cluster, Failed, alone, arguments_of, expect, not_installed, patient, run_all, wait_for, wait_until, with_modules
+from harness.load import Load
 
 S0 = "shardId-000000000000"
 UTC = datetime.timezone.utc
@@ -114,10 +115,13 @@ def fails(code, call, **arguments):
     expect(False, f"wanted {code}, but it succeeded")
 
 
-def more_of(acked, problems, count=100):
-    """Waits until writers in other threads have added so many records to `acked`, or one has a problem."""
-    before = len(acked)
-    wait_for(f"{count} more puts", 60, lambda: problems or len(acked) >= before + count)
+def numbered_puts(api, stream, keys, pause):
+    """A writer at each broker, with so many keys of its own. The results are (shard, key, number, sequence number)."""
+    def put(writer, number):
+        key = f"w{writer}-{number % keys}"
+        response = api.clients[writer].put_record(StreamName=stream, Data=b"%d" % number, PartitionKey=key)
+        return response["ShardId"], key, number, response["SequenceNumber"]
+    return Load(put, range(len(api.clients)), pause)
 
 
 # ---- one call after another, over all brokers ----
@@ -192,47 +196,27 @@ def retention_and_tags(api):
 def split_and_merge_under_load(api):
     """A writer goes on while shards are split and merged; parents end before their children begin."""
     api.create("family", 2)
-    stop, acked, problems = threading.Event(), [], []
-
-    def write(client, number):
-        i = 0
-        while not stop.is_set():
-            key = f"w{number}-{i % 50}"
-            try:
-                put = client.put_record(StreamName="family", Data=b"%d %d" % (number, i), PartitionKey=key)
-                acked.append((key, i, put["ShardId"], int(put["SequenceNumber"])))
-            except Exception as problem:  # what kind does not matter: none may come
-                problems.append(problem)
-            i += 1
-            time.sleep(0.004)
-    writers = [threading.Thread(target=write, args=(c, n)) for n, c in enumerate(api.clients)]
-    for writer in writers:
-        writer.start()
-    try:
+    with numbered_puts(api, "family", 50, 0.004) as load:
         half = str(1 << 126)
         api.any().split_shard(StreamName="family", ShardToSplit=S0, NewStartingHashKey=half)
         api.wait_active("family")
-        more_of(acked, problems)
+        load.wait_for_more()
         api.any().merge_shards(StreamName="family", ShardToMerge="shardId-000000000003",
                                AdjacentShardToMerge="shardId-000000000001")
         api.wait_active("family")
-        more_of(acked, problems)
+        load.wait_for_more()
         api.any().update_shard_count(StreamName="family", TargetShardCount=4, ScalingType="UNIFORM_SCALING")
         api.wait_active("family")
-        more_of(acked, problems)
-    finally:
-        stop.set()
-        for writer in writers:
-            writer.join()
-    expect(not problems, f"{len(problems)} puts failed: {problems[:2]}")
+        load.wait_for_more()
+    acked = load.results
     families = [api.read_family("family") for _ in range(2)]
     expect({s: [r["SequenceNumber"] for r in records] for s, records in families[0].items()} ==
            {s: [r["SequenceNumber"] for r in records] for s, records in families[1].items()}, "two readers differ")
     got, order = [], {}
     for shard, records in families[0].items():  # each shard stands behind its parents
         for r in records:
-            number = int(r["Data"].split()[1])
-            got.append((r["PartitionKey"], number, shard, int(r["SequenceNumber"])))
+            number = int(r["Data"])
+            got.append((shard, r["PartitionKey"], number, r["SequenceNumber"]))
             expect(order.get(r["PartitionKey"], -1) < number, f"{r['PartitionKey']}: {number} came late")
             order[r["PartitionKey"]] = number
     expect(sorted(got) == sorted(acked), f"{len(acked)} acknowledged, {len(got)} read, {len(set(got) ^ set(acked))} differ")
@@ -250,31 +234,19 @@ def writes_survive_a_leader(api):
     api.create("killed")
     leader = leader_of(api, "killed")
     clients = [c for i, c in enumerate(api.clients) if f"broker-{i + 1}" != leader]
-    stop, acked, problems, gaps = threading.Event(), [], [], [0.0]
+    times = [time.monotonic()]
 
-    def write():
-        i, last = 0, time.monotonic()
-        while not stop.is_set():
-            try:
-                put = clients[i % len(clients)].put_record(StreamName="killed", Data=b"%d" % i, PartitionKey="k")
-                acked.append((i, put["SequenceNumber"]))
-                gaps.append(time.monotonic() - last)
-                last = time.monotonic()
-            except Exception as problem:
-                problems.append(problem)
-            i += 1
-            time.sleep(0.002)
-    writer = threading.Thread(target=write, daemon=True)
-    writer.start()
-    more_of(acked, problems)
-    iterator = clients[0].get_shard_iterator(StreamName="killed", ShardId=S0, ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
-    api.cluster.local("kill", leader)
-    more_of(acked, problems)
-    stop.set()
-    writer.join()
+    def write(stream, i):
+        put = clients[i % len(clients)].put_record(StreamName=stream, Data=b"%d" % i, PartitionKey="k")
+        times.append(time.monotonic())
+        return i, put["SequenceNumber"]
     try:
-        expect(not problems, f"{len(problems)} puts failed: {problems[:2]}")
-        got = []
+        with Load(write, ["killed"], 0.002) as load:
+            load.wait_for_more()
+            iterator = clients[0].get_shard_iterator(StreamName="killed", ShardId=S0, ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+            api.cluster.local("kill", leader)
+            load.wait_for_more()
+        acked, got = load.results, []
         while True:
             page = clients[0].get_records(ShardIterator=iterator)
             got += [(int(r["Data"]), r["SequenceNumber"]) for r in page["Records"]]
@@ -287,7 +259,7 @@ def writes_survive_a_leader(api):
     finally:
         api.cluster.local("start", leader)
         api.cluster.wait_in_sync("killed")
-    return f"{len(acked)} records, longest gap {max(gaps):.2f} s, {len(got) - len(acked)} twice"
+    return f"{len(acked)} records, longest gap {max(b - a for a, b in itertools.pairwise(times)):.2f} s, {len(got) - len(acked)} twice"
 
 
 def wait_for_consumer(api, consumer):

@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 import http2_wire
 import npm
 from cluster import TREE, Cluster, arguments_of, expect, need_program, patient, run_all, wait_for, wait_until
-from kinesis_api import S0, Api, more_of, told, wait_for_consumer, with_boto3
+from kinesis_api import S0, Api, numbered_puts, told, wait_for_consumer, with_boto3
 
 
 def consumer_arn(api, stream, name):
@@ -181,38 +181,18 @@ def two_applications_follow_a_reshard(api):
     for app in apps:
         for shard in (S0, "shardId-000000000001"):
             app.begin(shard)
-    stop, acked, problems = threading.Event(), [], []
-
-    def write(number, client):
-        i = 0
-        while not stop.is_set():
-            key = f"w{number}-{i % 20}"
-            try:
-                put = client.put_record(StreamName="lineage", Data=b"%d" % i, PartitionKey=key)
-                acked.append((put["ShardId"], key, i, put["SequenceNumber"]))
-            except Exception as problem:  # none may come
-                problems.append(problem)
-            i += 1
-            time.sleep(0.01)
-    writers = [threading.Thread(target=write, args=pair) for pair in enumerate(api.clients)]
-    for writer in writers:
-        writer.start()
-    try:
-        more_of(acked, problems)
+    with numbered_puts(api, "lineage", 20, 0.01) as load:
+        load.wait_for_more()
         api.any().split_shard(StreamName="lineage", ShardToSplit=S0, NewStartingHashKey=str(1 << 126))
         api.wait_active("lineage")
-        more_of(acked, problems)
+        load.wait_for_more()
         api.any().merge_shards(StreamName="lineage", ShardToMerge="shardId-000000000003", AdjacentShardToMerge="shardId-000000000001")
         api.wait_active("lineage")
-        more_of(acked, problems)
+        load.wait_for_more()
         api.any().update_shard_count(StreamName="lineage", TargetShardCount=3, ScalingType="UNIFORM_SCALING")
         api.wait_active("lineage")
-        more_of(acked, problems)
-    finally:
-        stop.set()
-        for writer in writers:
-            writer.join()
-    expect(not problems, f"{len(problems)} puts failed: {problems[:2]}")
+        load.wait_for_more()
+    acked = load.results
     shards = len(api.any().list_shards(StreamName="lineage")["Shards"])
     wait_for("the applications begin every shard", 30, lambda: all(len(app.began) >= shards or app.problems for app in apps))
     for name, app in zip(("polling", "push"), apps):

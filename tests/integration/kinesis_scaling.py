@@ -3,10 +3,10 @@
 
 usage: kinesis_scaling.py --bin DIR [--only NAME]"""
 import sys
-import threading
 import time
 
 from cluster import Cluster, arguments_of, expect, run_all, wait_for
+from harness.load import Load
 from kinesis_api import S0, Api, fails, succeeds, told, with_boto3
 
 SETTINGS = ("limit-write-records=100", "limit-write-bytes=256KiB", "limit-read-calls=0", "limit-operations=DescribeLimits=2")
@@ -19,51 +19,18 @@ def open_shards(api, name):
     return sorted(shards, key=lambda s: int(s["HashKeyRange"]["StartingHashKey"]))
 
 
-class Writers:
-    """Threads that put numbered records, again until each is taken, for as long as they are wanted."""
-
-    def __init__(self, api, name, threads=3, hash_key=None):
-        self.api, self.name, self.hash_key = api, name, hash_key
-        self.stop = threading.Event()
-        self.taken = [[] for _ in range(threads)]
-        self.problems = []
-        self.threads = [threading.Thread(target=self.run, args=(i,), daemon=True) for i in range(threads)]
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stop.set()
-        for thread in self.threads:
-            thread.join(60)
-            expect(not thread.is_alive(), "a writer does not end")
-        expect(not self.problems, f"a writer failed: {self.problems[:1]}")
-
-    def entry(self, name, index):
-        entry = {"Data": name.encode(), "PartitionKey": name}
-        if self.hash_key:
-            entry["ExplicitHashKey"] = str(self.hash_key(index))
-        return entry
-
-    def run(self, number):
-        client, count = self.api.clients[number % len(self.api.clients)], 0
-        try:
-            while not self.stop.is_set():
-                left = [(f"{number}-{count + i}", self.entry(f"{number}-{count + i}", count + i)) for i in range(100)]
-                count += 100
-                while left:
-                    results = client.put_records(StreamName=self.name, Records=[e for _, e in left])["Records"]
-                    self.taken[number] += [left[i][0] for i, r in enumerate(results) if "ErrorCode" not in r]
-                    left = [left[i] for i, r in enumerate(results) if "ErrorCode" in r]
-                    if left:
-                        time.sleep(0.05)
-        except Exception as problem:  # noqa: BLE001 - whatever it is, the test must hear of it
-            self.problems.append(repr(problem))
-
-    def all(self):
-        return sorted(name for taken in self.taken for name in taken)
+def writers(api, stream, threads=3, hash_key=None):
+    """They put batches of numbered records, again until each is taken. The results are the texts of the batches."""
+    def put(writer, turn):
+        texts = {i: f"{writer}-{i}" for i in range(100 * turn, 100 * turn + 100)}
+        left = [{"Data": text.encode(), "PartitionKey": text, **({"ExplicitHashKey": str(hash_key(i))} if hash_key else {})}
+                for i, text in texts.items()]
+        while left:
+            results = api.clients[writer].put_records(StreamName=stream, Records=left)["Records"]
+            if left := [entry for entry, result in zip(left, results) if "ErrorCode" in result]:
+                time.sleep(0.05)
+        return texts.values()
+    return Load(put, range(threads))
 
 
 def shards_follow_the_load(api):
@@ -71,13 +38,14 @@ def shards_follow_the_load(api):
     api.wait_active("tide")
     first = len(open_shards(api, "tide"))
     expect(first == 4, f"an on-demand stream begins with {first} shards")
-    with Writers(api, "tide") as writers:
+    with writers(api, "tide") as load:
         most = wait_for("more shards under load", 40, lambda: (n := len(open_shards(api, "tide"))) >= 8 and n)
     wait_for("fewer shards without load", 60, lambda: len(open_shards(api, "tide")) == 4)
     api.wait_active("tide")
     family = api.read_family("tide")
     got = sorted(r["Data"].decode() for records in family.values() for r in records)
-    expect(got == writers.all(), f"{len(got)} records of {len(writers.all())}, {len(set(got))} different ones")
+    taken = sorted(text for batch in load.results for text in batch)
+    expect(got == taken, f"{len(got)} records of {len(taken)}, {len(set(got))} different ones")
     per_key = {}
     for shard in api.any().list_shards(StreamName="tide")["Shards"]:
         for record in family[shard["ShardId"]]:
@@ -91,7 +59,7 @@ def hot_keys_get_the_new_shards(api):
     api.any().create_stream(StreamName="hot", StreamModeDetails={"StreamMode": "ON_DEMAND"})
     api.wait_active("hot")
     width = MAX_HASH // 64
-    with Writers(api, "hot", threads=1, hash_key=lambda i: 3 * width // 2 + (i * 7919) % 1000 * (width // 1000)):
+    with writers(api, "hot", threads=1, hash_key=lambda i: 3 * width // 2 + (i * 7919) % 1000 * (width // 1000)):
         shards = wait_for("a split", 40, lambda: len(s := open_shards(api, "hot")) >= 6 and s)
     edges = [int(s["HashKeyRange"]["StartingHashKey"]) for s in shards]
     inside = [e for e in edges if width <= e <= 3 * width]
@@ -102,7 +70,7 @@ def hot_keys_get_the_new_shards(api):
 def a_single_hot_key_is_left_alone(api):
     api.any().create_stream(StreamName="lonely", StreamModeDetails={"StreamMode": "ON_DEMAND"})
     api.wait_active("lonely")
-    with Writers(api, "lonely", threads=1, hash_key=lambda i: 5):
+    with writers(api, "lonely", threads=1, hash_key=lambda i: 5):
         time.sleep(5)
         count = len(open_shards(api, "lonely"))
     expect(count == 4, f"{count} shards for one key")
@@ -184,23 +152,17 @@ def limits_hold_for_all_brokers_together(api):
     clients = [api.client(endpoint, attempts=1) for endpoint in api.endpoints for _ in "ab"]
 
     def taken(call, seconds=8):
-        count, begin = [0] * len(clients), time.monotonic()
-
-        def run(i):
-            while time.monotonic() < begin + seconds:
-                try:
-                    call(clients[i])
-                    count[i] += 1
-                except clients[i].exceptions.ClientError as problem:
-                    expect(problem.response["Error"]["Code"] in ("LimitExceededException", "ProvisionedThroughputExceededException"), str(problem))
-        threads = [threading.Thread(target=run, args=(i,)) for i in range(len(clients))]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
+        def attempt(client, _):
+            try:
+                return call(client)
+            except client.exceptions.ClientError as problem:
+                expect(problem.response["Error"]["Code"] in ("LimitExceededException", "ProvisionedThroughputExceededException"), str(problem))
+        begin = time.monotonic()
+        with Load(attempt, clients) as load:
+            time.sleep(seconds)
         most = 5 * (time.monotonic() - begin) + 30  # each broker for itself would take three times that
-        expect(5 <= sum(count) <= most, f"{sum(count)} calls were taken instead of 5 to {most:.0f}")
-        return sum(count)
+        expect(5 <= len(load.results) <= most, f"{len(load.results)} calls were taken instead of 5 to {most:.0f}")
+        return len(load.results)
     lists = taken(lambda c: c.list_streams())
     iterators = taken(lambda c: c.get_shard_iterator(StreamName="counted-once", ShardId=S0, ShardIteratorType="TRIM_HORIZON"))
     return f"{lists} lists and {iterators} iterators in 8 s each"

@@ -25,6 +25,7 @@ import uuid
 
 import npm
 from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until
+from harness.load import Load
 from tools import tool
 from wire import Wire
 
@@ -83,37 +84,26 @@ class Client:
         expect(not wrong, f"{len(wrong)} of {count} puts failed, first: {wrong[:1]}")
 
 
-class Flood:
+class Flood(Load):
     """Strangers who ask for TLS handshakes and go away, as fast as they can."""
 
     def __init__(self, port, source, threads=4):
-        self.port, self.source, self.asked, self.ending = port, source, 0, False
+        self.port, self.asked = port, 0
         into, out = ssl.MemoryBIO(), ssl.MemoryBIO()
         context = ssl.create_default_context()
         with contextlib.suppress(ssl.SSLWantReadError):
             context.wrap_bio(into, out, server_hostname="localhost").do_handshake()
         self.hello = out.read()
-        self.threads = [threading.Thread(target=self.run, daemon=True) for _ in range(threads)]
+        super().__init__(self.ask, [source] * threads)
 
-    def run(self):
-        while not self.ending:
-            with contextlib.suppress(OSError), socket.socket() as one:
-                one.settimeout(5)
-                one.bind((self.source, 0))
-                one.connect(("127.0.0.1", self.port))
-                one.sendall(self.hello)
-                answered = bool(one.recv(100))
-                self.asked += answered
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.ending = True
-        for thread in self.threads:
-            thread.join()
+    def ask(self, source, _):
+        with contextlib.suppress(OSError), socket.socket() as one:
+            one.settimeout(5)
+            one.bind((source, 0))
+            one.connect(("127.0.0.1", self.port))
+            one.sendall(self.hello)
+            answered = bool(one.recv(100))
+            self.asked += answered
 
 
 def listens(port):

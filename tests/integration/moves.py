@@ -12,8 +12,8 @@ import sys
 import time
 
 from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_for
-from harness.feeder import Feeder
-from failures import KEYS, AckWatcher, Campaign
+from harness.campaigns import KEYS, equal_replicas
+from harness.feeder import AckedFeeder
 
 SHARDS = 8
 STREAM = "moving"
@@ -23,7 +23,6 @@ SMALL = ("segment-bytes=1MiB", "ring-bytes=4MiB", "journal-file-bytes=8MiB", "bl
 
 
 def line_of(i):
-    """With a key and a rank, as failures.py writes them."""
     return f"key-{i % KEYS:04d} {i // KEYS} line {i} {'x' * (800 + i % 797)}"
 
 
@@ -31,10 +30,7 @@ class Moves:
     def __init__(self, cluster):
         self.cluster = cluster
         cluster.create(STREAM, SHARDS)
-        self.acks = os.path.join(cluster.dir, "acks")
-        self.watcher = AckWatcher(self.acks)
-        self.watcher.start()
-        self.load = Feeder(cluster, STREAM, RATE, line_of, "--key-field", "1", "--ack-log", self.acks, pause=0.02)
+        self.load = AckedFeeder(cluster, STREAM, RATE, line_of, pause=0.02)
 
     def plan(self, broker):
         plans = self.cluster.json("weirctl", "moves", "list")["brokers"]
@@ -42,10 +38,10 @@ class Moves:
 
     def gap_during(self, do):
         """Does it, and tells the longest gap in acknowledged writes of a shard meanwhile."""
-        self.watcher.gap.clear()
+        self.load.gaps.clear()
         said = do()
         time.sleep(0.3)
-        return said, self.watcher.longest_gap_ms()
+        return said, self.load.longest_gap_ms()
 
     def whole(self):
         moves = self.cluster.json("weirctl", "moves", "list")
@@ -167,12 +163,8 @@ class Moves:
 
     def nothing_lost(self):
         self.load.end()
-        self.watcher.done = True
-        self.watcher.join(10)
-        campaign = Campaign.__new__(Campaign)
-        campaign.cluster, campaign.text, campaign.lines = self.cluster, list(map(line_of, range(self.load.count))), self.load.count
-        campaign.check(STREAM, self.acks)
-        return f"{campaign.lines} lines"
+        self.load.check_stored()
+        return f"{self.load.count} lines"
 
     def replicas(self):
         """Three replicas of every shard hold the same bytes, and nobody else has any."""
@@ -180,18 +172,9 @@ class Moves:
         wait_for("nothing is left to be deleted", 20,
                       lambda: not any(p["drops"] for p in self.cluster.json("weirctl", "moves", "list")["brokers"]
                                       if p["down_since_ms"] == 0 and p["mode"] != "removed"))
-        self.cluster.local("down")
-        disks = {}
-        for i in range(self.cluster.brokers):
-            if os.path.exists(os.path.join(self.cluster.dir, f"broker-{i + 1}", "data", "identity")):
-                disks[f"broker-{i + 1}"] = self.cluster.inspect(f"broker-{i + 1}")
-        shards = sorted({shard for disk in disks.values() for shard in disk})
+        brokers = [name for name in self.cluster.workers("broker") if os.path.exists(os.path.join(self.cluster.dir, name, "data", "identity"))]
+        shards = equal_replicas(self.cluster, brokers)
         expect(len(shards) == SHARDS, f"{len(shards)} shards on the disks")
-        for shard in shards:
-            held = {broker: disk[shard] for broker, disk in disks.items() if shard in disk}
-            expect(len(held) == 3, f"shard {shard} is on {sorted(held)}")
-            facts = {(row["log_start"], row["end"], row["sha256"], row["bytes"]) for row in held.values()}
-            expect(len(facts) == 1, f"the replicas of shard {shard} differ: {held}")
         return f"{len(shards)} shards, three equal replicas each"
 
 

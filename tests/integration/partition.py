@@ -6,48 +6,20 @@ bridge. A cut drops frames without a word, one way or both: connections stay ope
 belong to processes of this test and go with them. Needs root and Linux; is skipped elsewhere.
 
 usage: partition.py --bin DIR [--lines N] [--only NAME]"""
-import argparse
-import os
-import shutil
-import stat
 import subprocess
 import sys
-import tempfile
 import time
 
-from cluster import Cluster, Failed, expect, need_program, patient, run_all, skip_all, wait_until
-from failures import SHARDS, Campaign
-from harness.network import HUB, Network, number
+from cluster import arguments_of, expect, own_hub, patient, run_all, wait_until
+from harness.bridged import bridged_cluster
+from harness.campaigns import SHARDS, PutCampaign
+from harness.network import HUB, number
 
 
-def wrap_programs(directory, bin_dir, network):
-    """Programs under their own names that start the real ones where they belong."""
-    os.mkdir(directory)
-    for name in os.listdir(bin_dir):
-        if name not in ("weir-broker", "weir-controller"):
-            os.symlink(os.path.join(bin_dir, name), os.path.join(directory, name))
-    holders = " ".join(f"[{number(broker)}]={holder.pid}" for broker, holder in network.holders.items())
-    scripts = {
-        "weir-controller": f'exec "{bin_dir}/weir-controller" "$@" --listen-host 0.0.0.0\n',
-        "weir-broker": f"""declare -A holder=({holders})
-id=$(sed -n 's/^id = //p' "$2") # --config FILE
-controllers=$(sed -n 's/^controllers = //p' "$2")
-host={HUB[:-1]}$((10 + id))
-exec nsenter --net=/proc/${{holder[$id]}}/ns/net "{bin_dir}/weir-broker" "$@" --listen-host "$host" \\
-    --advertised-host "$host" --controllers "${{controllers//127.0.0.1/{HUB}}}"
-""",
-    }
-    for name, text in scripts.items():
-        path = os.path.join(directory, name)
-        with open(path, "w", encoding="utf-8") as file:
-            file.write("#!/usr/bin/env bash\nset -eu\n" + text)
-        os.chmod(path, os.stat(path).st_mode | stat.S_IXUSR)
-
-
-class Partitions:
+class Partitions(PutCampaign):
     def __init__(self, cluster, network, lines):
-        self.cluster, self.network = cluster, network
-        self.campaign = Campaign(cluster, lines)
+        super().__init__(cluster, lines)
+        self.network = network
 
     def epochs(self, stream):
         return {shard["id"]: shard["epoch"] for shard in self.cluster.shards(stream)}
@@ -66,7 +38,7 @@ class Partitions:
                     self.network.cut(sender, receiver)
             return failure
         try:
-            said = self.campaign.put_during(test, prepare)
+            said = self.put_during(test, prepare)
             moved = [shard for shard in self.cluster.shards(test) if shard["id"] in self.led]
             if must_move:
                 expect(all(shard["leader"] not in (None, "", self.leader) for shard in moved),
@@ -101,7 +73,7 @@ class Partitions:
         """Other brokers reach it: it keeps what it leads, and is shown as isolated."""
         stream = "cut-from-controllers"
         self.cluster.create(stream, SHARDS)
-        self.campaign.streams.append(stream)
+        self.streams.append(stream)
         self.cluster.wait_in_sync(stream)
         leader = self.cluster.shards(stream)[0]["leader"]
         before = self.epochs(stream)
@@ -124,7 +96,7 @@ class Partitions:
         """Nobody reaches anybody for 20 s: epochs must not run away, and afterwards all goes on."""
         stream = "cut-all"
         self.cluster.create(stream, SHARDS)
-        self.campaign.streams.append(stream)
+        self.streams.append(stream)
         self.cluster.wait_in_sync(stream)
         before = self.epochs(stream)
         brokers = range(1, self.cluster.brokers + 1)
@@ -158,62 +130,25 @@ class Partitions:
         return f"epochs rose by {risen} in 20 s"
 
 
-def inside(arguments):
-    network = None
-    directory = tempfile.mkdtemp(prefix="weir-partition-")
-    try:
-        network = Network((1, 2, 3))
-        programs = os.path.join(directory, "bin")
-        wrap_programs(programs, os.path.abspath(arguments.bin), network)
-        with Cluster(programs) as cluster:
-            partitions = Partitions(cluster, network, arguments.lines)
-            tests = [("leader cut from its followers, not from controllers and clients", partitions.from_followers),
-                     ("leader whose followers do not hear it", partitions.unheard),
-                     ("leader that does not hear its followers", partitions.deaf),
-                     ("leader cut from everything", partitions.from_everything),
-                     ("leader cut from one follower", partitions.one_follower),
-                     ("leader cut from the controllers, not from its followers", partitions.from_controllers),
-                     ("every broker cut from every other", partitions.no_majority)]
-            if arguments.only:
-                tests = [(name, test) for name, test in tests if arguments.only in test.__name__]
-            result = run_all(tests + [("replicas are byte-equal", partitions.campaign.replicas),
-                                      ("no process reports a fault of ours", cluster.no_reports)])
-            if result:
-                cluster.show_logs()
-        return result
-    finally:
-        if network is not None:
-            network.close()
-        shutil.rmtree(directory, ignore_errors=True)
-
-
-def skip_reason():
-    if os.geteuid() != 0:
-        return "needs root to make network namespaces"
-    for program in ("ip", "unshare", "nsenter"):
-        need_program(program, "--tests")
-    tried = subprocess.run(["unshare", "--net", "ip", "link", "add", "hub", "type", "bridge"], capture_output=True, text=True)
-    return f"no bridges in network namespaces here: {tried.stderr.strip()}" if tried.returncode != 0 else None
-
-
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", required=True)
-    parser.add_argument("--lines", type=int, default=60000)
-    parser.add_argument("--only")
-    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)  # of the namespace with the bridge
-    arguments = parser.parse_args()
-    if arguments.inside:
-        try:
-            return inside(arguments)
-        except Failed as problem:
-            print(f"FAILED  {problem}\n0 passed, 1 failed")
-            return 1
-    reason = skip_reason()
-    if reason:
-        return skip_all("partitions", reason)
-    command = ["unshare", "--net", sys.executable, os.path.abspath(__file__), "--inside", *sys.argv[1:]]
-    return subprocess.run(command, check=False).returncode
+    arguments = arguments_of(__doc__, "--lines", "--only")
+    own_hub("partitions")
+    with bridged_cluster(arguments.bin) as (cluster, network):
+        partitions = Partitions(cluster, network, int(arguments.lines or 60000))
+        tests = [("leader cut from its followers, not from controllers and clients", partitions.from_followers),
+                 ("leader whose followers do not hear it", partitions.unheard),
+                 ("leader that does not hear its followers", partitions.deaf),
+                 ("leader cut from everything", partitions.from_everything),
+                 ("leader cut from one follower", partitions.one_follower),
+                 ("leader cut from the controllers, not from its followers", partitions.from_controllers),
+                 ("every broker cut from every other", partitions.no_majority)]
+        if arguments.only:
+            tests = [(name, test) for name, test in tests if arguments.only in test.__name__]
+        result = run_all(tests + [("replicas are byte-equal", partitions.replicas),
+                                  ("no process reports a fault of ours", cluster.no_reports)])
+        if result:
+            cluster.show_logs()
+        return result
 
 
 if __name__ == "__main__":

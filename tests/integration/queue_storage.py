@@ -12,10 +12,10 @@ import tempfile
 import time
 
 from cluster import Cluster, Skipped, alone, arguments_of, expect, run_all, wait_for, wait_until, with_modules
-from queue_history import violations
+from harness.queue_history import violations
 
 with_modules(["botocore"], ["boto3"])
-from queue_load import Client, Load, Rejected, metric, numbered  # noqa: E402
+from harness.queue_load import Client, QueueLoad, Rejected, metric, numbered  # noqa: E402
 
 MIB = 1 << 20
 SEGMENT = MIB
@@ -30,7 +30,7 @@ class Queues(Cluster):
     def __init__(self, bin_dir, *settings, directory=None):
         super().__init__(bin_dir, controllers=1, deliveries=0, analysts=0, cleartext=True, settings=[*SETTINGS, *settings],
                          directory=directory)
-        self.load = Load(lambda: Client(self), visibility=600)
+        self.load = QueueLoad(lambda: Client(self), visibility=600)
 
     @functools.cached_property
     def client(self):

@@ -8,13 +8,12 @@ child are greater than its parents'; and whenever anybody looked, the ranges of 
 usage: reshard.py --bin DIR [--only NAME]"""
 import collections
 import json
-import os
 import sys
-import threading
 import time
 
 from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_until
-from harness.feeder import Feeder
+from harness.feeder import AckedFeeder
+from harness.load import Load
 
 KEYS = 200
 STEPS = (4, 3, 6, 1)
@@ -32,22 +31,13 @@ def check_partition(shards):
     return len(ranges)
 
 
-class Looker(threading.Thread):
-    """Looks at the open shards all the time, and for the longest time that a change took."""
-
-    def __init__(self, cluster, stream):
-        super().__init__(daemon=True)
-        self.cluster, self.stream, self.stop, self.problem, self.looks = cluster, stream, False, None, 0
-
-    def run(self):
-        while not self.stop and self.problem is None:
-            try:
-                check_partition(self.cluster.shards(self.stream))
-                self.looks += 1
-            except Failed as problem:
-                if "open ranges" in str(problem):
-                    self.problem = problem
-            time.sleep(0.02)
+def look(cluster, stream):
+    """How many shards are open; None if no controller says."""
+    try:
+        shards = cluster.shards(stream)
+    except Failed:
+        return None
+    return check_partition(shards)
 
 
 def change(cluster, *command):
@@ -89,26 +79,12 @@ def check_records(cluster, stream, lines, acks):
     return collections.Counter(where.values()), gaps
 
 
-def read_acks(path):
-    acks = {}
-    with open(path, encoding="utf-8") as file:
-        for line in file:
-            number, shard, sequence = line.split()
-            expect(int(number) - 1 not in acks, f"line {number} was acknowledged twice")
-            acks[int(number) - 1] = (shard, sequence)
-    return acks
-
-
 def under_load(cluster):
     stream = "busy"
     cluster.create(stream, 2)
-    ack_path = os.path.join(cluster.dir, "busy.acks")
-    feeder = Feeder(cluster, stream, None, lambda i: f"key-{i % KEYS:03d} {i // KEYS} line {i} {'x' * (50 + i % 97)}",
-                    "--key-field", "1", "--ack-log", ack_path)
-    looker = Looker(cluster, stream)
-    looker.start()
+    feeder = AckedFeeder(cluster, stream, None, lambda i: f"key-{i % KEYS:03d} {i // KEYS} line {i} {'x' * (50 + i % 97)}")
     took, killed = [], None
-    try:
+    with feeder, Load(lambda name, _: look(cluster, name), [stream], 0.02) as looks:
         cluster.run("weir", "get", stream, "--follow", "--count", "100")
         for target in STEPS:
             if target == 6:
@@ -120,16 +96,8 @@ def under_load(cluster):
                 cluster.local("start", killed)
                 killed = None
             time.sleep(0.3)
-    finally:
-        looker.stop = True
-        feeder.end()
-        looker.join(10)
-    if looker.problem:
-        raise looker.problem
-    acks = read_acks(ack_path)
-    expect(len(acks) == feeder.count, f"{len(acks)} of {feeder.count} lines were acknowledged")
-    shards, gaps = check_records(cluster, stream, feeder.count, acks)
-    return (f"{feeder.count} lines over {len(shards)} shards, looked {looker.looks} times, a key waits "
+    shards, gaps = check_records(cluster, stream, feeder.count, feeder.acknowledged())
+    return (f"{feeder.count} lines over {len(shards)} shards, looked {len(looks.results)} times, a key waits "
             f"{gaps[len(gaps) // 2]} ms for its next shard, {gaps[-1]} ms at most, " +
             ", ".join(f"to {n} in {1000 * t:.0f} ms" for n, t in zip(STEPS, took)))
 

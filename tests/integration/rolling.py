@@ -12,8 +12,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cluster import LOCAL, Cluster, expect, run_all, wait_until  # noqa: E402
+from harness.steady_load import Native, Sdk  # noqa: E402
 from kinesis_api import with_boto3  # noqa: E402
-from steady_load import Native, Sdk  # noqa: E402
 from upgrade import wait_for_progress  # noqa: E402
 
 BIN = sys.argv[1] if len(sys.argv) > 1 else "build/release/bin"
@@ -135,10 +135,9 @@ def every_process_is_restarted_under_load():
         expect_handed_over(c)
         wait_for_progress([native], 100)
         sdk.stop()
-        native.stop()
+        native.end()
         c.no_reports()
-        return (f"six processes in {took:.1f} s\n    native client: {native.sent} lines, 0 failed; longest gap between two acknowledgements "
-                f"{native.gap:.2f} s, between two records read {native.read_gap:.2f} s\n    " + sdk.figures())
+        return f"six processes in {took:.1f} s\n    native client: {native.figures()}\n    {sdk.figures()}"
 
 
 if __name__ == "__main__":

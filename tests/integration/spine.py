@@ -10,7 +10,7 @@ import sys
 import tempfile
 
 from cluster import LOCAL, TREE, Cluster, arguments_of, expect, run_all, wait_until
-from failures import Campaign
+from harness.campaigns import PutCampaign
 
 RECORDS = 500
 
@@ -157,7 +157,7 @@ def forgetful(bin_dir):
         return f"{victim} was refused twice, and taken back with its own directory"
 
 
-class DiskOut(Campaign):
+class DiskOut(PutCampaign):
     """Writes and syncs of one broker fail from some moment on; its process stays, and its connections."""
 
     def __init__(self, cluster, lines, directory):
@@ -167,7 +167,7 @@ class DiskOut(Campaign):
     def leader_out(self):
         def prepare(stream):
             self.down = self.leader_and_follower(stream)[0]
-            pid = self.pid(self.down)
+            pid = self.cluster.pid(self.down)
             return lambda: open(os.path.join(self.directory, str(pid)), "w", encoding="ascii").close()
         said = self.put_during("disk-out", prepare)
         c = self.cluster
@@ -176,7 +176,7 @@ class DiskOut(Campaign):
         expect(state["alive"] and state["disk_state"] == "out", f"weirctl says of {self.down}: {state}")
         for shard in c.shards("disk-out"):
             expect(shard["leader"] and shard["leader"] != self.down, f"{shard['id']} is led by {shard['leader']}")
-        pid = self.pid(self.down)
+        pid = self.cluster.pid(self.down)
         c.local("kill", self.down)
         os.unlink(os.path.join(self.directory, str(pid)))
         c.local("start", self.down)

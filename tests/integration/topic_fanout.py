@@ -12,7 +12,7 @@ import time
 from unittest import mock
 
 from cluster import FAKETIME, Cluster, alone, arguments_of, expect, not_installed, run_all, wait_for
-from queue_load import metric
+from harness.queue_load import metric
 from topic_subscribers import HANG, RAW, WORKER, Topics, retries
 
 

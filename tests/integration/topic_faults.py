@@ -6,21 +6,19 @@ Meanwhile the queues change their layouts, the topics move between streams, and 
 during a part of the faults. Needs root.
 
 usage: topic_faults.py --bin DIR [--faults N]"""
-import collections
 import contextlib
-import http.server
 import itertools
-import json
 import random
 import sys
-import threading
 import time
 
 from cluster import expect, wait_for, wait_until
+from harness import Subscriber
+from harness.campaigns import FaultCampaign
 from harness.network import address
-from queue_faults import Faults, expect_no_violation, main, set_parts
-from queue_history import Send
-from queue_load import Client, Load, body_of, key_of
+from queue_faults import main, set_parts
+from harness.queue_history import Send
+from harness.queue_load import Client, QueueLoad, body_of, key_of
 
 RAW, RED = {"RawMessageDelivery": "true"}, {"FilterPolicy": '{"colour": ["red"]}'}
 # name: topic, attributes of its subscription
@@ -35,44 +33,28 @@ def entries_of(attributes):
     return {f"Attributes.entry.{i + 1}.{part}": text for i, pair in enumerate(attributes.items()) for part, text in zip(("key", "value"), pair)}
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def do_POST(self):
-        size = int(self.headers["Content-Length"])
-        body, is_away = self.rfile.read(size).decode(), self.path == self.server.away
-        if len(body) < size:
-            return
-        if self.headers["x-amz-sns-message-type"] == "SubscriptionConfirmation":
-            self.server.tokens[self.path] = json.loads(body)["Token"]
-        elif not is_away:
-            self.server.keys[self.path].append(key_of(body))
-        self.send_response(503 if is_away else 200)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def handle(self):
-        with contextlib.suppress(ConnectionError):  # a worker was killed
-            super().handle()
-
-    def log_message(self, *_):
-        pass
-
-
-class Subscribers(http.server.ThreadingHTTPServer):
-    request_queue_size = 128
-
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.tokens, self.keys, self.away = {}, {path: [] for path in PATHS}, None
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-
-class WorkerFaults(Faults):
+class Topics(FaultCampaign):
     def __init__(self, cluster, network):
         super().__init__(cluster, network)
         for at, kind in zip(range(0, 18, 3), itertools.cycle([self.kill_worker, self.freeze_worker, self.kill_workers_and_broker])):
             self.kinds.insert(at, kind)
+        self.tokens, self.keys, self.away = {}, {path: [] for path in PATHS}, None
+        self.subscribers = Subscriber(self.respond)
+        self.publishers = QueueLoad(lambda: Client(cluster, address, timeout=4))
+        self.loads = {queue: QueueLoad(self.publishers.new_client) for queue in QUEUES}
+        self.client = self.publishers.new_client()
+        self.topics = {name: self.sns("CreateTopic", Name=name, **entries_of(attributes))["TopicArn"]
+                       for name, attributes in (("news", {}), ("orders.fifo", {"FifoTopic": "true"}))}
+        for queue, (topic, attributes) in QUEUES.items():
+            fifo = {"FifoQueue": "true", "DeduplicationScope": "messageGroup"} if queue.endswith(".fifo") else {}
+            self.client.call("CreateQueue", QueueName=queue, Attributes=fifo)
+            self.sns("Subscribe", TopicArn=self.topics[topic], Protocol="sqs", Endpoint=self.client.arn(queue), **entries_of(attributes))
+        retries = {"DeliveryPolicy": '{"healthyRetryPolicy": {"numRetries": 100, "minDelayTarget": 1, "maxDelayTarget": 1}}'}
+        for path, attributes in PATHS.items():
+            self.sns("Subscribe", TopicArn=self.topics["news"], Protocol="http",
+                     Endpoint=f"http://127.0.0.1:{self.subscribers.server_port}{path}", **entries_of({**attributes, **retries}))
+            token = wait_for(f"{path} is asked to confirm", 60, lambda path=path: self.tokens.get(path))
+            self.sns("ConfirmSubscription", TopicArn=self.topics["news"], Token=token)
 
     def kill_worker(self, _):
         return self.hit("kill", "start", random.choice(WORKERS))
@@ -86,25 +68,14 @@ class WorkerFaults(Faults):
             time.sleep(LEASE_TERM)
             yield
 
-
-class Campaign:
-    def __init__(self, cluster, network):
-        self.cluster, self.faults, self.subscribers = cluster, WorkerFaults(cluster, network), Subscribers()
-        self.publishers = Load(lambda: Client(cluster, address, timeout=4))
-        self.loads = {queue: Load(self.publishers.new_client) for queue in QUEUES}
-        self.client, self.seen = self.publishers.new_client(), collections.Counter()
-        self.topics = {name: self.sns("CreateTopic", Name=name, **entries_of(attributes))["TopicArn"]
-                       for name, attributes in (("news", {}), ("orders.fifo", {"FifoTopic": "true"}))}
-        for queue, (topic, attributes) in QUEUES.items():
-            fifo = {"FifoQueue": "true", "DeduplicationScope": "messageGroup"} if queue.endswith(".fifo") else {}
-            self.client.call("CreateQueue", QueueName=queue, Attributes=fifo)
-            self.sns("Subscribe", TopicArn=self.topics[topic], Protocol="sqs", Endpoint=self.client.arn(queue), **entries_of(attributes))
-        retries = {"DeliveryPolicy": '{"healthyRetryPolicy": {"numRetries": 100, "minDelayTarget": 1, "maxDelayTarget": 1}}'}
-        for path, attributes in PATHS.items():
-            self.sns("Subscribe", TopicArn=self.topics["news"], Protocol="http",
-                     Endpoint=f"http://127.0.0.1:{self.subscribers.server_port}{path}", **entries_of({**attributes, **retries}))
-            token = wait_for(f"{path} is asked to confirm", 60, lambda path=path: self.subscribers.tokens.get(path))
-            self.sns("ConfirmSubscription", TopicArn=self.topics["news"], Token=token)
+    def respond(self, request):
+        if request.path == self.away:
+            return 503
+        if request.headers["x-amz-sns-message-type"] == "SubscriptionConfirmation":
+            self.tokens[request.path] = request.json()["Token"]
+        else:
+            self.keys[request.path].append(key_of(request.body.decode()))
+        return 200
 
     def sns(self, operation, **fields):
         return self.client.call(operation, "sns", **fields)
@@ -150,7 +121,7 @@ class Campaign:
             wait_until(goes_on, 90, f"{queue} gets nothing after {after}")
 
     def check_subscribers(self):
-        for path, keys in self.subscribers.keys.items():
+        for path, keys in self.keys.items():
             wanted = {send.key for send in self.loads["red" if PATHS[path] is RED else "all"].sends}
             wait_until(lambda wanted=wanted, keys=keys: wanted <= set(keys), 180,
                        lambda path=path, wanted=wanted, keys=keys: f"{path} lacks {len(wanted - set(keys))}: {sorted(wanted - set(keys))[:5]}")
@@ -163,22 +134,18 @@ class Campaign:
                 self.publishers.repeat("send", 0.15, self.publish, topic)
             for queue, load in self.loads.items():
                 stack.enter_context(load).repeat("consume", 0.01, load.consume, queue)
-            for index, fault in enumerate(self.faults.inflict(count, min(count // 2, 32), self.change)):
-                self.subscribers.away = "/away" if 2 <= index % 20 < 8 else None
+            for index, fault in enumerate(self.inflict(count, min(count // 2, 32), self.change)):
+                self.away = "/away" if 2 <= index % 20 < 8 else None
                 self.wait_for_progress(fault)
-            self.subscribers.away = None
+            self.away = None
             self.publishers.stop("send")
             self.check_subscribers()
             for queue, load in self.loads.items():
                 load.finish([queue])
-                expect_no_violation(load)
+                load.check_history()
                 self.seen["copies in queues"] += len(load.sends)
-        for name in (*WORKERS, *self.cluster.names()):
-            bad = [line for line in self.cluster.log(name).splitlines() if any(word in line for word in ("ALARM", "CHECK", "Sanitizer"))]
-            expect(not bad, f"{name}: {bad[:3]}")
-        expect(all(self.seen.values()), f"something never happened: {self.seen}")
-        return ", ".join(f"{number} {what}" for what, number in self.seen.items())
+        return self.verdict()
 
 
 if __name__ == "__main__":
-    sys.exit(main(__doc__, Campaign, 19, deliveries=len(WORKERS), controller_settings=[f"lease-term={LEASE_TERM}s"]))
+    sys.exit(main(__doc__, Topics, 19, deliveries=len(WORKERS), controller_settings=[f"lease-term={LEASE_TERM}s"]))

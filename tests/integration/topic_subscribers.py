@@ -9,7 +9,7 @@ import time
 import urllib.request
 
 from cluster import expect, wait_for, wait_until
-from queue_load import Client, numbered
+from harness.queue_load import Client, numbered
 
 HANG = None  # in place of a status
 WORKER = "delivery-1"

@@ -14,15 +14,15 @@ import os
 import shlex
 import subprocess
 import sys
-import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cluster import LOCAL, Cluster, expect, patient, run_all, wait_until  # noqa: E402
+from harness.load import Load  # noqa: E402
+from harness.steady_load import Native, Sdk  # noqa: E402
 from iam import World, certificate, put, refused  # noqa: E402
 from kinesis_api import with_boto3  # noqa: E402
 from old_programs import includes, programs_of, releases  # noqa: E402
-from steady_load import Native, Sdk  # noqa: E402
 
 BIN = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else "build/release/bin")
 BEFORE_RIGHTS, WITH_RIGHTS = "ecd3ef3", "557dabd"  # the last release without users and policies, and the first with them
@@ -54,8 +54,8 @@ def contents(directory):
 
 def wait_for_progress(loads, lines=50):
     """Until every native load has had so many more lines acknowledged."""
-    goals = [(load, load.acked + lines) for load in loads]
-    wait_until(lambda: all(load.acked >= goal for load, goal in goals), 60, "the native clients go on")
+    goals = [(load, load.acks.count + lines) for load in loads]
+    wait_until(lambda: all(load.acks.count >= goal for load, goal in goals), 60, "the native clients go on")
 
 
 def go_back(cluster, name, old, new, loads, may_refuse):
@@ -120,13 +120,13 @@ def expect_formats(said):
         expect(all(0 < f["oldest"] <= f["writes"] for f in process["formats"]), f"formats of {process['name']}: {process['formats']}")
 
 
-class Rights(threading.Thread):
+class Rights(Load):
     """Tries at every broker, again and again, what a stream's policy denies to a key and its session, and what it does not; and puts
     with a user's certificate, which only a release with rights holds to policies."""
 
     def __init__(self, cluster, has_rights):
-        super().__init__(daemon=True)
-        self.cluster, self.over, self.answers = cluster, threading.Event(), collections.Counter()
+        super().__init__()
+        self.cluster, self.answers = cluster, collections.Counter()
         world, made = World(cluster), cluster.json("weirctl", "key", "create", "--name", "bob")
         key = made["access_key_id"], made["secret_access_key"]
         made = json.loads(cluster.run("weirctl", "key", "session", "--json",
@@ -141,7 +141,7 @@ class Rights(threading.Thread):
         self.native = certificate(cluster)
         self.wanted = {("open", "allowed"), ("closed", "AccessDeniedException"), ("native", "denied" if has_rights else "allowed")}
         wait_until(lambda: set(self.attempts()) == self.wanted, 60, lambda: f"before the upgrade: {set(self.attempts())}")
-        self.start()
+        self.repeat(0.05, lambda _: self.answers.update(self.attempts()))
 
     def attempts(self):
         from botocore.exceptions import BotoCoreError, ClientError
@@ -157,14 +157,8 @@ class Rights(threading.Thread):
         result = self.cluster.run("weir", "put", "closed", stdin="1\n", env=self.native, check=False)
         yield "native", "allowed" if result.returncode == 0 else "denied" if "not authorized" in result.stderr else result.stderr
 
-    def run(self):
-        while not self.over.wait(0.05):
-            self.answers.update(self.attempts())
-
-    def stop(self):
-        expect(self.is_alive(), "rights were not tried until the end")
-        self.over.set()
-        self.join()
+    def verdict(self):
+        self.finish()
         expect(set(self.answers) == self.wanted, f"rights have changed: {self.answers}")
         return f"{self.answers.total()} calls were judged as before"
 
@@ -219,13 +213,12 @@ def an_older_cluster_is_upgraded_under_load(release):
         back.append(go_back(c, follower, old, BIN, loads, may_refuse))
         back.append(use_queues(c, old))
         wait_for_progress(loads)
-        back.insert(0, rights.stop())
+        back.insert(0, rights.verdict())
         for load in loads:
-            load.stop()
+            load.end()
         c.no_reports()
         return (f"upgraded in {took:.1f} s; {'; '.join(back)}\n    " + "\n    ".join(
-            f"{load.name} native client: {load.sent} lines, 0 failed; longest gap between two acknowledgements {load.gap:.2f} s, between "
-            f"two records read {load.read_gap:.2f} s" for load in loads) + "\n    " + sdk.figures())
+            f"{load.name} native client: {load.figures()}" for load in loads) + "\n    " + sdk.figures())
 
 
 # ---- what is new waits for the last controller, and users and policies for the last broker ----

@@ -6,7 +6,7 @@ import pytest
 from botocore.exceptions import ClientError
 from cluster import Skipped
 from harness import Administrator, Cluster, error_of, policy, unique, wait_for
-from queue_load import metric
+from harness.queue_load import metric
 from queue_storage import MIB, SETTINGS, small_disks
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, settings=SETTINGS)

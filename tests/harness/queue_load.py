@@ -5,7 +5,6 @@ import itertools
 import json
 import random
 import re
-import threading
 import time
 import urllib.parse
 import uuid
@@ -13,8 +12,11 @@ import uuid
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from cluster import Failed, expect, patient, wait_until
-from queue_history import Receipt, Send
+
+from .base import Failed, expect, patient, wait_until
+from .bridged import setting
+from .load import Load
+from .queue_history import Receipt, Send, violations
 
 PROTOCOLS = {"sqs": ("AmazonSQS", "1.0"), "kinesis": ("Kinesis_20131202", "1.1")}
 COUNTS = ["ApproximateNumberOfMessages" + kind for kind in ("", "NotVisible", "Delayed")]
@@ -26,11 +28,6 @@ class Rejected(Failed):
     def __init__(self, operation, status, text):
         super().__init__(f"{operation}: {status} {text}")
         self.status, self.text = status, text
-
-
-def setting(cluster, name, key):
-    with open(f"{cluster.dir}/{name}/config", encoding="utf-8") as file:
-        return re.findall(rf"^{key} *= *(.*)$", file.read(), re.M)[-1]
 
 
 def metric(cluster, family):
@@ -117,45 +114,39 @@ def key_of(body):
     return key
 
 
-class Load:
-    """with Load(a function that makes a Client) as load: load.repeat(...)"""
+class QueueLoad:
+    """with QueueLoad(a function that makes a Client) as load: load.repeat(...)"""
 
     def __init__(self, new_client, visibility=3):
         self.new_client, self.visibility = new_client, visibility
-        self.sends, self.receipts, self.problems = [], [], []
+        self.sends, self.receipts, self.roles = [], [], {"send": Load(), "consume": Load()}
         self.numbers, self.last_of_group = itertools.count(), {}
-        self.threads = {"send": [], "consume": []}
-        self.stopped = {role: threading.Event() for role in self.threads}
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        for stopped in self.stopped.values():
-            stopped.set()
+        for load in self.roles.values():
+            load.stop(0)
 
     def repeat(self, role, pause, step, *arguments, **options):
-        def run():
-            client = self.new_client()
-            try:
-                while not self.stopped[role].wait(pause):
-                    step(client, *arguments, **options)
-                    if random.random() < 0.05:
-                        client.move()
-            except Exception as problem:
-                self.problems.append(f"{step.__name__}{arguments}: {problem!r}")
+        def call(client, _):
+            step(client, *arguments, **options)
+            if random.random() < 0.05:
+                client.move()
 
-        self.threads[role].append(threading.Thread(target=run, daemon=True))
-        self.threads[role][-1].start()
+        self.roles[role].repeat(pause, call, self.new_client())
 
     def check_clients(self):
-        expect(not self.problems, f"clients failed: {self.problems}")
+        for load in self.roles.values():
+            load.check_clients()
 
     def stop(self, role):
-        self.stopped[role].set()
-        for thread in self.threads[role]:
-            thread.join()
-        self.check_clients()
+        self.roles[role].finish(150)
+
+    def check_history(self):
+        found = violations(self.sends, self.receipts)
+        expect(not found, "\n".join(f"{len(cases)} messages {what}, such as {cases[0]}" for what, cases in found.items()))
 
     def send(self, client, queue, size=1000, groups=0, delays=(0,), poison=0, layout_changes=False):
         """Ten messages. A FIFO queue takes one sender. Consumers with `picky` never delete the share `poison`."""

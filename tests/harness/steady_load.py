@@ -11,93 +11,38 @@ import subprocess
 import threading
 import time
 
-from cluster import expect, patient, wait_until
+from .base import expect, wait_until
+from .feeder import AckedFeeder
+from .load import Load, Tail
 
-KEYS = 8  # of each native client: order is looked at within each
 MOST_REFUSED = 1.5  # seconds for which the port of a broker that restarts is closed; 0.5 to 0.7 on a quiet machine
 
 
-def longest(gap):
-    return max(gap) if gap else 0.0
-
-
-class Native:
+class Native(AckedFeeder):
     """`weir put` of numbered lines, one after another, and `weir get --follow` beside it."""
 
-    def __init__(self, cluster, stream, name, bin_dir=None, rate=100):
-        self.cluster, self.stream, self.name, self.rate = cluster, stream, name, rate
-        self.program = os.path.join(bin_dir or cluster.bin, "weir")
-        self.log = os.path.join(cluster.dir, f"{name}.acks")
-        self.got = os.path.join(cluster.dir, f"{name}.got")
-        self.sent = self.acked = 0
-        self.gap = self.read_gap = 0.0
-        self.stopping = self.over = False
-        with open(self.log, "w", encoding="utf-8"):
-            pass
-        self.output = open(self.got, "w", encoding="utf-8")
-        self.reader = subprocess.Popen([self.program, "get", stream, "--follow"], env=cluster.env, stdout=self.output,
-                                       stderr=subprocess.PIPE, text=True)
-        self.writer = subprocess.Popen([self.program, "put", stream, "--key-field", "1", "--ack-log", self.log, "--give-up", "60s"],
-                                       env=cluster.env, text=True, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
-                                       stderr=subprocess.PIPE)
-        atexit.register(self.end)  # a test that fails does not stop them
-        self.threads = [threading.Thread(target=f, daemon=True) for f in (self.feed, self.watch_acks, self.watch_reader)]
-        for thread in self.threads:
-            thread.start()
+    def __init__(self, cluster, stream, name, bin_dir=None, rate=100, keys=8):
+        self.name, self.program = name, os.path.join(bin_dir or cluster.bin, "weir")
+        self.got = Tail(os.path.join(cluster.dir, f"{name}.got"))
+        with open(self.got.path, "ab") as output:
+            self.reader = subprocess.Popen([self.program, "get", stream, "--follow"], env=cluster.env, stdout=output, stderr=subprocess.DEVNULL)
+        atexit.register(self.reader.kill)  # a test that fails does not end it
+        super().__init__(cluster, stream, rate, lambda n: f"{name}-{n % keys} {n}", "--give-up", "60s", pause=1 / rate, program=[self.program])
 
-    def feed(self):
-        try:
-            while not self.stopping:
-                self.writer.stdin.write(f"{self.name}-{self.sent % KEYS} {self.sent}\n")
-                self.writer.stdin.flush()
-                self.sent += 1
-                time.sleep(1 / self.rate)
-            self.writer.stdin.close()
-        except (BrokenPipeError, ValueError):
-            pass  # its exit code tells
-
-    def watch(self, path):
-        """Yields the number of lines of a file that grows, and for how long it had not."""
-        lines, last = 0, None
-        with open(path, "rb") as file:
-            while not self.over:
-                data = file.read(1 << 20)
-                now = time.monotonic()
-                if data:
-                    lines += data.count(b"\n")
-                    yield lines, 0.0 if last is None else now - last
-                    last = now
-                else:
-                    time.sleep(0.004)
-
-    def watch_acks(self):
-        for lines, gap in self.watch(self.log):
-            self.acked = lines
-            self.gap = max(self.gap, gap)
-
-    def watch_reader(self):
-        for _, gap in self.watch(self.got):
-            self.read_gap = max(self.read_gap, gap)
-
-    def stop(self):
+    def end(self, seconds=90):
         """All that was put is acknowledged, and read once, in the order of each key: by the reader that was there all the time,
         and by one that comes now."""
-        self.stopping = True
-        code = self.writer.wait(patient(90))
-        expect(code == 0, f"{self.name}: weir put exited {code}: {self.writer.stderr.read()[-500:]}")
-        wait_until(lambda: self.acked >= self.sent, 20, lambda: f"{self.name}: {self.acked} acknowledgements for {self.sent} lines")
-        expect(self.acked == self.sent, f"{self.name}: {self.acked} acknowledgements for {self.sent} lines")
-        wait_until(lambda: self.count_read() >= self.sent or self.reader.poll() is not None, 20,
-                   lambda: f"{self.name}: the reader that was there has {self.count_read()} of {self.sent} lines")
+        super().end(seconds)
+        self.acknowledged()
+        wait_until(lambda: self.got.count >= self.count or self.reader.poll() is not None, 20,
+                   lambda: f"{self.name}: the reader that was there has {self.got.count} of {self.count} lines")
         expect(self.reader.poll() is None, f"{self.name}: weir get --follow ended: {self.reader.poll()}")
-        self.end()
-        with open(self.got, encoding="utf-8") as file:
+        self.reader.kill()
+        self.reader.wait()
+        self.got.finish()
+        with open(self.got.path, encoding="utf-8") as file:
             self.check(file.read().splitlines(), "the reader that was there")
         self.check(self.cluster.run(self.program, "get", self.stream, "--from", "trim-horizon").stdout.splitlines(), "a new reader")
-
-    def count_read(self):
-        with open(self.got, "rb") as file:
-            return file.read().count(b"\n")
 
     def check(self, lines, who):
         last = collections.Counter()
@@ -108,18 +53,13 @@ class Native:
             expect(number >= last[key], f"{self.name}: {who} got {number} of {key} after {last[key]}")
             last[key] = number
             got[number] += 1
-        lost = [n for n in range(self.sent) if got[n] == 0]
+        lost = [n for n in range(self.count) if got[n] == 0]
         doubled = [n for n, times in got.items() if times > 1]
-        expect(not lost and not doubled, f"{self.name}: of {self.sent} lines, {who} lacks {lost[:5]} and has {doubled[:5]} twice")
+        expect(not lost and not doubled, f"{self.name}: of {self.count} lines, {who} lacks {lost[:5]} and has {doubled[:5]} twice")
 
-    def end(self):
-        self.over = True
-        for process in (self.writer, self.reader):
-            if process.poll() is None:
-                process.kill()
-                process.wait(10)
-        if not self.output.closed:
-            self.output.close()
+    def figures(self):
+        return (f"{self.count} lines, 0 failed; longest gap between two acknowledgements {self.acks.gap:.2f} s, "
+                f"between two records read {self.got.gap:.2f} s")
 
 
 # ---- clients of the Kinesis API: one process for each endpoint ----
@@ -248,7 +188,16 @@ class Sdk:
             for i, endpoint in enumerate(self.endpoints)]
         for process in self.processes:
             process.start()
-        self.windows = Windows(self.endpoints)
+        self.closed_since, self.refused = {}, {}  # by port; the second: the most seconds for which it refused connections
+        self.probes = Load(self.probe, [int(endpoint.rsplit(":", 1)[1]) for endpoint in self.endpoints], 0.02)
+
+    def probe(self, port, _):
+        try:
+            socket.create_connection(("127.0.0.1", port), 5).close()
+            if since := self.closed_since.pop(port, None):
+                self.refused[port] = max(self.refused.get(port, 0), time.monotonic() - since)
+        except OSError:
+            self.closed_since.setdefault(port, time.monotonic())
 
     @staticmethod
     def wait_serving(cluster):
@@ -262,13 +211,13 @@ class Sdk:
         for _ in self.processes:  # a call may still be under way: readers at the tip would miss its record
             expect(self.written.acquire(timeout=90), "SDKs still write")
         self.stop_reading.set()
-        self.windows.stop()
+        self.probes.finish()
         reports = [report for _ in self.processes for report in self.out.get(timeout=90)]
         for process in self.processes:
             process.join(30)
         failures = [f for r in reports for f in r["failures"]]
         if os.getloadavg()[0] > 2 * os.cpu_count():  # it may start a broker so late that all attempts come before
-            late = [port for port, seconds in self.windows.most.items() if seconds > MOST_REFUSED]
+            late = [port for port, seconds in self.refused.items() if seconds > MOST_REFUSED]
             failures = [f for f in failures if "EndpointConnectionError" not in f or not any(f":{port}/" in f for port in late)]
         expect(not failures, f"{len(failures)} of {sum(r['requests'] for r in reports)} requests of SDKs failed, for instance: "
                              + "; ".join(failures[:6]))
@@ -307,35 +256,5 @@ class Sdk:
         readers = [r["gap"] for r in self.reports if isinstance(r["acked"], list)]
         total = {key: sum(r[key] for r in self.reports) for key in ("requests", "retries", "retried")}
         return (f"SDK clients: {total['requests']} requests, {total['retried']} of them retried ({total['retries']} times), 0 failed, "
-                f"{len(self.acked)} records; longest gap between two acknowledgements {longest(writers):.2f} s, between two "
-                f"answers to readers {longest(readers):.2f} s; ports refused for {self.windows.longest() * 1000:.0f} ms at most")
-
-
-class Windows:
-    """For how long ports refused connections."""
-
-    def __init__(self, endpoints):
-        self.stopping, self.most = False, {}
-        self.threads = [threading.Thread(target=self.watch, args=(int(e.rsplit(":", 1)[1]),), daemon=True) for e in endpoints]
-        for thread in self.threads:
-            thread.start()
-
-    def watch(self, port):
-        since = None
-        while not self.stopping:
-            try:
-                socket.create_connection(("127.0.0.1", port), 5).close()
-                if since is not None:
-                    self.most[port] = max(self.most.get(port, 0.0), time.monotonic() - since)
-                since = None
-            except OSError:
-                since = since or time.monotonic()
-            time.sleep(0.02)
-
-    def stop(self):
-        self.stopping = True
-        for thread in self.threads:
-            thread.join(10)
-
-    def longest(self):
-        return longest(self.most.values())
+                f"{len(self.acked)} records; longest gap between two acknowledgements {max(writers):.2f} s, between two "
+                f"answers to readers {max(readers):.2f} s; ports refused for {max(self.refused.values(), default=0) * 1000:.0f} ms at most")
