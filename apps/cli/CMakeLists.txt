@@ -1,4 +1,4 @@
-weir_library(client_cli SOURCES common/args.c data/lines.c common/table.c common/text.c LINK base status_text)
+weir_library(client_cli SOURCES common/args.c data/lines.c common/table.c common/text.c LINK base record status_text)
 weir_library(client_upgrade SOURCES cluster/upgrade.c LINK weir_headers)
 
 weir_library(client_multilang SOURCES data/multilang.c LINK client_cli weir_client)

@@ -60,6 +60,7 @@ static bool quoted(struct csv *csv, struct bytes *out)
         doubled += text.data[end] == '"';
         end += text.data[end] == '"';
     }
+    doubled = csv->arena ? doubled : 0;
     uint8_t *plain = doubled > 0 && end < text.size ? arena_take_bytes(csv->arena, end) : NULL;
     if (end >= text.size || (doubled > 0 && !plain)) {
         return false;

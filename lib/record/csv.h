@@ -6,7 +6,7 @@
 struct csv {
     struct bytes rest;
     struct bytes delimiter, row_delimiter; /* {NULL, 0}: LF, CRLF or CR */
-    struct arena *arena;                   /* of fields with doubled quotes */
+    struct arena *arena;                   /* of fields with doubled quotes; NULL: they stay so */
 };
 enum csv_field { CSV_FIELD, CSV_NO_CLOSING_QUOTE, CSV_TEXT_BEHIND_QUOTE };
 /* *out_is_last: the line ends behind it. */

@@ -1,5 +1,7 @@
 """`weir put` and `weir queue send` read the same records and keys from a file."""
+import base64
 import json
+import subprocess
 
 import pytest
 from harness import unique
@@ -31,6 +33,25 @@ def test_records_and_keys(cluster, kind, end):
     cluster.run("weir", "queue", "send", queue, "--group-field", *field, stdin=text)
     assert [(one["data"], one["partition_key"]) for one in printed(cluster, "get", stream)] == records
     assert sorted((one["body"], one["group"]) for one in printed(cluster, "queue", "peek", queue)) == sorted(records)
+
+
+@pytest.mark.parametrize(("data", "options", "warns"), [
+    (b"\x1f\x8b\x08\0\rx", (), True), (b"\x28\xb5\x2f\xfd\nx", (), True), (b"PK\x03\x04", (), True),
+    (b"a\n\n \t\nb", (), False), (b'a,""\nb, \n"c,k', ("--key-field", *CSV), False)], ids=["gzip", "zstd", "zip", "blank lines", "blank keys"])
+def test_a_stream_takes_any_bytes(cluster, data, options, warns):
+    stream = unique("file")
+    cluster.create(stream, 1)
+    done = subprocess.run(["weir", "put", stream, *options], input=data, env=cluster.env, capture_output=True, check=True)
+    assert (b"warning" in done.stderr) == warns
+    records = printed(cluster, "get", stream)
+    assert [one["data"].encode() if "data" in one else base64.b64decode(one["data_base64"]) for one in records] == data.split(b"\n")
+
+
+def test_a_group_is_cut_out_of_json_at_a_delimiter(cluster):
+    queue = unique("file") + ".fifo"
+    cluster.run("weir", "queue", "create", queue)
+    cluster.run("weir", "queue", "send", queue, "--group-field", *CSV, stdin='{"n":1, "g":"a", "m":2}\n')
+    assert [one["group"] for one in printed(cluster, "queue", "peek", queue)] == ['g":"a']
 
 
 def test_a_field_that_does_not_fit_is_reported(cluster):

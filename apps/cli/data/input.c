@@ -1,12 +1,13 @@
 #include "apps/cli/data/input.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "apps/cli/common/signals.h"
+#include "lib/record/csv.h"
 #include "lib/record/path.h"
+#include "lib/record/scalar.h"
 
 enum { POSITION_MAX = 100000 };
 
@@ -39,17 +40,6 @@ void input_release(struct input *input)
 }
 
 /* ---- lines ---- */
-
-static struct bytes trim(struct bytes text)
-{
-    while (text.size > 0 && isspace(text.data[0]) != 0) {
-        text = bytes_of(text.data + 1, text.size - 1);
-    }
-    while (text.size > 0 && isspace(text.data[text.size - 1]) != 0) {
-        text.size--;
-    }
-    return text;
-}
 
 /* Why an input with this first line does not consist of lines, or NULL. */
 static const char *wrong_format(struct bytes line)
@@ -84,6 +74,10 @@ enum lines_got input_next(struct input *input, struct bytes *out)
     const char *wrong = got == LINES_UTF16                       ? utf16
                         : got == LINES_ONE && input->number == 0 ? wrong_format(*out)
                                                                  : NULL;
+    if (wrong != NULL && got == LINES_ONE && input->takes_any_bytes) {
+        (void)fprintf(stderr, "%s: warning: standard input %s\n", input->program->name, wrong);
+        wrong = NULL;
+    }
     if (wrong != NULL) {
         input->code = program_fail(input->program, WEIR_INVALID, "standard input %s", wrong);
     } else if (got == LINES_FAILED) {
@@ -91,7 +85,9 @@ enum lines_got input_next(struct input *input, struct bytes *out)
                                    strerror(errno));
     } else if (got == LINES_ONE || got == LINES_TOO_LONG) {
         input->number++;
-        out->size = trim(*out).size > 0 ? out->size : 0;
+        if ((!input->takes_any_bytes || input->field != NULL) && scan_trimmed(*out).size == 0) {
+            *out = bytes_of(NULL, 0);
+        }
         return got;
     }
     return LINES_END;
@@ -99,20 +95,31 @@ enum lines_got input_next(struct input *input, struct bytes *out)
 
 /* ---- keys ---- */
 
-/* Spaces and quotes around a field are dropped, so that its spelling does not change the key. */
-static struct bytes unquote(struct input *input, struct bytes field)
+/* Spaces and quotes around a field are dropped, so that its spelling does not change the key. Where
+ * stray quotes hide the field, they are ordinary characters. */
+static struct bytes csv_key(struct input *input, struct bytes line)
 {
-    field = trim(field);
-    if (field.size < 2 || field.data[0] != '"' || field.data[field.size - 1] != '"') {
-        return field;
+    struct csv csv = {line, bytes_of(&input->lines.delimiter, 1), bytes_of("\n", 1), &input->keys};
+    struct bytes value = {0}, raw = {0};
+    enum csv_field got = CSV_FIELD;
+    bool is_last = false, is_csv = true;
+    uint64_t count = 0;
+    for (; count < input->position && !is_last; count++) {
+        raw = csv.rest;
+        got = csv_next(&csv, &value, &is_last);
+        raw.size -= csv.rest.size + !is_last;
+        is_csv &= got == CSV_FIELD;
     }
-    uint8_t *text = arena_take_bytes(&input->keys, field.size);
-    size_t size = 0;
-    for (size_t i = 1; text != NULL && i + 1 < field.size; i++) {
-        text[size++] = field.data[i];
-        i += field.data[i] == '"' && field.data[i + 1] == '"';
+    if (count < input->position || got == CSV_NO_CLOSING_QUOTE) {
+        value = raw =
+            is_csv ? bytes_of(NULL, 0) : lines_field(line, input->position, input->lines.delimiter);
+    } else if (got == CSV_TEXT_BEHIND_QUOTE) {
+        value = scalar_trimmed(raw);
+        value =
+            value.data[value.size - 1] == '"' ? bytes_of(value.data + 1, value.size - 2) : value;
     }
-    return trim(bytes_of(text, size));
+    value = scalar_trimmed(value);
+    return value.size == 0 && input->takes_any_bytes ? raw : value;
 }
 
 const char *input_key(struct input *input, struct bytes line, struct bytes *out)
@@ -122,8 +129,8 @@ const char *input_key(struct input *input, struct bytes line, struct bytes *out)
     if (input->position == 0) {
         status = path_text(bytes_of_string(input->field), line, &input->keys, out);
     } else {
-        *out = lines_field(line, input->position, delimiter);
-        *out = delimiter == '\0' || lines_is_json(line) ? *out : unquote(input, *out);
+        bool is_plain = delimiter == '\0' || (input->takes_any_bytes && lines_is_json(line));
+        *out = is_plain ? lines_field(line, input->position, delimiter) : csv_key(input, line);
         if (!input->has_warned && delimiter != '"' && lines_is_json(line)) {
             input->has_warned = true;
             (void)fprintf(stderr,

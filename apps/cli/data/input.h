@@ -14,6 +14,9 @@ struct input {
     uint64_t position;  /* that number, from 1; 0 for a path */
     uint64_t number;    /* of the last line, from 1; blank lines count */
     int code;           /* the exit code; a failure has been printed */
+    /* Set for a stream, which takes any bytes: a compressed input is only warned of, a blank line is
+     * a record unless it needs a key, and a key may be blank. */
+    bool takes_any_bytes;
     bool has_warned;
     struct arena keys; /* those that are no plain part of their line */
 };
@@ -22,7 +25,7 @@ struct input {
 void input_init(struct input *input, struct values *values, const char *option, size_t bytes_max);
 void input_release(struct input *input);
 
-/* LINES_ONE, with an empty text for a blank line; LINES_TOO_LONG; or LINES_END, also at a signal or
+/* LINES_ONE, with {NULL, 0} for a skipped line; LINES_TOO_LONG; or LINES_END, also at a signal or
  * a failure. Lines and their keys stay valid over this call if lines_has_next() was true. */
 enum lines_got input_next(struct input *input, struct bytes *out);
 

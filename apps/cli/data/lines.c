@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "lib/record/csv.h"
 
 enum { READ_BYTES = 256 * 1024, MARK_BYTES_MAX = 4 };
 
@@ -103,32 +104,18 @@ bool lines_is_json(struct bytes line)
     return at < line.size && line.data[0] == '{' && line.data[at] == '"';
 }
 
-static size_t skip_spaces(struct bytes text, size_t at, uint8_t delimiter)
+/* Where the value of the field at `from` ends; SIZE_MAX if its quote is still open. If text follows
+ * the closing quote, `from`: a stray quote must not join lines. */
+static size_t skip_value(struct bytes text, size_t from, uint8_t delimiter)
 {
-    while (at < text.size && text.data[at] == ' ' && delimiter != ' ') {
-        at++;
-    }
-    return at;
-}
-
-/* Where the quoted field at `from` ends; SIZE_MAX if its quote is still open. If it is not quoted, or
- * text follows the closing quote, `from`: a stray quote must not join lines. */
-static size_t skip_quoted(struct bytes text, size_t from, uint8_t delimiter)
-{
-    size_t at = skip_spaces(text, from, delimiter);
-    if (at == text.size || text.data[at] != '"' || delimiter == '"' || lines_is_json(text)) {
-        return from;
-    }
-    while (at < text.size && text.data[at] == '"') {
-        const uint8_t *quote = memchr(text.data + at + 1, '"', text.size - at - 1);
-        if (quote == NULL) {
-            return SIZE_MAX;
-        }
-        at = (size_t)(quote - text.data) + 1;
-    }
-    at = skip_spaces(text, at, delimiter);
-    uint8_t next = at < text.size ? text.data[at] : delimiter;
-    return next == delimiter || next == '\r' || next == '\n' ? at : from;
+    struct csv csv = {.rest = bytes_of(text.data + from, text.size - from),
+                      .delimiter = bytes_of(&delimiter, 1)};
+    struct bytes field;
+    bool is_last;
+    enum csv_field got = csv_next(&csv, &field, &is_last);
+    return got == CSV_NO_CLOSING_QUOTE ? SIZE_MAX
+           : got == CSV_FIELD          ? (size_t)(field.data - text.data) + field.size
+                                       : from;
 }
 
 /* ---- line ends ---- */
@@ -150,8 +137,9 @@ static size_t find_end(const struct lines *lines, uint8_t line_end)
         return found == NULL ? SIZE_MAX : (size_t)(found - lines->data);
     }
     struct bytes text = bytes_of(lines->data + lines->begin, lines->end - lines->begin);
+    bool is_json = lines_is_json(text);
     for (size_t at = 0; at < text.size; at++) {
-        size_t quoted = skip_quoted(text, at, lines->delimiter);
+        size_t quoted = is_json ? at : skip_value(text, at, lines->delimiter);
         if (quoted == SIZE_MAX && !lines->over && !is_too_long(lines)) {
             break;
         }
@@ -167,12 +155,21 @@ static size_t find_end(const struct lines *lines, uint8_t line_end)
     return SIZE_MAX;
 }
 
+static bool is_binary(const struct lines *lines)
+{
+    size_t at = lines->begin;
+    while (at < lines->end && lines->data[at] >= '\t') {
+        at++;
+    }
+    return at < lines->end;
+}
+
 /* The first line that ends decides how all do. */
 static size_t find_first_end(struct lines *lines)
 {
     uint8_t line_end = '\n';
     size_t end = find_end(lines, line_end);
-    if (end == SIZE_MAX && (lines->over || is_too_long(lines))) {
+    if (end == SIZE_MAX && (lines->over || is_too_long(lines)) && !is_binary(lines)) {
         lines->seen = lines->begin;
         line_end = '\r';
         end = find_end(lines, line_end);
@@ -233,9 +230,7 @@ struct bytes lines_field(struct bytes line, uint64_t n, uint8_t delimiter)
         if (at >= end) {
             return bytes_of(NULL, 0);
         }
-        size_t quoted =
-            delimiter == '\0' ? SIZE_MAX : skip_quoted(line, (size_t)(at - line.data), delimiter);
-        stop = quoted == SIZE_MAX ? at : line.data + quoted;
+        stop = at;
         while (stop < end &&
                (delimiter != '\0' ? *stop != delimiter : *stop != ' ' && *stop != '\t')) {
             stop++;

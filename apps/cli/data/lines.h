@@ -1,6 +1,6 @@
 /* Lines from a file descriptor, without the mark that may stand before UTF-8. They end with LF or
- * CR LF, or with CR if the first line that is possible has no LF. In bounded memory whatever comes: a
- * line that is too long is skipped and reported, not gathered. */
+ * CR LF, or with CR if the first line that is possible is text and has no LF. In bounded memory
+ * whatever comes: a line that is too long is skipped and reported, not gathered. */
 #pragma once
 
 #include "base/bytes.h"
@@ -35,6 +35,6 @@ void lines_release(struct lines *lines);
 
 /* Whether it begins like a JSON object. Its quotes are not those of CSV. */
 bool lines_is_json(struct bytes line);
-/* Field `n` of the line, from 1, with its quotes; size 0 if there is none. Delimiter 0: runs of spaces
+/* Field `n` of the line, from 1, whatever is quoted; size 0 if there is none. Delimiter 0: runs of spaces
  * and tabs. */
 struct bytes lines_field(struct bytes line, uint64_t n, uint8_t delimiter);

@@ -233,7 +233,7 @@ static void add_line(struct put *put, struct together *some, uint64_t number, st
                                                         .context = (void *)(uintptr_t)number};
 }
 
-/* `read`: the lines so far that are not blank. False: no further line can be put either. */
+/* `read`: the lines so far that were not skipped. False: no further line can be put either. */
 static bool put_together(struct put *put, struct together *some, uint64_t read)
 {
     bool go_on = true;
@@ -266,10 +266,10 @@ static int put_lines(struct put *put)
     uint64_t read = 0;
     while (go_on && (signals_received() == 0 || some.count > 0) &&
            (got = input_next(input, &line)) != LINES_END) {
-        read += got == LINES_TOO_LONG || line.size > 0;
+        read += got == LINES_TOO_LONG || line.data != NULL;
         if (got == LINES_TOO_LONG) {
             fail_line(put, input->number, WEIR_TOO_LARGE, too_large);
-        } else if (line.size > 0) {
+        } else if (line.data != NULL) {
             add_line(put, &some, input->number, line);
         }
         if (some.count == LINES_AT_ONCE || !lines_has_next(&input->lines)) {
@@ -413,6 +413,7 @@ int run_put(struct program *program, const char *const *words)
     }
     struct values values = {.program = program};
     input_init(&put.input, &values, "--key-field", RECORD_BYTES_MAX);
+    put.input.takes_any_bytes = true;
     int code = values_finish(&values);
     if (code != EXIT_CODE_OK) {
         return code;
