@@ -2,7 +2,7 @@
 add_compile_options($<$<NOT:$<CONFIG:Debug>>:-fno-semantic-interposition>)
 weir_library(record
     SOURCES scan.c csv.c path.c names.c numeral.c times.c iso_time.c time_format.c moment.c scalar.c
-            columns.c cells.c unmatched.c infer.c
+            columns.c cells.c duplicates.c unmatched.c infer.c
     LINK base m)
 
 weir_require(PCRE2 libpcre2-8>=10.36)

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "lib/record/duplicates.h"
 #include "lib/record/scan.h"
 
 enum { SHOWN_BYTES = 40 };
@@ -274,7 +275,7 @@ static enum status read_map(struct reading *r, const struct column *column, stru
 }
 
 /* A second member for a field that has a value, such as "id" and "ID". The one that is spelled like
- * the field wins, else the later one; null never does. The other one has no column. */
+ * the field wins, else the later one; null only under the same name. The other has no column. */
 static enum status read_rival(struct reading *r, const struct column *field,
                               const struct scan_string *name, struct cell *cell)
 {
@@ -283,8 +284,13 @@ static enum status read_rival(struct reading *r, const struct column *field,
     earlier.at = cell->member;
     bool is_named = scan_name(&earlier, &earlier_name);
     CHECK(is_named);
-    if (json_peek(&r->json) == 'n' || (bytes_equal(earlier_name.raw, field->spelling) &&
-                                       !bytes_equal(name->raw, field->spelling))) {
+    struct bytes first, second;
+    if (scan_decode(&earlier, &earlier_name, &first) != STATUS_OK ||
+        scan_decode(&earlier, name, &second) != STATUS_OK) {
+        return STATUS_NO_MEMORY; /* both were decoded before */
+    }
+    if (!bytes_equal(first, second) &&
+        (json_peek(&r->json) == 'n' || bytes_equal(first, field->spelling))) {
         return add_stray(r, field->parent, name, &r->json);
     }
     *cell = (struct cell){.member = name->raw.data - 1};
@@ -466,6 +472,12 @@ enum status row_read(struct row_reader *reader, struct bytes *record, struct row
     size_t size = (size_t)(r.json.at - text.data);
     if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
         status = reject(text, status, &size, error);
+    }
+    struct bytes object = bytes_of(text.data, size);
+    if (status == STATUS_VALIDATION && duplicates_erase(&object, &reader->arena)) {
+        r = (struct reading){
+            .reader = reader, .json = scan_of(object, &reader->arena), .error = error};
+        status = read_row(&r, &row);
     }
     *out = (struct row){.cells = row.first, .source = bytes_of(text.data, size)};
     *record = bytes_of(text.data + size, text.size - size);

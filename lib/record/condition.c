@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "base/minmax.h"
+#include "lib/record/duplicates.h"
 #include "lib/record/path.h"
 #include "lib/record/scalar.h"
 #include "lib/record/times.h"
@@ -184,8 +185,8 @@ static enum status search(const struct json_condition *c, struct json_reader *js
     return path.size == 0 && compare(c, text, first == '"') ? STATUS_OK : STATUS_NOT_FOUND;
 }
 
-bool json_condition_holds(const struct json_condition *condition, struct bytes record,
-                          struct arena *scratch)
+static bool holds_in_any_member(const struct json_condition *condition, struct bytes record,
+                                struct arena *scratch)
 {
     for (record = scan_trimmed(record); record.size > 0;) {
         struct json_reader json = scan_of(record, scratch);
@@ -198,4 +199,11 @@ bool json_condition_holds(const struct json_condition *condition, struct bytes r
         record = scan_trimmed(bytes_of(record.data + size, record.size - size));
     }
     return false;
+}
+
+bool json_condition_holds(const struct json_condition *condition, struct bytes record,
+                          struct arena *scratch)
+{
+    return holds_in_any_member(condition, record, scratch) &&
+           (!duplicates_erase(&record, scratch) || holds_in_any_member(condition, record, scratch));
 }

@@ -37,21 +37,26 @@ bool json_walk_next(struct json_walk *walk)
 
 /* ---- finding a part; it is empty if there is none ---- */
 
+/* Of duplicates the last counts, but under SQL_RULES_1 the first. A typed value has none. */
 static struct bytes member_of(struct bytes json, struct bytes name, bool any_case,
-                              struct arena *arena)
+                              const struct scalar *s)
 {
+    bool takes_last = *s->memory && !type_is_nested(s->e->arguments[0]->type);
     struct json_walk walk;
-    struct bytes alike = {0};
-    (void)json_walk_begin(&walk, json, arena);
+    struct bytes found = {0}, spelling = name;
+    (void)json_walk_begin(&walk, json, s->arena);
     while (walk.is_object && json_walk_next(&walk)) {
-        if (bytes_equal(walk.name, name)) {
+        bool is_exact = bytes_equal(walk.name, name);
+        if (is_exact && !takes_last) {
             return walk.value;
         }
-        if (any_case && alike.size == 0 && is_same_in_any_case(walk.name, name)) {
-            alike = walk.value;
+        if (is_exact || (found.size == 0 ? any_case && is_same_in_any_case(walk.name, name)
+                                         : takes_last && bytes_equal(walk.name, spelling))) {
+            found = walk.value;
+            spelling = walk.name;
         }
     }
-    return alike;
+    return found;
 }
 
 static int64_t count_rest(struct json_walk walk)
@@ -80,18 +85,20 @@ static bool is_supported(const struct path_step *step)
     return step->kind == PATH_MEMBER || step->kind == PATH_INDEX;
 }
 
-static bool follow_path(struct bytes text, bool needs_root, struct bytes *json, struct arena *arena)
+static bool follow_path(struct bytes text, bool needs_root, struct bytes *json,
+                        const struct scalar *s)
 {
     struct path_steps steps = path_steps_of(text);
     bool is_valid = steps.has_root || (!needs_root && text.size > 0 && text.data[0] != '$');
     if (steps.rest.size == 0) {
-        struct json_reader whole = scan_of(*json, arena);
+        struct json_reader whole = scan_of(*json, s->arena);
         *json = take_value(&whole);
     }
     while (is_valid && steps.rest.size > 0) {
         struct path_step step = path_next(&steps);
         is_valid = is_supported(&step);
-        *json = part_at(*json, step, arena);
+        *json = step.kind == PATH_MEMBER && json->size > 0 ? member_of(*json, step.name, false, s)
+                                                           : part_at(*json, step, s->arena);
     }
     return is_valid;
 }
@@ -99,7 +106,7 @@ static bool follow_path(struct bytes text, bool needs_root, struct bytes *json, 
 bool json_path_is_valid(struct bytes path)
 {
     struct bytes nothing = {0};
-    return follow_path(path, false, &nothing, NULL);
+    return follow_path(path, false, &nothing, &(struct scalar){0});
 }
 
 /* ---- from JSON ---- */
@@ -146,7 +153,7 @@ enum fault scalar_from_json(struct scalar *s, const union cell *a, union cell *o
 
 enum fault scalar_json_member(struct scalar *s, const union cell *a, union cell *out)
 {
-    return result(s, member_of(a[0].text, a[1].text, s->e->parameter != 0, s->arena), out);
+    return result(s, member_of(a[0].text, a[1].text, s->e->parameter != 0, s), out);
 }
 
 enum fault scalar_json_element(struct scalar *s, const union cell *a, union cell *out)
@@ -161,7 +168,7 @@ enum fault scalar_json_element(struct scalar *s, const union cell *a, union cell
 enum fault scalar_json_path(struct scalar *s, const union cell *a, union cell *out)
 {
     struct bytes json = a[0].text;
-    if (!follow_path(a[1].text, !*s->memory, &json, s->arena)) {
+    if (!follow_path(a[1].text, !*s->memory, &json, s)) {
         return FAULT_INVALID_ARGUMENT;
     }
     if (s->e->parameter == JSON_WANTED_EXISTENCE) {

@@ -391,9 +391,11 @@ static void add_output(struct planner *planner, const struct statement *s)
     for (size_t i = 0; i < stream->count; i++) {
         stream->columns[i].is_unused = false;
     }
+    struct record_format format = s->format;
+    format.has_raw_bytes = plan->rules == SQL_RULES_1;
     plan->outputs[plan->output_count] = (struct plan_output){
         .next = stream->outputs,
-        .writer = record_writer_new(&plan->arena, &s->format, stream->columns, stream->count),
+        .writer = record_writer_new(&plan->arena, &format, stream->columns, stream->count),
         .stream = (size_t)(stream - plan->streams),
         .target = s->target,
         .target_place = s->target_place,

@@ -20,7 +20,16 @@ struct member {
     bool is_list;            /* `members` are of each element of the list that it is */
     bool is_row;             /* ROW PATH ends here: if it is a list, its elements are the rows */
     size_t whole;            /* "$.list[0:]": the column that gets all of it; else SIZE_MAX */
+    uint64_t object;         /* the last one that had it, by record_reader.objects */
 };
+
+/* Notes that the object has the member. True: it had it before. */
+static inline bool member_repeats(const struct member *member, uint64_t object)
+{
+    bool repeats = member->object == object;
+    ((struct member *)(uintptr_t)member)->object = object;
+    return repeats;
+}
 
 struct record_reader {
     struct record_format format;
@@ -33,6 +42,7 @@ struct record_reader {
     bool has_list, has_not_null, is_lenient, is_table;
     bool is_strict;          /* READING_STRICT */
     struct layouts *layouts; /* of JSON */
+    uint64_t objects;        /* read so far */
     /* Of CSV with a header: */
     bool has_read_header;
     size_t *places;     /* the field of each column */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "lib/record/duplicates.h"
 #include "lib/record/names.h"
 #include "lib/record/path.h"
 #include "lib/sql/record/layout.h"
@@ -15,6 +16,9 @@ struct scan {
     const struct member *list; /* that is unfolded, and where it lies */
     struct bytes elements;
     bool has_resumed;          /* behind a broken line */
+    bool has_repeat;           /* a member came twice */
+    struct bytes *again;       /* gets the record without duplicates; NULL: they were looked for */
+    size_t given, muted;       /* rows and errors: so far, and yet to be passed over */
     struct record_error error; /* name NULL: none yet */
 };
 
@@ -390,6 +394,7 @@ static inline bool take_guessed(struct scan *scan, const struct member *member, 
 static bool take_object(struct scan *scan, const struct member *members)
 {
     const struct member *guess = members; /* records have their members in the same order */
+    uint64_t object = ++scan->reader->objects;
     if (!take(scan, '{')) {
         malformed(scan);
         return false;
@@ -405,6 +410,7 @@ static bool take_object(struct scan *scan, const struct member *members)
             return false;
         }
         const struct member *member = is_guessed ? guess : json_find_member(members, name);
+        scan->has_repeat |= member && member_repeats(member, object);
         guess = member ? member->next : guess;
         if (is_guessed ? !take_guessed(scan, member, name) : !take_named(scan, member, name)) {
             malformed(scan);
@@ -423,7 +429,14 @@ static bool take_object(struct scan *scan, const struct member *members)
 static void end_row(struct scan *scan)
 {
     bool is_good = !scan->error.name && nulls_are_allowed(scan->reader, scan->sink, &scan->error);
-    if (is_good) {
+    if (scan->again && (scan->has_repeat || !is_good)) {
+        scan->muted = duplicates_erase(scan->again, scan->sink->arena) ? SIZE_MAX : 0;
+        scan->again = NULL;
+    }
+    scan->given += scan->muted == 0;
+    if (scan->muted > 0) {
+        scan->muted--;
+    } else if (is_good) {
         scan->sink->row(scan->sink->context);
     } else {
         scan->sink->error(scan->sink->context, &scan->error);
@@ -543,20 +556,22 @@ static bool take_elements(struct scan *scan)
 }
 
 /* Several objects one after another are several rows. A broken line of a stream hides no other. */
-static void take_record(struct record_reader *reader, struct bytes record,
-                        const struct record_sink *sink)
+static size_t take_record(struct record_reader *reader, struct bytes record,
+                          const struct record_sink *sink, struct bytes *again, size_t muted)
 {
     struct scan scan = {
         .reader = reader,
         .sink = sink,
         .json = {record.data, record.data + record.size, sink->arena, 0, JSON_DEPTH_MAX},
         .record = record,
+        .again = again,
+        .muted = muted,
     };
     bool wants_objects =
         !reader->root.is_list && reader->root.column == SIZE_MAX && !reader->root.elements;
     bool goes_on;
     if (reader->is_table && json_peek(&scan.json) == 0 && scan.json.at == scan.json.end) {
-        return;
+        return 0;
     }
     do {
         bool is_list = json_peek(&scan.json) == '[';
@@ -567,13 +582,18 @@ static void take_record(struct record_reader *reader, struct bytes record,
             goes_on = scan.has_resumed = true;
         }
     } while (goes_on && json_peek(&scan.json) != 0);
+    return scan.given;
 }
 
 void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
 {
     if (layouts_read(reader, record, sink)) {
         sink->row(sink->context);
-    } else {
-        take_record(reader, record, sink);
+        return;
+    }
+    struct bytes again = record;
+    size_t given = take_record(reader, record, sink, reader->is_strict ? NULL : &again, 0);
+    if (again.data != record.data) {
+        (void)take_record(reader, again, sink, NULL, given);
     }
 }

@@ -17,7 +17,7 @@ struct layouts *layouts_new(struct arena *arena, size_t column_count)
 }
 
 struct lesson {
-    const struct record_reader *reader;
+    struct record_reader *reader;
     struct json_reader json;
     const uint8_t *from; /* of the text that is in no step yet */
     struct step **link;  /* to the steps that may come next */
@@ -98,11 +98,12 @@ static bool is_plain(const struct record_reader *reader, const struct member *me
 
 static bool learn_object(struct lesson *lesson, const struct member *members);
 
-static bool learn_member(struct lesson *lesson, const struct member *members, struct bytes name)
+static bool learn_member(struct lesson *lesson, const struct member *members, struct bytes name,
+                         uint64_t object)
 {
     const struct record_reader *reader = lesson->reader;
     const struct member *member = json_find_member(members, name);
-    if (member && !is_plain(reader, member)) {
+    if (member && (!is_plain(reader, member) || member_repeats(member, object))) {
         return false;
     }
     if (!member || (!member->any_case && !bytes_equal(member->name, name))) {
@@ -124,10 +125,11 @@ static bool learn_object(struct lesson *lesson, const struct member *members)
     if (json_take(&lesson->json, '}')) {
         return true;
     }
+    uint64_t object = ++lesson->reader->objects;
     do {
         struct bytes name = {0};
         if (json_read_name(&lesson->json, &name) != STATUS_OK ||
-            !learn_member(lesson, members, name)) {
+            !learn_member(lesson, members, name, object)) {
             return false;
         }
     } while (json_take(&lesson->json, ','));

@@ -255,12 +255,13 @@ static struct slot next_slot(struct slot slot)
     return (struct slot){slot.field->next, slot.entry + 1};
 }
 
-/* A name in another case will do for a field that has no value yet. */
+/* A name in another case will do for a field that has no value under another name. */
 static struct slot find_slot(const struct rewriter *w, struct slot slot, struct bytes name)
 {
     struct slot alike = {0};
     for (; slot.field && !bytes_equal(slot.field->spelling, name); slot = next_slot(slot)) {
-        if (slot.field->is_unquoted && entry_at(w, slot.entry)->size == 0 &&
+        const struct entry *entry = entry_at(w, slot.entry);
+        if (slot.field->is_unquoted && (entry->size == 0 || bytes_equal(entry->key, name)) &&
             names_match(slot.field->spelling, name)) {
             alike = slot;
         }
@@ -268,9 +269,10 @@ static struct slot find_slot(const struct rewriter *w, struct slot slot, struct 
     return slot.field ? slot : alike;
 }
 
-static bool rewrite_field(struct rewriter *w, struct type from, struct slot slot)
+static bool rewrite_field(struct rewriter *w, struct type from, struct slot slot, struct bytes name)
 {
     struct entry entry = begin_member(w, slot.field->spelling);
+    entry.key = name;
     w->is_instant = slot.field->is_instant;
     bool is_read = rewrite(w, from, slot.field->type);
     *entry_at(w, slot.entry) = end_member(w, entry);
@@ -295,7 +297,7 @@ static bool rewrite_row(struct rewriter *w, const struct json_shape *from,
         }
         bool is_next = next.field && (by_position || bytes_equal(next.field->spelling, name));
         struct slot slot = is_next ? next : find_slot(w, first, name);
-        is_read = slot.field ? rewrite_field(w, source ? source->type : from->element, slot)
+        is_read = slot.field ? rewrite_field(w, source ? source->type : from->element, slot, name)
                              : scan_value(w->json, NULL);
         next = slot.field ? next_slot(slot) : next;
         source = source ? source->next : NULL;

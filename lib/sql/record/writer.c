@@ -7,7 +7,7 @@ struct record_writer {
     const struct record_column *columns;
     size_t count;
     struct bytes *keys; /* of JSON: `{"name":`, `,"name":` */
-    bool has_iso_times;
+    bool has_iso_times, has_raw_bytes;
 };
 
 struct record_writer *record_writer_new(struct arena *arena, const struct record_format *format,
@@ -18,8 +18,9 @@ struct record_writer *record_writer_new(struct arena *arena, const struct record
     if (!writer || !keys) {
         return NULL;
     }
-    *writer = (struct record_writer){format->kind, format->delimiter,    columns, count,
-                                     keys,         format->has_iso_times};
+    *writer =
+        (struct record_writer){format->kind,          format->delimiter,    columns, count, keys,
+                               format->has_iso_times, format->has_raw_bytes};
     writer->delimiter = format->delimiter.size > 0 ? format->delimiter : bytes_of(",", 1);
     for (size_t i = 0; i < count; i++) {
         struct json json = {.compact = true};
@@ -108,6 +109,10 @@ static void put_with_iso_times(struct json *out, const struct record_column *col
 static void put_csv(const struct record_writer *writer, struct json *out, struct type type,
                     union cell cell)
 {
+    if (type_is_binary(type) && !writer->has_raw_bytes) {
+        put_hex(out, cell.text);
+        return;
+    }
     char room[CELL_TEXT_BYTES];
     struct bytes text = cell_text(type, cell, room);
     bool is_plain = !type_has_bytes(type) || text.size == 0 ||

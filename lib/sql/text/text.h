@@ -251,6 +251,7 @@ struct record_format {
     bool has_tombstones; /* a record that is empty or null counts as one with DELETED_FIELD true */
     /* Of an output: */
     bool has_iso_times;
+    bool has_raw_bytes; /* in CSV, as under SQL_RULES_1; no reader takes them */
     enum partitioner partitioner;
     struct bytes key_delimiter; /* {NULL, 0}: "|" */
 };

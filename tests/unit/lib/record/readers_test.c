@@ -88,6 +88,8 @@ static const struct value {
     {"string", "\"\\u0041\"", "A", NULL},
     {"string", "1.50", "1.50", NULL},
     {"string", "\"\\ud800\"", REJECTED, NULL},
+    {"binary", "\"X'41'\"", "X'41'", "A"},
+    {"binary", "\"QQ==\"", "QQ==", "A"},
 };
 
 /* What no column reads fails no record. */
@@ -112,7 +114,8 @@ static const char *cell_meaning(struct arena *arena, const struct column *column
         (void)numeral_write(type == COLUMN_DECIMAL ? cell->decimal : cell->number, column->scale,
                             text);
     }
-    return type == COLUMN_STRING    ? (const char *)arena_copy(arena, cell->text).data
+    return type == COLUMN_STRING || type == COLUMN_BINARY
+               ? (const char *)arena_copy(arena, cell->text).data
            : type == COLUMN_DOUBLE  ? TEXT("%g", cell->real)
            : type == COLUMN_BOOLEAN ? (cell->number ? "true" : "false")
                                     : TEXT("%s", text);
@@ -224,6 +227,42 @@ TEST(a_path_finds_the_same_value_everywhere)
         assert_int_equal(path_check(path, NULL) == STATUS_OK, *path == '$' || *path == '.');
         assert_int_equal(path_find(path, bytes_of_string(record), arena, &found), STATUS_OK);
         assert_true(bytes_equal(found, bytes_of_string(value)));
+    }
+}
+
+TEST(of_duplicate_members_the_last_counts_everywhere)
+{
+    static const char *const records[][2] = {
+        {"{\"r\":{\"v\":1,\"v\":2}}", "2"},       {"{\"r\":{\"v\":1,\"w\":0,\"\\u0076\":2}}", "2"},
+        {"{\"r\":{\"v\":\"x\",\"v\":2}}", "2"},   {"{\"r\":7,\"r\":{\"v\":2}}", "2"},
+        {"{\"r\":{\"v\":1,\"v\":null}}", "NULL"}, {"{\"r\":{\"v\":1},\"r\":{\"w\":2}}", "NULL"}};
+    static const char *const queries[] = {
+        "CREATE TABLE e (r ROW<v INT>); SELECT r.v FROM e",
+        "CREATE TABLE e (R ROW<V INT>); SELECT ARRAY[R][1].V FROM e",
+        "CREATE TABLE e (r MAP<STRING, INT>); SELECT r['v'] FROM e",
+        "CREATE TABLE e (r JSON); SELECT r.V FROM e",
+        "CREATE INPUT e (v INT MAPPING '$.r.v') FROM STREAM 'e' FORMAT JSON; SELECT v FROM e",
+        "CREATE INPUT e (j JSON MAPPING '$') FROM STREAM 'e' FORMAT JSON; SELECT JSON_VALUE(j, '$.r.v') FROM e"};
+    AUTO(arena_release) struct arena memory = {0};
+    AUTO(columns_release) struct columns columns = {0};
+    AUTO(row_reader_release) struct row_reader reader = {.columns = &columns};
+    struct arena *arena = &memory;
+    assert_int_equal(columns_parse("r struct<v:int>", &columns, NULL), STATUS_OK);
+    for (size_t i = 0; i < COUNT(records); i++) {
+        const char *record = records[i][0], *value = records[i][1];
+        struct bytes text = bytes_of_string(record), key;
+        struct row row;
+        for (size_t k = 0; k < COUNT(queries); k++) {
+            assert_string_equal(in_sql(queries[k], record), value);
+            assert_string_equal(in_sql(queries[k], TEXT("{\"r\":{\"v\":5}}%s{}", record)),
+                                TEXT("5\n%s\nNULL", value));
+        }
+        assert_false(holds(arena, "r.v", "=", "1", record));
+        assert_int_equal(holds(arena, "r.v", "=", "2", record), *value == '2');
+        bool has_key = path_text(bytes_of_string("r.v"), text, arena, &key) == STATUS_OK;
+        assert_string_equal(has_key ? (const char *)arena_copy(arena, key).data : "NULL", value);
+        assert_int_equal(row_read(&reader, &text, &row, NULL), STATUS_OK);
+        assert_string_equal(cell_meaning(arena, columns.column->children, row.cells->first), value);
     }
 }
 
