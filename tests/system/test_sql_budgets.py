@@ -99,6 +99,22 @@ def test_only_the_row_that_exceeds_its_budget_fails(replay, value, large, limit)
     assert [limit in one for one in results if isinstance(one, str)] == [True]
 
 
+@pytest.mark.parametrize(("value", "joins", "elements"), [pytest.param("m", 1, 50000, marks=pytest.mark.main), ("x0", 6, 100)])
+def test_a_row_that_unnest_multiplies_is_one_error(replay, value, joins, elements):
+    query = f"SELECT {value} FROM s" + each(" CROSS JOIN UNNEST(SPLIT(m, ',')) AS t{0}(x{0})", joins)
+    *rows, error = sorted(replay(query, {"m": "a"}, {"m": "x," * elements}, {"m": "b"}))
+    assert rows == ["a", "b"]
+    assert "UNNEST makes of this row exceed the limit of 33 million steps" in error
+
+
+@pytest.mark.main
+def test_a_large_array_gives_each_row_and_error_once(replay):
+    query = "SELECT COUNT(*) FROM s CROSS JOIN UNNEST(SPLIT(m, ',')) AS t(x) WHERE 1 / CAST(x AS INT) = 1"
+    *counts, error = sorted(replay(query, {"m": "1," * 3000 + "0"}), key=lambda one: isinstance(one, str))
+    assert counts == list(range(1, 3001))
+    assert "division by zero" in error
+
+
 @pytest.mark.main
 def test_ordinary_patterns_match_long_text(replay):
     def value(expression, text):

@@ -48,8 +48,39 @@ def test_an_expired_key_returns_to_one_place(run, again, ranks):
     ("FROM s GROUP BY SESSION(t, INTERVAL '10' SECOND)", [6]),
     ("FROM s GROUP BY HOP(t, INTERVAL '2' SECOND, INTERVAL '4' SECOND)", [1, 6, 5]),
     ("FROM TABLE(CUMULATE(TABLE s, DESCRIPTOR(t), INTERVAL '1' SECOND, INTERVAL '4' SECOND)) GROUP BY window_start, window_end", [1, 1, 3, 6])])
-def test_a_row_that_overflows_a_sum_is_one_error(run, rest, sums):
-    assert run(f"{TABLE} SELECT SUM(n) {rest}", HUGE)[:2] == ([(n,) for n in sums], ["OVERFLOW"])
+@pytest.mark.parametrize("argument", ["n", "DISTINCT n"])
+def test_a_row_that_overflows_a_sum_is_one_error(run, argument, rest, sums):
+    assert run(f"{TABLE} SELECT SUM({argument}) {rest}", HUGE)[:2] == ([(n,) for n in sums], ["OVERFLOW"])
+
+
+@pytest.mark.parametrize("value", ["n", "n * 1.9e289"])
+@pytest.mark.parametrize("query", [
+    "SUM({}) OVER (ORDER BY t ROWS 2 PRECEDING), COUNT(*) OVER (ORDER BY t) FROM s WHERE {}",
+    "SUM({}) OVER (ORDER BY t RANGE INTERVAL '3' SECOND PRECEDING) FROM s WHERE {}",
+    "SUM(DISTINCT {}), COUNT(DISTINCT k) FROM s WHERE {} GROUP BY HOP(t, INTERVAL '4' SECOND, INTERVAL '8' SECOND)"])
+def test_the_other_rows_are_as_without_the_one_that_overflows(run, query, value):
+    records = f"a1 a{6 * 10**18} x{7 * 10**18} a2 a3 a4 a5"
+    rows, errors, _ = run(f"{TABLE} SELECT " + query.format(value, "k = 'a'"), records)
+    assert (len(rows) > 2, errors) == (True, [])
+    assert run(f"{TABLE} SELECT " + query.format(value, "TRUE"), records)[:2] == (rows, ["OVERFLOW"])
+
+
+def test_the_largest_number_does_not_fill_a_sliding_window(run):
+    assert run(f"{TABLE} SELECT SUM(n) OVER (ORDER BY t ROWS 2 PRECEDING) FROM s", f"a{2**63 - 1} a1 a2")[:2] == ([(1,), (3,)], ["OVERFLOW"])
+
+
+def test_a_repeated_value_overflows_no_distinct_sum(run):
+    assert run(f"{TABLE} SELECT SUM(DISTINCT n) FROM s", f"a{2**62} a{2**62} a1")[:2] == ([(2**62,), (2**62 + 1,)], [])
+
+
+def test_a_row_that_overflows_a_variance_is_one_error(run):
+    assert run(f"{TABLE} SELECT VAR_POP(POWER(10, n)) FROM s", "a0 a200 a1")[:2] == ([(0,), (20.25,)], ["OVERFLOW"])
+
+
+@pytest.mark.parametrize("argument", ["n", "DISTINCT n"])
+def test_a_row_that_overflowed_is_not_subtracted_when_it_is_replaced(run, argument):
+    table = TABLE.replace("AS t)", "AS t, PRIMARY KEY (k) NOT ENFORCED)")
+    assert run(f"{table} SELECT SUM({argument}), COUNT(*) FROM s", f"a1 b{2**63 - 1} c2 a3 b4")[:2] == ([(1, 1), (3, 2), (5, 2), (9, 3)], ["OVERFLOW"])
 
 
 def test_a_sum_of_the_kinesis_dialect_comes_back_from_an_overflow(run):

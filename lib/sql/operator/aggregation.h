@@ -53,6 +53,18 @@ void aggregation_prefetch(const struct aggregation *g, struct map *map, const st
 void aggregation_describe(const struct aggregation *g, struct lineage *l);
 bool aggregation_partition(const struct aggregation *g, const bool *in, bool *out);
 
+/* Whether the row's value for a sum or variance is so large that a hundred such could overflow it,
+ * and such rows are left out. */
+bool aggregation_is_huge(const struct aggregation *g, size_t row);
+/* The argument whose value leaves no room for ordinary ones; NULL: none. Windows that slide refuse it
+ * even as their first row: which row is the first differs when they are rebuilt from the input. */
+const struct expression *aggregation_extreme(const struct aggregation *g, size_t row);
+/* Whether the row would make this state of the i-th aggregate overflow, and must be left out. */
+bool aggregation_overflows(const struct aggregation *g, size_t i, const struct state *state,
+                           size_t row);
+/* Reports that the row overflows with this argument, unless it is NULL; then it returns true. */
+bool aggregation_admits(const struct aggregation *g, const struct expression *overflow, size_t row);
+
 /* ---- the present group ---- */
 
 /* A new, empty group with the terms of that row. */
@@ -68,10 +80,10 @@ void group_delete(struct aggregation *g, struct map *map, struct bytes key);
 
 void group_encode(const struct aggregation *g, const struct group *group, struct encoder *out);
 /* The argument with which the row would make a sum overflow; NULL: none. Such a row is left out. */
-const struct expression *group_overflow(const struct aggregation *g, const struct group *group,
+const struct expression *group_overflow(struct aggregation *g, const struct group *group,
                                         size_t row);
 /* False: there is one, and the row has been reported. */
-bool group_admits(const struct aggregation *g, const struct group *group, size_t row);
+bool group_admits(struct aggregation *g, const struct group *group, size_t row);
 /* Text that a state keeps is copied to `texts`; NULL: it stays borrowed. */
 void group_add(struct aggregation *g, const struct group *group, size_t row, struct arena *texts);
 void group_retract(struct aggregation *g, const struct group *group, size_t row);
@@ -93,6 +105,10 @@ void group_forget(struct aggregation *g, const struct group *group);
  * the caller must do the same to its state. */
 bool members_update(struct aggregation *g, const struct group *group, size_t i, union cell value,
                     int weight);
+/* Whether the i-th aggregate, which is DISTINCT, has the value. */
+bool members_have(struct aggregation *g, const struct group *group, size_t i, union cell value);
+/* Counts a row that was left out, or with a `weight` of -1 its retraction. False: none was. */
+bool members_leave_out(struct aggregation *g, const struct group *group, size_t row, int weight);
 /* Some rows before that one is added to its group among `groups`. */
 void members_prefetch(struct aggregation *g, const struct keyed *groups, size_t row, uint64_t hash);
 /* Counts the deferred values that are new. Their groups are the entries of `groups`. */

@@ -43,6 +43,7 @@ const char *fault_name(enum fault fault)
                                         [FAULT_INVALID_ARGUMENT] = "INVALID_ARGUMENT",
                                         [FAULT_LATE_ROW] = "LATE_ROW",
                                         [FAULT_STEPS] = "INVALID_ARGUMENT",
+                                        [FAULT_UNNEST] = "INVALID_ARGUMENT",
                                         [FAULT_TEXT] = "OVERFLOW",
                                         [FAULT_LIST] = "OVERFLOW",
                                         [FAULT_BACKTRACKING] = "INVALID_ARGUMENT",

@@ -13,6 +13,7 @@ enum fault {
     FAULT_INVALID_ARGUMENT,
     FAULT_LATE_ROW,
     FAULT_STEPS,        /* beyond ROW_STEPS_MAX */
+    FAULT_UNNEST,       /* the same, for all rows that UNNEST makes of one */
     FAULT_TEXT,         /* beyond ROW_TEXT_MAX or VALUE_TEXT_MAX */
     FAULT_LIST,         /* LISTAGG or ARRAY_AGG beyond STRING_LENGTH_MAX */
     FAULT_BACKTRACKING, /* beyond the limits of pattern.c */

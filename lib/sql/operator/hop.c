@@ -6,8 +6,6 @@
  *
  * Under SQL_RULES_1 each window has members of its own, and each row is added to each of its windows.
  * The windows that are open when the rules change keep that form. */
-#include <math.h>
-
 #include "lib/sql/operator/overlap.h"
 #include "lib/sql/operator/standard.h"
 
@@ -129,31 +127,34 @@ static bool add_to_group(struct hop *hop, struct map *map, int64_t end, size_t r
     return true;
 }
 
-/* Such a row bypasses the pane, so that each window can refuse it. */
-static bool has_huge_summand(const struct aggregation *g, size_t row)
+/* Windows that share members can refuse a row only together. */
+static bool all_admit(struct hop *hop, size_t row, int64_t last_end)
 {
-    bool is_huge = false;
-    for (size_t i = 0; i < g->count; i++) {
-        const struct aggregate *a = &g->aggregates[i];
-        if (a->kind == AGGREGATE_SUM && !g->arguments[i]->nulls[row]) {
-            union cell x = g->arguments[i]->cells[row];
-            is_huge |= type_is_double(a->argument->type) ? fabs(x.number) > 1e300
-                                                         : fabs((double)x.integer) > 1e17;
-        }
+    struct aggregation *g = &hop->aggregation;
+    const struct expression *overflow = overlap_overflow(&hop->overlap, row);
+    for (int64_t end = hop->first_end; !overflow && end <= last_end; end += hop->window.slide_ms) {
+        key_encode_integer(map_key(&hop->windows), end);
+        aggregation_key(g, &hop->windows.key, row);
+        overflow = group_load(g, &hop->windows, row) ? group_overflow(g, &g->group, row) : NULL;
     }
-    return is_huge && g->op->flow->skips_overflows;
+    return aggregation_admits(g, overflow, row);
 }
 
 /* To the pane's windows up to `last_end`, which are all of them unless it is a straggler. */
 static void add_row(struct hop *hop, size_t row, int64_t last_end)
 {
+    bool is_huge = aggregation_is_huge(&hop->aggregation, row);
+    if (is_huge) { /* it bypasses the pane, so that the windows can refuse it */
+        close_pane(hop);
+    }
     if (shares_members(hop, last_end)) {
+        if (is_huge && !all_admit(hop, row, last_end)) {
+            return;
+        }
         overlap_add(&hop->overlap, row, last_end);
     }
-    if (has_huge_summand(&hop->aggregation, row)) {
-        close_pane(hop);
-    } else if (last_end == hop->last_end &&
-               (!hop->aggregation.has_members || shares_members(hop, hop->first_end))) {
+    if (!is_huge && last_end == hop->last_end &&
+        (!hop->aggregation.has_members || shares_members(hop, hop->first_end))) {
         (void)map_key(&hop->pane);
         (void)add_to_group(hop, &hop->pane, last_end, row, false);
         return;

@@ -17,6 +17,12 @@ void operator_fail_storage(struct op *op);
 /* Counts the bytes of its state outside of maps; fails the flow beyond the limit. */
 void operator_count(struct op *op, size_t bytes);
 
+/* Whether further rows would be pushed in vain. */
+static inline bool flow_is_halted(const struct flow *flow)
+{
+    return flow->failed || (flow->dry_run && flow->dry_run->excess != FAULT_NONE);
+}
+
 /* The rows at which the condition is true; NULL: all. Reports those that fail. */
 struct rows operator_choose(struct op *op, struct expression *condition, const struct batch *batch,
                             uint16_t *selection);

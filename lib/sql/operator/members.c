@@ -3,6 +3,7 @@
  *   group, 2i, value        how often it came: DISTINCT
  *   group, 2i + 1, value    how often, and the value: percentiles; MIN and MAX with retractions
  *   group, 2i + 1, number   the text: LISTAGG, whose state has the size so far
+ *   group, -1, arguments    how many such rows overflowed a sum, and are yet to be retracted
  *
  * The state of a percentile is a bookmark: a value, and in `rest` how many are less than it. A result
  * is found from there, so a running percentile takes a step or two for each row. */
@@ -104,6 +105,35 @@ void members_settle(struct aggregation *g, struct deferred *deferred, const stru
     }
     counted_table_clear(g->op, &deferred->keys);
     deferred->is_full = false;
+}
+
+bool members_have(struct aggregation *g, const struct group *group, size_t i, union cell value)
+{
+    (void)begin_key(&g->members, group, i, false);
+    key_encode(&g->members.key, g->aggregates[i].argument->type, value, false);
+    return map_get(&g->members);
+}
+
+bool members_leave_out(struct aggregation *g, const struct group *group, size_t row, int weight)
+{
+    struct map *map = &g->members;
+    if (weight < 0 && map->table.count == 0 && map->tree.count == 0) {
+        return false;
+    }
+    key_encode_integer(map_key(map), group->id);
+    key_encode_integer(&map->key, -1);
+    for (size_t i = 0; i < g->count; i++) {
+        const struct column *column = g->arguments[i];
+        if (column) {
+            key_encode(&map->key, g->aggregates[i].argument->type, column->cells[row],
+                       column->nulls[row]);
+        }
+    }
+    int64_t count = occurrences(map) + weight;
+    if (count >= 0) {
+        set_occurrences(map, count, type_of(TYPE_NULL), (union cell){0});
+    }
+    return count >= 0;
 }
 
 bool members_update(struct aggregation *g, const struct group *group, size_t i, union cell value,

@@ -83,6 +83,8 @@ struct flow {
     int64_t now;      /* where rows come one by one: the time of arrival that is being handled */
     struct shard_range shard; /* and where the record is from */
     struct straggler straggler;
+    /* Set while rows are pushed only to count their steps: they reach no state and no output. */
+    struct budget *dry_run;
     void (*fault)(void *context, const struct flow_fault *fault);
     /* Rows that arrive at a stream which somebody outside wants. */
     void (*output)(void *context, size_t stream, const struct batch *batch);

@@ -77,7 +77,8 @@ static bool attempt(struct work *work, const struct rows *rows, size_t trial_tex
 {
     struct op *op = work->op;
     struct flow *flow = op->flow;
-    op->faults.budget = (struct budget){.trial_text = trial_text};
+    op->faults.budget =
+        (struct budget){.trial_text = trial_text, .has_rules_1 = flow->rules == SQL_RULES_1};
     if (work->condition) {
         uint16_t good[BATCH_ROWS];
         work->chosen_count +=
@@ -91,6 +92,9 @@ static bool attempt(struct work *work, const struct rows *rows, size_t trial_tex
     }
     if (rows->arena->chunks) {
         arena_reuse(rows->arena);
+    }
+    if (flow->dry_run && !budget_is_void(&op->faults.budget)) {
+        (void)budget_spend(flow->dry_run, rows->count + op->faults.budget.steps);
     }
     flow->steps += rows->count + op->faults.budget.steps;
     if (flow->host && flow->steps >= HOST_STEPS) {
@@ -120,7 +124,7 @@ static void run_in_groups(struct work *work, const struct rows *rows)
     /* So a chain of operators holds about twice as much as one. */
     size_t trial_text = TRIAL_TEXT_MAX - min_u64(flow->texts / 2, TRIAL_TEXT_MAX - TEXT_UNIT);
     struct rows group = *rows;
-    for (size_t left = rows->count; left > 0 && !flow->failed;) {
+    for (size_t left = rows->count; left > 0 && !flow_is_halted(flow);) {
         if (!attempt(work, &group, trial_text)) {
             if (group.count > 1) {
                 group.count = (group.count + 3) / 4;
@@ -152,12 +156,15 @@ struct rows operator_choose(struct op *op, struct expression *condition, const s
 
 struct rows operator_filter(struct op *op, const struct batch *batch, uint16_t *selection)
 {
-    op->rows_in += batch->count;
+    op->rows_in += op->flow->dry_run ? 0 : batch->count;
     return operator_choose(op, op->where, batch, selection);
 }
 
 void operator_take(struct op *op, unsigned side, const struct rows *rows)
 {
+    if (op->flow->dry_run && !op->kind->takes_any_order) {
+        return;
+    }
     if (op->flow->straggler.is_passing && !op->gets_stragglers && rows->count > 0) {
         operator_note_late(op);
         return;
@@ -196,7 +203,7 @@ void operator_emit(struct op *op, const struct batch *batch)
 {
     struct flow *flow = op->flow;
     size_t held = batch->count > 0 ? op->texts.taken / TEXT_UNIT * TEXT_UNIT : 0;
-    op->rows_out += batch->count;
+    op->rows_out += flow->dry_run ? 0 : batch->count;
     flow->texts += held;
     if (flow->texts > (size_t)FLOW_TEXT_MIB_MAX << 20) {
         refuse_rows(op, batch);

@@ -132,12 +132,25 @@ static const struct batch *rows_with_time(struct stream *stream, const struct ba
     return stream->timed;
 }
 
+static uint64_t text_bytes(const struct op *op, const struct batch *batch)
+{
+    uint64_t bytes = 0;
+    for (size_t i = COLUMN_FIRST; op->types && i < min_u64(op->width, batch->width); i++) {
+        for (size_t r = 0; type_has_bytes(op->types[i]) && r < batch->count; r++) {
+            bytes += batch->columns[i].nulls[r] ? 0 : batch->columns[i].cells[r].text.size;
+        }
+    }
+    return bytes;
+}
+
 static void stream_rows(struct op *op, unsigned side, const struct rows *rows)
 {
     (void)side;
     struct stream *stream = CONTAINER_OF(op, struct stream, op);
     const struct batch *batch = rows_with_time(stream, rows->batch);
-    if (stream->index != SIZE_MAX) {
+    if (stream->index != SIZE_MAX && op->flow->dry_run) {
+        (void)budget_spend(op->flow->dry_run, text_bytes(op, batch) / STEP_BYTES);
+    } else if (stream->index != SIZE_MAX) {
         for (size_t r = 0; op->has_state && r < batch->count; r++) {
             int64_t time = batch_time(batch, r);
             stream->latest = time > stream->latest ? time : stream->latest;

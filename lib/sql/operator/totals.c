@@ -88,6 +88,25 @@ static void close_group(struct totals *t, const struct batch *batch, size_t row)
     }
 }
 
+/* A row that would overflow a sum is left out, and so is its retraction. Until then it keeps its
+ * group alive. */
+static void apply_change(struct aggregation *g, size_t row, bool is_retraction)
+{
+    if (!is_retraction) {
+        g->group.mark++;
+        if (group_admits(g, &g->group, row)) {
+            group_add(g, &g->group, row, NULL);
+        } else {
+            (void)members_leave_out(g, &g->group, row, 1);
+        }
+    } else if (g->group.mark > 0) {
+        g->group.mark--;
+        if (!members_leave_out(g, &g->group, row, -1)) {
+            group_retract(g, &g->group, row);
+        }
+    }
+}
+
 static void totals_rows(struct op *op, unsigned side, const struct rows *given)
 {
     (void)side;
@@ -105,15 +124,13 @@ static void totals_rows(struct op *op, unsigned side, const struct rows *given)
         if (!is_open) {
             open_group(t, rows.batch, r);
         }
-        if (!retracted && !group_admits(g, &g->group, r)) {
-            continue;
-        }
-        if (!retracted || !column_is_true(retracted, r)) {
+        if (retracted) {
+            apply_change(g, r, column_is_true(retracted, r));
+        } else if (group_admits(g, &g->group, r)) {
             group_add(g, &g->group, r, NULL);
             g->group.mark++;
-        } else if (g->group.mark > 0) {
-            group_retract(g, &g->group, r);
-            g->group.mark--;
+        } else {
+            continue;
         }
         is_open = retracted && k_ + 1 < rows.count && is_in_group(t, rows.selection[k_ + 1]);
         if (!is_open) {

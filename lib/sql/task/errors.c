@@ -205,7 +205,8 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
         [FAULT_OVERFLOW] = "the result does not fit its type",
         [FAULT_INVALID_ARGUMENT] = "invalid argument",
         [FAULT_LATE_ROW] = "the row's time is earlier than that of the previous row",
-        [FAULT_STEPS] = "the row exceeds the limit of 33 million steps",
+        [FAULT_STEPS] = "the row exceeds",
+        [FAULT_UNNEST] = "the rows that UNNEST makes of this row exceed",
         [FAULT_LIST] = "the result of ARRAY_AGG or LISTAGG exceeds the limit of 10 MiB",
         [FAULT_TEXT] =
             "the row exceeds the limit of 128 MiB of computed text, or 16 MiB in one value",
@@ -230,6 +231,10 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
     char late[96];
     if (fault->text) {
         text = fault->text;
+    } else if (fault->fault == FAULT_STEPS || fault->fault == FAULT_UNNEST) {
+        (void)snprintf(late, sizeof(late), "%s the limit of %u million steps", text,
+                       (unsigned)(budget_row_steps(&faults->budget) / 1000000));
+        text = late;
     } else if (fault->late_ms > 0) {
         (void)snprintf(late, sizeof(late), "the row is %.3f s later than %s allows",
                        (double)fault->late_ms / MS_SECOND,

@@ -71,7 +71,46 @@ TEST(stored_patterns_match_and_fail_as_they_did)
     assert_has(value(SQL_RULES_1, STANDARD, deep), "INVALID_ARGUMENT");
     assert_string_equal(value(SQL_RULES_2, STANDARD, deep), "true");
     assert_string_equal(value(SQL_RULES_1, STANDARD, slow), "false");
-    assert_has(value(SQL_RULES_2, STANDARD, slow), "steps");
+    assert_has(value(SQL_RULES_2, STANDARD, slow), "limit of 33 million steps");
+}
+
+TEST(the_error_names_the_limit_of_stored_applications)
+{
+    assert_has(
+        rows(
+            SQL_RULES_1, STANDARD
+            " t FROM (SELECT REPEAT(s, 10000) AS t FROM e) "
+            "CROSS JOIN UNNEST(SPLIT(t, 'a')) AS u(x) CROSS JOIN UNNEST(SPLIT(LEFT(t, 6000), 'a')) AS v(y)"),
+        "limit of 1073 million steps");
+}
+
+TEST(stored_applications_take_the_first_of_duplicate_members)
+{
+    const char *path = "JSON_VALUE('{\"v\":1,\"v\":2}', '$.v')";
+    assert_string_equal(value(SQL_RULES_1, STANDARD, path), "1");
+    assert_string_equal(value(SQL_RULES_2, STANDARD, path), "2");
+}
+
+TEST(bytes_that_are_written_as_csv_are_read_back)
+{
+    const char *sql =
+        "CREATE TABLE e (b BYTES); CREATE TABLE o (b BYTES) WITH ('format' = 'csv'); INSERT INTO o SELECT b FROM e";
+    for (enum sql_rules rules = SQL_RULES_1; rules <= SQL_RULES_2; rules++) {
+        struct sql_errors errors = {0};
+        struct plan *plan =
+            plan_new(bytes_of_string(sql), &(struct plan_given){.rules = rules}, &errors);
+        struct json out = {0};
+        assert_non_null(plan);
+        struct batch *row = batch_new(&plan->arena, 1);
+        row->columns[0].cells[0].text = bytes_of_string("YWJj");
+        record_write(plan->outputs[0].writer, row, 0, 0, &out);
+        assert_string_equal(
+            replayed_with(NULL, "CREATE TABLE e (b BYTES) WITH ('format' = 'csv'); SELECT b FROM e",
+                          NULL, buf_bytes(&out.out)),
+            rules == SQL_RULES_1 ? "abc" : "YWJj");
+        json_release(&out);
+        plan_free(plan);
+    }
 }
 
 TEST(months_are_only_added_and_subtracted)
