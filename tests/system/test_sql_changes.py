@@ -108,4 +108,4 @@ def test_replay_writes_times_as_the_sink_does(run):
 
 def test_a_notebooks_first_line_is_named(run):
     with pytest.raises(Refused, match="remove this line"):
-        run(f"%flink.ssql\n{TABLE} SELECT * FROM s", "a1")
+        run(f"%flink.pyflink\n{TABLE} SELECT * FROM s", "a1")

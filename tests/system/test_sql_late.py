@@ -147,9 +147,19 @@ def test_over(replay, frame, length, count):
 
 
 @main
-def test_order_by(replay):
+@pytest.mark.parametrize("select", [
+    "SELECT id FROM e ORDER BY t",
+    "SELECT id FROM TABLE(GROUP_RANK(CURSOR(SELECT id, ROWTIME AS r FROM e), 'id', 'place', 'desc', 'asc', 10, 0))",
+], ids=["plain", "rank"])
+def test_order_by(replay, select):
     lines = [{"at": stamp(100), "data": {"id": t, "t": stamp(t)}} for t in (1, 20, 8, 5, 9)]
-    assert replay("SELECT id FROM e ORDER BY t", lines) == ([(1,), (8,), (9,), (20,)], 1)
+    assert replay(select, lines) == ([(1,), (8,), (9,), (20,)], 1)
+
+
+@main
+def test_within(replay):
+    lines = [{"at": stamp(100), "data": {"id": t, "t": stamp(t)}} for t in (1, 20, 8, 5, 9, 6)]
+    assert replay(f"SELECT id FROM e ORDER BY t WITHIN {seconds(1)}", lines) == ([(1,), (5,), (8,), (9,), (20,)], 1)
 
 
 JOIN = f"(SELECT * FROM e WHERE v < 4) a {{}} JOIN (SELECT * FROM e WHERE v >= 4) b ON a.k = b.k AND b.t BETWEEN a.t AND a.t + {seconds(9)}"
@@ -165,6 +175,35 @@ def test_interval_joins(replay):
     check(replay("SELECT a.id, b.id AS other FROM " + JOIN.format("LEFT")),
           [(a.id, b.id) for a, b in PAIRS if a in matched] + [(a.id, None) for a in JOINED if a.v < 4 and a not in matched],
           late + len({b for a, b in PAIRS if a not in matched}))
+
+
+@main
+@pytest.mark.parametrize("order", ["a.t <= b.t", "b.t <= a.t"])
+def test_a_join_with_one_bound_loses_no_row(replay, order):
+    pairs = [(a, b) for a in ROWS for b in ROWS if (a.k, a.v) == (b.k, b.v) and a.t <= b.t]
+    check(replay(f"SELECT a.id, b.id AS other FROM e a JOIN e b ON a.k = b.k AND a.v = b.v AND {order}"),
+          [(a.id, b.id) if order[0] == "a" else (b.id, a.id) for a, b in pairs], 0)
+
+
+@main
+def test_a_join_across_two_clocks(replay):
+    rows = [(r.id, r.id) for r in ROWS]
+    join = "SELECT a.id, b.id AS other FROM e a JOIN (SELECT t AS ROWTIME, id FROM e) b ON a.id = b.id AND "
+    check(replay(join + f"b.ROWTIME BETWEEN a.t AND a.t + {seconds(30)}"), rows, 0)
+    found, late = replay(join + f"b.ROWTIME BETWEEN a.t AND a.t + {seconds(9)}")
+    assert {(r.id, r.id) for r in JOINED} <= set(found)
+    assert len(rows) - len(found) == late > 0
+
+
+@main
+def test_as_rowtime(replay):
+    check(replay("SELECT t AS ROWTIME, id FROM e"), [(r.id,) for r in ROWS], 0)
+    counts, latest = collections.Counter(), 0
+    for r in PASSED:
+        latest = max(latest, r.t)
+        counts[stamp(r.t - r.t % 10 + 10)] += r.v < 2 and r.t // 10 == latest // 10
+    check(replay(f"SELECT ROWTIME, COUNT(*) FROM (SELECT e.ROWTIME + {seconds(0)} AS ROWTIME, v FROM e) s WHERE v < 2 GROUP BY STEP(s.ROWTIME BY {seconds(10)})"),
+          list((+counts).items()), sum(r.v < 2 for r in ROWS) - counts.total())
 
 
 @main

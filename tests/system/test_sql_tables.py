@@ -193,7 +193,7 @@ def test_tables_for_kinesis(cluster):
     put(cluster, "ticks", {"k": "too early"})
     start = json.loads(cluster.run("weir", "get", "ticks", "--json").stdout)["arrival_ms"] + 1
     put(cluster, "ticks", {"k": "a", "n": 1, "t": "2026-03-01T10:00:00.120", "z": "2026-03-01T10:00:00Z"}, {"k": "a", "n": 2})
-    cluster.run("weirctl", "sql", "create", "copy", "-", stdin=f"""
+    cluster.run("weirctl", "sql", "create", "copy", "-", stdin=f"""%flink.ssql(type=update)
         CREATE TABLE ticks (k VARCHAR(6), n INT, t TIMESTAMP(3), z TIMESTAMP(3) WITH LOCAL TIME ZONE, pt AS PROCTIME()) PARTITIONED BY (k, n) WITH (
             'connector' = 'kinesis', 'stream.arn' = 'arn:aws:kinesis:eu-west-1:1:stream/ticks', 'aws.region' = 'eu-west-1',
             'source.init.position' = 'AT_TIMESTAMP', 'source.init.timestamp' = '{start / 1000:.3f}', 'sink.batch.max-size' = '9',

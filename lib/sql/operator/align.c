@@ -3,7 +3,7 @@
 #include "lib/sql/operator/internal.h"
 
 struct queue {
-    struct map rows; /* by number: the time and the row */
+    struct map rows; /* by time if it gets stragglers, and number: the time and the row */
     int64_t count;   /* of rows so far */
     int64_t latest;  /* time of those */
     struct outlet outlet;
@@ -40,16 +40,33 @@ static void align_rows(struct op *op, unsigned side, const struct rows *rows)
 {
     struct align *align = CONTAINER_OF(op, struct align, op);
     struct queue *queue = &align->queues[side];
+    struct straggler outer = clock_enter(op);
     EACH_ROW(rows, r)
     {
         int64_t time = batch_time(rows->batch, r);
-        key_encode_integer(map_key(&queue->rows), queue->count++);
+        int64_t given = time_earlier(queue->latest, align->queues[!side].latest);
+        if (op->gets_stragglers && time < given) {
+            const struct flow_fault fault = {
+                .at = op, .fault = FAULT_LATE_ROW, .batch = rows->batch, .row = r};
+            op->side = side;
+            batch_copy_row(rows->batch, r, queue->outlet.batch, 0, 0);
+            if (!clock_emit(op, queue->outlet.batch, given)) {
+                clock_reject(op, &outer, &fault);
+            }
+            continue;
+        }
+        struct encoder *key = map_key(&queue->rows);
+        if (op->gets_stragglers) {
+            key_encode_integer(key, time);
+        }
+        key_encode_integer(key, queue->count++);
         integer_encode(map_value(&queue->rows), time);
         row_encode(&queue->rows.value, queue->outlet.types, rows->batch, r);
         map_put(&queue->rows);
         queue->latest = time > queue->latest ? time : queue->latest;
         give(align, false);
     }
+    op->flow->straggler = outer;
 }
 
 static void align_finish(struct op *op)
@@ -79,6 +96,7 @@ static void align_persist(struct op *op, struct archive *archive)
 
 static void align_describe(struct op *op, struct lineage *l)
 {
+    lineage_number(l, op->gets_stragglers);
     for (unsigned side = 0; side < 2; side++) {
         const struct outlet *outlet = &CONTAINER_OF(op, struct align, op)->queues[side].outlet;
         lineage_store(l, side, outlet->types, outlet->width);
@@ -96,6 +114,7 @@ static void align_release(struct op *op)
 struct op *align_new(struct arena *arena, const struct join_side sides[2])
 {
     static const struct operator_kind kind = {.name = "wait for the other side of the join",
+                                              .is_clock = true,
                                               .rows = align_rows,
                                               .finish = align_finish,
                                               .since = align_since,

@@ -68,6 +68,13 @@ static inline void operator_note_late(struct op *op)
     op->flow->straggler.is_late = true;
 }
 
+/* For a kind that is a clock. What it emits is no straggler of the clock before it, so it sets that
+ * one aside, and puts it back into flow.straggler when it has handled the rows. */
+struct straggler clock_enter(struct op *clock);
+void clock_reject(struct op *clock, struct straggler *outer, const struct flow_fault *fault);
+/* Emits the first row of the batch, as a straggler if it is before `now`. False: it is late. */
+bool clock_emit(struct op *clock, struct batch *row, int64_t now);
+
 /* `time` is NULL in this row. */
 void operator_report_no_time(struct op *op, const struct expression *time,
                              const struct batch *batch, size_t row);

@@ -105,7 +105,8 @@ int64_t operator_reach(struct op *op, int64_t time)
 int64_t operator_since(struct op *op, struct progress *progress)
 {
     if (op->kind->since) {
-        return op->kind->since(op, progress);
+        int64_t since = op->kind->since(op, progress);
+        return op->kind->is_clock && op->gets_stragglers ? INT64_MIN : since;
     }
     if (op->kind->takes_any_order) {
         return TIME_NEVER;
@@ -176,6 +177,8 @@ static void refuse_late(struct project *project, const struct rows *rows,
         int64_t time = times->cells[r].integer;
         if (times->nulls[r]) {
             fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_INVALID_ARGUMENT);
+        } else if (project->op.gets_stragglers) {
+            continue; /* see emit_each() */
         } else if (time < project->last && rows->faults->kinds[r] == FAULT_NONE) {
             fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_LATE_ROW);
         } else if (rows->faults->kinds[r] == FAULT_NONE) {
@@ -183,6 +186,31 @@ static void refuse_late(struct project *project, const struct rows *rows,
             project->last_in = batch_time(rows->batch, r);
         }
     }
+}
+
+static void emit_each(struct project *project, const struct rows *rows,
+                      const struct column *const *results)
+{
+    struct op *op = &project->op;
+    struct straggler outer = clock_enter(op);
+    EACH_ROW(rows, r)
+    {
+        int64_t time = results[COLUMN_TIME]->cells[r].integer;
+        const struct flow_fault fault = {.at = op,
+                                         .where = project->columns[COLUMN_TIME],
+                                         .fault = FAULT_LATE_ROW,
+                                         .batch = rows->batch,
+                                         .row = r};
+        for (size_t i = 0; i < project->count; i++) {
+            project->out->columns[i] =
+                (struct column){.cells = results[i]->cells + r, .nulls = results[i]->nulls + r};
+        }
+        project->last = time > project->last ? time : project->last;
+        if (!clock_emit(op, project->out, project->last)) {
+            clock_reject(op, &outer, &fault);
+        }
+    }
+    op->flow->straggler = outer;
 }
 
 static int64_t retimed_since(struct op *op, struct progress *progress)
@@ -211,6 +239,10 @@ static void project_rows(struct op *op, unsigned side, const struct rows *rows)
     if (op->faults.count > 0) {
         left.count = operator_settle(op, rows, good);
         left.selection = good;
+    }
+    if (project->retimed && op->gets_stragglers) {
+        emit_each(project, &left, results);
+        return;
     }
     struct batch *out = project->out;
     /* Operators only read their input, so the columns are lent where no row is left out. */
@@ -274,6 +306,7 @@ struct op *project_new(struct arena *arena, struct expression *const *columns, s
                                               .describe = project_describe,
                                               .partition = project_partition};
     static const struct operator_kind in_order = {.name = "projection with AS ROWTIME",
+                                                  .is_clock = true,
                                                   .rows = project_rows,
                                                   .describe = project_describe,
                                                   .since = retimed_since,

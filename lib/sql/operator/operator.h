@@ -113,6 +113,7 @@ struct operator_kind {
     bool takes_any_order;  /* what a row gives depends on no other row */
     bool is_row_by_row;    /* and is at most one row, of the same time */
     bool takes_stragglers; /* although it holds rows back; the other kinds must take them */
+    bool is_clock; /* the rows that it gives do not follow the clock of those that it gets */
     /* Runs all its expressions, then operator_settle(), and only then changes its state: the rows of
      * a void trial come again. */
     void (*rows)(struct op *op, unsigned side, const struct rows *rows);
@@ -165,8 +166,10 @@ struct op {
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
     bool waits_for_time;      /* once it was told a time, rows of that time make it give none */
     /* The planner's, of a stream: */
-    bool has_row_times;     /* not all of its rows have the end of a window as their time */
-    const struct op *clock; /* who set the times of its rows; NULL: they are times of arrival */
+    bool has_row_times;       /* not all of its rows have the end of a window as their time */
+    const struct op *clock;   /* who set the times of its rows; NULL: they are times of arrival */
+    const struct op *leader;  /* the clock whose stragglers it may get; NULL: none */
+    struct op *next_follower; /* links a clock, and those that it leads which have `next_time` */
     /* The planner's, to compare two texts; checksums of what is written: */
     uint32_t time_sum; /* the time that it sets, or what ends its windows if `reach` does not say */
     struct op_sum filter;     /* what decides which rows pass: joins, WHERE, HAVING */

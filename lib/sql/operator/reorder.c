@@ -141,12 +141,15 @@ struct within {
     struct outlet outlet;
 };
 
+/* If it gets stragglers, only a row that has left makes earlier ones late. */
 static void raise_watermark(struct within *w, int64_t watermark)
 {
+    int64_t emitted = w->reorder.watermark;
     w->reorder.watermark = watermark;
-    for (int64_t time; (time = reorder_take(&w->reorder)) != TIME_NEVER;) {
+    for (int64_t time; (time = reorder_take(&w->reorder)) != TIME_NEVER; emitted = time) {
         outlet_add(&w->outlet, w->reorder.taken.rest, time);
     }
+    w->reorder.watermark = w->op.gets_stragglers ? emitted : watermark;
     outlet_flush(&w->outlet);
 }
 
@@ -162,13 +165,14 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
         (void)operator_settle(op, rows, (uint16_t[BATCH_ROWS]){0});
         return;
     }
+    struct straggler outer = clock_enter(op);
     EACH_ROW(rows, r)
     {
         struct flow_fault fault = {
             .at = op, .where = w->terms[0].value, .batch = rows->batch, .row = r};
         reorder_check(&w->reorder, terms[0], &fault);
         if (fault.fault != FAULT_NONE) {
-            op->flow->fault(op->flow->context, &fault);
+            clock_reject(op, &outer, &fault);
             continue;
         }
         int64_t time = terms[0]->cells[r].integer;
@@ -177,6 +181,7 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
         reorder_add(&w->reorder, time, batch_time(rows->batch, r), w->count > 1);
         raise_watermark(w, w->reorder.latest - w->within_ms);
     }
+    op->flow->straggler = outer;
 }
 
 static void within_finish(struct op *op)
@@ -227,6 +232,7 @@ static void within_release(struct op *op)
 struct op *within_new(struct arena *arena, const struct top_options *options, int64_t within_ms)
 {
     static const struct operator_kind kind = {.name = "ORDER BY",
+                                              .is_clock = true,
                                               .rows = within_rows,
                                               .finish = within_finish,
                                               .reach = within_reach,

@@ -169,29 +169,54 @@ bool relation_of_input(struct planner *planner, const struct plan_stream *stream
     return true;
 }
 
-static void follow(struct op *op, void *watermark)
+static void follow(struct op *op, void *context)
 {
-    if (op->follows_watermark || (op->clock && op->clock != watermark)) {
+    const struct op *clock = context;
+    if (op->leader || (op->clock && op->clock != clock)) {
         return;
     }
-    op->follows_watermark = true;
+    op->leader = clock;
+    op->follows_watermark = !clock->kind->is_clock;
     if (!op->sets_time) {
-        operator_each_reader(op, follow, watermark);
+        operator_each_reader(op, follow, context);
     }
 }
 
 /* The results of windows are never stragglers. */
-static void admit_stragglers(struct op *op, void *context)
+static void admit_stragglers(struct op *op, void *clock)
 {
     bool holds_rows = op->kind->finish || op->kind->next_time;
-    if (op->gets_stragglers || !op->follows_watermark || op->sets_time ||
-        (holds_rows && !op->kind->takes_stragglers)) {
+    if (op->gets_stragglers || (op->leader != clock && !op->kind->takes_any_order) ||
+        op->kind->is_clock || (holds_rows && !op->kind->takes_stragglers)) {
         return;
     }
     op->gets_stragglers = true;
     if (!op->waits_for_time) {
-        operator_each_reader(op, admit_stragglers, context);
+        operator_each_reader(op, admit_stragglers, clock);
     }
+}
+
+/* Of an operator whose rows come from an input with a WATERMARK. `number` marks those that were seen. */
+static void connect_clocks(struct op *op, void *context)
+{
+    const struct plan *plan = context;
+    if (op->number == SIZE_MAX) {
+        return;
+    }
+    op->number = SIZE_MAX;
+    if (op->kind->is_clock) {
+        struct op *last = op;
+        op->gets_stragglers = op->is_open_ended = true;
+        operator_each_reader(op, follow, op);
+        operator_each_reader(op, admit_stragglers, op);
+        for (size_t i = 0; i < plan->operator_count; i++) {
+            if (plan->operators[i]->leader == op && plan->operators[i]->kind->next_time) {
+                last->next_follower = plan->operators[i];
+                last = plan->operators[i];
+            }
+        }
+    }
+    operator_each_reader(op, connect_clocks, context);
 }
 
 static struct expression *time_of(struct planner *planner, const struct input_rows *input)
@@ -285,7 +310,10 @@ void connect_watermark(struct planner *planner)
     }
     for (size_t i = 0; i < planner->plan->input_count && planner->plan->rules >= SQL_RULES_2; i++) {
         if (planner->inputs[i].sorted) {
-            admit_stragglers(planner->inputs[i].sorted, NULL);
+            admit_stragglers(planner->inputs[i].sorted, planner->watermark);
+        }
+        if (planner->inputs[i].event_time.time && !planner->failed) {
+            connect_clocks(planner->inputs[i].rows.feed, planner->plan);
         }
         planner->failed |= planner->inputs[i].event_time.time && !require_time(planner, i);
     }

@@ -92,6 +92,20 @@ static void take_key(struct joining *join, const struct node *node, bool only_na
     }
 }
 
+/* Whether the side's rows stay for ever. If the other side has no bound, its stragglers may need any. */
+static bool is_endless(const struct joining *join, int side)
+{
+    const struct planner *planner = join->planner;
+    const struct relation *sides[] = {&join->left, &join->right};
+    bool has_watermark = false;
+    for (size_t i = 0; i < planner->plan->input_count; i++) {
+        has_watermark |= planner->inputs[i].event_time.time != NULL;
+    }
+    return sides[side]->extent_ms == TIME_NEVER ||
+           (sides[!side]->extent_ms == TIME_NEVER && sides[!side]->own_time && has_watermark &&
+            planner->plan->rules >= SQL_RULES_2);
+}
+
 /* In standard SQL a row can match for as long as no condition says otherwise. */
 static void standard_windows(struct joining *join, const struct bounds *bounds)
 {
@@ -103,11 +117,13 @@ static void standard_windows(struct joining *join, const struct bounds *bounds)
         sides[i]->extent_ms = source->within_ms > 0 ? source->within_ms
                               : bounds->is_known[i] ? bounds->extent_ms[i]
                                                     : TIME_NEVER;
+    }
+    for (int i = 0; i < 2; i++) {
         if (sides[i]->extent_ms == TIME_NEVER && source->join != JOIN_INNER) {
             plan_error(
                 join->planner, source->place, hint,
                 "an outer join of streams needs time bounds, to know when a row has no match");
-        } else if (sides[i]->extent_ms == TIME_NEVER &&
+        } else if (is_endless(join, i) && source->join == JOIN_INNER &&
                    plan_ttl(join->planner, i == 0 ? source->left : source->right) == 0) {
             plan_warn(join->planner->plan, source->place, hint,
                       "this join keeps rows for ever, so its state grows with its input");
@@ -125,7 +141,7 @@ static void widen_offsets(struct joining *join)
 {
     for (size_t i = 1; i < join->out->count; i++) {
         struct visible *column = &join->out->columns[i];
-        int64_t extent = join->sides[i > join->left.count].extent_ms;
+        int64_t extent = i > join->left.count ? join->right.extent_ms : join->left.extent_ms;
         if (extent == TIME_NEVER || !column->offset.is_known) {
             column->offset = (struct time_offset){0};
             continue;
@@ -259,7 +275,7 @@ static struct op *join_streams(struct joining *join, struct expression *on)
         bool keeps = kind == JOIN_FULL || kind == (i == 0 ? JOIN_LEFT : JOIN_RIGHT);
         sides[i] = (struct join_side){relations[i]->width,
                                       relations[i]->types,
-                                      relations[i]->extent_ms,
+                                      is_endless(join, i) ? TIME_NEVER : relations[i]->extent_ms,
                                       join->keys[i],
                                       keeps,
                                       i == 0 ? join->left.parts : NULL};

@@ -52,7 +52,7 @@ static size_t odd_blank(const struct lexer *lexer)
 static void skip_comment(struct lexer *lexer)
 {
     struct place begin = here(lexer);
-    if (byte_at(lexer, 0) == '-') {
+    if (byte_at(lexer, 0) != '/') {
         while (lexer->at < lexer->code.size && !is_line_end(lexer)) {
             step(lexer);
         }
@@ -75,6 +75,14 @@ static void skip_comment(struct lexer *lexer)
     }
 }
 
+/* AWS's examples for Studio notebooks begin with the name of their interpreter. */
+static bool is_notebook_line(const struct lexer *lexer)
+{
+    static const char name[] = "%flink.ssql";
+    return lexer->column == 1 && lexer->code.size - lexer->at >= sizeof(name) - 1 &&
+           memcmp(lexer->code.data + lexer->at, name, sizeof(name) - 1) == 0;
+}
+
 static void skip_blanks(struct lexer *lexer)
 {
     while (!lexer->failed && lexer->at < lexer->code.size) {
@@ -85,7 +93,8 @@ static void skip_blanks(struct lexer *lexer)
         } else if (odd > 0) {
             lexer->at += odd;
             lexer->column += odd == 2;
-        } else if ((byte == '-' && next == '-') || (byte == '/' && next == '*')) {
+        } else if ((byte == '-' && next == '-') || (byte == '/' && next == '*') ||
+                   is_notebook_line(lexer)) {
             skip_comment(lexer);
         } else {
             return;

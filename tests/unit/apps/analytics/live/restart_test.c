@@ -306,6 +306,9 @@ TEST(standard_sql_gives_the_same_rows_after_restarts)
         "k, MEDIAN(v) + COUNT(DISTINCT v) + SUM(DISTINCT v) FROM a GROUP BY k, HOP(t, INTERVAL '2' SECOND, INTERVAL '7' SECOND)",
         "k, SUM(v) OVER (PARTITION BY k ORDER BY t RANGE INTERVAL '3' SECOND PRECEDING) FROM b",
         "k, v FROM b ORDER BY t",
+        "k, v FROM b ORDER BY t WITHIN INTERVAL '1' SECOND",
+        "k, SUM(v) FROM (SELECT t AS ROWTIME, k, v FROM a) s GROUP BY k, STEP(s.ROWTIME BY INTERVAL '5' SECOND)",
+        "a.k, s.v FROM a FULL JOIN (SELECT t AS ROWTIME, k, v FROM b) s ON a.k = s.k AND s.ROWTIME BETWEEN a.t AND a.t + INTERVAL '2' SECOND",
         "a.k, COUNT(b.v) FROM a LEFT JOIN b ON a.k = b.k AND b.t BETWEEN a.t AND a.t + INTERVAL '2' SECOND GROUP BY a.k, TUMBLE(a.t, INTERVAL '5' SECOND)",
     };
     static struct world alone, disturbed;
