@@ -9,6 +9,7 @@
  *    "version": 0 if it is new,       texts in "sql", "api" and "tables", since a report is small
  *    "sql": …, "code_offset": …,
  *    "now_ms": …,
+ *    "loss": "ACCEPT" or "REFUSE" that of state, or nothing to warn of it,
  *    "start": "NOW", "TRIM_HORIZON", or nothing to continue}
  *
  *   {"result": …} or {"error": AWS'S EXCEPTION, "message": …} */

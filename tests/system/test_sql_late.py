@@ -202,7 +202,8 @@ def test_as_rowtime(replay):
     for r in PASSED:
         latest = max(latest, r.t)
         counts[stamp(r.t - r.t % 10 + 10)] += r.v < 2 and r.t // 10 == latest // 10
-    check(replay(f"SELECT ROWTIME, COUNT(*) FROM (SELECT e.ROWTIME + {seconds(0)} AS ROWTIME, v FROM e) s WHERE v < 2 GROUP BY STEP(s.ROWTIME BY {seconds(10)})"),
+    check(replay(f"SELECT ROWTIME, COUNT(*) FROM (SELECT e.ROWTIME + {seconds(0)} AS ROWTIME, v FROM e) s "
+                 f"WHERE v < 2 GROUP BY STEP(s.ROWTIME BY {seconds(10)})"),
           list((+counts).items()), sum(r.v < 2 for r in ROWS) - counts.total())
 
 

@@ -1,15 +1,17 @@
 """Updates of SQL applications: the state that they keep, rebuild and lose, and the rules that they get."""
+import datetime
 import json
 import os
 import pathlib
 import signal
 import time
 
+import botocore.auth
 import pytest
 from old_programs import programs_of
 
 from harness import Cluster, wait_for
-from harness.base import FAKETIME
+from harness.base import FAKETIME, wait_until
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -60,8 +62,8 @@ class Apps:
         rows = [json.loads(line) for line in self.cluster.run("weir", "get", name).stdout.splitlines()]
         assert {k: tuple(row["s"] for row in rows if row["k"] == k) for k in KEYS} == dict.fromkeys(KEYS, sums)
 
-    def let_the_input_expire(self, monkeypatch):
-        for name in self.cluster.workers("analyst"):
+    def let_the_input_expire(self, monkeypatch, is_killed=False):
+        for name in [] if is_killed else self.cluster.workers("analyst"):
             self.cluster.local("term", name)
         self.cluster.local("down")
         for name, value in {"LD_PRELOAD": FAKETIME.replace("time.so", "timeMT.so"), "FAKETIME": "+90m",
@@ -237,6 +239,9 @@ def test_a_table_in_several_tasks_outlives_its_input(own_cluster, tmp_path, monk
     for command in ("kill", "start"):
         own_cluster.local(command, "analyst-1")
     ask("halted", 1, 2, 7, 7, 7, 7)
+    wait_for("the finding", 60, lambda: "scale it back to READ+2" in run("weirctl", "health", "--json", check=False).stdout)
+    apps.sql("scale", "halted", "1+2")
+    wait_for("its end", 60, lambda: "scale it back" not in run("weirctl", "health", "--json", check=False).stdout)
     for key in KEYS:
         run("weir", "put", "e", "--key", key, stdin="null\n")
     ask("joined", 2, 3, 7, 7, 8, 8, None)
@@ -245,3 +250,64 @@ def test_a_table_in_several_tasks_outlives_its_input(own_cluster, tmp_path, monk
     ask("fresh", 1, 2, 9)
     apps.sql("update", "fresh", file("fresh"), "--from", "latest", "--tasks", "1+3")
     ask("fresh", 1, 3, 9, 9)
+
+
+@pytest.mark.parametrize(("before", "after"), [(2, 3), (1, 2)])
+def test_a_table_expires_while_its_keys_move(own_cluster, tmp_path, monkeypatch, before, after):
+    apps, run = Apps(own_cluster, tmp_path), own_cluster.run
+    asks = "".join(json.dumps({"k": k}) + "\n" for k in KEYS)
+    for stream in ("asks", "joined"):
+        own_cluster.create(stream, 1)
+    apps.put(7, 0)
+    run("weirctl", "sql", "create", "joined", "-", "--tasks", f"1+{before}", stdin="""CREATE TABLE e (k STRING PRIMARY KEY, v INT);
+        CREATE TABLE asks (k STRING); CREATE TABLE joined (k STRING, s INT) PARTITIONED BY (k);
+        INSERT INTO joined SELECT a.k, v FROM asks a LEFT JOIN e FOR SYSTEM_TIME AS OF PROCTIME() ON a.k = e.k""")
+    run("weir", "put", "asks", stdin=asks)
+    apps.expect("joined", 7)
+    apps.sql("scale", "joined", f"1+{after}")
+    wait_until(lambda: f"of {1 + after}: resuming" in own_cluster.log("analyst-1"), 60, "no new task runs", every=0.005)
+    os.kill(own_cluster.pid("analyst-1"), signal.SIGSTOP)
+    own_cluster.local("kill", "analyst-1")
+    apps.let_the_input_expire(monkeypatch, is_killed=True)
+    run("weir", "put", "asks", stdin=asks)
+    apps.expect("joined", 7, 7)
+
+
+def test_a_stopped_version_does_not_resume(own_cluster, tmp_path):
+    apps = Apps(own_cluster, tmp_path)
+    query = "SELECT k, SUM(v) AS s FROM e GROUP BY k, TUMBLE(PROCTIME(), INTERVAL '1' SECOND)"
+    apps.create("sums", query)
+    apps.sql("scale", "sums", "1+2")
+    wait_for("the tasks", 60, lambda: len(apps.sql("describe", "sums")["tasks"]) == 3)
+    apps.put(1, 0)
+    apps.expect("sums", 1)
+    apps.sql("stop", "sums")
+    apps.put(2, 0)
+    apps.update("sums", query.replace("SUM", "-SUM"))
+    apps.sql("start", "sums")
+    apps.expect("sums", 1, -2)
+
+
+def test_the_api_of_aws_keeps_state_if_it_is_asked_to(own_cluster, own_admin, tmp_path, monkeypatch):
+    apps, api = Apps(own_cluster, tmp_path), own_admin.client("kinesisanalyticsv2")
+
+    def update(function, **run):
+        code = pathlib.Path(apps.file("total", TOTAL.replace("SUM", function))).read_text()
+        version = api.describe_application(ApplicationName="total")["ApplicationDetail"]["ApplicationVersionId"]
+        api.update_application(ApplicationName="total", CurrentApplicationVersionId=version, RunConfigurationUpdate=run,
+                               ApplicationConfigurationUpdate={"ApplicationCodeConfigurationUpdate": {"CodeContentUpdate": {"TextContentUpdate": code}}})
+        return apps.sql("describe", "total").get("state_lost_in_version")
+
+    apps.create("total", TOTAL)
+    apps.put(1, 0)
+    apps.expect("total", 1)
+    apps.let_the_input_expire(monkeypatch)
+    later = botocore.auth.get_current_datetime() + datetime.timedelta(minutes=90)
+    monkeypatch.setattr(botocore.auth, "get_current_datetime", lambda: later)
+    restore = {"ApplicationRestoreConfiguration": {"ApplicationRestoreType": "RESTORE_FROM_LATEST_SNAPSHOT"}}
+    for run in (restore, {"FlinkRunConfiguration": {"AllowNonRestoredState": False}}):
+        with pytest.raises(api.exceptions.InvalidArgumentException, match="AllowNonRestoredState"):
+            update("MAX", **run)
+    assert update("-SUM", **restore) is None
+    assert update("MAX", **restore, FlinkRunConfiguration={"AllowNonRestoredState": True}) == 3
+    assert update("MIN") == 4

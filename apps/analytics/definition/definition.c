@@ -205,6 +205,12 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
                                                                            : STATUS_CORRUPT;
 }
 
+bool trouble_blocks(const char *trouble)
+{
+    return trouble[0] != '\0' &&
+           strncmp(trouble, TROUBLE_NOT_SCALED, strlen(TROUBLE_NOT_SCALED)) != 0;
+}
+
 void definition_report_write(const struct definition_report *report, struct json *out)
 {
     json_object_begin(out, NULL);

@@ -102,6 +102,10 @@ struct task_report {
     uint64_t spilled_bytes; /* of its state, on disk */
 };
 
+/* How the trouble of an application begins that runs, but not with the tasks that were asked for. */
+#define TROUBLE_NOT_SCALED "scaling is refused: "
+bool trouble_blocks(const char *trouble);
+
 struct definition_report {
     uint64_t records, errors, put;
     int64_t time_ms;                        /* up to which its streams were read; 0: unknown */

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+enum { FRESH_MS = 3000 }; /* workers report more often */
+
 /* A worker's last report outlives it for some seconds. */
 static const struct weir_report *newest_report(const struct weir_definitions *list, uint64_t id)
 {
@@ -54,6 +56,8 @@ void application_status(const struct weir_definitions *list, const struct weir_d
     }
     arena_release(&arena);
     if (row->paused) {
+        out->is_finishing = newest && newest->age_ms < FRESH_MS && report->task_count > 2 &&
+                            report->tasks[report->task_count - 2].stage == STAGE_COMPUTE;
         report->task_count = 0;
         report->millicores_wanted = 0;
     }
@@ -61,10 +65,10 @@ void application_status(const struct weir_definitions *list, const struct weir_d
     for (size_t i = 0; i < report->task_count; i++) {
         out->task_behind_s[i] = seconds_behind(report->tasks[i].time_ms, now_ms);
     }
-    out->state = row->paused                  ? "STOPPED"
-                 : !is_current                ? "STARTING"
-                 : report->trouble[0] != '\0' ? "BLOCKED"
-                                              : "RUNNING";
+    out->state = row->paused                       ? "STOPPED"
+                 : !is_current                     ? "STARTING"
+                 : trouble_blocks(report->trouble) ? "BLOCKED"
+                                                   : "RUNNING";
 }
 
 const char *task_stage_name(enum task_stage stage)

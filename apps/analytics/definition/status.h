@@ -6,6 +6,7 @@
 struct application_status {
     char name[132];
     const char *state; /* "STARTING", "RUNNING", "BLOCKED" or "STOPPED" */
+    bool is_finishing; /* it is STOPPED, but several compute tasks still run to a common time */
     uint32_t version;
     uint32_t loss_version;           /* as in its body; 0 if the row has none */
     struct definition_report report; /* the sums, and the tasks */

@@ -6,9 +6,10 @@
 #include "apps/analytics/prepare/internal.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "base/minmax.h"
+#include "lib/sql/plan/partition.h"
 #include "lib/sql/task/task.h"
 
-enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR };
+enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR, CLOCK_MARGIN_MS = 5 * MS_MINUTE };
 
 /* What an input of the old version still has. */
 struct retained {
@@ -204,33 +205,62 @@ static void list_fates(const struct outlook *o, struct forecast *out)
     }
 }
 
-/* Whether windows are rebuilt by other compute tasks. The number of a stopped application's is unknown. */
-static bool moves_windows(const struct outlook *o, struct parallelism wanted)
+/* Whether other compute tasks lose windows. The number of a stopped application's is unknown. */
+static bool loses_windows(const struct outlook *o, struct plan_diff *diff,
+                          struct parallelism wanted)
 {
-    uint64_t keys[PLAN_INPUTS_MAX];
-    int64_t reach_ms;
     uint32_t writers = wanted.tasks <= 2 ? 1 : wanted.compute; /* 0: the workers decide */
-    return (o->report.task_count == 0 || max_u64(count_writers(o, o->p->old), 1) != writers) &&
-           definition_find_keys(o->p->old, o->p->plan, o->hours, keys, &reach_ms) &&
-           reach_ms != TIME_NEVER;
+    if (o->report.task_count > 0 && max_u64(count_writers(o, o->p->old), 1) == writers) {
+        return false;
+    }
+    bool loses = !plan_diff(diff, false);
+    for (size_t i = 0; !loses && i < o->p->plan->operator_count; i++) {
+        const struct op_diff *old = &diff->before.operators[i];
+        loses = !old->op->kind->takes_any_order && is_lost(o, old);
+    }
+    return loses;
 }
 
-enum weir_status forecast_scale(const struct preparation *p, bool *out_loses,
-                                struct weir_error *error)
+static enum weir_status check_tables(const struct outlook *o, struct parallelism wanted,
+                                     struct weir_error *error)
+{
+    const struct definition_body *old = o->p->old;
+    size_t present =
+        max_u64(o->report.task_count == 0 ? old->parallelism.compute : count_writers(o, old), 1);
+    enum weir_status status =
+        present == max_u64(wanted.compute, 1) ? WEIR_OK : definition_check_retained(o->p, error);
+    if (status == WEIR_INVALID) {
+        const struct weir_error why = *error;
+        (void)snprintf(
+            error->text, sizeof(error->text),
+            "other compute tasks would rebuild the table, but %.110s: keep their number with READ+%u, or drop all state with update --from --tasks",
+            why.text, (unsigned)present);
+    }
+    return status;
+}
+
+enum weir_status forecast_scale(const struct preparation *p, struct parallelism wanted,
+                                bool *out_loses, struct weir_error *error)
 {
     struct plan_diff diff = {.before.plan = p->plan, .after.plan = p->plan};
     struct outlook o = {.p = p, .diff = &diff, .hours = UINT32_MAX, .has_snapshots = true};
+    struct definition_body body = *p->old;
+    uint64_t keys[PLAN_INPUTS_MAX];
+    int64_t reach_ms;
     *out_loses = false;
-    if (p->old->parallelism.tasks == 0 || !task_needs_snapshots(p->plan, SNAPSHOT_INTERVAL_MS)) {
+    if (!task_needs_snapshots(p->plan, SNAPSHOT_INTERVAL_MS) ||
+        (wanted.tasks == 0 && !plan_joins_table(p->plan))) {
         return WEIR_OK;
     }
+    body.parallelism = wanted;
     enum weir_status status = fetch_report(&o, error);
     status = status == WEIR_OK ? fetch_inputs(&o, error) : status;
-    if (status == WEIR_OK && moves_windows(&o, p->old->parallelism)) {
-        *out_loses = !plan_diff(&diff, false);
-        for (size_t i = 0; !*out_loses && i < p->plan->operator_count; i++) {
-            const struct op_diff *old = &diff.before.operators[i];
-            *out_loses = !old->op->kind->takes_any_order && is_lost(&o, old);
+    if (status == WEIR_OK && definition_find_keys(&body, p->plan, o.hours, keys, &reach_ms)) {
+        if (reach_ms == TIME_NEVER) {
+            status = check_tables(&o, wanted, error);
+        } else {
+            *out_loses = memcmp(&wanted, &p->old->parallelism, sizeof(wanted)) != 0 &&
+                         loses_windows(&o, &diff, wanted);
         }
     }
     for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
@@ -272,7 +302,14 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
 /* A stream that is younger than the application may have replaced another. */
 enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error)
 {
-    struct outlook o = {.p = p, .diff = &(struct plan_diff){.before.plan = p->plan}};
+    if (preparation_has_old_workers(p)) { /* they would delete the snapshots of a fallback */
+        *error = (struct weir_error){.status = WEIR_INVALID,
+                                     .text = "some workers are of an earlier release"};
+        return WEIR_INVALID;
+    }
+    struct preparation later = *p;
+    later.now_ms += CLOCK_MARGIN_MS;
+    struct outlook o = {.p = &later, .diff = &(struct plan_diff){.before.plan = p->plan}};
     enum weir_status status = fetch_inputs(&o, error);
     for (size_t i = 0; i < p->plan->input_count; i++) {
         const struct retained *r = &o.inputs[i];

@@ -7,3 +7,5 @@
 enum weir_status forecast_update(const struct preparation *p, const struct definition_body *body,
                                  struct plan_diff *diff, struct forecast *out,
                                  struct weir_error *error);
+
+bool preparation_has_old_workers(const struct preparation *p);

@@ -105,7 +105,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
 /* ---- the rules ---- */
 
 /* The most senior worker reports, and in an upgrade that is an old one until the last has gone. */
-static bool has_old_workers(const struct preparation *p)
+bool preparation_has_old_workers(const struct preparation *p)
 {
     const struct weir_define_options options = {
         .what = WEIR_DEFINE_LIST, .definition = {.kind = DEFINITION_KIND}, .want_reports = true};
@@ -137,7 +137,7 @@ static enum weir_status choose_rules(const struct preparation *p, struct definit
     if (definition_rules(p->old) != SQL_RULES_1 || p->plan->has_ttl) {
         return WEIR_OK;
     }
-    bool waits = has_old_workers(p), loses = out->lost > 0 && !p->accepts_loss;
+    bool waits = preparation_has_old_workers(p), loses = out->lost > 0 && !p->accepts_loss;
     struct plan *plan = waits || loses
                             ? plan_new(body->sql, &(struct plan_given){.rules = SQL_RULES_1},
                                        &(struct sql_errors){0})

@@ -43,10 +43,10 @@ struct forecast {
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error);
 
-/* Whether open windows may lose expired records when p->old, whose plan is p->plan, gets the number of
- * tasks that it now asks for. */
-enum weir_status forecast_scale(const struct preparation *p, bool *out_loses,
-                                struct weir_error *error);
+/* For giving p->old, whose plan is p->plan, other tasks. *out_loses: open windows may lose expired
+ * records. INVALID: a table would, so the workers would refuse. */
+enum weir_status forecast_scale(const struct preparation *p, struct parallelism wanted,
+                                bool *out_loses, struct weir_error *error);
 
 struct diff_side definition_diff_side(const struct definition_body *body, struct plan *plan);
 
@@ -55,8 +55,8 @@ struct diff_side definition_diff_side(const struct definition_body *body, struct
 bool definition_find_keys(const struct definition_body *body, struct plan *plan, uint64_t hours,
                           uint64_t out_keys[PLAN_INPUTS_MAX], int64_t *out_reach_ms);
 
-/* Whether the inputs of p->plan will, at p->now_ms, still have every record that p->old has read.
- * INVALID: one may not, and the error names it. */
+/* Whether the inputs of p->plan still have every record that p->old has read.
+ * INVALID: one may not, or workers of an earlier release run; the error says which. */
 enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error);
 
 /* Creates the stream whose leases workers take, unless it exists or the caller may not. */

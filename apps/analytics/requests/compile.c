@@ -45,6 +45,7 @@ static void prepare(struct request *request, const struct definition_body *old, 
                                   .old = old,
                                   .name = value_text(&request->arena, request->in, "application"),
                                   .starts_over = starts_over,
+                                  .accepts_loss = value_is(request->in, "loss", "ACCEPT"),
                                   .version = (uint32_t)value_int(request->in, "version", 0) + 1,
                                   .now_ms = value_int(request->in, "now_ms", 0)};
     struct forecast forecast;
@@ -64,8 +65,15 @@ static void prepare(struct request *request, const struct definition_body *old, 
             bytes_of_string("Reference tables are files. Change them with weirctl sql update."));
     } else if (definition_prepare(&p, &body, &forecast, &error) != WEIR_OK) {
         request_fail(request, &error);
+    } else if (forecast.lost > 0 && !starts_over && value_is(request->in, "loss", "REFUSE")) {
+        request_reject(
+            request, "InvalidArgumentException",
+            arena_format(
+                &request->arena,
+                "The state of the %s would be lost, because it has changed and its input has expired in part. Confirm with AllowNonRestoredState.",
+                forecast.states[0].name));
     } else {
-        if (forecast.lost > 0 && !starts_over) { /* AWS's API has no way to consent */
+        if (forecast.lost > 0 && !starts_over) {
             trace(TRACE_WARNING, "sql", "%s: the update loses the state of the %s of line %u",
                   p.name, forecast.states[0].name, forecast.states[0].line);
         }

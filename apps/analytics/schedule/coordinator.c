@@ -31,7 +31,8 @@ static void decide(struct round *r, enum entry_type type, const struct scheduled
 static bool is_to_run(const struct round *r, const struct scheduled_app *app)
 {
     const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
-    return wanted && !wanted->is_paused && (r->schedule->slots >> app->id % DEFINITION_SLOTS & 1);
+    return wanted && (!wanted->is_paused || app_is_finishing(app)) &&
+           (r->schedule->slots >> app->id % DEFINITION_SLOTS & 1);
 }
 
 /* ---- layouts ---- */
@@ -79,7 +80,10 @@ static void choose_layout(struct round *r, struct scheduled_app *app, uint32_t v
         has_gap |= app->tasks[i].status.has_gap;
         is_stuck |= app->tasks[i].status.is_stuck;
     }
-    if (version != app->layout.version && (!has_gap || is_stuck || app->layout.writers == 1)) {
+    if (version != app->layout.version && app_has_fallback(app)) {
+        resize(r, app, &app->fallback.layout); /* an update takes over their state */
+    } else if (version != app->layout.version &&
+               (!has_gap || is_stuck || app->layout.writers == 1)) {
         update(r, app, version, is_stuck);
     } else if (has_gap) {
         resize(r, app, &app->layout); /* with a new exchange */
@@ -99,10 +103,10 @@ static void follow_definitions(struct round *r)
     for (size_t i = 0; i < r->schedule->app_count; i++) {
         struct scheduled_app *app = &r->schedule->apps[i];
         const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
-        if (wanted) {
-            choose_layout(r, app, wanted->version);
-        } else {
+        if (!wanted) {
             decide(r, ENTRY_DELETE, app, 0, 0);
+        } else if (!wanted->is_paused || !app_is_finishing(app)) {
+            choose_layout(r, app, wanted->version);
         }
     }
     for (size_t i = 0; i < r->wanted->count; i++) {
@@ -166,10 +170,25 @@ static void count_loads(struct round *r, const struct scheduled_app *app)
     }
 }
 
+/* An old version that is at rest resumes only if its writers prove to be needed to reach the limit. */
+static bool awaits_update(const struct round *r, const struct scheduled_app *app)
+{
+    uint32_t version = wanted_app(r->wanted, app->id)->version;
+    bool awaits =
+        version != app->layout.version && !(app->next.version == version && app->is_prepared);
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        awaits &= app->tasks[i].worker == 0 || app->tasks[i].is_revoked;
+    }
+    return awaits;
+}
+
 static void grant_leases(struct round *r, const struct scheduled_app *app)
 {
+    if (!is_to_run(r, app) || awaits_update(r, app)) {
+        return;
+    }
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
-        if (app->tasks[i].worker != 0 || !is_to_run(r, app) || !app_task_can_run(app, i)) {
+        if (app->tasks[i].worker != 0 || !app_task_can_run(app, i)) {
             continue;
         }
         uint64_t weight = weight_of(r, app, i);

@@ -245,6 +245,32 @@ static void code_app(struct codec *c, struct scheduled_app *app)
     }
 }
 
+static void code_fallback(struct codec *c, struct fallback *fallback)
+{
+    code_layout(c, &fallback->layout);
+    CODE(c, fallback->epoch);
+    CODE(c, fallback->epoch_ms);
+    c->in.failed |= !layout_is_valid(&fallback->layout) ||
+                    fallback->layout.writers > COMPUTE_TASKS_MAX || fallback->layout.number == 0;
+    for (size_t i = 0; i < COMPUTE_TASKS_MAX; i++) {
+        code_checkpoint(c, &fallback->checkpoints[i]);
+    }
+}
+
+/* They come last, where workers up to bc0af23f do not look, and only if there is one. */
+static void code_fallbacks(struct codec *c, struct schedule *s)
+{
+    bool has_any = c->in.rest.size > 0;
+    for (size_t i = 0; i < s->app_count; i++) {
+        has_any |= app_has_fallback(&s->apps[i]);
+    }
+    for (size_t i = 0; has_any && i < s->app_count; i++) {
+        if (code_number(c, app_has_fallback(&s->apps[i]))) {
+            code_fallback(c, &s->apps[i].fallback);
+        }
+    }
+}
+
 static void code_schedule(struct codec *c, struct schedule *s)
 {
     CODE(c, s->time_ms);
@@ -263,6 +289,7 @@ static void code_schedule(struct codec *c, struct schedule *s)
     for (size_t i = 0; i < s->app_count; i++) {
         code_app(c, &s->apps[i]);
     }
+    code_fallbacks(c, s);
 }
 
 void schedule_save(const struct schedule *schedule, struct encoder *out)

@@ -88,6 +88,17 @@ bool app_task_can_run(const struct scheduled_app *app, uint32_t task)
            (task < app->layout.writers || app->tasks[task].status.checkpoint.time_ms != 0);
 }
 
+bool app_is_finishing(const struct scheduled_app *app)
+{
+    bool is_finishing = layout_is_by_key(&app->layout) && !is_at_limit(app);
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        const struct scheduled_task *task = &app->tasks[i];
+        is_finishing &=
+            task->worker != 0 && !trouble_blocks(task->status.trouble) && !task->status.has_gap;
+    }
+    return is_finishing;
+}
+
 /* Whether all the input of each new writer belonged to one old writer. */
 static bool inherits_checkpoints(const struct scheduled_app *app)
 {
@@ -98,6 +109,20 @@ static bool inherits_checkpoints(const struct scheduled_app *app)
                        : !moves_keys(app);
 }
 
+/* No worker up to bc0af23f reports such a reach, so their entries keep their effect. */
+static void keep_fallback(struct scheduled_app *app)
+{
+    if (app->profile.reach_ms != INT64_MAX || app->next.version != app->layout.version ||
+        app->limit_ms == 0 || app_has_fallback(app) || app->layout.writers > COMPUTE_TASKS_MAX) {
+        return;
+    }
+    app->fallback =
+        (struct fallback){.layout = app->layout, .epoch = app->epoch, .epoch_ms = app->epoch_ms};
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        app->fallback.checkpoints[i] = app->tasks[i].status.checkpoint;
+    }
+}
+
 static bool switch_layout(struct scheduled_app *app)
 {
     struct scheduled_task *tasks = calloc(layout_tasks(&app->next), sizeof(*tasks));
@@ -105,14 +130,21 @@ static bool switch_layout(struct scheduled_app *app)
         return false;
     }
     const struct checkpoint last = app_checkpoint(app);
+    bool falls_back = app->next.writers == app->fallback.layout.writers;
     for (uint32_t i = 0; i < app->next.writers; i++) {
         struct task_status *status = &tasks[i].status;
-        status->checkpoint = inherits_checkpoints(app)
+        status->checkpoint = falls_back ? app->fallback.checkpoints[i]
+                             : inherits_checkpoints(app)
                                  ? app->tasks[i % app->layout.writers].status.checkpoint
                                  : last;
         status->time_ms = status->checkpoint.time_ms;
     }
-    if (moves_keys(app)) {
+    if (falls_back) {
+        app->epoch = app->fallback.epoch;
+        app->epoch_ms = app->fallback.epoch_ms;
+        app->fallback = (struct fallback){0};
+    } else if (moves_keys(app)) {
+        keep_fallback(app);
         app->epoch = app->next.number;
         app->epoch_ms = last.time_ms;
         if (!is_at_limit(app)) { /* the ends of one writer would hide rows of another */
@@ -134,10 +166,15 @@ static bool switch_layout(struct scheduled_app *app)
 static void follow_writers(struct scheduled_app *app)
 {
     int64_t wanted_ms = INT64_MAX, start_ms = INT64_MAX;
+    bool is_rebuilt = app_has_fallback(app);
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         const struct task_status *status = &app->tasks[i].status;
         wanted_ms = status->wanted_ms < wanted_ms ? status->wanted_ms : wanted_ms;
         start_ms = status->start_ms < start_ms ? status->start_ms : start_ms;
+        is_rebuilt &= status->checkpoint.snapshot_ms != 0;
+    }
+    if (is_rebuilt) {
+        app->fallback = (struct fallback){0};
     }
     if (!moves_keys(app) && wanted_ms > app->limit_ms) {
         app->limit_ms = wanted_ms;
@@ -186,6 +223,7 @@ static void start_over(struct schedule *schedule, struct scheduled_app *app, uin
     app->profile.begin = begin;
     app->epoch = ++schedule->last_number;
     app->limit_ms = app->epoch_ms = 0;
+    app->fallback = (struct fallback){0};
     memset(app->ends, 0, sizeof(app->ends));
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         app->tasks[i].status = (struct task_status){0};

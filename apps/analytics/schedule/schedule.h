@@ -110,6 +110,15 @@ struct load_trend {
     uint32_t writers, readers; /* before an update, to return to; 0: none */
 };
 
+/* The writers from which the keys of a table have moved, until all new ones have rebuilt it and stored
+ * a snapshot. Those ask for no later limit meanwhile, so these can resume as if nothing had happened. */
+struct fallback {
+    struct layout layout; /* number 0: none */
+    uint32_t epoch;
+    int64_t epoch_ms;
+    struct checkpoint checkpoints[COMPUTE_TASKS_MAX];
+};
+
 struct scheduled_app {
     uint64_t id; /* of the definition */
     struct profile profile;
@@ -124,8 +133,14 @@ struct scheduled_app {
     int64_t epoch_ms; /* where they last moved */
     struct output_end ends[SCHEDULE_STREAMS_MAX];
     struct scheduled_task *tasks; /* layout_tasks() of them */
+    struct fallback fallback;
     struct load_trend trend;
 };
+
+static inline bool app_has_fallback(const struct scheduled_app *app)
+{
+    return app->fallback.layout.number != 0;
+}
 
 struct scheduled_worker {
     uint64_t id; /* random for each process; never 0 */
@@ -161,6 +176,10 @@ uint64_t schedule_coordinator(const struct schedule *schedule); /* 0: there is n
 struct checkpoint app_checkpoint(const struct scheduled_app *app);
 /* False while the layout is about to change, and for readers that do not know where to start. */
 bool app_task_can_run(const struct scheduled_app *app, uint32_t task);
+
+/* Whether the tasks of a stopped application run on. Writers for groups of keys stop together at the
+ * limit if they can, or else an update that moves keys would have to resume the old version. */
+bool app_is_finishing(const struct scheduled_app *app);
 
 /* ---- the log ---- */
 

@@ -224,7 +224,7 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
         out->errors += status->errors;
         out->put += status->put;
         out->time_ms = status->time_ms > 0 ? load.writers.time_ms : out->time_ms;
-        if (out->trouble[0] == '\0') {
+        if (status->trouble[0] != '\0' && !trouble_blocks(out->trouble)) {
             memcpy(out->trouble, status->trouble, sizeof(out->trouble));
         }
     }

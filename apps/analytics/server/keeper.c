@@ -70,12 +70,14 @@ bool server_sleep(struct server *server, uint32_t ms, uint64_t *seen)
 static struct task_view view_of(const struct keeper *k, const struct scheduled_app *app,
                                 uint32_t index)
 {
+    const struct wanted_app *wanted = wanted_app(&k->server->wanted, app->id);
     struct task_view view = {.app = *app,
                              .stored = app->tasks[index].status.checkpoint,
                              .peers_ms = app_checkpoint(app).time_ms,
                              .now_ms = k->server->log.schedule.time_ms,
                              .neighbours = k->leases,
                              .applications = k->server->log.schedule.app_count,
+                             .is_paused = wanted && wanted->is_paused,
                              .has_lease = true};
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         view.peer_records += app->tasks[i].status.records;
@@ -87,7 +89,8 @@ static struct task_view view_of(const struct keeper *k, const struct scheduled_a
 static bool may_run(const struct keeper *k, const struct scheduled_app *app, uint32_t index)
 {
     const struct wanted_app *wanted = wanted_app(&k->server->wanted, app->id);
-    return wanted && !wanted->is_paused && !app->tasks[index].is_revoked && !k->is_leaving &&
+    return wanted && (!wanted->is_paused || app_is_finishing(app)) &&
+           !app->tasks[index].is_revoked && !k->is_leaving &&
            clock_steady_ms() - k->appended_ms < ISOLATED_MS;
 }
 

@@ -1,11 +1,12 @@
+#include <stdio.h>
+
 #include "apps/analytics/live/owners.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/minmax.h"
-#include "base/trace.h"
 #include "lib/sql/plan/partition.h"
 
-enum { REFRESH_MS = 1000, REBUILD_MS = 20 * MS_MINUTE };
+enum { REFRESH_MS = 1000 };
 _Static_assert((int)PLAN_INPUTS_MAX == (int)SCHEDULE_STREAMS_MAX, "a profile has all inputs");
 
 /* *out_hours: the shortest retention of the inputs. */
@@ -64,35 +65,44 @@ static void set_writers(struct profile *profile, uint32_t writers)
 {
     struct parallelism *p = &profile->parallelism;
     profile->division = writers > 1 ? DIVISION_BY_KEY : DIVISION_READING;
-    profile->reach_ms = writers > 1 ? TIME_NEVER : 0;
     if (writers > 1) {
         uint32_t readers = p->tasks > p->compute ? p->tasks - p->compute : 1;
         *p = (struct parallelism){readers + writers, writers};
     }
 }
 
-enum weir_status profile_pin(const struct run *run, struct profile *profile,
-                             struct weir_error *error)
+enum weir_status run_check_retained(const struct run *run, struct weir_error *error)
+{
+    const struct runner *runner = run->runner;
+    const struct preparation p = {
+        .client = runner->client,
+        .timeout_ms = RUN_CALL_MS,
+        .plan = run->text.plan,
+        .old = &run->text.body,
+        .now_ms = (int64_t)max_u64((uint64_t)runner->view.now_ms,
+                                   (uint64_t)worker_time_ms(runner->task->server->process))};
+    return definition_check_retained(&p, error);
+}
+
+enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error)
 {
     const struct task_view *view = &run->runner->view;
-    const struct layout *layout = &view->app.layout;
+    const struct layout *layout =
+        app_has_fallback(&view->app) ? &view->app.fallback.layout : &view->app.layout;
     if (run->text.is_by_shard || !plan_joins_table(run->text.plan)) {
         return WEIR_OK;
     }
     bool is_divisible = profile->division == DIVISION_BY_KEY || layout_is_by_key(layout);
     bool has_read = profile->begin == view->app.profile.begin && view->app.limit_ms != 0;
     uint32_t wanted = is_divisible ? (uint32_t)max_u64(profile->parallelism.compute, 1) : 1;
-    const struct preparation p = {.client = run->runner->client,
-                                  .timeout_ms = RUN_CALL_MS,
-                                  .plan = run->text.plan,
-                                  .old = &run->text.body,
-                                  .now_ms = view->now_ms + REBUILD_MS};
     struct weir_error why = {0};
     enum weir_status status =
-        has_read && wanted != layout->writers ? definition_check_retained(&p, &why) : WEIR_OK;
+        has_read && wanted != layout->writers ? run_check_retained(run, &why) : WEIR_OK;
     if (status == WEIR_INVALID) {
-        trace(TRACE_WARNING, "sql", "%s: the number of compute tasks stays %u: %s",
-              run->runner->label, layout->writers, why.text);
+        (void)snprintf(run->refusal, sizeof(run->refusal),
+                       TROUBLE_NOT_SCALED
+                       "%.150s; it runs on with its tasks, so scale it back to READ+%u",
+                       why.text, layout->writers);
         wanted = layout->writers;
     } else if (status != WEIR_OK) {
         *error = why;
@@ -101,6 +111,7 @@ enum weir_status profile_pin(const struct run *run, struct profile *profile,
     if (layout_is_by_key(layout)) {
         memcpy(profile->keys, layout->keys, sizeof(profile->keys));
     }
+    profile->reach_ms = wanted > 1 || layout_is_by_key(&view->app.layout) ? TIME_NEVER : 0;
     set_writers(profile, wanted);
     return WEIR_OK;
 }

@@ -77,7 +77,8 @@ struct run {
     struct tenancy tenancy;
     struct app_text text;
     struct migration migration;
-    bool is_stalled; /* see report_stall() */
+    bool is_stalled;                        /* see report_stall() */
+    char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
     struct course *course;
     struct live_counts counts, counted;
     struct weir_error error; /* of a callback */
@@ -100,10 +101,11 @@ void tenancy_tend(struct run *run);
 void tenancy_end(struct run *run);
 
 /* If the text joins a table that changes, fixes the profile's number of writers: at the one that was
- * asked for if the inputs can rebuild the state, and else at the present one. A failure changes
- * nothing. */
-enum weir_status profile_pin(const struct run *run, struct profile *profile,
-                             struct weir_error *error);
+ * asked for if the inputs can rebuild the state, and else at that of those who have it, with
+ * run.refusal. A failure changes nothing. */
+enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error);
+/* As definition_check_retained(), now. */
+enum weir_status run_check_retained(const struct run *run, struct weir_error *error);
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 

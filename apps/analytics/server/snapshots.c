@@ -98,11 +98,19 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
     const struct runner *runner = run->runner;
     const struct snapshot_backlog backlog = {checkpoint->time_ms - run->backlog_ms,
                                              run->course->bytes - run->backlog_bytes};
+    const struct scheduled_app *app = &runner->view.app;
+    const struct layout *now = &app->layout, *next = &app->next;
+    if (runner->view.has_lease && app_has_fallback(app)) {
+        return checkpoint->snapshot_ms == 0 && clock_steady_ms() >= run->snapshot_due_ms;
+    }
     if (!runner->view.has_lease || (backlog.bytes == 0 && checkpoint->snapshot_ms == 0)) {
         return false;
     }
+    if (app->profile.reach_ms == TIME_NEVER && next->version == now->version &&
+        (run->course->is_halting || (app->is_prepared && checkpoint->time_ms >= app->limit_ms))) {
+        return backlog.bytes > 0; /* it may become the fallback */
+    }
     if (run->course->is_halting) {
-        const struct layout *now = &runner->view.app.layout, *next = &runner->view.app.next;
         return next->number == 0 ? backlog.bytes > 0
                                  : next->version != now->version && next->writers == now->writers;
     }

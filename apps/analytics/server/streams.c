@@ -147,7 +147,8 @@ static bool is_task_gone(void *context, uint64_t application, uint32_t task)
     uint32_t epoch = task / COMPUTE_TASKS_MAX;
     (void)pthread_mutex_lock(&server->lock);
     const struct scheduled_app *app = schedule_app(&server->log.schedule, application);
-    bool is_gone = epoch <= server->log.schedule.last_number && (!app || app->epoch != epoch);
+    bool is_gone = epoch <= server->log.schedule.last_number &&
+                   (!app || (app->epoch != epoch && app->fallback.epoch != epoch));
     (void)pthread_mutex_unlock(&server->lock);
     return is_gone;
 }

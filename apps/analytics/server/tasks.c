@@ -117,7 +117,8 @@ static void refresh_profile(struct run *run, uint64_t now_ms)
 {
     struct runner *runner = run->runner;
     bool matters =
-        layout_tasks(&runner->view.app.layout) > 1 || run->text.body.parallelism.tasks > 1 ||
+        app_has_fallback(&runner->view.app) || layout_tasks(&runner->view.app.layout) > 1 ||
+        run->text.body.parallelism.tasks > 1 ||
         runner->news.status.millicores * 4 >= runner->task->server->scaling.split_millicores;
     if (runner->task->index == 0 && matters && now_ms - run->profiled_ms >= PROFILE_MS) {
         profile_refresh(&run->text, runner->client, &runner->news.profile);
@@ -155,6 +156,9 @@ static int64_t wanted_limit(const struct run *run)
     int64_t next_ms = course_available(run->course), resume_ms = run->course->options.resume_ms;
     next_ms = next_ms > resume_ms ? next_ms : resume_ms;
     int64_t behind_ms = view->now_ms > next_ms ? view->now_ms - next_ms : 0;
+    if (view->is_paused || app_has_fallback(&view->app)) {
+        return 0;
+    }
     if (view->app.profile.division != DIVISION_BY_KEY && !layout_is_by_key(&view->app.layout)) {
         return next_ms + behind_ms + SCHEDULE_LEASE_MS;
     }
@@ -264,7 +268,7 @@ static void report_stall(struct run *run)
         is_stalled = watermark_is_stalled(plan->operators[i], text, sizeof(text));
     }
     if (!is_stalled || !run->is_stalled) {
-        set_trouble(run->runner, text);
+        set_trouble(run->runner, is_stalled ? text : run->refusal);
     }
     run->is_stalled = is_stalled;
 }
@@ -281,6 +285,10 @@ static bool on_position(void *context, int64_t time_ms)
         migration_finish(run);
         return false;
     }
+    if (app_has_fallback(&runner->view.app) && checkpoint->snapshot_ms == 0 &&
+        run_check_retained(run, &(struct weir_error){0}) != WEIR_OK) {
+        return true; /* what it has rebuilt may lack rows: see profile_pin() */
+    }
     runner->rejections = time_ms > checkpoint->time_ms ? 0 : runner->rejections;
     checkpoint->snapshot_ms = checkpoint->text_sum == run->text.sum ? checkpoint->snapshot_ms : 0;
     checkpoint->text_sum = run->text.sum;
@@ -292,7 +300,7 @@ static bool on_position(void *context, int64_t time_ms)
     }
     run_snapshot(run);
     report_stall(run);
-    sync_with_keeper(runner, runner->view.app.next.number != 0);
+    sync_with_keeper(runner, runner->view.app.next.number != 0 || runner->view.is_paused);
     return true;
 }
 

@@ -15,7 +15,6 @@
 #include "apps/cli/sql/forecast.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
-#include "base/minmax.h"
 
 /* ---- definitions ---- */
 
@@ -316,9 +315,9 @@ static int change(struct program *program, const char *name, const struct json *
     return define(program, &options, NULL);
 }
 
-/* For a body with a new number of tasks. Notes an accepted loss in it. */
-static int check_windows_survive(struct program *program, const struct weir_definition *row,
-                                 struct definition_body *body)
+/* Notes an accepted loss in the body. */
+static int check_scale(struct program *program, const struct weir_definition *row,
+                       struct definition_body *body, struct parallelism wanted)
 {
     const struct plan_given given = {
         .is_lenient = true, .is_stored = true, .rules = definition_rules(body)};
@@ -330,8 +329,9 @@ static int check_windows_survive(struct program *program, const struct weir_defi
     struct weir_error error = {0};
     bool loses = false;
     int exit_code = read_time(program, &p.now_ms);
-    if (exit_code == EXIT_CODE_OK && p.plan && forecast_scale(&p, &loses, &error) != WEIR_OK &&
-        !program->accept_loss) {
+    if (exit_code == EXIT_CODE_OK && p.plan &&
+        forecast_scale(&p, wanted, &loses, &error) != WEIR_OK &&
+        (error.status == WEIR_INVALID || !program->accept_loss)) {
         exit_code = program_error(program, &error);
     }
     plan_free(p.plan);
@@ -343,8 +343,8 @@ static int check_windows_survive(struct program *program, const struct weir_defi
                : exit_code;
 }
 
-/* So that records which are put from now on are read by the new text. */
-static void wait_for_worker(struct program *program, const char *name)
+/* So that records which are put from now on are not read by the old text. False: in vain. */
+static bool wait_for_worker(struct program *program, const char *name)
 {
     enum { POLL_MS = 100, WAIT_MS = 20000 };
     for (uint32_t past = 0; past < WAIT_MS; past += POLL_MS) {
@@ -355,17 +355,17 @@ static void wait_for_worker(struct program *program, const char *name)
         }
         bool waits = false;
         for (size_t i = 0; i < list.count; i++) {
-            waits = waits || (strcmp(list.rows[i].name, name) == 0 &&
-                              strcmp(list.rows[i].state, "STARTING") == 0);
+            waits = waits ||
+                    (strcmp(list.rows[i].name, name) == 0 &&
+                     (list.rows[i].is_finishing || strcmp(list.rows[i].state, "STARTING") == 0));
         }
         applications_release(&list);
         if (!waits) {
-            return;
+            return true;
         }
         clock_sleep_ms(POLL_MS);
     }
-    (void)fprintf(stderr, "%s: no worker has loaded the new SQL yet: is a weir-analyst running?\n",
-                  program->name);
+    return false;
 }
 
 /* It goes on where it was: only --from begins anew. */
@@ -397,50 +397,16 @@ int run_sql_update(struct program *program, const char *const *words)
         exit_code = change(program, words[0], &draft.body, draft.version - 1);
     }
     if (exit_code == EXIT_CODE_OK && !draft.is_dry_run) {
-        wait_for_worker(program, words[0]);
+        if (!wait_for_worker(program, words[0])) {
+            (void)fprintf(stderr,
+                          "%s: no worker has loaded the new SQL yet: is a weir-analyst running?\n",
+                          program->name);
+        }
         delete_tables(program, &body);
     }
     return exit_code == EXIT_CODE_OK
                ? forecast_print(program, words[0], draft.version, draft.is_dry_run, &draft.forecast)
                : exit_code;
-}
-
-/* The workers would keep the present tasks, too. This looks further ahead, and says why. */
-static int check_tables_survive(struct program *program, const struct weir_definitions *list,
-                                const struct definition_body *body, struct parallelism wanted)
-{
-    enum { AHEAD_MS = 30 * MS_MINUTE };
-    const struct plan_given given = {
-        .is_lenient = true, .is_stored = true, .rules = definition_rules(body)};
-    struct preparation p = {.client = program->client,
-                            .timeout_ms = program->timeout_ms,
-                            .plan = plan_new(body->sql, &given, &(struct sql_errors){0}),
-                            .old = body};
-    struct application_status seen;
-    struct weir_error error = {0};
-    uint64_t keys[PLAN_INPUTS_MAX];
-    int64_t reach_ms = 0;
-    application_status(list, list->definitions, clock_unix_ms(), &seen);
-    uint32_t present = seen.report.task_count == 0 ? body->parallelism.compute : 0;
-    for (size_t i = 0; i < seen.report.task_count; i++) {
-        present += seen.report.tasks[i].stage == STAGE_COMPUTE;
-    }
-    present = present > 0 ? present : 1;
-    bool moves = present != max_u64(wanted.compute, 1) && p.plan &&
-                 definition_find_keys(body, p.plan, 0, keys, &reach_ms) && reach_ms == TIME_NEVER;
-    int exit_code = moves ? read_time(program, &p.now_ms) : EXIT_CODE_OK;
-    p.now_ms += AHEAD_MS;
-    if (moves && exit_code == EXIT_CODE_OK && definition_check_retained(&p, &error) != WEIR_OK) {
-        exit_code =
-            error.status != WEIR_INVALID
-                ? program_error(program, &error)
-                : program_fail(
-                      program, WEIR_INVALID,
-                      "other compute tasks would rebuild the join with a table, but %s: keep their number with READ+%u, or drop all state with update --from --tasks",
-                      error.text, present);
-    }
-    plan_free(p.plan);
-    return exit_code;
 }
 
 int run_sql_scale(struct program *program, const char *const *words)
@@ -453,15 +419,12 @@ int run_sql_scale(struct program *program, const char *const *words)
     int exit_code = read_parallelism(program, words[1], &wanted);
     exit_code = exit_code == EXIT_CODE_OK ? sql_get_body(program, words[0], &old, &arena, &body)
                                           : exit_code;
-    exit_code =
-        exit_code == EXIT_CODE_OK ? check_tables_survive(program, old, &body, wanted) : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK ? check_scale(program, old->definitions, &body, wanted)
+                                          : exit_code;
     if (exit_code == EXIT_CODE_OK && memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0) {
         body.parallelism = wanted;
-        exit_code = check_windows_survive(program, old->definitions, &body);
         definition_write(&body, &text);
-        exit_code = exit_code == EXIT_CODE_OK
-                        ? change(program, words[0], &text, old->definitions[0].version)
-                        : exit_code;
+        exit_code = change(program, words[0], &text, old->definitions[0].version);
     }
     weir_definitions_free(old);
     return finish(program, words[0], exit_code);
@@ -472,7 +435,11 @@ static int set_paused(struct program *program, const char *name, bool paused)
     const struct weir_define_options options = {
         .what = WEIR_DEFINE_PAUSE,
         .definition = {.kind = DEFINITION_KIND, .name = name, .paused = paused}};
-    return finish(program, name, define(program, &options, NULL));
+    int exit_code = define(program, &options, NULL);
+    if (exit_code == EXIT_CODE_OK && paused) {
+        (void)wait_for_worker(program, name);
+    }
+    return finish(program, name, exit_code);
 }
 
 int run_sql_stop(struct program *program, const char *const *words)

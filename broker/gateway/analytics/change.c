@@ -87,6 +87,20 @@ static void on_compiled(struct analytics_call *call)
     }
 }
 
+/* What version 2's run configuration says of losing state. NULL: nothing. */
+static const char *loss_of(const struct value *in)
+{
+    const struct value *flink = value_get(in, "FlinkRunConfiguration");
+    const struct value *restore = value_get(in, "ApplicationRestoreConfiguration");
+    if (value_bool(flink, "AllowNonRestoredState", false) ||
+        value_is(restore, "ApplicationRestoreType", "SKIP_RESTORE_FROM_SNAPSHOT")) {
+        return "ACCEPT";
+    }
+    return value_has(flink, "AllowNonRestoredState") || value_has(restore, "ApplicationRestoreType")
+               ? "REFUSE"
+               : NULL;
+}
+
 /* `start`: where it starts over; NULL: it continues. */
 static void compile(struct analytics_call *call, const char *start)
 {
@@ -97,6 +111,7 @@ static void compile(struct analytics_call *call, const char *start)
     value_add_int(call->arena, request, "code_offset", (int64_t)call->sql.code_offset);
     value_add_int(call->arena, request, "now_ms", (int64_t)gateway_wall_ms(call->r->gateway));
     value_add_text(call->arena, request, "start", start);
+    value_add_text(call->arena, request, "loss", loss_of(call->in));
     analytics_ask_worker(call, request, on_compiled);
 }
 

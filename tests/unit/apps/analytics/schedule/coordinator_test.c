@@ -18,6 +18,7 @@ static struct scene {
     int64_t now_ms, lag_ms;
     int64_t open_ms;             /* for how long the window of the last writer has been open */
     uint32_t reading, computing; /* millicores that each application needs */
+    int64_t snapshot_ms;
     bool has_no_exchange, is_stuck;
 } s;
 
@@ -58,12 +59,13 @@ static void report(const struct scheduled_app *app, uint32_t i)
                         ? s.reading / layout->readers
                         : (s.computing + (layout->readers > 0 ? 0 : s.reading)) / layout->writers;
     int64_t from_ms = time_ms - (i + 1 == layout->writers ? s.open_ms : 0);
-    struct task_status status = {.checkpoint = {time_ms, from_ms, .text_sum = 1},
-                                 .time_ms = time_ms,
-                                 .wanted_ms = time_ms + 3000,
-                                 .start_ms = 1,
-                                 .millicores = used < 1000 ? used : 1000,
-                                 .is_stuck = s.is_stuck};
+    struct task_status status = {
+        .checkpoint = {time_ms, from_ms, .text_sum = 1, .snapshot_ms = s.snapshot_ms},
+        .time_ms = time_ms,
+        .wanted_ms = s.apps->is_paused ? 0 : time_ms + 3000,
+        .start_ms = 1,
+        .millicores = used < 1000 ? used : 1000,
+        .is_stuck = s.is_stuck};
     status.checkpoint = s.is_stuck ? task.status.checkpoint : status.checkpoint;
     if (task.worker >= s.first_worker) {
         post(task.worker,
@@ -292,6 +294,52 @@ TEST(a_saved_schedule_loads_whole_or_not_at_all)
     schedule_release(&loaded);
     buf_release(&saved.buf);
     buf_release(&again.buf);
+}
+
+static void move_keys(uint32_t writers)
+{
+    s.profile.parallelism = (struct parallelism){1 + writers, writers};
+    for (int i = 0; i < 20 && (!s.schedule.apps || s.schedule.apps->layout.writers != writers);
+         i++) {
+        pass(1);
+    }
+    ASSERT_TASKS(1, writers);
+}
+
+TEST(the_writers_of_a_table_can_resume_until_the_new_ones_have_snapshots)
+{
+    struct encoder saved = {0};
+    begin(1, 1, DIVISION_BY_KEY);
+    s.profile.reach_ms = INT64_MAX;
+    s.snapshot_ms = 7;
+    move_keys(2);
+    pass(3);
+    assert_false(app_has_fallback(s.schedule.apps));
+    uint32_t epoch = s.schedule.apps->epoch;
+    move_keys(3);
+    s.snapshot_ms = 0;
+    schedule_save(&s.schedule, &saved);
+    schedule_release(&s.schedule);
+    assert_int_equal(schedule_load(&s.schedule, encoded(&saved)), STATUS_OK);
+    buf_release(&saved.buf);
+    move_keys(2);
+    assert_int_equal(s.schedule.apps->epoch, epoch);
+    assert_int_equal(s.schedule.apps->tasks[1].status.checkpoint.snapshot_ms, 7);
+}
+
+TEST(writers_stop_at_the_limit_and_their_version_does_not_resume)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    move_keys(2);
+    pass(3);
+    s.apps->is_paused = true;
+    pass(6);
+    assert_int_equal(tasks_of(1), 0);
+    s.apps[0] = (struct wanted_app){.id = s.apps->id, .version = 2};
+    pass(1);
+    assert_int_equal(tasks_of(1), 0);
+    pass(1);
+    assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
 TEST(format_1_keeps_its_bytes)
