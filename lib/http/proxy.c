@@ -2,39 +2,19 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
+#include <string.h>
 
 #include "lib/http/http1.h"
+#include "lib/http/response.h"
 #include "proto/net/stream.h"
 
 #define MARK "x-weir-forwarded" /* a header that reveals a loop */
-
-enum { RESPONSE_HEADERS_MAX = 128 };
 
 struct proxy {
     struct http_request *request;
     struct stream *stream;
     struct buf received;
 };
-
-struct response {
-    uint16_t status;
-    struct http_header headers[RESPONSE_HEADERS_MAX + 1];
-    uint32_t header_count;
-    struct bytes length; /* the value of Content-Length */
-    bool is_chunked;
-};
-
-static bool is(struct bytes text, const char *word)
-{
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
-}
-
-static bool is_of_connection(struct bytes name)
-{
-    return is(name, "connection") || is(name, "keep-alive") || is(name, "transfer-encoding") ||
-           is(name, "expect") || is(name, "upgrade") || is(name, "te");
-}
 
 static void fail(struct http_request *request, const char *why)
 {
@@ -66,10 +46,12 @@ static void on_opened(struct stream *stream)
     send_with(stream, request->query, " HTTP/1.1\r\nconnection: close\r\n" MARK ": 1\r\n");
     for (uint32_t i = 0; i < request->header_count; i++) {
         struct bytes name = request->headers[i].name;
-        if (is(name, ":authority") && http_header_find(request, "host", NULL) == NULL) {
+        if (http_name_equals(name, ":authority") &&
+            http_header_find(request, "host", NULL) == NULL) {
             name = bytes_of_string("host");
         }
-        if (http_is_token(name) && !is_of_connection(name) && !is(name, "content-length")) {
+        if (http_is_token(name) && !http_is_hop_by_hop(name) &&
+            !http_name_equals(name, "content-length")) {
             send_with(stream, name, ": ");
             send_with(stream, request->headers[i].value, "\r\n");
         }
@@ -82,105 +64,22 @@ static void on_opened(struct stream *stream)
 
 /* ---- the response ---- */
 
-/* False: the line is incomplete. */
-static bool take_line(struct bytes *rest, struct bytes *out)
-{
-    const uint8_t *end = rest->size == 0 ? NULL : memmem(rest->data, rest->size, "\r\n", 2);
-    if (end == NULL) {
-        return false;
-    }
-    *out = bytes_of(rest->data, (size_t)(end - rest->data));
-    *rest = bytes_of(end + 2, rest->size - out->size - 2);
-    return true;
-}
-
-static bool add_header(struct response *response, struct bytes line)
-{
-    const uint8_t *colon = memchr(line.data, ':', line.size);
-    if (colon == NULL || response->header_count == RESPONSE_HEADERS_MAX) {
-        return false;
-    }
-    struct bytes name = bytes_of(line.data, (size_t)(colon - line.data));
-    struct bytes value = http_trim(bytes_of(colon + 1, line.size - name.size - 1));
-    if (is(name, "content-length")) {
-        response->length = value;
-    } else if (is(name, "transfer-encoding")) {
-        response->is_chunked = is(value, "chunked");
-    } else if (!is_of_connection(name) && !is(name, "date")) {
-        response->headers[response->header_count++] = (struct http_header){name, value};
-    }
-    return http_is_token(name);
-}
-
-static bool take_head(struct bytes *rest, struct response *out)
-{
-    enum { STATUS_AT = sizeof("HTTP/1.1"), STATUS_DIGITS = 3 };
-    struct bytes line;
-    uint64_t status;
-    if (!take_line(rest, &line) || line.size < STATUS_AT + STATUS_DIGITS ||
-        !http_parse_length(bytes_of(line.data + STATUS_AT, STATUS_DIGITS), &status)) {
-        return false;
-    }
-    *out = (struct response){.status = (uint16_t)status};
-    while (take_line(rest, &line) && line.size > 0 && add_header(out, line)) {
-    }
-    return line.size == 0;
-}
-
-static bool join_chunks(struct bytes rest, struct buf *out)
-{
-    struct bytes line;
-    while (take_line(&rest, &line)) {
-        char digits[17], *end;
-        (void)snprintf(digits, sizeof(digits), "%.*s", (int)line.size, (const char *)line.data);
-        size_t size = strtoull(digits, &end, 16);
-        if (size == 0) {
-            return end != digits;
-        }
-        if (size > rest.size || rest.size - size < 2 ||
-            buf_append(out, rest.data, size) != STATUS_OK) {
-            return false;
-        }
-        rest = bytes_of(rest.data + size + 2, rest.size - size - 2);
-    }
-    return false;
-}
-
-static bool read_body(const struct response *response, struct bytes rest, struct buf *out)
-{
-    uint64_t size = rest.size;
-    if (response->is_chunked) {
-        return join_chunks(rest, out);
-    }
-    return (response->length.size == 0 || http_parse_length(response->length, &size)) &&
-           size <= rest.size && buf_append(out, rest.data, size) == STATUS_OK;
-}
-
 /* False: `rest` is no complete response. */
 static bool respond(struct http_request *request, struct bytes rest)
 {
-    struct response response;
-    do {
-        if (!take_head(&rest, &response)) {
-            return false;
-        }
-    } while (response.status < 200);
-    if (is(request->method, "HEAD") || response.status == 204 || response.status == 304) {
-        if (response.length.size > 0) { /* of the body that a GET would have */
-            response.headers[response.header_count++] =
-                (struct http_header){bytes_of_string("Content-Length"), response.length};
-        }
+    struct http_response response;
+    if (!http_response_parse(rest, bytes_equal(request->method, bytes_of_string("HEAD")),
+                             &response)) {
+        return false;
+    }
+    if (response.has_body) {
+        http_respond(request, response.status, response.headers, response.header_count,
+                     &response.body);
+    } else {
         http_respond_begin(request, response.status, response.headers, response.header_count);
         http_stream_end(request, false);
-        return true;
     }
-    struct buf body = {0};
-    bool is_complete = read_body(&response, rest, &body);
-    if (is_complete) {
-        http_respond(request, response.status, response.headers, response.header_count, &body);
-    }
-    buf_release(&body);
-    return is_complete;
+    return true;
 }
 
 /* ---- the connection ---- */

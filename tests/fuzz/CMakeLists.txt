@@ -22,6 +22,7 @@ endfunction()
 
 weir_fuzz(http1 LINK http)
 weir_fuzz(front LINK http)
+weir_fuzz(response LINK http)
 weir_fuzz(json SOURCES codec.c LINK aws)
 weir_fuzz(cbor SOURCES codec.c LINK aws)
 weir_fuzz(form LINK broker_gateway_sns broker_gateway_sqs)

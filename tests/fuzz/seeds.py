@@ -25,6 +25,12 @@ def write(target, name, data):
 
 POST = (b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-amz-json-1.1\r\n"
         b"X-Amz-Target: Kinesis_20131202.ListStreams\r\n")
+RESPONSES = {
+    "length": b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nETag: \"a\"\r\nContent-Length: 5\r\n\r\nhello",
+    "chunks": b"HTTP/1.1 404 Not Found\r\nTransfer-Encoding: chunked\r\n\r\n2;a=b\r\nhe\r\nA\r\n0123456789\r\n0\r\nSum: 1\r\n\r\n",
+    "closed": b"HTTP/1.0 200 OK\r\nConnection: close\r\nDate: today\r\n\r\nhello",
+    "headers": b"HTTP/1.1 304 Not Modified\r\nContent-Length: 7\r\n" + b"a:\r\n" * 128 + b"\r\n",
+}
 HTTP1 = {
     "length": POST + b"Content-Length: 2\r\n\r\n{}",
     "chunks": POST + b"Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1\r\n}\r\n0\r\n\r\n",
@@ -213,6 +219,8 @@ def main():
     for name, data in HTTP1.items():
         write("http1", name, data)
         write("front", "h1-" + name, b"\0" + data)
+    for name, data in RESPONSES.items():
+        write("response", name, data)
     for name, data in HTTP2.items():
         write("front", "h2-" + name, b"\0" + data)
         write("front", "h2-cut-" + name, b"\3" + data)
