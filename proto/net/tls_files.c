@@ -108,8 +108,14 @@ enum status tls_load_authority(SSL_CTX *ctx, const char *file, struct error *err
     }
     /* OpenSSL decodes extensions on first use. Done here, handshakes on other threads only read. */
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
+    bool has_only_roots = all != NULL;
     for (int i = 0; i < sk_X509_num(all); i++) {
         (void)X509_check_purpose(sk_X509_value(all, i), -1, 0);
+        has_only_roots = has_only_roots && X509_self_signed(sk_X509_value(all, i), 0) == 1;
+    }
+    /* Else each handshake verifies our own certificate, only to send a root that the peer must have. */
+    if (has_only_roots) {
+        (void)SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
     }
     sk_X509_pop_free(all, X509_free);
     return STATUS_OK;
