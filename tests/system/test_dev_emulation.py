@@ -54,8 +54,7 @@ class Dev:
     def deliver(self, bucket):
         firehose, name = self.client("firehose"), unique("logs")
         firehose.create_delivery_stream(DeliveryStreamName=name, ExtendedS3DestinationConfiguration={
-            "RoleARN": f"arn:aws:iam::{OTHER}:role/any", "BucketARN": f"arn:aws:s3:::{bucket}",
-            "BufferingHints": {"IntervalInSeconds": 0, "SizeInMBs": 1}})
+            "RoleARN": f"arn:aws:iam::{OTHER}:role/any", "BucketARN": f"arn:aws:s3:::{bucket}"})
         firehose.put_record(DeliveryStreamName=name, Record={"Data": b"hello\n"})
 
 

@@ -237,11 +237,13 @@ static enum status start(struct dev *dev)
         status = run_step(dev, dev_wait_for_controller);
     }
     if (status == STATUS_OK) {
-        status = dev_servers_start(dev, DEV_BROKER_1,
-                                   dev->cluster.console[0] != '\0' ? DEV_CONSOLE : DEV_ANALYST);
+        status = dev_servers_start(dev, DEV_BROKER_1, DEV_ANALYST);
     }
     if (status == STATUS_OK) {
         status = run_step(dev, dev_create_resources);
+    }
+    if (status == STATUS_OK && dev->cluster.console[0] != '\0') { /* no request waits for it */
+        status = dev_servers_start(dev, DEV_CONSOLE, DEV_CONSOLE);
     }
     return status == STATUS_OK ? run_step(dev, dev_run_hooks) : status;
 }

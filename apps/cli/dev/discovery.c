@@ -71,6 +71,19 @@ bool dev_find(struct dev_cluster *out)
     return query(DEV_DEFAULT_PORT, FIND_TIMEOUT_MS, out) == STATUS_OK;
 }
 
+struct dev_variables dev_variables(const struct dev_cluster *cluster, const char *access_key,
+                                   const char *secret_key)
+{
+    return (struct dev_variables){{{"AWS_ENDPOINT_URL", cluster->endpoint},
+                                   {"AWS_ACCESS_KEY_ID", access_key},
+                                   {"AWS_SECRET_ACCESS_KEY", secret_key},
+                                   {"WEIR_KINESIS_ENDPOINT", cluster->endpoint},
+                                   {"WEIR_BOOTSTRAP", cluster->bootstrap},
+                                   {"WEIR_CA", cluster->ca_file},
+                                   {"WEIR_CERT", cluster->cert_file},
+                                   {"WEIR_KEY", cluster->key_file}}};
+}
+
 static void print_export(const char *name, const char *value)
 {
     (void)printf("export %s='", name);
@@ -116,15 +129,11 @@ enum status dev_print_env(const char *port, uint32_t timeout_ms, struct error *e
     if (status != STATUS_OK) {
         return status;
     }
-    print_export("AWS_ENDPOINT_URL", cluster.endpoint);
-    print_export("AWS_ACCESS_KEY_ID", "test");
-    print_export("AWS_SECRET_ACCESS_KEY", "test");
+    const struct dev_variables variables = dev_variables(&cluster, "test", "test");
+    for (size_t i = 0; i < DEV_VARIABLES; i++) {
+        print_export(variables.all[i][0], variables.all[i][1]);
+    }
     (void)puts("export AWS_REGION=\"${AWS_REGION:-${AWS_DEFAULT_REGION:-us-east-1}}\"\n"
                "export AWS_DEFAULT_REGION=\"$AWS_REGION\"");
-    print_export("WEIR_KINESIS_ENDPOINT", cluster.endpoint);
-    print_export("WEIR_BOOTSTRAP", cluster.bootstrap);
-    print_export("WEIR_CA", cluster.ca_file);
-    print_export("WEIR_CERT", cluster.cert_file);
-    print_export("WEIR_KEY", cluster.key_file);
     return STATUS_OK;
 }

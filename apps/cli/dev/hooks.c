@@ -14,22 +14,14 @@
 
 enum { DEPTH_MAX = 8 };
 
-/* As `weir dev env` prints them. */
 static void set_variables(const struct dev *dev)
 {
-    const struct dev_cluster *cluster = &dev->cluster;
-    const char *const variables[][2] = {{"AWS_ENDPOINT_URL", cluster->endpoint},
-                                        {"AWS_ACCESS_KEY_ID", dev->access_key},
-                                        {"AWS_SECRET_ACCESS_KEY", dev->secret_key},
-                                        {"AWS_DEFAULT_REGION", dev->region},
-                                        {"WEIR_KINESIS_ENDPOINT", cluster->endpoint},
-                                        {"WEIR_BOOTSTRAP", cluster->bootstrap},
-                                        {"WEIR_CA", cluster->ca_file},
-                                        {"WEIR_CERT", cluster->cert_file},
-                                        {"WEIR_KEY", cluster->key_file}};
-    for (size_t i = 0; i < sizeof(variables) / sizeof(*variables); i++) {
-        (void)setenv(variables[i][0], variables[i][1], 1);
+    const struct dev_variables variables =
+        dev_variables(&dev->cluster, dev->access_key, dev->secret_key);
+    for (size_t i = 0; i < DEV_VARIABLES; i++) {
+        (void)setenv(variables.all[i][0], variables.all[i][1], 1);
     }
+    (void)setenv("AWS_DEFAULT_REGION", dev->region, 1);
     (void)unsetenv("AWS_SESSION_TOKEN");
     (void)unsetenv("WEIR_ACCESS_KEY_ID");
 }

@@ -105,6 +105,14 @@ NODISCARD enum status dev_console_print(const struct dev_cluster *cluster, const
 
 /* ---- discovery.c ---- */
 
+/* What points programs at the cluster, but for the region: names and values, which are borrowed. */
+enum { DEV_VARIABLES = 8 };
+struct dev_variables {
+    const char *all[DEV_VARIABLES][2];
+};
+struct dev_variables dev_variables(const struct dev_cluster *cluster, const char *access_key,
+                                   const char *secret_key);
+
 NODISCARD enum status dev_discovery_open(struct dev *dev);
 /* When dev->discovery is readable. */
 void dev_discovery_respond(const struct dev *dev);

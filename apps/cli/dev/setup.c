@@ -1,5 +1,6 @@
 /* What weir dev does as a client of its cluster: waits, and creates streams, queues and its user. */
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -174,17 +175,35 @@ static bool create_queue(struct weir_client *client, const char *name)
     return status == WEIR_OK || status == WEIR_EXISTS || fail(name, error.text);
 }
 
+/* A reserved port can be bound again until its server listens. */
+static bool is_listening(uint16_t port)
+{
+    const struct sockaddr_in at = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    AUTO(close_fd) int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    return fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
+           bind(fd, (const struct sockaddr *)&at, sizeof(at)) != 0;
+}
+
+/* Not as a client, which would back off, and spend handshakes. */
 bool dev_wait_for_controller(const struct dev *dev)
 {
-    AUTO(close_client) struct weir_client *client = NULL;
-    return open_client(dev, &client) && call_iam(client, "Action=CreateUser&UserName=" DEV_USER);
+    for (uint64_t end_ms = clock_steady_ms() + TIMEOUT_MS; clock_steady_ms() < end_ms;) {
+        if (is_listening(dev->ports[DEV_CONTROLLER].number)) {
+            return true;
+        }
+        (void)poll(NULL, 0, 1);
+    }
+    return fail("waiting for the controller", "timed out");
 }
 
 bool dev_create_resources(const struct dev *dev)
 {
     AUTO(close_client) struct weir_client *client = NULL;
-    bool good = open_client(dev, &client) && set_default_target(dev, client) &&
-                wait_for_brokers(dev, client) && create_listed_streams(client);
+    bool good = open_client(dev, &client) &&
+                call_iam(client, "Action=CreateUser&UserName=" DEV_USER) &&
+                set_default_target(dev, client) && wait_for_brokers(dev, client) &&
+                create_listed_streams(client);
     for (size_t i = 0; good && i < dev->options->stream_count; i++) {
         good = create_stream(client, dev->options->streams[i]);
     }

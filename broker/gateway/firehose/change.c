@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/firehose/internal.h"
 #include "proto/schema/metadata.pb-c.h"
 
@@ -261,9 +262,13 @@ static void configure(struct call *call)
     (void)snprintf(call->spec.target, sizeof(call->spec.target), "%s", call->name); /* its own */
     if (config_read(call->kind, call->merged, &call->config, &error) != STATUS_OK) {
         call_refuse(call, INVALID_ARGUMENT, "%s", error.text);
-    } else {
-        firehose_prepare(call, prepared);
+        return;
     }
+    if (gateway_is_dev(call->r->gateway) &&
+        value_count(value_get(call->merged, "BufferingHints")) == 0) {
+        call->spec.interval_ms = 0; /* no test waits five minutes, and emulators do not buffer */
+    }
+    firehose_prepare(call, prepared);
 }
 
 /* False: answered. A Kinesis stream is delivered from now on, as on AWS. */
