@@ -48,10 +48,18 @@ static bool allows_stored_source(const struct asking *a)
     return is_own ? judge_no_more(a->j, ACCESS_SOURCE) : allows_source(a);
 }
 
+static bool allows_invoking(const struct asking *a, const char *target)
+{
+    const char *name = a->spec->function_name[0] != '\0' ? a->spec->function_name : target;
+    const struct access_resource function = {.kind = ARN_FUNCTION, .name = name};
+    return target[0] == '\0' || judge_resource(a->j, ACCESS_TARGET, function);
+}
+
 static bool allows_targets(const struct asking *a)
 {
     return (a->spec->own_target || allows_using(a, a->spec->target)) &&
-           allows_using(a, a->spec->backup) && allows_using(a, a->spec->function);
+           allows_using(a, a->spec->backup) && allows_using(a, a->spec->function) &&
+           allows_invoking(a, a->spec->invokes ? a->spec->target : a->spec->function);
 }
 
 /* Redshift's COPY is given the credentials of the staging store, as in the Firehose API. */
@@ -100,7 +108,9 @@ static bool allows_new_targets(const struct asking *a)
         return judge_reject(a->j, STATUS_NOT_FOUND, "the delivery's target does not exist");
     }
     const struct target *target = read_target(a, body);
-    return target != NULL && allows_staging(a, target->type);
+    return target != NULL && allows_staging(a, target->type) &&
+           (target->type != TARGET_FUNCTION || a->spec->invokes ||
+            allows_invoking(a, a->spec->target));
 }
 
 /* The stored version counts for a new one too: its waiting records may go to the new target. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "lib/delivery/spec/match.h"
 #include "lib/objects/connector.h"
 #include "lib/objects/folder.h"
 #include "lib/objects/s3.h"
@@ -43,6 +44,12 @@ static enum status ready_for_objects(struct objects *objects, const struct targe
                                                  url_shown(target->url).text);
 }
 
+/* For directories. s3.c checks each request. */
+static bool may_use(const struct target *target, const char *bucket, struct error *error)
+{
+    return target_check_bucket(target, bucket, error) == STATUS_OK;
+}
+
 static enum objects_failure failure_of(enum status status, unsigned requests)
 {
     if (status == STATUS_NOT_FOUND || status == STATUS_VALIDATION) {
@@ -66,7 +73,9 @@ enum status objects_put(struct objects *objects, const struct target *target,
                         const struct object *object, struct error *error)
 {
     if (target->type == TARGET_FOLDER) {
-        enum status written = folder_put(target, object, error);
+        enum status written = may_use(target, object->bucket, error)
+                                  ? folder_put(target, object, error)
+                                  : STATUS_DENIED;
         objects->failure = written == STATUS_UNCERTAIN ? OBJECTS_UNKNOWN : OBJECTS_REJECTED;
         return written;
     }
@@ -92,7 +101,8 @@ enum status objects_try(struct objects *objects, const struct target *target,
                         const struct object *object, struct error *error)
 {
     if (target->type == TARGET_FOLDER) {
-        return folder_try(target, object, error);
+        return may_use(target, object->bucket, error) ? folder_try(target, object, error)
+                                                      : STATUS_DENIED;
     }
     enum status status = objects_put(objects, target, object, error);
     return status == STATUS_OK ? objects_delete(objects, target, object, error) : status;
@@ -102,7 +112,8 @@ enum status objects_delete(struct objects *objects, const struct target *target,
                            const struct object *object, struct error *error)
 {
     if (target->type == TARGET_FOLDER) {
-        return folder_delete(target, object, error);
+        return may_use(target, object->bucket, error) ? folder_delete(target, object, error)
+                                                      : STATUS_DENIED;
     }
     enum status status = ready_for_objects(objects, target, error);
     status = status == STATUS_OK ? s3_delete(objects->http.curl, target, object, error) : status;
@@ -113,7 +124,8 @@ enum status objects_get(struct objects *objects, const struct target *target,
                         const struct object *object, struct buf *out, struct error *error)
 {
     if (target->type == TARGET_FOLDER) {
-        return folder_get(target, object, out, error);
+        return may_use(target, object->bucket, error) ? folder_get(target, object, out, error)
+                                                      : STATUS_DENIED;
     }
     enum status status = ready_for_objects(objects, target, error);
     status = status == STATUS_OK ? s3_get(objects->http.curl, target, object, out, error) : status;
@@ -125,7 +137,9 @@ enum status objects_get_range(struct objects *objects, const struct target *targ
                               struct buf *out, struct error *error)
 {
     if (target->type == TARGET_FOLDER) {
-        return folder_get_range(target, object, range, out, error);
+        return may_use(target, object->bucket, error)
+                   ? folder_get_range(target, object, range, out, error)
+                   : STATUS_DENIED;
     }
     enum status status = ready_for_objects(objects, target, error);
     status = status == STATUS_OK
@@ -138,7 +152,8 @@ enum status objects_each(struct objects *objects, const struct target *target,
                          const struct objects_listing *listing, struct error *error)
 {
     if (target->type == TARGET_FOLDER) {
-        return folder_each(target, listing, error);
+        return may_use(target, listing->bucket, error) ? folder_each(target, listing, error)
+                                                       : STATUS_DENIED;
     }
     struct s3_cursor cursor = {0};
     enum status status = STATUS_OK;

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "lib/aws/xml.h"
+#include "lib/delivery/spec/match.h"
 #include "lib/objects/document.h"
 #include "lib/objects/exchange.h"
 #include "lib/objects/md5.h"
@@ -233,6 +234,9 @@ static enum status ask_signed(CURL *curl, struct request *r, struct error *error
 
 static enum status ask(CURL *curl, struct request *r, struct error *error)
 {
+    if (target_check_bucket(r->target, r->object.bucket, error) != STATUS_OK) {
+        return STATUS_DENIED;
+    }
     enum status status = write_url(r);
     if (status != STATUS_OK) {
         return error_set(error, status, "cannot create the request: %s", status_text(status));

@@ -146,7 +146,7 @@ def firehose():
     processing = {"Enabled": True, "Processors": [{"Type": "Lambda", "Parameters": [{"ParameterName": "LambdaArn", "ParameterValue": "{function.arn}"}]}]}
     yield aws("firehose_CreateDeliveryStream", f"new_delivery SOURCE=stream {target}", DeliveryStreamType="KinesisStreamAsSource",
               KinesisStreamSourceConfiguration=lambda scene: scene.from_stream, Tags=TAGS, ExtendedS3DestinationConfiguration=s3)
-    yield aws("firehose_CreateDeliveryStream", f"new_delivery {target} TARGET=invoked TARGET=store TARGET=store_role",
+    yield aws("firehose_CreateDeliveryStream", f"new_delivery {target} TARGET=invoked TARGET=function TARGET=store TARGET=store_role",
               ExtendedS3DestinationConfiguration=s3 | {"ProcessingConfiguration": processing, "S3BackupMode": "Enabled", "S3BackupConfiguration": staging})
     yield (staged := aws("firehose_CreateDeliveryStream", f"new_delivery {store}", RedshiftDestinationConfiguration=redshift | {"S3Configuration": staging}))
     yield aws("firehose_UpdateDestination", f"stream_firehose SOURCE=stream {target}", ExtendedS3DestinationUpdate={"Prefix": "new/"})
@@ -162,6 +162,11 @@ def mappings():
         yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE={source} {function}", EventSourceArn=f"{{{source}.arn}}", FunctionName="{function}",
                   Enabled=False, **more, **new)
         yield aws("lambda_UpdateEventSourceMapping", f"{mapping} SOURCE={source} {function}", UUID=f"{{{mapping}}}", BatchSize=7, **new)
+    for uses, destination in ("DEAD_LETTERS=dead", "{dead.arn}"), ("TARGET=buckets TARGET=buckets_role", "arn:aws:s3:::{bucket}"):
+        more = new | {"DestinationConfig": {"OnFailure": {"Destination": destination}}}
+        yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE=stream {function} {uses}", EventSourceArn="{stream.arn}", FunctionName="{function}",
+                  Enabled=False, StartingPosition="LATEST", **more)
+        yield aws("lambda_UpdateEventSourceMapping", f"mapping SOURCE=stream {function} {uses}", UUID="{mapping}", **more)
     yield aws("lambda_ListEventSourceMappings", **new)
     yield from (aws(f"lambda_{verb}EventSourceMapping", UUID="{mapping}", **new) for verb in ("Get", "Delete"))
     yield from (aws(f"lambda_{name}", Resource="{mapping.arn}", **new) for name in ("ListTags", "TagResource", "UntagResource"))

@@ -133,14 +133,15 @@ def deliveries():
     create, update = "firehose_CreateDeliveryStream new_delivery", "firehose_UpdateDestination"
     for name, source, target, options, setting in (("delivery", "stream", "target", "--stream {stream} --target {target}", "--interval 7s"),
                                                    ("queue_delivery", "queue", "invoked", "--queue {queue} --invoke {invoked}", "--batch 7")):
-        uses = f"SOURCE={source} TARGET={target}"
+        uses = f"SOURCE={source} TARGET={target}" + " TARGET=function" * (target == "invoked")
         yield change(f"{create} {uses}", f"weirctl delivery create {{new_delivery}} {options}", lookups=DESCRIBE)
         yield change(f"{update} {name} {uses}", f"weirctl delivery update {{{name}}} {setting}", lookups=DESCRIBE)
         yield change(f"weir_RunDelivery {name} {uses}", f"weirctl delivery resume {{{name}}}", f"POST /deliveries/{{{name}}}/resume",
                      given=f"weirctl delivery pause {{{name}}}")
         yield change(f"weir_UpdateTarget {target} SOURCE={source}", f"weirctl delivery target update {{{target}}} --function {{url}}2", given=name)
     uses, staged = "SOURCE=stream TARGET=target", "SOURCE=stream TARGET=redshift TARGET=store STAGING=store_role"
-    yield change(f"{create} {uses} TARGET=invoked", "POST /deliveries name={new_delivery} stream={stream} target={target} through={invoked}", lookups=DESCRIBE)
+    yield change(f"{create} {uses} TARGET=invoked TARGET=function", "POST /deliveries name={new_delivery} stream={stream} target={target} through={invoked}",
+                 lookups=DESCRIBE)
     yield change(f"{create} {staged}", "weirctl delivery create {new_delivery} --stream {stream} --target {redshift} --table t --backup {store} "
                  "--backup-bucket raw", lookups=DESCRIBE)
     yield change(f"{update} staged_delivery {staged}", "PUT /deliveries/{staged_delivery} interval=7s", lookups=DESCRIBE)

@@ -2,10 +2,11 @@
 import base64
 import json
 import pathlib
+import socket
 
 import pytest
 from botocore.exceptions import ClientError
-from harness import ACCOUNT, error_of, policy, unique, wait_until
+from harness import ACCOUNT, error_of, policy, unique, wait_for, wait_until
 from tools import PREFIXES, tool
 
 pytestmark = pytest.mark.cluster(deliveries=1, controllers=1)
@@ -98,6 +99,82 @@ def test_item_failures_count_if_asked_for(admin, api, stream, subscriber, types)
         expect_batches(subscriber, "app-stream", *expected)
 
 
+def on_failure(arn):
+    return {"OnFailure": {"Destination": arn}}
+
+
+def put_letters(admin, stream, letters):
+    put = admin.kinesis.put_records(StreamARN=stream, Records=[{"PartitionKey": "k", "Data": data} for data in letters])
+    return [record["SequenceNumber"] for record in put["Records"]]
+
+
+def fail_at_b(request):
+    records = request.json()["Records"] if request.body else []
+    failed = [{"itemIdentifier": item["kinesis"]["sequenceNumber"]} for item in records if base64.b64decode(item["kinesis"]["data"]) == b"b"]
+    return 500 if failed and "items" not in request.path else 200, {"batchItemFailures": failed}
+
+
+def notice(admin, url, seconds=30):
+    message = wait_for("a notice", seconds, lambda: admin.sqs.receive_message(QueueUrl=url, WaitTimeSeconds=5).get("Messages"))[0]
+    body = json.loads(message["Body"])
+    return body["requestContext"] | body["KinesisBatchInfo"]
+
+
+@pytest.mark.main
+def test_a_batch_is_given_up_after_its_retries(admin, api, stream, subscriber):
+    subscriber.respond, numbers = fail_at_b, put_letters(admin, stream, "abcd")
+    cases = {"app-whole": ({}, "abc abc d", 0, 2), "app-halves": ({"BisectBatchOnFunctionError": True, "BatchSize": 4}, "abcd ab a bcd b b cd", 1, 1),
+             "app-items": ({"FunctionResponseTypes": ["ReportBatchItemFailures"]}, "abc bc d", 1, 2)}
+    queues = {name: new_queue(admin) for name in cases}
+    for name, (settings, *_) in cases.items():
+        api.create_event_source_mapping(EventSourceArn=stream, FunctionName=name, StartingPosition="TRIM_HORIZON", MaximumRetryAttempts=1,
+                                        DestinationConfig=on_failure(queues[name][1]), **{"BatchSize": 3} | settings)
+    for name, (_, calls, first, last) in cases.items():
+        expect_batches(subscriber, name, *map(list, calls.split()))
+        assert notice(admin, queues[name][0]).items() >= {
+            "condition": "RetryAttemptsExhausted", "approximateInvokeCount": 2, "streamArn": stream, "shardId": "shardId-000000000000",
+            "startSequenceNumber": numbers[first], "endSequenceNumber": numbers[last], "batchSize": last - first + 1}.items()
+    with pytest.raises(ClientError, match="RedrivePolicy"):
+        api.create_event_source_mapping(EventSourceArn=queues["app-whole"][1], FunctionName="app-queue", MaximumRetryAttempts=0)
+
+
+def test_nothing_is_given_up_unnoticed(cluster, admin, api, stream, subscriber, tmp_path):
+    def create(function, destination):
+        return "mapping." + api.create_event_source_mapping(EventSourceArn=stream, FunctionName=function, StartingPosition="TRIM_HORIZON", BatchSize=1,
+                                                            MaximumRetryAttempts=0, DestinationConfig=on_failure(destination))["UUID"]
+
+    subscriber.respond, (url, queue) = fail_at_b, new_queue(admin)
+    cluster.run("weirctl", "delivery", "target", "create", "failed", "--folder", str(tmp_path), "--buckets", "failed")
+    dropping, stored, waiting = create("app-drop", ""), create("app-store", "arn:aws:s3:::failed"), create("app-wait", queue)
+    admin.sqs.delete_queue(QueueUrl=url)
+    put_letters(admin, stream, "bc")
+    expect_batches(subscriber, "app-drop", ["b"], ["c"])
+    wait_for("a finding", 30, lambda: f"{dropping} has a gap" in cluster.run("weirctl", "health", check=False).stdout)
+
+    wait_for("its trouble", 30, lambda: "OnFailure queue" in cluster.run("weirctl", "delivery", "describe", waiting).stdout)
+    assert batches(subscriber, "app-wait") == [["b"]]
+    assert notice(admin, admin.sqs.create_queue(QueueName=queue.split(":")[-1])["QueueUrl"])["batchSize"] == 1
+    expect_batches(subscriber, "app-wait", ["b"], ["c"])
+
+    wait_for("an object", 30, lambda: list((tmp_path / "failed").rglob("mapping*")))
+    subscriber.respond = lambda request: 200
+    cluster.run("weirctl", "delivery", "redrive", stored)
+    expect_batches(subscriber, "app-store", ["b"], ["c"], ["b"])
+
+
+def test_only_their_age_limits_records_that_reach_no_function(cluster, admin, api, stream, subscriber):
+    subscriber.respond, queues = lambda request: 429, {name: new_queue(admin) for name in ("app-busy", "down")}
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        cluster.run("weirctl", "delivery", "target", "create", "down", "--function", f"http://127.0.0.1:{closed.getsockname()[1]}/")
+        put_letters(admin, stream, "ab")
+        for name, (_, queue) in queues.items():
+            api.create_event_source_mapping(EventSourceArn=stream, FunctionName=name, StartingPosition="TRIM_HORIZON", MaximumRetryAttempts=0,
+                                            MaximumRecordAgeInSeconds=60, DestinationConfig=on_failure(queue))
+        for url, _ in queues.values():
+            assert notice(admin, url, 120).items() >= {"condition": "RecordAgeExceeded", "batchSize": 2}.items()
+
+
 def test_a_queue_waits_for_its_batch_or_window(admin, api, subscriber):
     (long_url, long), (short_url, short) = new_queue(admin), new_queue(admin)
     api.create_event_source_mapping(EventSourceArn=long, FunctionName="app-long", BatchSize=2, MaximumBatchingWindowInSeconds=300)
@@ -127,8 +204,8 @@ def test_lists_and_tags(api, stream):
 @pytest.mark.main
 def test_what_cannot_be_honoured_is_rejected_by_name(api, stream):
     good = {"EventSourceArn": stream, "FunctionName": "app-a", "StartingPosition": "LATEST", "Enabled": False}
-    for name, value in [("ParallelizationFactor", 2), ("TumblingWindowInSeconds", 5), ("MaximumRetryAttempts", 3), ("MaximumRecordAgeInSeconds", 60),
-                        ("BisectBatchOnFunctionError", True), ("DestinationConfig", {"OnFailure": {"Destination": "arn:aws:s3:::b"}}), ("Topics", ["t"]),
+    for name, value in [("ParallelizationFactor", 2), ("TumblingWindowInSeconds", 5), ("MaximumRecordAgeInSeconds", 59), ("Topics", ["t"]),
+                        *(("DestinationConfig", on_failure(f"arn:aws:{to}")) for to in ("s3:::b", f"sqs:us-east-1:{ACCOUNT}:q", f"sns:us-east-1:{ACCOUNT}:t")),
                         ("KMSKeyArn", "arn"), ("ScalingConfig", {"MaximumConcurrency": 2}), ("FilterCriteria", filters({"partitionKey": ["k"]})),
                         ("FilterCriteria", filters({"data": {"n": 1}})), ("StartingPositionTimestamp", 1), ("EventSourceArn", stream + "x"),
                         ("EventSourceArn", stream + "/consumer/c:1"), ("EventSourceArn", f"arn:aws:sqs:us-east-1:{'1' * 12}:q"), ("FunctionName", stream)]:
@@ -156,7 +233,9 @@ def test_terraform_finds_no_drift(cluster, admin, api, stream, tmp_path):
         tofu("plan", "-detailed-exitcode")
 
     more = {"batch_size": 20, "maximum_batching_window_in_seconds": 1, "function_response_types": ["ReportBatchItemFailures"], "tags": {"a b": "1", "c": "2"}}
-    apply(stream={}, queue=more | {"scaling_config": {"maximum_concurrency": 2}, "filter_criteria": {"filter": {"pattern": '{"body": {"n": [1]}}'}}})
+    limits = {"maximum_retry_attempts": 0, "maximum_record_age_in_seconds": 60, "bisect_batch_on_function_error": True,
+              "destination_config": {"on_failure": {"destination_arn": new_queue(admin)[1]}}}
+    apply(stream=limits, queue=more | {"scaling_config": {"maximum_concurrency": 2}, "filter_criteria": {"filter": {"pattern": '{"body": {"n": [1]}}'}}})
     apply(stream=more | {"enabled": False, "function_name": "app-b"}, queue={"batch_size": 10})
     tofu("destroy", "-auto-approve")
     assert not api.list_event_source_mappings()["EventSourceMappings"]

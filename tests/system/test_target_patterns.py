@@ -126,3 +126,38 @@ def test_a_bucket_cannot_name_another_host(cluster, admin, subscribers):
     deliver(admin, **s3(f"127.0.0.1:{other.server_port}#", "store"))
     wait_until(lambda: store.requests or other.requests, 30, "no request")
     assert not other.requests
+
+
+@pytest.mark.main
+@pytest.mark.usefixtures("functions")
+def test_a_deny_holds_for_one_function_of_a_pattern(admin):
+    user = admin.user(policy("firehose:*"), policy("lambda:InvokeFunction", FUNCTION + "app-secret", "Deny"))
+    deliver(user, **s3("logs-open"), **through("app-open"))
+    assert error_of(deliver, caller=user, **s3("raw"), **through("app-secret:live")) == DENIED
+
+
+def test_patterns_confine_a_target(cluster, admin, subscribers, tmp_path):
+    """Also for deliveries that are older than the patterns."""
+    store, stream = subscribers(lambda request: 200), unique("stream")
+    places = {"narrow-s3": ("--s3", f"http://127.0.0.1:{store.server_port}"), "narrow-folder": ("--folder", str(tmp_path))}
+    database = f"127.0.0.1:{store.server_port}/db"
+    create = functools.partial(cluster.run, "weirctl", "delivery", "create", "--stream", stream, "--interval", "1s")
+    cluster.create(stream, 1)
+    for name, place in places.items():
+        target(cluster, "create", name, *place)
+        create(name, "--target", name, "--bucket", "secret")
+        target(cluster, "update", name, *place, "--buckets", "open*")
+        for bucket in ("--bucket", "secret"), ("--bucket", "open/../secret"), ("--prefix", "secret/"):
+            assert "do not match" in create("other", "--target", name, *bucket, check=False).stderr
+    target(cluster, "create", "database", "--redshift", f"postgresql://{database}", "--user", "u")
+    create("staged", "--target", "database", "--table", "t", "--backup", "narrow-s3", "--backup-bucket", "open")
+    for name in places:
+        wait_until(lambda name=name: cluster.run("weirctl", "delivery", "test", name, check=False).returncode != 0, 30, "the test passes")
+    before = len(store.requests)
+    admin.kinesis.put_record(StreamName=stream, PartitionKey="k", Data="text")
+    for name in *places, "staged":
+        wait_until(lambda name=name: "--buckets" in cluster.run("weirctl", "delivery", "describe", name).stdout, 30, f"{name} has no trouble")
+    assert not [request for request in store.requests[before:] if "secret" in request.path] and not list(tmp_path.rglob("narrow*"))
+    assert error_of(admin.firehose.create_delivery_stream, DeliveryStreamName="copy", RedshiftDestinationConfiguration={
+        "RoleARN": s3("open")["RoleARN"], "ClusterJDBCURL": f"jdbc:redshift://{database}", "Username": "u", "Password": "password",
+        "CopyCommand": {"DataTableName": "t"}, "S3Configuration": s3("open")}) == INVALID

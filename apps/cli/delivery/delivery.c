@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/quantity.h"
 #include "lib/delivery/spec/expression.h"
+#include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/usable.h"
 
@@ -251,6 +252,10 @@ static const char *misfit(const struct spec *spec, enum target_type type)
 static int check_store(struct program *program, const char *name, const struct target *target,
                        const char *bucket, const char *option)
 {
+    struct error why;
+    if (target_check_bucket(target, bucket, &why) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s: %s", option, why.text);
+    }
     return target->type == TARGET_S3 && bucket[0] == '\0'
                ? program_fail(program, WEIR_INVALID, "target %s is an object store: %s is required",
                               name, option)

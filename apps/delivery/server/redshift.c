@@ -7,6 +7,7 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "lib/delivery/spec/match.h"
 
 #define MANIFEST ".manifest"
 
@@ -236,9 +237,10 @@ enum status redshift_send(const struct sending *s, const struct target *target,
     struct load load = {.s = s, .target = target, .store = store, .progress = progress};
     enum status status =
         store != NULL && store->target.type == TARGET_S3
-            ? load_group(&load, error)
+            ? target_check_staging(&store->target, error)
             : error_set(error, STATUS_INVALID,
                         "Redshift loads files from S3: --backup must be an S3 target");
+    status = status == STATUS_OK ? load_group(&load, error) : status;
     place_drop(store);
     return status;
 }

@@ -40,7 +40,7 @@ static void take_back(struct progress *p, bool all)
             p->receipt.states[i] = RECORD_PENDING;
         }
     }
-    p->receipt.failed.size = p->receipt.refused = p->first = 0;
+    p->receipt.failed.size = p->receipt.refused = p->first = p->failures = 0;
     p->receipt.is_open = false;
 }
 
@@ -149,7 +149,7 @@ static enum status send_pending(const struct sending *s, const struct target *ta
     const struct parcel parcel = progress_parcel(s, p);
     p->type = target->type;
     p->receipt.settled = p->receipt.tried = 0;
-    p->receipt.is_absent = false;
+    p->receipt.is_absent = p->receipt.was_invoked = false;
     enum status status = target->type == TARGET_REDSHIFT
                              ? redshift_send(s, target, p, error)
                              : sink_send(s->sink, target, &parcel, &p->receipt, error);
@@ -170,6 +170,22 @@ static enum status send_pending(const struct sending *s, const struct target *ta
     }
     p->most = status == STATUS_OK ? 0 : p->most;
     return status;
+}
+
+/* A redrive does not have a mapping's limits: its records are past them. */
+static enum status advance(const struct sending *s, const struct target *target, struct progress *p,
+                           struct error *error)
+{
+    if (!s->plan->spec.has_mapping || s->transfer->lane == NULL) {
+        return send_pending(s, target, p, error);
+    }
+    p->type = target->type;
+    enum status status = mapping_give_up(s, p, error);
+    if (status != STATUS_NOT_FOUND) {
+        return status;
+    }
+    status = send_pending(s, target, p, error);
+    return mapping_note_result(s, p, status) ? STATUS_OK : status;
 }
 
 /* Without a backup refused records are tried again: the table or the mapping may be changed. */
@@ -217,7 +233,7 @@ static enum status finish(const struct sending *s, const struct target *target, 
     return status;
 }
 
-/* Halves a function's batch, or gives up its only record, with all that a redrive needs. */
+/* Halves a function's batch, or gives up its only record. */
 static bool bisect(const struct sending *s, const char *why, struct progress *p)
 {
     p->is_bisecting = p->receipt.tried > 1;
@@ -225,24 +241,9 @@ static bool bisect(const struct sending *s, const char *why, struct progress *p)
     if (p->is_bisecting) {
         return true;
     }
-    const struct parcel parcel = progress_parcel(s, p);
-    struct parcel_reader reader = parcel_reader_of(&parcel);
-    struct event_record record;
-    parcel_event_record(&parcel, &reader, &record);
-    const struct failure failure = {.type = FAILED_FUNCTION,
-                                    .code = "Function.Failed",
-                                    .text = why,
-                                    .record = record.data,
-                                    .attempts = parcel.attempts,
-                                    .arrival_ms = record.arrival_ms,
-                                    .ended_ms = record.arrival_ms,
-                                    .document = record.id,
-                                    .partition_key = record.partition_key};
-    if (p->receipt.tried == 0 || failure_write(&failure, &p->receipt.failed) != STATUS_OK) {
+    if (p->receipt.tried == 0 || progress_refuse_invoked(s, p, 1, why) != STATUS_OK) {
         return false;
     }
-    p->receipt.refused++;
-    receipt_settle(&p->receipt, p->first, 1, RECORD_REFUSED);
     if (s->transfer->lane != NULL) {
         lane_tell(s->transfer->lane, ""); /* the backup has the reason */
     }
@@ -296,7 +297,7 @@ enum sent send_records(const struct sending *s, size_t number)
         }
         enum status status = STATUS_OK;
         while (status == STATUS_OK && has_pending(p)) {
-            status = send_pending(s, &place->target, p, &error);
+            status = advance(s, &place->target, p, &error);
         }
         status = status == STATUS_OK ? finish(s, &place->target, p, &error) : status;
         place_drop(place);

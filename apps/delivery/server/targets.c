@@ -92,7 +92,11 @@ static void take_role(struct worker *worker, struct place *place)
 {
     struct target *to = &place->target;
     struct place *role = to->role[0] == '\0' ? NULL : place_find(worker, false, to->role);
-    if (role != NULL && role->target.type == TARGET_S3) {
+    if (role != NULL && target_is_confined(&role->target)) {
+        trace(TRACE_WARNING, "delivery",
+              "target %s gets no credentials from %s, which has --buckets", place->name,
+              role->name);
+    } else if (role != NULL && role->target.type == TARGET_S3) {
         to->grant = role->target.grant;
         memcpy(to->region, role->target.region, sizeof(to->region));
         memcpy(to->access_key, role->target.access_key, sizeof(to->access_key));

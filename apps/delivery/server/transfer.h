@@ -3,6 +3,7 @@
  *
  *     send.c      the parts in their order, and objects
  *     requests.c  targets that take records
+ *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects
  *     reenter.c   records of one version are processed under another
  *     correct.c   a window that waits moves to a corrected definition
@@ -114,6 +115,7 @@ struct progress {
     size_t first;      /* no record before it is pending */
     size_t most;       /* records in a request; 0: the target's limit */
     bool is_bisecting; /* a function's batch is halved until the record that fails is alone */
+    uint64_t failures; /* invocations of a mapping's function with the `most` records at `first` */
     struct receipt receipt;
     struct retry retry;
     enum target_type type;
@@ -128,6 +130,19 @@ NODISCARD enum status progress_refuse(struct progress *progress, size_t first, s
                                       const char *why);
 /* Keeps in transfer->carried what a target without transactions has taken. */
 void transfer_carry(struct transfer *transfer);
+
+/* ---- give_up.c ---- */
+
+/* After a mapping's invocation. True: its failure needs no pause, since the batch is halved or is to
+ * be given up. */
+bool mapping_note_result(const struct sending *s, struct progress *progress, enum status status);
+/* Gives up the first pending records if they are too old, or have failed too often. NOT_FOUND: there
+ * are none such. UNAVAILABLE, NO_MEMORY: they are still pending. */
+NODISCARD enum status mapping_give_up(const struct sending *s, struct progress *progress,
+                                      struct error *error);
+/* Refuses the first `count` pending records of a function, with all that a redrive needs. NO_MEMORY. */
+NODISCARD enum status progress_refuse_invoked(const struct sending *s, struct progress *progress,
+                                              size_t count, const char *why);
 
 /* ---- redshift.c ---- */
 

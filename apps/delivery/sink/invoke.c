@@ -76,6 +76,15 @@ struct parcel_reader parcel_reader_of(const struct parcel *parcel)
     return reader;
 }
 
+static bool was_invoked(CURL *curl)
+{
+    enum { HTTP_TOO_MANY_REQUESTS = 429 };
+    long sent = 0, code = 0;
+    (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
+    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &code);
+    return sent > 0 && code != HTTP_TOO_MANY_REQUESTS;
+}
+
 enum status invoke_send(CURL *curl, const struct target *target, const struct parcel *parcel,
                         struct receipt *receipt, struct error *error)
 {
@@ -98,6 +107,7 @@ enum status invoke_send(CURL *curl, const struct target *target, const struct pa
     }
     receipt->tried = event.count;
     enum status status = invoke_post(curl, target, &event, ids, failed, error);
+    receipt->was_invoked = status != STATUS_NO_MEMORY && was_invoked(curl);
     size_t done = 0;
     while (status == STATUS_OK && done < event.count &&
            (!failed[done] || parcel->spec->whole_batches)) {

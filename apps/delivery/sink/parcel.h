@@ -44,6 +44,7 @@ struct receipt {
     struct buf failed; /* a line for each that was refused: apps/delivery/record/failure.h */
     bool is_open;      /* sink_commit() makes them visible */
     bool is_absent;    /* a database has shown that no earlier attempt has stored them */
+    bool was_invoked;  /* the request has reached a function, which has not throttled it */
     struct unmatched unmatched; /* members of the rows that have no column */
 };
 void receipt_release(struct receipt *receipt);

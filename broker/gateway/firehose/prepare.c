@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "broker/gateway/firehose/internal.h"
 #include "broker/gateway/targets.h"
+#include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/usable.h"
 
 enum step { NAME, TARGET, BACKUP, SCHEMA, FIND_OWN, STORE_OWN, READY };
@@ -66,6 +67,9 @@ static bool check_target(struct call *call, enum step step, struct bytes body)
     if (target != NULL && target_parse(body, target, &error) == STATUS_OK) {
         status = step == TARGET ? spec_check_target(&call->spec, target->type, &error)
                                 : spec_check_backup(&call->spec, target->type, &error);
+        if (status == STATUS_OK && call->kind == DESTINATION_REDSHIFT) {
+            status = target_check_staging(target, &error);
+        }
     }
     if (status != STATUS_OK) {
         call_refuse(call, INVALID_ARGUMENT, "%s", error.text);
@@ -185,6 +189,11 @@ static void on_targets(struct gateway_request *r, const void *targets)
     struct call *call = r->state;
     struct spec *spec = &call->spec;
     struct bytes missing = {0};
+    if (spec->function[0] != '\0' &&
+        !gateway_authorize(r, ACCESS_TARGET,
+                           gateway_resource(r, ARN_FUNCTION, spec->function, NULL))) {
+        return;
+    }
     if (spec->function[0] != '\0' &&
         !gateway_choose_function(targets, spec->function, spec->function_name)) {
         missing = arena_format(&r->arena, NO_FUNCTION_FORMAT, spec->function, spec->function);

@@ -190,7 +190,7 @@ static void store_unless_duplicate(struct gateway_request *r, const void *reply)
     store(r, on_stored);
 }
 
-/* These three return false if the request has been rejected, or runs again later. */
+/* These return false if the request has been rejected, or runs again later. */
 
 static bool find_stream(struct gateway_request *r, const char *name)
 {
@@ -229,6 +229,29 @@ static bool find_function(struct gateway_request *r, struct mapping_request *m)
            (is_found || lambda_invalid(r, NO_FUNCTION_FORMAT, name, name));
 }
 
+static bool find_failure_queue(struct gateway_request *r, const char *name)
+{
+    if (!gateway_authorize_queue(r, ACCESS_DEAD_LETTERS, name)) {
+        return false;
+    }
+    const Weir__QueueRow *row = catalog_find(r->options->catalog, bytes_of_string(name));
+    return name[0] == '\0' || (row != NULL && row->kind == WEIR__QUEUE_ROW__KIND__STANDARD) ||
+           lambda_invalid(r, "DestinationConfig: there is no standard queue %s.", name);
+}
+
+static bool find_failure_bucket(struct gateway_request *r, struct mapping_request *m)
+{
+    struct spec *spec = &m->spec;
+    spec->backup[0] = '\0'; /* a function has no role */
+    if (spec->backup_bucket[0] == '\0') {
+        return true;
+    }
+    return gateway_choose_store(m->targets, spec->backup, spec->backup_bucket)
+               ? gateway_authorize_target(r, spec->backup)
+               : lambda_invalid(r, "DestinationConfig: " NO_STORE_FORMAT, "of a function",
+                                spec->backup_bucket);
+}
+
 static void on_targets(struct gateway_request *r, const void *targets)
 {
     struct mapping_request *m = r->state;
@@ -243,7 +266,8 @@ void lambda_configure(struct gateway_request *r)
         gateway_list_targets(r, on_targets);
     } else if (lambda_read_settings(r) &&
                (m->spec.from_queue ? find_queue(r, &m->spec) : find_stream(r, m->spec.source)) &&
-               find_function(r, m)) {
+               find_function(r, m) && find_failure_queue(r, m->spec.failure_queue) &&
+               find_failure_bucket(r, m)) {
         ask_for_all(r, store_unless_duplicate);
     }
 }
@@ -255,6 +279,7 @@ void lambda_update(struct gateway_request *r)
         gateway_skip_role(r, ACCESS_SOURCE);
         gateway_skip_role(r, ACCESS_DESTINATION);
         gateway_skip_role(r, ACCESS_TARGET);
+        gateway_skip_role(r, ACCESS_DEAD_LETTERS);
         set_enabled(r);
     } else {
         lambda_configure(r);

@@ -8,9 +8,12 @@
 #include "lib/topics/filter.h"
 
 #define WINDOW    "MaximumBatchingWindowInSeconds"
+#define RETRIES   "MaximumRetryAttempts"
+#define AGE       "MaximumRecordAgeInSeconds"
+#define BISECT    "BisectBatchOnFunctionError"
 #define TIMESTAMP "StartingPositionTimestamp"
 
-enum { STREAM_BATCH = 100, QUEUE_BATCH = 10, QUEUE_CONCURRENCY = 5 };
+enum { STREAM_BATCH = 100, QUEUE_BATCH = 10, QUEUE_CONCURRENCY = 5, AGE_MIN_S = 60 };
 
 struct value *lambda_merge(struct arena *arena, const struct value *old,
                            const struct value *changes)
@@ -106,7 +109,6 @@ static bool read_position(struct gateway_request *r, struct spec *spec)
 
 static bool check_fixed(struct gateway_request *r, struct mapping_request *m)
 {
-    static const char retried[] = "a failed batch is retried until it succeeds or expires";
     static const struct {
         const char *name;
         int value;
@@ -114,8 +116,6 @@ static bool check_fixed(struct gateway_request *r, struct mapping_request *m)
     } fixed[] = {
         {"ParallelizationFactor", 1, "a shard has one invocation at a time"},
         {"TumblingWindowInSeconds", 0, "invocations carry no state"},
-        {"MaximumRetryAttempts", -1, retried},
-        {"MaximumRecordAgeInSeconds", -1, retried},
     };
     for (size_t i = 0; i < sizeof(fixed) / sizeof(*fixed); i++) {
         if (value_int(m->settings, fixed[i].name, fixed[i].value) != fixed[i].value) {
@@ -126,9 +126,7 @@ static bool check_fixed(struct gateway_request *r, struct mapping_request *m)
             (void)number_or(r, fixed[i].name, fixed[i].value);
         }
     }
-    return !value_bool(m->settings, "BisectBatchOnFunctionError", false) ||
-           lambda_invalid(
-               r, "BisectBatchOnFunctionError is not supported: use ReportBatchItemFailures.");
+    return true;
 }
 
 static bool read_batches(struct gateway_request *r, struct mapping_request *m)
@@ -152,6 +150,55 @@ static bool read_batches(struct gateway_request *r, struct mapping_request *m)
     }
     return !spec->from_queue || spec->batch <= SPEC_QUEUE_BATCH_MAX ||
            lambda_invalid(r, "The BatchSize for a queue is at most %d.", SPEC_QUEUE_BATCH_MAX);
+}
+
+/* ---- failures ---- */
+
+static bool read_destination(struct gateway_request *r, struct mapping_request *m)
+{
+    static const char s3[] = "arn:aws:s3:::";
+    struct spec *spec = &m->spec;
+    const struct value *config = value_get(m->settings, "DestinationConfig");
+    struct bytes arn = value_bytes(value_get(config, "OnFailure"), "Destination");
+    const char *text = messaging_text(r, arn), *queue = lambda_name_in_arn(r, arn, "sqs", "");
+    const char *bucket = strncmp(text, s3, strlen(s3)) == 0 ? text + strlen(s3) : "";
+    (void)snprintf(spec->failure_queue, sizeof(spec->failure_queue), "%s", queue);
+    (void)snprintf(spec->backup_bucket, sizeof(spec->backup_bucket), "%s", bucket);
+    (void)snprintf(spec->function_arn, sizeof(spec->function_arn), "%.*s",
+                   PRINT_BYTES(value_bytes(m->settings, "FunctionArn")));
+    if (value_bytes(value_get(config, "OnSuccess"), "Destination").size > 0) {
+        return lambda_invalid(r, "DestinationConfig: a mapping has no OnSuccess.");
+    }
+    if (arn.size == 0) {
+        value_remove(m->settings, "DestinationConfig");
+        return true;
+    }
+    return queue[0] != '\0' || bucket[0] != '\0' ||
+           lambda_invalid(r, "DestinationConfig: OnFailure must be %s or %sBUCKET.",
+                          gateway_arn(r, ARN_QUEUE, "NAME"), s3);
+}
+
+static bool read_limits(struct gateway_request *r, struct mapping_request *m)
+{
+    struct spec *spec = &m->spec;
+    spec->bisects = value_bool(m->settings, BISECT, false);
+    if (spec->from_queue) {
+        return (value_int(m->settings, RETRIES, -1) == -1 &&
+                value_int(m->settings, AGE, -1) == -1 && !spec->bisects &&
+                !value_has(m->settings, "DestinationConfig")) ||
+               lambda_invalid(
+                   r, RETRIES
+                   ", " AGE ", " BISECT
+                   " and DestinationConfig are for streams. Give the queue a RedrivePolicy.");
+    }
+    int64_t age_s = number_or(r, AGE, -1), retries = number_or(r, RETRIES, -1);
+    if (retries < -1) {
+        return lambda_invalid(r, RETRIES " is at least -1.");
+    }
+    spec->batch_tries = (uint64_t)(retries + 1);
+    spec->max_age_ms = age_s < 0 ? 0 : (uint64_t)age_s * 1000;
+    return age_s == -1 || age_s >= AGE_MIN_S ||
+           lambda_invalid(r, AGE " is -1, or at least %d.", AGE_MIN_S);
 }
 
 /* ---- filters ---- */
@@ -207,5 +254,6 @@ bool lambda_read_settings(struct gateway_request *r)
     value_remove(m->settings, "Enabled");
     value_remove(m->settings, "FunctionName");
     return (m->stored != NULL || (read_source(r, &m->spec) && read_position(r, &m->spec))) &&
-           read_function(r, m) && check_fixed(r, m) && read_batches(r, m) && read_filters(r, m);
+           read_function(r, m) && check_fixed(r, m) && read_batches(r, m) &&
+           read_destination(r, m) && read_limits(r, m) && read_filters(r, m);
 }

@@ -44,15 +44,19 @@ static size_t rank_function(const struct target *target, bool is_named, const ch
                : RANK_NONE;
 }
 
+static size_t rank_bucket(const struct target *target, const char *bucket)
+{
+    return bucket[0] != '.' && has_only(bucket, WORD ".") ? rank_patterns(target->buckets, bucket)
+                                                          : RANK_NONE;
+}
+
 static size_t rank_store(const struct target *target, bool is_named, struct target_query query)
 {
     if (!target_has_patterns(target)) {
         return is_named ? RANK_NAME : RANK_NONE;
     }
     size_t role = is_named ? RANK_NAME : rank_patterns(target->roles, query.name);
-    size_t bucket = query.bucket[0] != '.' && has_only(query.bucket, WORD ".")
-                        ? rank_patterns(target->buckets, query.bucket)
-                        : RANK_NONE;
+    size_t bucket = rank_bucket(target, query.bucket);
     return role == RANK_NONE || bucket == RANK_NONE ? RANK_NONE : role + bucket;
 }
 
@@ -89,6 +93,31 @@ bool target_bind_function(struct target *target, const char *name, const char *f
     }
     memcpy(target->url, url, (size_t)length + 1);
     return true;
+}
+
+bool target_is_confined(const struct target *target)
+{
+    return rank_patterns(target->buckets, "/") == RANK_NONE; /* which only * matches */
+}
+
+enum status target_check_bucket(const struct target *target, const char *bucket,
+                                struct error *error)
+{
+    return !target_is_confined(target) ||
+                   (bucket[0] != '\0' && rank_bucket(target, bucket) != RANK_NONE)
+               ? STATUS_OK
+               : error_set(error, STATUS_DENIED,
+                           "the target's --buckets %.80s do not match the bucket '%.80s'",
+                           target->buckets, bucket);
+}
+
+enum status target_check_staging(const struct target *target, struct error *error)
+{
+    return !target_is_confined(target)
+               ? STATUS_OK
+               : error_set(
+                     error, STATUS_DENIED,
+                     "Redshift gets the credentials of its staging target, which --buckets could not confine: use a target without them");
 }
 
 bool target_has_patterns(const struct target *target)

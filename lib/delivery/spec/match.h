@@ -24,6 +24,14 @@ void target_consider(const struct target *target, const char *name, struct targe
  * target, which is called `name`, does not stand for this function. */
 NODISCARD bool target_bind_function(struct target *target, const char *name, const char *function);
 
+/* Its patterns leave out some buckets. Workers then use its credentials for nothing but the others. */
+bool target_is_confined(const struct target *target);
+/* DENIED with a message: it is confined, and not to this bucket. */
+NODISCARD enum status target_check_bucket(const struct target *target, const char *bucket,
+                                          struct error *error);
+/* DENIED with a message: it is confined, so Redshift must not get its credentials. */
+NODISCARD enum status target_check_staging(const struct target *target, struct error *error);
+
 bool target_has_patterns(const struct target *target);
 /* Part of target_check(). INVALID with a message. */
 NODISCARD enum status target_check_patterns(const struct target *target, struct error *error);

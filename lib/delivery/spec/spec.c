@@ -96,6 +96,11 @@ static const struct field fields[] = {
     NUMBER(retry_delay_ms),
     TEXT(filter),
     FLAG(whole_batches),
+    NUMBER(batch_tries),
+    NUMBER(max_age_ms),
+    FLAG(bisects),
+    TEXT(failure_queue),
+    TEXT(function_arn),
     TEXT(function),
     TEXT(function_name),
     NUMBER(function_tries),
@@ -145,6 +150,11 @@ enum status spec_columns(const struct spec *spec, struct columns *out, struct er
 
 static enum status check_invoking(const struct spec *spec, struct error *error)
 {
+    /* Only Lambda's API checks the permission on that queue. */
+    if (!spec->has_mapping && (spec->batch_tries != 0 || spec->max_age_ms != 0 || spec->bisects ||
+                               spec->failure_queue[0] != '\0')) {
+        return error_set(error, STATUS_INVALID, "only an event source mapping gives batches up");
+    }
     if (!spec->invokes) {
         return !spec->from_queue && spec->filter[0] == '\0'
                    ? STATUS_OK

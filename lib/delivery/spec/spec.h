@@ -134,6 +134,12 @@ struct spec {
     bool whole_batches;                   /* batchItemFailures in a response do not count */
     bool has_mapping; /* Lambda's API has made it, and keeps its own view beside this */
 
+    /* Only of a mapping from a stream: when it gives records up. */
+    uint64_t batch_tries, max_age_ms;       /* 0: no limit */
+    bool bisects;                           /* a batch that fails is halved, which is no try */
+    char failure_queue[SPEC_NAME_BYTES];    /* is told where those records are; "": none */
+    char function_arn[SPEC_NAME_BYTES * 2]; /* for that message */
+
     /* Which function is invoked or passed through, if its target stands for several; else "". */
     char function_name[SPEC_NAME_BYTES];
 
