@@ -93,17 +93,17 @@ LAYERS = {
                                 "controller/core/moves controller/core controller/state",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
-                          "controller/state/db controller/core controller/core/scaling controller/state/watch",
+                          "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/access lib/aws lib/iam lib/iam/rights proto/schema",
-    "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state",
+    "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
                           "controller/gateway/kms controller/state/secret",
     "controller/rpc": "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
-                      "controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
+                      "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
     "client/include/weir": "",
     "client/cluster": "proto/net proto/route proto/schema",
@@ -144,7 +144,7 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
 # Further public headers of other folders.
 PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
-          "client/admin/empty_shard.h", "controller/active/sizes.h",
+          "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/gateway/key_pairs.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",

@@ -85,6 +85,9 @@ void ring_look(struct controller *c);
  * DB_RING_ID_BYTES and SECRET_SEALED_MAX bytes. KEY_NOT_FOUND, KEY_DENIED, INVALID: the days. */
 NODISCARD enum status ring_prepare(struct controller *c, Weir__CmdRing *ring, uint32_t days,
                                    char *id, uint8_t *sealed);
+/* Brokers of earlier releases ignore the policies and grants of keys. */
+bool ring_broker_enforces_policies(struct session *session);
+bool ring_has_policies(struct controller *c);
 /* Makes the data key of a change that begins encryption, where its key may be used; whether it may,
  * the command judges. */
 NODISCARD enum status ring_data_key(struct controller *c, uint32_t stream,

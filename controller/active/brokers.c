@@ -140,6 +140,11 @@ void handle_register_broker(struct controller *c, struct session_call *call,
                             "this cluster has an archive, which the older version of broker-%u "
                             "does not know: upgrade it",
                             in->broker);
+    } else if (!ring_broker_enforces_policies(call->session) && ring_has_policies(c)) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
+                            "this cluster has key policies or grants, which the older version of "
+                            "broker-%u would ignore",
+                            in->broker);
     } else if (!has_to_wait(c, call, in)) {
         ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
         ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;

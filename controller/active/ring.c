@@ -8,11 +8,13 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/idmap.h"
+#include "base/minmax.h"
 #include "base/random.h"
 #include "base/trace.h"
 #include "controller/active/duty.h"
 #include "controller/state/keyring.h"
 #include "controller/state/secret/secret.h"
+#include "proto/schema/command_version.h"
 
 #define PURPOSE_DATA_KEY "data key"
 
@@ -20,6 +22,7 @@ enum {
     NAME_BYTES = 64,
     DATA_KEY_AGE_DAYS = 90, /* then a stream gets another */
     EVERY_MS = 60 * 1000,
+    EXPIRY_MS = 200,   /* at least between two looks for expired material */
     MANAGED_SINCE = 4, /* the version of commands that can create all built-in keys */
     OPENED_MAX = 2048, /* a page each; more than one stream can need */
 };
@@ -29,6 +32,7 @@ static const uint64_t day_ms = 24ULL * 60 * 60 * 1000;
 struct ring_duty {
     struct idmap opened;
     bool has_builtin_keys; /* they exist, or have been proposed */
+    uint64_t tick_ms;
 };
 
 static struct ring_duty *own(const struct controller *c)
@@ -293,20 +297,56 @@ static void rotate(struct controller *c, char *due)
 struct ring_look {
     uint32_t keys;
     uint64_t now_ms;
-    char gone[DB_RING_ID_BYTES]; /* one that is to be destroyed now */
-    char due[DB_RING_ID_BYTES];  /* one that is to be rotated now */
+    char gone[DB_RING_ID_BYTES];     /* one that is to be destroyed now */
+    char due[DB_RING_ID_BYTES];      /* one that is to be rotated now */
+    char expiring[DB_RING_ID_BYTES]; /* the one whose imported material expires first */
+    uint64_t expires_ms;             /* 0: none does */
+    bool has_policies;               /* or grants */
 };
 
 static void look_at_key(const Weir__RingKey *key, void *context)
 {
     struct ring_look *look = context;
     look->keys++;
+    look->has_policies = look->has_policies || key->policy[0] != '\0' || key->n_grants > 0;
+    if (key->expires_ms != 0 && (look->expires_ms == 0 || key->expires_ms < look->expires_ms)) {
+        (void)snprintf(look->expiring, sizeof(look->expiring), "%s", key->id);
+        look->expires_ms = key->expires_ms;
+    }
     if (ring_key_rotates_ms(key) <= look->now_ms) {
         (void)snprintf(look->due, sizeof(look->due), "%s", key->id);
     }
-    if (key->state == WEIR__RING_KEY__STATE__PENDING_DELETION && key->deletion_ms <= look->now_ms) {
+    if (key->state == WEIR__RING_KEY__STATE__PENDING_DELETION && key->deletion_ms <= look->now_ms &&
+        key->n_replicas == 0) {
         (void)snprintf(look->gone, sizeof(look->gone), "%s", key->id);
     }
+}
+
+bool ring_has_policies(struct controller *c)
+{
+    struct ring_look look = {0};
+    db_ring_each(c->db, look_at_key, &look);
+    return look.has_policies;
+}
+
+bool ring_broker_enforces_policies(struct session *session)
+{
+    return session_commands(session) >= COMMAND_VERSION_5;
+}
+
+static void expire_material(struct controller *c, struct ring_look *look)
+{
+    if (look->expires_ms <= look->now_ms) {
+        Weir__CmdRing ring = WEIR__CMD_RING__INIT;
+        Weir__CmdRing__Change change = WEIR__CMD_RING__CHANGE__INIT;
+        change.deletes_material = change.when_due = true;
+        ring.key = look->expiring;
+        ring.change = &change;
+        submit_ring(c, &ring);
+    }
+    uint64_t wait_ms = max_u64(look->expires_ms, look->now_ms + EXPIRY_MS) - look->now_ms;
+    own(c)->tick_ms = min_u64(own(c)->tick_ms, controller_now(c) + wait_ms);
+    duty_at(c, DUTY_RING, own(c)->tick_ms);
 }
 
 static void attributes_release(Weir__StreamAttributes **attributes)
@@ -391,6 +431,9 @@ void ring_look(struct controller *c)
     }
     struct ring_look look = {.now_ms = controller_clock_ms(c)};
     db_ring_each(c->db, look_at_key, &look);
+    if (look.expires_ms != 0) {
+        expire_material(c, &look);
+    }
     if (look.due[0] != '\0') {
         rotate(c, look.due);
     }
@@ -427,8 +470,9 @@ static uint64_t tick(struct controller *c)
         make_default(c, RING_TOPICS_ALIAS, "topics");
         own(c)->has_builtin_keys = true;
     }
+    own(c)->tick_ms = controller_now(c) + EVERY_MS;
     ring_look(c);
-    return controller_now(c) + EVERY_MS;
+    return own(c)->tick_ms;
 }
 
 static uint64_t begin(struct controller *c)

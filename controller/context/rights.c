@@ -3,10 +3,14 @@
 #include "controller/context/rights.h"
 
 #include "base/arena.h"
+#include "base/cleanup.h"
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/context/definitions.h"
 #include "controller/context/engine.h"
+#include "controller/state/grant.h"
+#include "controller/state/keyring.h"
+#include "lib/iam/rights/key_row.h"
 #include "proto/route/image.h"
 
 static void take(const Weir__RightsRow *row, void *context)
@@ -18,8 +22,28 @@ static void take(const Weir__RightsRow *row, void *context)
     }
 }
 
+static void add_grants(const Weir__RingKey *key, struct arena *arena, Weir__RightsRow *row)
+{
+    Weir__RightsDocument *all = arena_take(arena, (key->n_grants + 1) * sizeof(*all));
+    row->documents = arena_take(arena, (key->n_grants + 1) * sizeof(Weir__RightsDocument *));
+    for (size_t i = 0; !arena->failed && i < key->n_grants; i++) {
+        weir__rights_document__init(&all[i]);
+        all[i].text = grant_policy(arena, key->grants[i]);
+        row->documents[row->n_documents++] = &all[i];
+    }
+}
+
 static void take_key(const Weir__RingKey *key, void *context)
 {
+    const struct controller *c = context;
+    const Weir__KeyTraits *from = ring_key_traits(key);
+    const char *type = from->primary[0] == '\0' ? "PRIMARY" : "REPLICA";
+    const char *traits[KEY_ROW_TRAITS] = {[KEY_ROW_SIGNING_SPEC] = from->signing_spec,
+                                          [KEY_ROW_ORIGIN] = from->is_imported ? "EXTERNAL" : "",
+                                          [KEY_ROW_MULTI_REGION] =
+                                              from->primary_region[0] != '\0' ? type : "",
+                                          [KEY_ROW_REGION] = from->region};
+    AUTO(arena_release) struct arena arena = {0};
     Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
     row.kind = WEIR__RIGHTS_ROW__KIND__KEY;
     row.name = key->id;
@@ -28,6 +52,13 @@ static void take_key(const Weir__RingKey *key, void *context)
     row.n_tags = key->n_tags;
     row.attached = key->aliases;
     row.n_attached = key->n_aliases;
+    row.groups = (char **)(uintptr_t)traits;
+    row.n_groups = key->traits != NULL ? KEY_ROW_TRAITS : 0;
+    add_grants(key, &arena, &row);
+    if (arena.failed) {
+        rights_set_version(c->engine->rights, RIGHTS_UNKNOWN);
+        return;
+    }
     take(&row, context);
 }
 
@@ -46,8 +77,10 @@ struct rights *rights_now(struct controller *c)
     }
     rights_set_version(c->engine->rights, version);
     db_rights_each(c->db, known, take, c);
-    rights_clear_keys(c->engine->rights);
-    db_ring_each(c->db, take_key, c);
+    if (known == 0 || c->engine->rights_ring_version != ring_version) {
+        rights_clear_keys(c->engine->rights);
+        db_ring_each(c->db, take_key, c);
+    }
     c->engine->rights_ring_version = ring_version;
     return c->engine->rights;
 }

@@ -281,7 +281,8 @@ static const char *what_is_wrong(const struct controller *c, const Weir__GetSign
 }
 
 enum sigv4_key keys_signing_key(const struct controller *c, const char *id, const char *date,
-                                const char *service, uint8_t out[SIGNING_KEY_BYTES],
+                                const char *region, const char *service,
+                                uint8_t out[SIGNING_KEY_BYTES],
                                 char principal[SIGV4_PRINCIPAL_BYTES])
 {
     struct db_key row;
@@ -293,8 +294,7 @@ enum sigv4_key keys_signing_key(const struct controller *c, const char *id, cons
     enum status status = secret_open(c->options.secrets, PURPOSE_ACCESS_KEY, row.id,
                                      bytes_of(row.sealed, row.sealed_bytes), secret, &size);
     if (status == STATUS_OK) {
-        status = signing_key_derive(bytes_of(secret, size), date, watch_settings(c->watch)->region,
-                                    service, out);
+        status = signing_key_derive(bytes_of(secret, size), date, region, service, out);
         secret_wipe(secret, sizeof(secret));
     }
     (void)snprintf(principal, SIGV4_PRINCIPAL_BYTES, "%s", row.name);

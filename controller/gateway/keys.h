@@ -5,7 +5,8 @@
 #include "controller/context/calls.h"
 #include "lib/aws/sigv4.h"
 
-/* The signing key of an enabled access key for a day and a service, and its owner's name. */
+/* The signing key of an enabled access key for a day, region and service, and its owner's name. */
 enum sigv4_key keys_signing_key(const struct controller *c, const char *id, const char *date,
-                                const char *service, uint8_t out[SIGNING_KEY_BYTES],
+                                const char *region, const char *service,
+                                uint8_t out[SIGNING_KEY_BYTES],
                                 char principal[SIGV4_PRINCIPAL_BYTES]);

@@ -4,6 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/cleanup.h"
+#include "base/dev_cluster.h"
+#include "controller/gateway/key_pairs.h"
 #include "controller/gateway/requests.h"
 #include "controller/state/secret/secret.h"
 #include "proto/schema/command_version.h"
@@ -14,18 +17,23 @@ struct under_way {
     struct pipeline_request request;
     struct aws_request r; /* with nothing that was borrowed from its message */
     char id[64], operation[32];
-    bool sets_policy; /* then the answer waits until the brokers have it */
+    bool changes_rights; /* then the answer waits until the brokers have them */
     struct rights_wait wait;
     struct db_result result;
 };
 
 static struct kms_call call_of(struct aws_request *r)
 {
-    return (struct kms_call){.arena = &r->arena,
-                             .db = r->c->db,
-                             .rights = rights_now(r->c),
-                             .by = aws_rights_request(r),
-                             .operation = r->operation};
+    bool is_home = is_dev_cluster(r->c->cluster) ||
+                   strcmp(r->region, watch_settings(r->c->watch)->region) == 0;
+    return (struct kms_call){
+        .arena = &r->arena,
+        .db = r->c->db,
+        .rights = rights_now(r->c),
+        .by = aws_rights_request(r),
+        .secrets = r->c->active && sealing_closed(r->c) == 0 ? r->c->options.secrets : NULL,
+        .is_other_region = !is_home,
+        .operation = r->operation};
 }
 
 static void answer(struct aws_request *r, struct kms_call *call)
@@ -82,7 +90,7 @@ static void confirmed(struct controller *c, struct rights_wait *wait, uint32_t l
 static void committed(struct pipeline_request *request, const struct db_result *result)
 {
     struct under_way *u = CONTAINER_OF(request, struct under_way, request);
-    if (u->sets_policy && result->status == STATUS_OK &&
+    if (u->changes_rights && result->status == STATUS_OK &&
         buf_append(&u->result.body, result->body.data, result->body.size) == STATUS_OK) {
         rights_wait(u->r.c, &u->wait, confirmed);
     } else {
@@ -90,19 +98,50 @@ static void committed(struct pipeline_request *request, const struct db_result *
     }
 }
 
+static bool changes_rights(const Weir__CmdRing__Change *change)
+{
+    return change->sets_policy || change->grant != NULL || change->revoked_grant[0] != '\0';
+}
+
+/* Older brokers would ignore a policy or a grant. One that is down cannot register afterwards. */
+static bool waits_for_broker(struct controller *c, const Weir__CmdRing__Change *change,
+                             struct db_result *result)
+{
+    size_t count = 0;
+    const struct db_broker *brokers = watch_brokers(c->watch, &count);
+    for (size_t i = 0; changes_rights(change) && i < count; i++) {
+        const struct client *client = brokers_client(c, brokers[i].id);
+        if (client == NULL && brokers[i].alive && !ring_has_policies(c)) {
+            result->status = STATUS_UNAVAILABLE; /* it is about to register */
+            return true;
+        }
+        if (client != NULL && !ring_broker_enforces_policies(client->session)) {
+            result->status = STATUS_UNSUPPORTED;
+            (void)snprintf(result->text, sizeof(result->text),
+                           "broker-%u runs an older version, which ignores key policies and "
+                           "grants: upgrade it first",
+                           client->broker);
+            return true;
+        }
+    }
+    return false;
+}
+
 NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call,
                                     uint8_t token[DB_REQUEST_BYTES])
 {
     char id[DB_RING_ID_BYTES];
     uint8_t sealed[SECRET_SEALED_MAX];
-    enum status status = ring_prepare(r->c, &call->command, call->days, id, sealed);
+    enum status status = call->command.change->traits != NULL
+                             ? STATUS_OK
+                             : ring_prepare(r->c, &call->command, call->days, id, sealed);
     struct under_way *u = status == STATUS_OK ? calloc(1, sizeof(*u)) : NULL;
     if (u == NULL) {
         return status == STATUS_OK ? STATUS_NO_MEMORY : status;
     }
     (void)snprintf(u->id, sizeof(u->id), "%s", r->id);
     (void)snprintf(u->operation, sizeof(u->operation), "%.*s", PRINT_BYTES(r->operation));
-    u->sets_policy = call->command.change->sets_policy;
+    u->changes_rights = changes_rights(call->command.change);
     u->r = (struct aws_request){.c = r->c,
                                 .call = r->call,
                                 .id = u->id,
@@ -121,6 +160,21 @@ NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call
     return STATUS_OK;
 }
 
+static void operate(struct aws_request *r, struct kms_call *call)
+{
+    kms_operate(call, r->body);
+    if (call->needs_key_pair == NULL) {
+        return;
+    }
+    AUTO(kms_wipe) struct bytes pair = key_pairs_take(r->c, call->needs_key_pair, &r->arena);
+    json_release(&call->answer);
+    if (pair.size > 0) {
+        *call = call_of(r);
+        call->key_pair = pair;
+        kms_operate(call, r->body);
+    }
+}
+
 void kms_requested(struct aws_request *r)
 {
     char why[GATE_TEXT_BYTES];
@@ -135,11 +189,15 @@ void kms_requested(struct aws_request *r)
     } else if (db_request_get(r->c->db, token, &result)) {
         answer_result(r, &result);
     } else {
-        kms_operate(&call, r->body);
-        if (!call.has_command || r->arena.failed) {
+        operate(r, &call);
+        if (call.needs_key_pair != NULL) {
+            session_reply_error(r->call, STATUS_BUSY, NULL, "a key pair is being generated");
+        } else if (!call.has_command || r->arena.failed) {
             answer(r, &call);
+        } else if (waits_for_broker(r->c, call.command.change, &result)) {
+            answer_result(r, &result);
         } else if ((result.status = submit(r, &call, token)) != STATUS_OK) {
-            if (call.command.change->sets_policy &&
+            if (command_version(&call.command.base) >= COMMAND_VERSION_5 &&
                 command_is_held_back(r->c, COMMAND_VERSION_5, why)) {
                 (void)snprintf(result.text, sizeof(result.text), "%s", why);
             }

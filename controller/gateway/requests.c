@@ -15,6 +15,7 @@
 #include "lib/aws/protocol.h"
 #include "lib/aws/role_token.h"
 #include "lib/aws/sigv4.h"
+#include "lib/iam/rights/key_row.h"
 #include "proto/schema/service.pb-c.h"
 
 enum { SKEW_MS = SIGV4_SKEW_DEFAULT_MS };
@@ -42,8 +43,9 @@ static enum sigv4_key session_key_of(const struct lookup *at, const char *access
     if (token.expires_s <= controller_clock_ms(at->c) / 1000) {
         return SIGV4_KEY_EXPIRED;
     }
-    enum sigv4_key found = keys_signing_key(at->c, token.owner, token.date,
-                                            signing_services[SIGNING_KINESIS], key, principal);
+    enum sigv4_key found =
+        keys_signing_key(at->c, token.owner, token.date, watch_settings(at->c->watch)->region,
+                         signing_services[SIGNING_KINESIS], key, principal);
     if (found != SIGV4_KEY_FOUND) {
         return found;
     }
@@ -63,10 +65,12 @@ static enum sigv4_key look_up(const char *access_key, const char *date, struct b
 {
     const struct lookup *at = data;
     if (role_token_is(token)) {
-        return role_signing_key(at->c, access_key, date, at->service, token, key, principal);
+        return role_signing_key(at->c, access_key, date, at->region, at->service, token, key,
+                                principal);
     }
-    return token.size == 0 ? keys_signing_key(at->c, access_key, date, at->service, key, principal)
-                           : session_key_of(at, access_key, date, token, key, principal);
+    return token.size == 0
+               ? keys_signing_key(at->c, access_key, date, at->region, at->service, key, principal)
+               : session_key_of(at, access_key, date, token, key, principal);
 }
 
 static bool native_scope(struct session *session, struct session_key_scope *out)
@@ -223,6 +227,23 @@ static void dispatch(struct aws_request *r)
                "This cluster does not serve this operation.");
 }
 
+/* KMS is also served in the regions where a key has a replica. */
+static const char *kms_region(struct aws_request *r, struct bytes authorization)
+{
+    const struct rights *rights = rights_now(r->c);
+    for (size_t i = 0; i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY); i++) {
+        const char *region =
+            key_row_trait(rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i), KEY_ROW_REGION);
+        struct bytes scope =
+            region[0] == '\0' ? (struct bytes){0} : arena_format(&r->arena, "/%s/kms/", region);
+        if (scope.size > 0 &&
+            memmem(authorization.data, authorization.size, scope.data, scope.size) != NULL) {
+            return region;
+        }
+    }
+    return r->region;
+}
+
 static void requested(struct aws_request *r, const Weir__ServiceRequest *in)
 {
     char service[16] = "";
@@ -231,6 +252,9 @@ static void requested(struct aws_request *r, const Weir__ServiceRequest *in)
     memcpy(service, scope.data == NULL ? (const void *)"" : scope.data,
            scope.size < sizeof(service) ? scope.size : sizeof(service) - 1);
     r->service = service;
+    if (strcmp(service, "kms") == 0) {
+        r->region = kms_region(r, header(in, "authorization"));
+    }
     r->body = bytes_of_binary(in->body);
     r->id = in->id;
     r->source = in->source;

@@ -80,9 +80,11 @@ void handle_get_rights(struct controller *c, struct session_call *call, Weir__Ge
     part->message.version = settings->rights_version;
     part->message.full = is_full || in->version == 0;
     part->message.rows = part->row;
+    /* A broker that starts over loses its keys too, even if it did not expect to. */
+    bool with_keys =
+        in->with_keys || (part->message.full && ring_broker_enforces_policies(call->session));
     db_rights_each(c->db, is_full ? 0 : in->version, add_to_part, part);
-    for (size_t i = 0; in->with_keys && i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY);
-         i++) {
+    for (size_t i = 0; with_keys && i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY); i++) {
         add_to_part(rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i), part);
     }
     size_t count = part->message.n_rows;

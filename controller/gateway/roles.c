@@ -108,8 +108,8 @@ static enum sigv4_key check(const struct controller *c, struct bytes message,
 }
 
 enum sigv4_key role_signing_key(const struct controller *c, const char *access_key,
-                                const char *date, const char *service, struct bytes token,
-                                uint8_t out[SIGNING_KEY_BYTES],
+                                const char *date, const char *region, const char *service,
+                                struct bytes token, uint8_t out[SIGNING_KEY_BYTES],
                                 char principal[SIGV4_PRINCIPAL_BYTES])
 {
     struct arena arena = {.limit = (size_t)4 * ROLE_TOKEN_TEXT_MAX};
@@ -125,8 +125,7 @@ enum sigv4_key role_signing_key(const struct controller *c, const char *access_k
                        session->name);
     }
     if (found == SIGV4_KEY_FOUND &&
-        signing_key_derive(bytes_of_string(secret), date, watch_settings(c->watch)->region, service,
-                           out) != STATUS_OK) {
+        signing_key_derive(bytes_of_string(secret), date, region, service, out) != STATUS_OK) {
         found = SIGV4_KEY_UNAVAILABLE;
     }
     secret_wipe(secret, sizeof(secret));

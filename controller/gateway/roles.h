@@ -18,8 +18,8 @@ NODISCARD enum status role_verifiers_make(const struct controller *c, struct rol
 /* The signing key of a session for one of the controllers' services, as struct sigv4_rules wants
  * it. */
 enum sigv4_key role_signing_key(const struct controller *c, const char *access_key,
-                                const char *date, const char *service, struct bytes token,
-                                uint8_t out[SIGNING_KEY_BYTES],
+                                const char *date, const char *region, const char *service,
+                                struct bytes token, uint8_t out[SIGNING_KEY_BYTES],
                                 char principal[SIGV4_PRINCIPAL_BYTES]);
 
 /* The operation AssumeRole: into call->answer, unless it sets call->http. And as STS serves it. */

@@ -108,8 +108,8 @@ static enum status make_secret(struct aws_request *r, const struct session_token
     uint8_t key[SIGNING_KEY_BYTES];
     char principal[SIGV4_PRINCIPAL_BYTES];
     enum status status = STATUS_UNAVAILABLE;
-    if (keys_signing_key(r->c, token->owner, token->date, signing_services[SIGNING_KINESIS], key,
-                         principal) == SIGV4_KEY_FOUND) {
+    if (keys_signing_key(r->c, token->owner, token->date, watch_settings(r->c->watch)->region,
+                         signing_services[SIGNING_KINESIS], key, principal) == SIGV4_KEY_FOUND) {
         status = session_secret(key, bytes_of_string(text), out);
     }
     secret_wipe(key, sizeof(key));

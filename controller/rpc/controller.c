@@ -9,6 +9,7 @@
 #include "base/trace.h"
 #include "controller/context/rights.h"
 #include "controller/core/lease/lease.h"
+#include "controller/gateway/key_pairs.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/rights.h"
@@ -406,7 +407,7 @@ bool controller_is_active(const struct controller *c)
 void controller_close(struct controller *c)
 {
     while (c->node->checkpoint != NULL || c->node->hash_job != NULL ||
-           c->node->signing_key_job != NULL || backup_under_way(c)) {
+           c->node->signing_key_job != NULL || key_pairs_are_busy(c) || backup_under_way(c)) {
         (void)uv_run(net_loop_uv(c->options.loop), UV_RUN_ONCE);
     }
     c->engine->closing = true;
@@ -419,6 +420,7 @@ void controller_close(struct controller *c)
     if (c->engine->raft != NULL) {
         raft_node_close(c->engine->raft);
     }
+    key_pairs_release(c);
     backup_release(c);
     pipeline_release(&c->engine->pipeline);
     net_listener_close(c->node->listener);

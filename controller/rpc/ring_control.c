@@ -20,16 +20,21 @@ static void add_key(const Weir__RingKey *key, void *context)
 {
     struct answer *answer = context;
     const Weir__ClusterSettings *settings = watch_settings(answer->c->watch);
-    size_t size = weir__ring_key__get_packed_size(key);
+    Weir__RingKey shorter = *key;
+    shorter.n_grants = 0;
+    size_t size = weir__ring_key__get_packed_size(&shorter);
     uint8_t *packed = malloc(size + 1);
     Weir__RingKey *copy = NULL;
     if (packed != NULL) {
-        (void)weir__ring_key__pack(key, packed);
+        (void)weir__ring_key__pack(&shorter, packed);
         copy = weir__ring_key__unpack(NULL, size, packed);
         free(packed);
     }
     char arn[ARN_BYTES];
-    const struct arn_scope scope = {settings == NULL ? "" : settings->region,
+    const char *region = ring_key_traits(key)->region;
+    const struct arn_scope scope = {region[0] != '\0'  ? region
+                                    : settings == NULL ? ""
+                                                       : settings->region,
                                     settings == NULL ? "" : settings->account_id};
     char *text = strdup(arn_format(scope, ARN_KEY, key->id, arn));
     Weir__RingKey **grown =
@@ -47,6 +52,9 @@ static void add_key(const Weir__RingKey *key, void *context)
         secret_wipe(copy->versions[i]->sealed.data, copy->versions[i]->sealed.len);
         free(copy->versions[i]->sealed.data);
         copy->versions[i]->sealed = (ProtobufCBinaryData){0};
+    }
+    if (copy->traits != NULL) {
+        copy->traits->key_pair.len = 0;
     }
     if (copy->arn != protobuf_c_empty_string) {
         free(copy->arn);

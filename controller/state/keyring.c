@@ -89,11 +89,39 @@ Weir__RingKey *ring_follow_alias(struct db *db, const char *id, const char *name
     return next;
 }
 
+const Weir__KeyTraits *ring_key_traits(const Weir__RingKey *key)
+{
+    static const Weir__KeyTraits none = WEIR__KEY_TRAITS__INIT;
+    return key->traits != NULL ? key->traits : &none;
+}
+
+static bool awaits_import(const Weir__RingKey *key)
+{
+    return ring_key_traits(key)->is_imported && key->n_versions == 0;
+}
+
+enum status ring_key_enabled(const Weir__RingKey *key)
+{
+    return key->state == WEIR__RING_KEY__STATE__ENABLED ? STATUS_OK
+           : key->state == WEIR__RING_KEY__STATE__DISABLED && !awaits_import(key)
+               ? STATUS_KEY_DISABLED
+               : STATUS_KEY_STATE;
+}
+
 enum status ring_key_usable(const Weir__RingKey *key)
 {
-    return key->state == WEIR__RING_KEY__STATE__ENABLED    ? STATUS_OK
-           : key->state == WEIR__RING_KEY__STATE__DISABLED ? STATUS_KEY_DISABLED
-                                                           : STATUS_KEY_STATE;
+    const Weir__KeyTraits *traits = ring_key_traits(key);
+    return traits->signing_spec[0] != '\0' || traits->primary[0] != '\0' ? STATUS_KEY_STATE
+                                                                         : ring_key_enabled(key);
+}
+
+const char *ring_key_obstacle(const Weir__RingKey *key)
+{
+    return key->state == WEIR__RING_KEY__STATE__PENDING_DELETION ? "pending deletion"
+           : awaits_import(key)                                  ? "pending import"
+           : key->state == WEIR__RING_KEY__STATE__DISABLED       ? "disabled"
+           : ring_key_traits(key)->primary[0] != '\0'            ? "a replica in another region"
+                                                                 : "a signing key";
 }
 
 enum status ring_named_key(struct db *db, const char *managed, const char *name,

@@ -29,6 +29,14 @@ Weir__RingKey *ring_find(struct db *db, const char *name);
 Weir__RingKey *ring_follow_alias(struct db *db, const char *id, const char *name);
 void ring_key_free(Weir__RingKey **key); /* for AUTO() */
 
+/* Never NULL. */
+const Weir__KeyTraits *ring_key_traits(const Weir__RingKey *key);
+
+/* OK, KEY_DISABLED or KEY_STATE: whether it is enabled. */
+NODISCARD enum status ring_key_enabled(const Weir__RingKey *key);
+/* Why it is not usable: "disabled", "a signing key". */
+const char *ring_key_obstacle(const Weir__RingKey *key);
+
 /* OK, KEY_DISABLED or KEY_STATE: whether data keys may be wrapped and unwrapped with it. */
 NODISCARD enum status ring_key_usable(const Weir__RingKey *key);
 
@@ -40,7 +48,7 @@ NODISCARD enum status ring_named_key(struct db *db, const char *managed, const c
 /* Whether the cluster made it, for a service's data without another key. */
 bool ring_key_is_builtin(const Weir__RingKey *key);
 
-/* The version that wraps. NULL: a damaged row. */
+/* The version that wraps. NULL: it has no material of its own. */
 const Weir__RingKeyVersion *ring_key_newest(const Weir__RingKey *key);
 
 /* When it gets its next version by itself, Unix milliseconds; UINT64_MAX: not as it is. */

@@ -128,7 +128,9 @@ static void fill_hello(const struct session *session, struct hello_fields *field
     out->protocol_min = PROTOCOL_VERSION_MIN;
     out->protocol_max = PROTOCOL_VERSION;
     out->software = fields->software;
-    out->commands = own->role == RPC_ROLE_CONTROLLER ? FORMAT_COMMAND : 0;
+    /* A broker tells it since version 5: it follows what those commands set. */
+    out->commands =
+        own->role == RPC_ROLE_CONTROLLER || own->role == RPC_ROLE_BROKER ? FORMAT_COMMAND : 0;
 }
 
 void session_opened(struct session *session)

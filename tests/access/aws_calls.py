@@ -6,7 +6,7 @@ from harness import ACCOUNT, policy
 from harness.clients import NO_ADDRESSES
 
 from .entries import TAGGING, UNTAGGING, Aws, service_model
-from .resources import BUCKET, HARMLESS, ITEM, PUMP, SCHEMA, SHARD, TABLE, TRUST, VIEWER, Scene, arn
+from .resources import BUCKET, HARMLESS, ITEM, PUMP, SCHEMA, SHARD, TABLE, TRUST, VIEWER, WRAPPING, Scene, arn
 from .rules import RULES
 
 TAGS = [{"Key": "a", "Value": "b"}]
@@ -262,6 +262,24 @@ def kms():
     yield from undone(aws("kms_ScheduleKeyDeletion"), "kms_CancelKeyDeletion")
     yield from undone(alias := aws("kms_CreateAlias", "key alias"), "kms_DeleteAlias")
     yield aws("kms_UpdateAlias", "other_key alias key", given=alias)
+
+    new, reads = {"is_released": False}, {"is_released": False, "changes": False}
+    signing = {"SigningAlgorithm": "ECDSA_SHA_256"}
+    yield aws("kms_CreateGrant", GranteePrincipal="{user.arn}", Operations=["Decrypt"], **new)
+    yield aws("kms_RetireGrant", KeyId="{key.arn}", GrantId="{grant}", **new)
+    yield aws("kms_RevokeGrant", GrantId="{grant}", **new)
+    yield aws("kms_Encrypt", Plaintext="text", **reads)
+    yield aws("kms_GenerateDataKey", KeySpec="AES_256", **reads)
+    yield aws("kms_Decrypt", CiphertextBlob=lambda s: s.admin.kms.encrypt(KeyId=s.key.arn, Plaintext="text")["CiphertextBlob"], **reads)
+    yield aws("kms_GetPublicKey", "signing_key", **reads)
+    yield aws("kms_Sign", "signing_key", **signing, **reads)
+    yield aws("kms_Verify", "signing_key", **signing, **reads,
+              Signature=lambda s: s.admin.kms.sign(KeyId=s.signing_key.arn, Message="text", **signing)["Signature"])
+    yield aws("kms_GetParametersForImport", "external_key", **WRAPPING, **reads)
+    yield from undone(aws("kms_ImportKeyMaterial", "external_key", ImportToken=lambda s: s.wrapping["ImportToken"], **new,
+                          EncryptedKeyMaterial=Scene.wrap_material, ExpirationModel="KEY_MATERIAL_DOES_NOT_EXPIRE"),
+                      "kms_DeleteImportedKeyMaterial", **new)
+    yield aws("kms_ReplicateKey", "primary_key", "kms_ReplicateKey primary_key; kms_CreateKey", ReplicaRegion="ap-south-1", **new)
 
 
 def all_calls():

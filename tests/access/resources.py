@@ -3,6 +3,7 @@ import contextlib
 import functools
 import json
 import pathlib
+import subprocess
 import tempfile
 import types
 
@@ -21,6 +22,7 @@ TABLE = {"KeySchema": [{"AttributeName": "leaseKey", "KeyType": "HASH"}], "Billi
          "AttributeDefinitions": [{"AttributeName": "leaseKey", "AttributeType": "S"}]}
 ITEM = {"leaseKey": {"S": SHARD}}
 BUCKET = "arn:aws:s3:::raw"
+WRAPPING = {"WrappingAlgorithm": "RSAES_OAEP_SHA_1", "WrappingKeySpec": "RSA_2048"}
 KINDS = {}  # the name of a resource in calls: its enum arn_kind
 
 
@@ -484,11 +486,22 @@ class Scene(contextlib.ExitStack):
         name = unique("vpce-")
         return Resource(name=name, arn=arn("iam", f"vpc-endpoint/{name}"), state=lambda: self.site.stored("rights"))
 
-    def create_key(self):
+    def create_key(self, **traits):
         key = self.named("kms", "", lambda _: self.site.stored("ring_keys"))
-        key.arn = self.admin.kms.create_key(Tags=tag_list(key, "Tag"))["KeyMetadata"]["Arn"]
+        key.arn = self.admin.kms.create_key(Tags=tag_list(key, "Tag"), **traits)["KeyMetadata"]["Arn"]
         return key
+
+    def wrap_material(self):
+        public = pathlib.Path(self.file(""))
+        public.write_bytes(self.wrapping["PublicKey"])
+        return subprocess.check_output(["openssl", "pkeyutl", "-encrypt", "-pubin", "-keyform", "DER", "-inkey", public,
+                                        "-pkeyopt", "rsa_padding_mode:oaep"], input=bytes(32))
 
     key = resource("KMS", create_key)
     other_key = resource("KMS", create_key)
+    signing_key = resource("KMS", lambda self: self.create_key(KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY"))
+    primary_key = resource("KMS", lambda self: self.create_key(MultiRegion=True))
+    external_key = resource("KMS", lambda self: self.create_key(Origin="EXTERNAL"))
+    wrapping = value(lambda self: self.admin.kms.get_parameters_for_import(KeyId=self.external_key.arn, **WRAPPING))
+    grant = value(lambda self: self.admin.kms.create_grant(KeyId=self.key.arn, GranteePrincipal=self.user.arn, Operations=["Decrypt"])["GrantId"])
     alias = resource("KMS", lambda self: self.named("kms", "alias/", lambda _: self.site.stored("ring_keys")))

@@ -76,7 +76,7 @@ def test_what_is_refused(cluster):
             (kms.create_key, {"KeySpec": "RSA_2048"}, "UnsupportedOperationException"),
             (kms.create_key, {"Policy": "{}"}, "MalformedPolicyDocumentException"),
             (kms.create_key, {"Description": "x" * 2000}, "ValidationException"),
-            (kms.encrypt, {"KeyId": key, "Plaintext": b"x"}, "UnsupportedOperationException"),
+            (kms.generate_mac, {"KeyId": key, "Message": b"x", "MacAlgorithm": "HMAC_SHA_256"}, "UnsupportedOperationException"),
             (kms.describe_key, {"KeyId": "alias/nobody"}, "NotFoundException"),
             (kms.create_alias, {"AliasName": "alias/aws/mine", "TargetKeyId": key}, "ValidationException"),
             (kms.schedule_key_deletion, {"KeyId": key, "PendingWindowInDays": 6}, "ValidationException"),

@@ -8,6 +8,7 @@ import json
 import pathlib
 import ssl
 import sys
+import time
 import urllib.parse
 
 from cluster import expect, patient, wait_until
@@ -182,6 +183,15 @@ def test_a_replay(cluster):
     t.publish(Message="before")
     q = t.add(Queue(cluster), ReplayPolicy='{"PointType": "Timestamp", "StartingPoint": "2020-01-01T00:00:00Z"}')
     same(bodies(take(q, 1)), ["before"])
+    wait_until(lambda: t.sns.get_subscription_attributes(SubscriptionArn=q.subscription)["Attributes"]["ReplayStatus"] == "Completed", 30,
+               "the replay does not complete")
+
+
+def test_a_replay_from_now_by_a_clock_that_is_ahead(cluster):
+    t, now = Topic(cluster), time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 120))
+    q = t.add(Queue(cluster), ReplayPolicy=json.dumps({"PointType": "Timestamp", "StartingPoint": now}))
+    t.publish(Message="after")
+    same(bodies(take(q, 1)), ["after"])
     wait_until(lambda: t.sns.get_subscription_attributes(SubscriptionArn=q.subscription)["Attributes"]["ReplayStatus"] == "Completed", 30,
                "the replay does not complete")
 

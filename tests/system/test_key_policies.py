@@ -3,6 +3,7 @@ import json
 
 import pytest
 from harness import ACCOUNT, error_of, policy, unique, wait_for
+from old_programs import commit_of, programs_of
 
 SERVICES = policy(["sqs:*", "sns:*", "kinesis:*"])
 KEY_DENIED = "KMS.AccessDeniedException"
@@ -82,3 +83,24 @@ def test_builtin_keys(own_admin):
         assert kms.list_grants(KeyId=key["Arn"])["Grants"] == []
         assert kms.list_key_policies(KeyId=key["Arn"])["PolicyNames"] == ["default"]
         assert error_of(kms.put_key_policy, KeyId=key["Arn"], Policy=document(statement(ACCOUNT))) == "AccessDeniedException"
+
+
+@pytest.mark.skipif(not commit_of("bc0af23f")[0], reason="it needs that release")
+def test_no_broker_ignores_a_policy(own_admin, own_cluster, bin_dir):
+    def restart(programs):
+        own_cluster.local("restart", "broker-3", "--bin", programs)
+
+    def wait_for_gate(code):
+        wait_for(code, 60, lambda: error_of(own_admin.kms.revoke_grant, KeyId=key, GrantId="none") == code)
+
+    key = own_admin.kms.create_key()["KeyMetadata"]["Arn"]
+    restart(programs_of("bc0af23f"))
+    wait_for_gate("UnsupportedOperationException")
+    assert error_of(own_admin.kms.create_key, Policy=document(statement(ACCOUNT))) == "UnsupportedOperationException"
+    restart(bin_dir)
+    wait_for_gate("NotFoundException")
+    own_admin.kms.create_key(Policy=document(statement(ACCOUNT)))
+    own_cluster.local("term", "broker-3")
+    older = own_cluster.run(f"{programs_of('bc0af23f')}/weir-broker", "--config", f"{own_cluster.dir}/broker-3/config", check=False,
+                            env={"LC_ALL": "C"})
+    assert older.returncode != 0 and "key policies or grants" in older.stderr

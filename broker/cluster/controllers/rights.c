@@ -86,8 +86,8 @@ void rights_fetch_look(struct rights_fetch *fetch, struct session *session)
     }
     Weir__GetRights message = WEIR__GET_RIGHTS__INIT;
     message.version = known;
-    message.with_keys = true;
     fetch->keys_asked = key_rows_version(route_settings(fetch->route));
+    message.with_keys = fetch->keys_asked != fetch->keys_known;
     if (session_call(session, RPC_GET_RIGHTS, (struct session_payload){.body = &message.base},
                      TIMEOUT_MS, &fetch->request, done) == STATUS_OK) {
         fetch->asking = true;

@@ -23,6 +23,12 @@ void cluster_view_release(struct cluster_view *view)
     route_free(view->route);
 }
 
+/* A reply ends with all keys, or has none. The key ring never becomes empty. */
+static bool has_keys(const Weir__RightsRows *last)
+{
+    return last->n_rows > 0 && last->rows[last->n_rows - 1]->kind == WEIR__RIGHTS_ROW__KIND__KEY;
+}
+
 /* What fails in the middle leaves nothing, and nobody may do anything until it is here. */
 static enum status apply_rights(struct rights *rights, Weir__RightsRows *const *parts, size_t count)
 {
@@ -30,7 +36,9 @@ static enum status apply_rights(struct rights *rights, Weir__RightsRows *const *
     if (count > 0 && parts[0]->full) {
         rights_clear(rights);
     }
-    rights_clear_keys(rights);
+    if (count == 0 || has_keys(parts[count - 1])) {
+        rights_clear_keys(rights);
+    }
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < parts[i]->n_rows && status == STATUS_OK; k++) {
             status = rights_take(rights, parts[i]->rows[k]);

@@ -1,7 +1,6 @@
 /* Which operation a request is, whether its caller may ask for it, and the command that it becomes. */
-#include "base/check.h"
 #include "base/cleanup.h"
-#include "controller/gateway/kms/answers.h"
+#include "controller/gateway/kms/private.h"
 #include "lib/access/access.h"
 #include "lib/access/lockout.h"
 #include "lib/aws/api_error.h"
@@ -12,13 +11,6 @@ enum { ROTATION_DAYS = 365 };
 _Static_assert((int)RING_ALIASES_MAX <= (int)RIGHTS_KEY_ALIASES_MAX, "policies see all aliases");
 
 #define ACTION(NAME) WEIR__RING_CONTROL__ACTION__##NAME
-
-static bool refuse(struct kms_call *call, const char *code, struct bytes text)
-{
-    call->code = code;
-    call->text = text.data == NULL ? "" : (const char *)text.data;
-    return false;
-}
 
 const char *kms_code_of(enum status status)
 {
@@ -33,11 +25,13 @@ const char *kms_code_of(enum status status)
         return "DisabledException";
     case STATUS_KEY_STATE:
         return "KMSInvalidStateException";
+    case STATUS_STALE:
+        return "IncorrectKeyMaterialException";
     case STATUS_UNSUPPORTED:
-        return "UnsupportedOperationException";
+        return KMS_UNSUPPORTED;
     case STATUS_INVALID:
     case STATUS_VALIDATION:
-        return "ValidationException";
+        return KMS_INVALID;
     default:
         return NULL;
     }
@@ -45,22 +39,11 @@ const char *kms_code_of(enum status status)
 
 /* ---- members ---- */
 
-/* NULL: refused. */
-static char *required(struct kms_call *call, const struct value *of, const char *name)
-{
-    const char *text = value_text(call->arena, of, name);
-    if (text == NULL) {
-        (void)refuse(call, "ValidationException",
-                     arena_format(call->arena, "%s is missing, or is not a text.", name));
-    }
-    return (char *)(uintptr_t)text;
-}
-
 /* The items of a list that need not be there; room for a pointer to each. NULL: refused. */
 static void *room_for(struct kms_call *call, const struct value *list)
 {
     if (list != NULL && list->kind != VALUE_LIST) {
-        (void)refuse(call, "ValidationException", bytes_of_string("Tags come as a list."));
+        (void)kms_refuse(call, KMS_INVALID, "Tags come as a list.");
         return NULL;
     }
     return arena_take(call->arena, (value_count(list) + (size_t)1) * sizeof(void *));
@@ -71,8 +54,7 @@ static bool take_days(struct kms_call *call, const struct value *input, const ch
 {
     int64_t days = value_has(input, name) ? value_int(input, name, 0) : *in_out;
     if (days < range[0] || days > range[1]) {
-        return refuse(call, "ValidationException",
-                      arena_format(call->arena, "%s is %u to %u.", name, range[0], range[1]));
+        return kms_refuse(call, KMS_INVALID, "%s is %u to %u.", name, range[0], range[1]);
     }
     *in_out = (uint32_t)days;
     return true;
@@ -93,8 +75,8 @@ static bool tag(struct kms_call *call, const struct value *input, Weir__CmdRing_
             return false;
         }
         weir__tag__init(one);
-        if ((one->key = required(call, item, "TagKey")) == NULL ||
-            (one->value = required(call, item, "TagValue")) == NULL) {
+        if ((one->key = kms_required(call, item, "TagKey")) == NULL ||
+            (one->value = kms_required(call, item, "TagValue")) == NULL) {
             return false;
         }
         one->colon = strchr(one->key, ':') != NULL || strchr(one->value, ':') != NULL;
@@ -130,43 +112,26 @@ static bool describe(struct kms_call *call, const struct value *input,
                      Weir__CmdRing__Change *change)
 {
     change->sets_description = true;
-    return (call->command.description = required(call, input, "Description")) != NULL;
+    return (call->command.description = kms_required(call, input, "Description")) != NULL;
 }
 
 static bool put_policy(struct kms_call *call, const struct value *input,
                        Weir__CmdRing__Change *change)
 {
     change->sets_policy = true;
-    return (change->policy = required(call, input, "Policy")) != NULL;
+    return (change->policy = kms_required(call, input, "Policy")) != NULL;
+}
+
+static bool new_key(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
+{
+    return (!value_has(input, "Description") || describe(call, input, change)) &&
+           (!value_has(input, "Policy") || put_policy(call, input, change)) &&
+           tag(call, input, change);
 }
 
 static bool create(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
 {
-    /* The only value that each may have; NULL: none. */
-    static const char *const fixed[][2] = {{"KeyUsage", "ENCRYPT_DECRYPT"},
-                                           {"KeySpec", "SYMMETRIC_DEFAULT"},
-                                           {"CustomerMasterKeySpec", "SYMMETRIC_DEFAULT"},
-                                           {"Origin", "AWS_KMS"},
-                                           {"CustomKeyStoreId", NULL},
-                                           {"XksKeyId", NULL}};
-    const char *other = value_bool(input, "MultiRegion", false) ? "MultiRegion" : NULL;
-    for (size_t i = 0; i < sizeof(fixed) / sizeof(*fixed); i++) {
-        if (value_has(input, fixed[i][0]) &&
-            (fixed[i][1] == NULL || !value_is(input, fixed[i][0], fixed[i][1]))) {
-            other = fixed[i][0];
-        }
-    }
-    if (other != NULL) {
-        return refuse(
-            call, "UnsupportedOperationException",
-            arena_format(
-                call->arena,
-                "Leave out %s: keys of this cluster are symmetric and made by it, in one region.",
-                other));
-    }
-    return (!value_has(input, "Description") || describe(call, input, change)) &&
-           (!value_has(input, "Policy") || put_policy(call, input, change)) &&
-           tag(call, input, change);
+    return kms_fill_traits(call, input, change) && new_key(call, input, change);
 }
 
 static bool schedule(struct kms_call *call, const struct value *input,
@@ -200,7 +165,7 @@ static bool rotate_off(struct kms_call *call, const struct value *input,
 static bool alias(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change)
 {
     (void)change;
-    return (call->command.alias = required(call, input, "AliasName")) != NULL;
+    return (call->command.alias = kms_required(call, input, "AliasName")) != NULL;
 }
 
 static bool new_alias(struct kms_call *call, const struct value *input,
@@ -219,9 +184,10 @@ static const struct operation {
     enum access_rule rule;
     const char *key;     /* the member that names its key; NULL: it is about none */
     const char *members; /* its others, with spaces between; any further one is rejected */
-    kms_read_fn *read;   /* NULL: it is a command */
+    kms_key_fn *read;    /* NULL: it is a command */
     Weir__RingControl__Action action;
-    bool (*fill)(struct kms_call *call, const struct value *input, Weir__CmdRing__Change *change);
+    kms_fill_fn *fill;
+    kms_key_fn *complete; /* of a command */
 } operations[] = {
     {NAMED(DescribeKey), "KeyId", "GrantTokens", .read = kms_describe_key},
     {NAMED(GetKeyPolicy), "KeyId", "PolicyName", .read = kms_get_policy},
@@ -237,7 +203,7 @@ static const struct operation {
     {NAMED(CreateKey), NULL,
      "Policy Description KeyUsage CustomerMasterKeySpec KeySpec Origin CustomKeyStoreId "
      "BypassPolicyLockoutSafetyCheck Tags MultiRegion XksKeyId",
-     .action = ACTION(CREATE), .fill = create},
+     .action = ACTION(CREATE), .fill = create, .complete = kms_create_material},
     {NAMED(DeleteAlias), "AliasName", "", .action = ACTION(UNALIAS), .fill = alias},
     {NAMED(DisableKey), "KeyId", "", .action = ACTION(DISABLE)},
     {NAMED(DisableKeyRotation), "KeyId", "", .fill = rotate_off},
@@ -252,6 +218,33 @@ static const struct operation {
     {NAMED(UntagResource), "KeyId", "TagKeys", .fill = untag},
     {NAMED(UpdateAlias), "TargetKeyId", "AliasName", .action = ACTION(ALIAS), .fill = alias},
     {NAMED(UpdateKeyDescription), "KeyId", "Description", .fill = describe},
+
+    {NAMED(CreateGrant), "KeyId",
+     "GranteePrincipal RetiringPrincipal Operations Constraints GrantTokens Name",
+     .fill = kms_fill_grant, .complete = kms_check_grant},
+    {NAMED(RetireGrant), "KeyId", "GrantId GrantToken", .fill = kms_fill_revocation},
+    {NAMED(RevokeGrant), "KeyId", "GrantId", .fill = kms_fill_revocation},
+
+    {NAMED(GetParametersForImport), "KeyId", "WrappingAlgorithm WrappingKeySpec",
+     .read = kms_get_import_parameters},
+    {NAMED(ImportKeyMaterial), "KeyId", "ImportToken EncryptedKeyMaterial ValidTo ExpirationModel",
+     .fill = kms_fill_import, .complete = kms_import},
+    {NAMED(DeleteImportedKeyMaterial), "KeyId", "", .fill = kms_fill_material_deletion},
+    {NAMED(ReplicateKey), "KeyId",
+     "ReplicaRegion Policy BypassPolicyLockoutSafetyCheck Description Tags",
+     .action = ACTION(CREATE), .fill = new_key, .complete = kms_replicate},
+
+    {NAMED(Encrypt), "KeyId", "Plaintext EncryptionContext EncryptionAlgorithm GrantTokens",
+     .read = kms_encrypt, .fill = kms_fill_encryption},
+    {NAMED(Decrypt), "KeyId", "CiphertextBlob EncryptionContext EncryptionAlgorithm GrantTokens",
+     .read = kms_decrypt, .fill = kms_fill_decryption},
+    {NAMED(GenerateDataKey), "KeyId", "KeySpec NumberOfBytes EncryptionContext GrantTokens",
+     .read = kms_generate_data_key, .fill = kms_fill_encryption},
+    {NAMED(GetPublicKey), "KeyId", "GrantTokens", .read = kms_get_public_key},
+    {NAMED(Sign), "KeyId", "Message MessageType SigningAlgorithm GrantTokens", .read = kms_sign,
+     .fill = kms_fill_signing},
+    {NAMED(Verify), "KeyId", "Message MessageType Signature SigningAlgorithm GrantTokens",
+     .read = kms_verify, .fill = kms_fill_signing},
 };
 
 /* A member that the operation does not follow might have changed the result. */
@@ -268,38 +261,35 @@ static bool check_members(struct kms_call *call, const struct operation *op,
         }
         if (item->kind != VALUE_NULL &&
             memmem(known.data, known.size, word.data, word.size) == NULL) {
-            return refuse(call, "ValidationException",
-                          arena_format(call->arena, "This cluster does not support %.*s in %s.",
-                                       PRINT_BYTES(item->name), op->name));
+            return kms_refuse(call, KMS_INVALID, "This cluster does not support %.*s in %s.",
+                              PRINT_BYTES(item->name), op->name);
         }
     }
     return true;
-}
-
-static void add_fact(struct kms_call *call, enum iam_key key, struct bytes value)
-{
-    CHECK(call->by.fact_count < KMS_FACTS_MAX);
-    call->values[call->by.fact_count] = value;
-    call->facts[call->by.fact_count] =
-        (struct iam_fact){.key = key, .values = &call->values[call->by.fact_count], .count = 1};
-    call->by.fact_count++;
 }
 
 /* The condition keys that follow from the request. `name` is how it names its key; NULL: it has none. */
 static void add_facts(struct kms_call *call, const struct operation *op, const struct value *input,
                       const char *name)
 {
+    static const enum iam_key members[] = {
+        IAM_KMS_GRANTEE,           IAM_KMS_RETIRING,           IAM_KMS_REPLICA_REGION,
+        IAM_KMS_SIGNING_ALGORITHM, IAM_KMS_WRAPPING_ALGORITHM, IAM_KMS_WRAPPING_SPEC};
+    for (size_t i = 0; i < sizeof(members) / sizeof(*members); i++) {
+        kms_add_fact(call, members[i],
+                     value_bytes(input, iam_key_name(members[i]) + strlen("kms:")));
+    }
     const char *alias_name = name == NULL ? NULL : strstr(name, "alias/");
     if (alias_name != NULL) {
-        add_fact(call, IAM_KMS_REQUEST_ALIAS, bytes_of_string(alias_name));
+        kms_add_fact(call, IAM_KMS_REQUEST_ALIAS, bytes_of_string(alias_name));
     }
     if (op->fill == schedule) {
-        add_fact(call, IAM_KMS_PENDING_DAYS, arena_format(call->arena, "%u", call->days));
+        kms_add_fact(call, IAM_KMS_PENDING_DAYS, arena_format(call->arena, "%u", call->days));
     } else if (op->fill == rotate_on) {
-        add_fact(call, IAM_KMS_ROTATION_DAYS,
-                 arena_format(call->arena, "%u", call->command.change->rotation_days));
+        kms_add_fact(call, IAM_KMS_ROTATION_DAYS,
+                     arena_format(call->arena, "%u", call->command.change->rotation_days));
     } else if (value_bool(input, "BypassPolicyLockoutSafetyCheck", false)) {
-        add_fact(call, IAM_KMS_BYPASS_LOCKOUT, bytes_of_string("true"));
+        kms_add_fact(call, IAM_KMS_BYPASS_LOCKOUT, bytes_of_string("true"));
     }
 }
 
@@ -315,20 +305,43 @@ static bool is_allowed(struct kms_call *call, enum access_rule rule, const char 
     if (access_decide(&caller, rule, ACCESS_OWN, &own, text) == ACCESS_ALLOWED) {
         return true;
     }
-    return refuse(call, "AccessDeniedException", arena_copy(call->arena, bytes_of_string(text)));
+    return kms_refuse(call, "AccessDeniedException", "%s", text);
 }
 
 static bool refuse_unknown(struct kms_call *call, const char *name)
 {
-    return refuse(call, "NotFoundException",
-                  arena_format(call->arena, "The key ring has no %.300s.", name));
+    return kms_refuse(call, "NotFoundException", "The key ring has no %.300s.", name);
+}
+
+/* As ring_find(), in the region of the request. There the id of a primary key means its replica. */
+static Weir__RingKey *find_key(struct kms_call *call, const char *name)
+{
+    const char *prefix = kms_arn(call, strstr(name, ":key/") != NULL ? "key/" : "", "");
+    bool is_here = strncmp(name, prefix, strlen(prefix)) == 0;
+    if (!is_here && call->is_other_region && strchr(name, ':') != NULL) {
+        return NULL;
+    }
+    name += is_here ? strlen(prefix) : 0;
+    Weir__RingKey *key = ring_find(call->db, name);
+    for (size_t i = 0; key != NULL && strcmp(name, key->id) == 0 && i < key->n_replicas; i++) {
+        if (strcmp(key->replicas[i]->region, call->by.region) == 0) {
+            Weir__RingKey *replica = db_ring_get(call->db, key->replicas[i]->id);
+            ring_key_free(&key);
+            return replica;
+        }
+    }
+    if (key != NULL && !kms_is_in_region(call, key)) {
+        ring_key_free(&key);
+        return NULL;
+    }
+    return key;
 }
 
 /* The key that `name` means, if the caller may do this to it. *out is the caller's to free. */
 static bool take_key(struct kms_call *call, enum access_rule rule, const char *name,
                      Weir__RingKey **out)
 {
-    *out = ring_find(call->db, name);
+    *out = find_key(call, name);
     const char *arn = *out != NULL                    ? kms_arn(call, "key/", (*out)->id)
                       : strncmp(name, "arn:", 4) == 0 ? name
                                                       : kms_arn(call, "key/", name);
@@ -355,36 +368,50 @@ static bool check_policy(struct kms_call *call, const struct value *input, const
     struct iam_policy *policy = NULL;
     struct error error;
     if (value_has(input, "PolicyName") && !value_is(input, "PolicyName", "default")) {
-        return refuse(call, "NotFoundException",
-                      bytes_of_string("A key has only the policy named default."));
+        return kms_refuse(call, "NotFoundException", "A key has only the policy named default.");
     }
     if (!change->sets_policy) {
         return true;
     }
     if (key != NULL && ring_key_is_builtin(key)) {
-        return refuse(call, "AccessDeniedException",
-                      bytes_of_string("The policy of a built-in key cannot be changed."));
+        return kms_refuse(call, "AccessDeniedException",
+                          "The policy of a built-in key cannot be changed.");
     }
     if (rights_compile(call->rights, change->policy, IAM_RESOURCE, &policy, &error) != STATUS_OK) {
-        return refuse(call, malformed, arena_copy(call->arena, bytes_of_string(error.text)));
+        return kms_refuse(call, malformed, "%s", error.text);
     }
-    bool is_safe = value_bool(input, "BypassPolicyLockoutSafetyCheck", false) ||
-                   !access_locks_out(call->rights, call->by,
-                                     kms_arn(call, "key/", key == NULL ? "new" : key->id), policy);
+    bool is_safe =
+        value_bool(input, "BypassPolicyLockoutSafetyCheck", false) ||
+        !access_locks_out(
+            call->rights, call->by,
+            kms_arn(call, "key/",
+                    key == NULL || call->command.action == ACTION(CREATE) ? "new" : key->id),
+            policy);
     iam_policy_free(policy);
-    return is_safe ||
-           refuse(call, malformed,
-                  bytes_of_string("With this policy you could not change it again. Allow "
-                                  "kms:PutKeyPolicy to yourself or to the account, or set "
-                                  "BypassPolicyLockoutSafetyCheck."));
+    return is_safe || kms_refuse(call, malformed,
+                                 "With this policy you could not change it again. Allow "
+                                 "kms:PutKeyPolicy to yourself or to the account, or set "
+                                 "BypassPolicyLockoutSafetyCheck.");
+}
+
+static void complete(struct kms_call *call, const struct operation *op, const struct value *input,
+                     const Weir__RingKey *key)
+{
+    if (key != NULL) {
+        call->command.key = kms_copy(call, bytes_of_string(key->id));
+    }
+    if (op->complete != NULL) {
+        op->complete(call, input, key);
+    }
+    call->has_command = call->code == NULL && (op->rule != ACCESS_kms_ReplicateKey ||
+                                               is_allowed(call, ACCESS_kms_CreateKey, "*"));
 }
 
 static void operate(struct kms_call *call, const struct operation *op, const struct value *input)
 {
     AUTO(ring_key_free) Weir__RingKey *key = NULL;
     Weir__CmdRing__Change *change = arena_take(call->arena, sizeof(*change));
-    const char *name = op->key == NULL ? NULL : required(call, input, op->key);
-    if (change == NULL || (op->key != NULL && name == NULL)) {
+    if (change == NULL) {
         return;
     }
     weir__cmd_ring__init(&call->command);
@@ -394,19 +421,22 @@ static void operate(struct kms_call *call, const struct operation *op, const str
     if (!check_members(call, op, input) || (op->fill != NULL && !op->fill(call, input, change))) {
         return;
     }
+    const char *name = call->implied_key;
+    if (op->key != NULL && (name == NULL || value_has(input, op->key)) &&
+        (name = kms_required(call, input, op->key)) == NULL) {
+        return;
+    }
     add_facts(call, op, input, name);
     if (!(name == NULL ? is_allowed(call, op->rule, "*") : take_key(call, op->rule, name, &key)) ||
         !may_do_the_rest(call, op) || !check_policy(call, input, key)) {
         return;
     }
     if (op->read == NULL) {
-        struct bytes id = arena_copy(call->arena, bytes_of_string(key == NULL ? "" : key->id));
-        call->command.key = (char *)(uintptr_t)id.data;
-        call->has_command = true;
+        complete(call, op, input, key);
         return;
     }
     name = key == NULL ? value_text(call->arena, input, "KeyId") : NULL; /* of ListAliases */
-    if (name != NULL && (key = ring_find(call->db, name)) == NULL) {
+    if (name != NULL && (key = find_key(call, name)) == NULL) {
         (void)refuse_unknown(call, name);
         return;
     }
@@ -420,8 +450,7 @@ void kms_operate(struct kms_call *call, struct bytes body)
     const struct value *input = NULL;
     if (tree_read(call->arena, body.size == 0 ? bytes_of_string("{}") : body, &input) !=
         STATUS_OK) {
-        (void)refuse(call, "SerializationException",
-                     bytes_of_string("The body is no JSON object."));
+        (void)kms_refuse(call, "SerializationException", "The body is no JSON object.");
         return;
     }
     for (size_t i = 0; i < sizeof(operations) / sizeof(*operations); i++) {
@@ -430,9 +459,6 @@ void kms_operate(struct kms_call *call, struct bytes body)
             return;
         }
     }
-    (void)refuse(
-        call, "UnsupportedOperationException",
-        bytes_of_string("This cluster manages the keys of its streams, with their aliases, "
-                        "policies, tags and rotation. It encrypts nothing else, and has no grants, "
-                        "replicas or imported keys."));
+    (void)kms_refuse(call, KMS_UNSUPPORTED, "This cluster does not support %.*s.",
+                     PRINT_BYTES(call->operation));
 }

@@ -55,8 +55,7 @@ static bool key_is_good(struct control *c, const Weir__RingKey *key)
     }
     enum status status = ring_key_usable(key);
     if (status != STATUS_OK) {
-        command_refuse(c->result, status, "Key %.100s is %s.", name,
-                       status == STATUS_KEY_DISABLED ? "disabled" : "pending deletion");
+        command_refuse(c->result, status, "Key %.100s is %s.", name, ring_key_obstacle(key));
     }
     return status == STATUS_OK;
 }

@@ -218,7 +218,6 @@ static bool take_start(struct queue_change *c, Weir__QueueRow *row)
     row->start_ms = in->start == WEIR__QUEUE_ROW__START__AT_TIMESTAMP ? in->start_ms
                     : in->start == WEIR__QUEUE_ROW__START__LATEST     ? c->now_ms
                                                                       : 0;
-    enum { CLIENT_CLOCK_MS = 5 * 60 * 1000 }; /* a client's "now" may be so far ahead */
     if (row->start_ms > c->now_ms + COMMAND_QUEUE_CLOCK_MS &&
         row->start_ms <= c->now_ms + CLIENT_CLOCK_MS &&
         command_has_reached(c->db, COMMAND_VERSION_5)) {

@@ -15,6 +15,8 @@
 
 enum { QUEUE_KEEP_S = 3600 }; /* the default */
 
+enum { CLIENT_CLOCK_MS = 5 * 60 * 1000 }; /* a client's "now" may be so far ahead */
+
 struct queue_change {
     struct db *db;
     const Weir__CmdQueue *command;

@@ -6,6 +6,8 @@
 #include "controller/state/command/internal.h"
 #include "controller/state/keyring.h"
 
+enum { GRANTS_BYTES_MAX = 64 * 1024 }; /* of one key */
+
 static void count_key(const Weir__RingKey *key, void *context)
 {
     (void)key;
@@ -14,9 +16,11 @@ static void count_key(const Weir__RingKey *key, void *context)
 
 /* ---- answers ---- */
 
-/* What is kept for a repeated request: without what is sealed. */
-static void answer_key(struct db_result *result, const Weir__RingKey *key)
+/* What is kept for a repeated request: without what is sealed, and with no other grant than
+ * `grant`, which may be NULL. */
+static void answer_key(struct db_result *result, const Weir__RingKey *key, Weir__KeyGrant *grant)
 {
+    Weir__KeyTraits traits = *ring_key_traits(key);
     Weir__RingKey copy = *key;
     Weir__RingKeys answer;
     Weir__RingKey *keys[] = {&copy};
@@ -34,6 +38,10 @@ static void answer_key(struct db_result *result, const Weir__RingKey *key)
         versions[i] = &version[i];
     }
     copy.versions = versions;
+    traits.key_pair.len = 0;
+    copy.traits = key->traits != NULL ? &traits : NULL;
+    copy.grants = &grant;
+    copy.n_grants = grant != NULL;
     weir__ring_keys__init(&answer);
     answer.keys = keys;
     answer.n_keys = 1;
@@ -41,7 +49,8 @@ static void answer_key(struct db_result *result, const Weir__RingKey *key)
 }
 
 /* Stores it; brokers look at their keys again when they see another version of the ring. */
-static void store_key(struct db *db, const Weir__RingKey *key, struct db_result *result)
+static void store_with_grant(struct db *db, const Weir__RingKey *key, Weir__KeyGrant *grant,
+                             struct db_result *result)
 {
     AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
     if (settings == NULL) {
@@ -51,7 +60,12 @@ static void store_key(struct db *db, const Weir__RingKey *key, struct db_result 
     settings->ring_version++;
     db_settings_put(db, settings);
     db_ring_put(db, key);
-    answer_key(result, key);
+    answer_key(result, key, grant);
+}
+
+static void store_key(struct db *db, const Weir__RingKey *key, struct db_result *result)
+{
+    store_with_grant(db, key, NULL, result);
 }
 
 /* ---- rules ---- */
@@ -75,7 +89,7 @@ static bool alias_is_good(const char *alias, bool ours, struct db_result *result
 static bool id_is_good(const char *id)
 {
     return strlen(id) == DB_RING_ID_BYTES - 1 &&
-           strspn(id, "0123456789abcdef-") == DB_RING_ID_BYTES - 1;
+           strspn(id, "0123456789abcdef-mrk") == DB_RING_ID_BYTES - 1;
 }
 
 NODISCARD static bool add_version(Weir__RingKey *key, const ProtobufCBinaryData *sealed,
@@ -135,15 +149,54 @@ static bool sealed_is_good(const ProtobufCBinaryData *sealed, struct db_result *
     return false;
 }
 
-/* It counts as a change of rights, which brokers confirm. False: out of memory. */
-static bool set_policy(struct db *db, Weir__RingKey *key, const char *policy)
+/* NULL: out of memory. */
+static void *copy_message(const ProtobufCMessage *message)
 {
-    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
-    if (settings == NULL || !text_set(&key->policy, policy)) {
+    AUTO(free_pointer) uint8_t *packed = malloc(protobuf_c_message_get_packed_size(message) + 1);
+    return packed == NULL
+               ? NULL
+               : protobuf_c_message_unpack(message->descriptor, NULL,
+                                           protobuf_c_message_pack(message, packed), packed);
+}
+
+NODISCARD static bool insert_copy(void *list, size_t *count, size_t at,
+                                  const ProtobufCMessage *message)
+{
+    ProtobufCMessage *copy = copy_message(message);
+    if (copy == NULL || !list_insert(list, count, at, copy)) {
+        protobuf_c_message_free_unpacked(copy, NULL);
         return false;
     }
-    settings->rights_version += settings->rights_version != 0;
-    db_settings_put(db, settings);
+    return true;
+}
+
+/* Policies and grants count as rights, whose changes brokers confirm. False: out of memory. */
+static bool raise_rights_version(struct db *db)
+{
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    if (settings != NULL) {
+        settings->rights_version += settings->rights_version != 0;
+        db_settings_put(db, settings);
+    }
+    return settings != NULL;
+}
+
+static bool may_rotate(const Weir__RingKey *key, struct db_result *result)
+{
+    const Weir__KeyTraits *traits = ring_key_traits(key);
+    if (traits->is_imported || traits->signing_spec[0] != '\0' || traits->primary[0] != '\0') {
+        command_refuse(result, STATUS_UNSUPPORTED,
+                       "imported keys, signing keys and replicas cannot be rotated");
+        return false;
+    }
+    return true;
+}
+
+static bool set_policy(struct db *db, Weir__RingKey *key, const char *policy)
+{
+    if (!text_set(&key->policy, policy) || !raise_rights_version(db)) {
+        return false;
+    }
     db_event(db, DB_TOPIC_RIGHTS, "", "the policy of key %s was %s", key->id,
              policy[0] == '\0' ? "reset" : "set");
     return true;
@@ -169,20 +222,145 @@ static bool take_change(struct db *db, const Weir__CmdRing *in, Weir__RingKey *k
     } else if ((change->sets_description && !text_set(&key->description, in->description)) ||
                (change->sets_policy && !set_policy(db, key, change->policy))) {
         result->status = STATUS_NO_MEMORY;
-    } else if (change->sets_rotation && change->rotation_days != key->rotation_days) {
+    } else if (change->sets_rotation && change->rotation_days != key->rotation_days &&
+               may_rotate(key, result)) {
         key->rotation_days = change->rotation_days;
         key->rotation_ms = db_meta(db)->time_ms;
     }
     return result->status == STATUS_OK;
 }
 
+/* ---- grants ---- */
+
+static void change_grants(struct db *db, const Weir__CmdRing__Change *change, Weir__RingKey *key,
+                          struct db_result *result)
+{
+    Weir__KeyGrant *grant = change->grant;
+    const char *id = grant != NULL ? grant->id : change->revoked_grant;
+    size_t at = 0, bytes = 0;
+    for (size_t i = 0; i < key->n_grants; i++) {
+        at += strcmp(key->grants[i]->id, id) < 0;
+        bytes += weir__key_grant__get_packed_size(key->grants[i]);
+    }
+    bool exists = at < key->n_grants && strcmp(key->grants[at]->id, id) == 0;
+    if (grant == NULL && !exists) {
+        command_refuse(result, STATUS_KEY_NOT_FOUND, "key %s has no grant %.64s", key->id, id);
+    } else if (grant != NULL && exists) {
+        answer_key(result, key, grant);
+    } else if (grant != NULL && bytes >= GRANTS_BYTES_MAX) {
+        command_refuse(result, STATUS_LIMIT, "key %s has %zu grants: revoke one first", key->id,
+                       key->n_grants);
+    } else if (!raise_rights_version(db) ||
+               (grant != NULL && !insert_copy(&key->grants, &key->n_grants, at, &grant->base))) {
+        result->status = STATUS_NO_MEMORY;
+    } else {
+        db_event(db, DB_TOPIC_RIGHTS, "", "a grant on key %s to %.100s was %s", key->id,
+                 key->grants[at]->grantee, exists ? "ended" : "created");
+        if (exists) {
+            list_delete(&key->grants, &key->n_grants, at);
+        } else {
+            key->grants[at]->created_ms = db_meta(db)->time_ms;
+        }
+        store_with_grant(db, key, grant, result);
+    }
+}
+
+/* ---- imported material ---- */
+
+static void import_material(struct db *db, const Weir__CmdRing *in, Weir__RingKey *key,
+                            struct db_result *result)
+{
+    AUTO(ring_key_free) Weir__RingKey *primary = db_ring_get(db, ring_key_traits(key)->primary);
+    const char *expected = (primary != NULL ? primary : key)->material_id;
+    bool is_missing = key->n_versions == 0;
+    if (expected[0] != '\0' && strcmp(expected, in->change->material_id) != 0) {
+        command_refuse(result, STATUS_STALE,
+                       "key %s takes only the material that was imported first", key->id);
+    } else if (!text_set(&key->material_id, in->change->material_id) ||
+               (is_missing && !add_version(key, &in->sealed, db_meta(db)->time_ms))) {
+        result->status = STATUS_NO_MEMORY;
+    } else {
+        key->state = is_missing ? WEIR__RING_KEY__STATE__ENABLED : key->state;
+        key->expires_ms = in->change->expires_ms;
+        store_key(db, key, result);
+    }
+}
+
+static void delete_material(struct db *db, bool when_due, Weir__RingKey *key,
+                            struct db_result *result)
+{
+    if (!ring_key_traits(key)->is_imported) {
+        command_refuse(result, STATUS_UNSUPPORTED, "the material of key %s was not imported",
+                       key->id);
+    } else if (key->n_versions == 0 ||
+               (when_due && (key->expires_ms == 0 || key->expires_ms > db_meta(db)->time_ms))) {
+        answer_key(result, key, NULL);
+    } else {
+        list_delete(&key->versions, &key->n_versions, 0);
+        key->expires_ms = 0;
+        key->state = key->state == WEIR__RING_KEY__STATE__ENABLED ? WEIR__RING_KEY__STATE__DISABLED
+                                                                  : key->state;
+        db_event(db, DB_TOPIC_RIGHTS, "", "the imported material of key %s %s", key->id,
+                 when_due ? "expired" : "was deleted");
+        store_key(db, key, result);
+    }
+}
+
+/* ---- replicas ---- */
+
+/* n_replicas: there is none in that region. */
+static size_t replica_in(const Weir__RingKey *primary, const char *region)
+{
+    size_t at = 0;
+    while (at < primary->n_replicas && strcmp(primary->replicas[at]->region, region) != 0) {
+        at++;
+    }
+    return at;
+}
+
+static void create_replica(struct db *db, const Weir__CmdRing *in, Weir__RingKey *key,
+                           struct db_result *result)
+{
+    AUTO(ring_key_free) Weir__RingKey *primary = db_ring_get(db, ring_key_traits(key)->primary);
+    Weir__KeyReplica replica = WEIR__KEY_REPLICA__INIT;
+    replica.id = key->id;
+    replica.region = ring_key_traits(key)->region;
+    if (primary == NULL) {
+        command_refuse(result, STATUS_KEY_NOT_FOUND, "the primary key has been destroyed");
+    } else if (ring_key_enabled(primary) != STATUS_OK) {
+        command_refuse(result, ring_key_enabled(primary), "key %s is %s", primary->id,
+                       ring_key_obstacle(primary));
+    } else if (replica_in(primary, replica.region) < primary->n_replicas) {
+        command_refuse(result, STATUS_EXISTS, "key %s has a replica in %s", primary->id,
+                       replica.region);
+    } else if (!insert_copy(&primary->replicas, &primary->n_replicas, primary->n_replicas,
+                            &replica.base)) {
+        result->status = STATUS_NO_MEMORY;
+    } else if (take_change(db, in, key, result)) {
+        db_ring_put(db, primary);
+        store_key(db, key, result);
+    }
+}
+
+static void forget_replica(struct db *db, const Weir__KeyTraits *traits)
+{
+    AUTO(ring_key_free) Weir__RingKey *primary = db_ring_get(db, traits->primary);
+    if (primary != NULL && replica_in(primary, traits->region) < primary->n_replicas) {
+        list_delete(&primary->replicas, &primary->n_replicas, replica_in(primary, traits->region));
+        db_ring_put(db, primary);
+    }
+}
+
 /* ---- actions ---- */
 
 static void create(struct db *db, const Weir__CmdRing *in, struct db_result *result)
 {
+    const Weir__KeyTraits *traits = in->change == NULL ? NULL : in->change->traits;
+    bool is_imported = traits != NULL && traits->is_imported;
+    bool is_replica = traits != NULL && traits->primary[0] != '\0';
     uint32_t keys = 0;
     db_ring_each(db, count_key, &keys);
-    if (!sealed_is_good(&in->sealed, result) ||
+    if ((!is_imported && !is_replica && !sealed_is_good(&in->sealed, result)) ||
         (in->alias[0] != '\0' && !alias_is_good(in->alias, in->first || in->managed, result))) {
         return;
     }
@@ -206,12 +384,15 @@ static void create(struct db *db, const Weir__CmdRing *in, struct db_result *res
             return;
         }
         weir__ring_key__init(key);
-        key->state = WEIR__RING_KEY__STATE__ENABLED;
+        key->state = is_imported ? WEIR__RING_KEY__STATE__DISABLED : WEIR__RING_KEY__STATE__ENABLED;
         key->created_ms = now_ms;
         if (!text_set(&key->id, in->key) || !text_set(&key->description, in->description) ||
-            !add_version(key, &in->sealed, now_ms) ||
+            (in->sealed.len > 0 && !add_version(key, &in->sealed, now_ms)) ||
+            (traits != NULL && (key->traits = copy_message(&traits->base)) == NULL) ||
             (in->alias[0] != '\0' && !add_alias(key, in->alias))) {
             result->status = STATUS_NO_MEMORY;
+        } else if (is_replica) {
+            create_replica(db, in, key, result);
         } else if (take_change(db, in, key, result)) {
             store_key(db, key, result);
         }
@@ -237,11 +418,11 @@ static void rotate(struct db *db, const Weir__CmdRing *in, Weir__RingKey *key,
         command_refuse(result, STATUS_EXISTS, "key %s has been rotated meanwhile", key->id);
     } else if (status != STATUS_OK) {
         command_refuse(result, status, "key %s is %s: it cannot be rotated", key->id,
-                       status == STATUS_KEY_DISABLED ? "disabled" : "pending deletion");
+                       ring_key_obstacle(key));
     } else if (key->n_versions >= RING_VERSIONS_MAX) {
         command_refuse(result, STATUS_LIMIT, "key %s has %d versions: create another key", key->id,
                        RING_VERSIONS_MAX);
-    } else if (sealed_is_good(&in->sealed, result)) {
+    } else if (may_rotate(key, result) && sealed_is_good(&in->sealed, result)) {
         if (!add_version(key, &in->sealed, db_meta(db)->time_ms)) {
             result->status = STATUS_NO_MEMORY;
             return;
@@ -253,8 +434,12 @@ static void rotate(struct db *db, const Weir__CmdRing *in, Weir__RingKey *key,
 static void set_state(struct db *db, Weir__RingKey *key, Weir__RingKey__State state,
                       uint64_t deletion_ms, struct db_result *result)
 {
+    if (state == WEIR__RING_KEY__STATE__ENABLED && ring_key_enabled(key) == STATUS_KEY_STATE) {
+        command_refuse(result, STATUS_KEY_STATE, "key %s is %s", key->id, ring_key_obstacle(key));
+        return;
+    }
     if (key->state == state && key->deletion_ms == deletion_ms) {
-        answer_key(result, key);
+        answer_key(result, key, NULL);
         return;
     }
     key->state = state;
@@ -267,9 +452,10 @@ static void delete_key(struct db *db, const Weir__CmdRing *in, Weir__RingKey *ke
 {
     if (in->gone) {
         if (key->state == WEIR__RING_KEY__STATE__PENDING_DELETION &&
-            key->deletion_ms <= db_meta(db)->time_ms) {
+            key->deletion_ms <= db_meta(db)->time_ms && key->n_replicas == 0) {
             store_key(db, key, result); /* which raises the version of the ring */
             db_ring_delete(db, key->id);
+            forget_replica(db, ring_key_traits(key));
         }
         return;
     }
@@ -299,7 +485,7 @@ static void name_key(struct db *db, const Weir__CmdRing *in, Weir__RingKey *key,
         return;
     }
     if (other != NULL && strcmp(other->id, key->id) == 0) {
-        answer_key(result, key);
+        answer_key(result, key, NULL);
         return;
     }
     if (key->n_aliases >= RING_ALIASES_MAX) {
@@ -328,6 +514,26 @@ static void unname_key(struct db *db, const Weir__CmdRing *in, struct db_result 
         return;
     }
     store_key(db, key, result);
+}
+
+static void change_key(struct db *db, const Weir__CmdRing *in, Weir__RingKey *key,
+                       struct db_result *result)
+{
+    const Weir__CmdRing__Change *change = in->change;
+    bool revokes = change->revoked_grant[0] != '\0';
+    if (!change->sets_policy && !change->deletes_material && !revokes &&
+        refuse_pending(key, result)) {
+        return;
+    }
+    if (revokes || change->grant != NULL) {
+        change_grants(db, change, key, result);
+    } else if (change->material_id[0] != '\0') {
+        import_material(db, in, key, result);
+    } else if (change->deletes_material) {
+        delete_material(db, change->when_due, key, result);
+    } else if (take_change(db, in, key, result)) {
+        store_key(db, key, result);
+    }
 }
 
 void command_ring(struct db *db, const Weir__Command *command, struct db_result *result)
@@ -366,10 +572,7 @@ void command_ring(struct db *db, const Weir__Command *command, struct db_result 
     } else if (in->action == WEIR__RING_CONTROL__ACTION__ALIAS) {
         name_key(db, in, key, result);
     } else if (in->action == WEIR__RING_CONTROL__ACTION__NONE && in->change != NULL) {
-        if ((in->change->sets_policy || !refuse_pending(key, result)) &&
-            take_change(db, in, key, result)) {
-            store_key(db, key, result);
-        }
+        change_key(db, in, key, result);
     } else {
         command_refuse(result, STATUS_INVALID, "nothing that can be done with a key of the ring");
     }

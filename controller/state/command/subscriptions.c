@@ -2,6 +2,7 @@
  * has at most one. */
 #include "base/hex.h"
 #include "controller/state/command/topics.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/topic_settings.h"
 
 enum {
@@ -82,6 +83,8 @@ static bool fits(struct queue_change *c, const Weir__TopicRow *topic,
     const Weir__SubscriptionSettings *s = row->settings;
     bool is_queue = row->protocol == WEIR__SUBSCRIPTION_ROW__PROTOCOL__SQS;
     bool is_fifo_queue = is_queue && is_fifo(row->endpoint);
+    uint64_t skew_ms = command_has_reached(c->db, COMMAND_VERSION_5) ? (uint64_t)CLIENT_CLOCK_MS
+                                                                     : COMMAND_QUEUE_CLOCK_MS;
     const char *problem = NULL;
     if (row->endpoint[0] == '\0' || strlen(row->endpoint) > ENDPOINT_BYTES_MAX) {
         problem = "Endpoint must have 1 to 2048 bytes";
@@ -92,7 +95,7 @@ static bool fits(struct queue_change *c, const Weir__TopicRow *topic,
     } else if (s->dead_letter_queue[0] != '\0' && is_fifo(s->dead_letter_queue) != is_fifo_queue) {
         problem =
             "RedrivePolicy: the subscriptions of FIFO queues, and no others, have FIFO dead-letter queues";
-    } else if (s->replay_from_ms > c->now_ms + COMMAND_QUEUE_CLOCK_MS ||
+    } else if (s->replay_from_ms > c->now_ms + skew_ms ||
                (s->replay_until_ms != 0 && s->replay_until_ms < s->replay_from_ms)) {
         problem = "ReplayPolicy: the start is in the future, or after the end";
     }

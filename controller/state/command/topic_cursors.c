@@ -92,8 +92,10 @@ void topic_replay(struct queue_change *c, const Weir__TopicRow *topic,
     replay.cursor.topic = topic->id;
     replay.cursor.subscription = row->id;
     replay.cursor.replay = row->replay;
+    bool is_ahead = s->replay_from_ms > c->now_ms + COMMAND_QUEUE_CLOCK_MS; /* a client's "now" */
     /* A shared stream may be much older than the topic. */
-    replay.cursor.from_ms = max_u64(s->replay_from_ms, topic->created_ms - COMMAND_QUEUE_CLOCK_MS);
+    replay.cursor.from_ms = max_u64(is_ahead ? c->now_ms : s->replay_from_ms,
+                                    topic->created_ms - COMMAND_QUEUE_CLOCK_MS);
     replay.cursor.until_ms =
         s->replay_until_ms == 0 ? c->now_ms : min_u64(s->replay_until_ms, c->now_ms);
     db_cursors_drop(c->db, row, true);

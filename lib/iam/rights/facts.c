@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/date.h"
+#include "lib/iam/rights/key_row.h"
 #include "lib/iam/rights/private.h"
 
 static void add_values(struct facts *facts, enum iam_key key, struct bytes tag,
@@ -64,21 +65,34 @@ static struct bytes shortened(struct bytes text)
     return bytes_of(text.data, text.size > 512 ? 512 : text.size);
 }
 
-/* All keys of the key ring are of one kind. Puts and reads use theirs as Kinesis does at AWS. */
-static void add_key_facts(struct facts *facts, const struct rights_request *request)
+static const char symmetric[] = "SYMMETRIC_DEFAULT";
+
+static void add_key_traits(struct facts *facts, const Weir__RightsRow *key)
 {
-    static const char symmetric[] = "SYMMETRIC_DEFAULT";
+    const char *signing = key_row_trait(key, KEY_ROW_SIGNING_SPEC);
+    const char *origin = key_row_trait(key, KEY_ROW_ORIGIN);
+    struct bytes type = bytes_of_string(key_row_trait(key, KEY_ROW_MULTI_REGION));
+    struct bytes spec = bytes_of_string(signing[0] != '\0' ? signing : symmetric);
+    struct bytes usage = bytes_of_string(signing[0] != '\0' ? "SIGN_VERIFY" : "ENCRYPT_DECRYPT");
+    add(facts, IAM_KMS_KEY_ORIGIN, bytes_of_string(origin[0] != '\0' ? origin : "AWS_KMS"));
+    add(facts, IAM_KMS_KEY_SPEC, spec);
+    add(facts, IAM_KMS_MASTER_KEY_SPEC, spec);
+    add(facts, IAM_KMS_KEY_USAGE, usage);
+    add(facts, IAM_KMS_MASTER_KEY_USAGE, usage);
+    add(facts, IAM_KMS_MULTI_REGION, bytes_of_string(type.size > 0 ? "true" : "false"));
+    add(facts, IAM_KMS_MULTI_REGION_TYPE, type);
+}
+
+/* Puts and reads use their key as Kinesis does at AWS. */
+static void add_key_facts(struct facts *facts, const struct rights_request *request,
+                          const Weir__RightsRow *key)
+{
     add(facts, IAM_KMS_CALLER_ACCOUNT, bytes_of_string(request->account));
     if (strstr(request->resource, ":key/") == NULL &&
         strcmp(request->action, "kms:CreateKey") != 0) {
         return;
     }
-    add(facts, IAM_KMS_KEY_ORIGIN, bytes_of_string("AWS_KMS"));
-    add(facts, IAM_KMS_KEY_SPEC, bytes_of_string(symmetric));
-    add(facts, IAM_KMS_MASTER_KEY_SPEC, bytes_of_string(symmetric));
-    add(facts, IAM_KMS_KEY_USAGE, bytes_of_string("ENCRYPT_DECRYPT"));
-    add(facts, IAM_KMS_MASTER_KEY_USAGE, bytes_of_string("ENCRYPT_DECRYPT"));
-    add(facts, IAM_KMS_MULTI_REGION, bytes_of_string("false"));
+    add_key_traits(facts, key);
     if (request->via_stream == NULL) {
         return;
     }
@@ -118,14 +132,15 @@ static void add_key_names(struct facts *facts, const char *via_key, const Weir__
     }
 }
 
-static void add_resource(struct facts *facts, const struct rights_request *request)
+static void add_resource(struct facts *facts, const struct rights_request *request,
+                         const Weir__RightsRow *key)
 {
     add_tags(facts, IAM_RESOURCE_TAG, request->resource_tags, request->resource_tag_count);
     if (strncmp(request->resource, "arn:aws:iam:", strlen("arn:aws:iam:")) == 0) {
         add_tags(facts, IAM_ENTITY_TAG, request->resource_tags, request->resource_tag_count);
     }
     if (strncmp(request->action, "kms:", strlen("kms:")) == 0) {
-        add_key_facts(facts, request);
+        add_key_facts(facts, request, key);
     }
 }
 
@@ -170,7 +185,7 @@ void facts_make(struct facts *facts, const struct rights_request *request,
         add_tags(facts, IAM_PRINCIPAL_TAG, caller->tags, caller->tag_count);
         add_tags(facts, IAM_PRINCIPAL_TAG, row->tags, row->n_tags);
     }
-    add_resource(facts, request);
+    add_resource(facts, request, key);
     add_key_names(facts, request->via_key, key);
     add_tags(facts, IAM_REQUEST_TAG, request->request_tags, request->request_tag_count);
     add_tag_keys(facts, request);

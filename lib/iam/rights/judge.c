@@ -174,6 +174,7 @@ struct asking {
     struct holder *holder;
     bool is_on_key;
     const Weir__RightsRow *key; /* NULL if it does not exist */
+    struct iam_list grants;     /* of that key */
     struct iam_policies policies;
     const struct iam_policy *of_resource[4], *of_session[1 + RIGHTS_SESSION_POLICIES_MAX];
     char arn[RIGHTS_ARN_BYTES], with_path[768];
@@ -205,8 +206,23 @@ static bool gather_session(struct asking *a, struct iam_list *list)
     return is_good;
 }
 
-/* All keys arrive anew when one changes, so a key's policy is compiled at its first use. It does not
- * bind an administrator's certificate. */
+/* All keys arrive anew when one changes, so a key is compiled at its first use: its grants, then
+ * its policy. */
+static bool compile_key(const struct rights *rights, struct holder *key)
+{
+    const Weir__RightsRow *row = key->row;
+    struct error error;
+    for (size_t i = key->own_count; i < row->n_documents + (row->trust[0] != '\0'); i++) {
+        const char *text = i < row->n_documents ? row->documents[i]->text : row->trust;
+        if (rights_compile(rights, text, IAM_RESOURCE, &key->own[i], &error) != STATUS_OK) {
+            return false;
+        }
+        key->own_count++;
+    }
+    return true;
+}
+
+/* A key's policy does not bind an administrator's certificate. */
 static bool gather_key(struct asking *a, struct iam_list *list)
 {
     static const char service[] = "arn:aws:kms:", kind[] = ":key/";
@@ -215,17 +231,17 @@ static bool gather_key(struct asking *a, struct iam_list *list)
     struct holder *key =
         at == NULL ? NULL
                    : rights_holder(a->rights, WEIR__RIGHTS_ROW__KIND__KEY, at + strlen(kind));
-    struct error error;
     a->is_on_key = at != NULL;
     a->key = key == NULL ? NULL : key->row;
-    if (key == NULL || key->row->trust[0] == '\0' || a->request->caller.kind == RIGHTS_ROOT) {
+    if (key == NULL || a->request->caller.kind == RIGHTS_ROOT) {
         return true;
     }
-    if (key->own_count == 0 &&
-        rights_compile(a->rights, key->row->trust, IAM_RESOURCE, key->own, &error) == STATUS_OK) {
-        key->own_count = 1;
+    if (!compile_key(a->rights, key)) {
+        return false;
     }
-    return add(a->of_resource, list, key->own[0]);
+    a->grants =
+        (struct iam_list){(const struct iam_policy *const *)key->own, key->row->n_documents};
+    return key->row->trust[0] == '\0' || add(a->of_resource, list, key->own[a->grants.count]);
 }
 
 /* False: one of them cannot be read. */
@@ -297,6 +313,21 @@ static struct iam_decision denied(enum iam_why why)
     return (struct iam_decision){.why = why, .source = IAM_OF_IDENTITY};
 }
 
+/* A grant allows what no policy denies, even if the key's policy does not admit the caller. */
+static struct iam_decision try_grants(const struct asking *a, const struct iam_question *question,
+                                      struct iam_decision decision)
+{
+    for (size_t i = 0; i < a->grants.count && decision.why == IAM_MISSING; i++) {
+        if (iam_admits(a->grants.policies[i], question)) {
+            struct iam_policies policies = a->policies;
+            policies.of[IAM_OF_RESOURCE] = (struct iam_list){&a->grants.policies[i], 1};
+            decision = iam_decide(&policies, question);
+        }
+        decision.is_lasting = false;
+    }
+    return decision;
+}
+
 static struct iam_decision judge(struct asking *a)
 {
     if (rights_request_is_reserved(a->request)) {
@@ -330,10 +361,11 @@ static struct iam_decision judge(struct asking *a)
     bool must_admit = a->is_on_key
                           ? own->count > 0 && (decision.is_allowed || decision.why == IAM_MISSING)
                           : request->trust != NULL && decision.is_allowed;
-    return must_admit && decision.source != IAM_OF_RESOURCE &&
-                   !iam_admits(own->policies[0], &question)
-               ? (struct iam_decision){.why = IAM_MISSING, .source = IAM_OF_RESOURCE}
-               : decision;
+    if (must_admit && decision.source != IAM_OF_RESOURCE &&
+        !iam_admits(own->policies[0], &question)) {
+        decision = (struct iam_decision){.why = IAM_MISSING, .source = IAM_OF_RESOURCE};
+    }
+    return try_grants(a, &question, decision);
 }
 
 /* *out_is_known: whoever watches has heard of the same today. */

@@ -43,6 +43,9 @@ static struct holder *holder_new(const struct rights *rights, const Weir__Rights
         holder_free(holder);
         return NULL;
     }
+    if (row->kind == WEIR__RIGHTS_ROW__KIND__KEY) {
+        return holder; /* compiled at its first use */
+    }
     bool is_policy = row->kind == WEIR__RIGHTS_ROW__KIND__POLICY;
     enum iam_kind kind = is_policy                                   ? IAM_MANAGED
                          : row->kind == WEIR__RIGHTS_ROW__KIND__DOOR ? IAM_ENDPOINT
