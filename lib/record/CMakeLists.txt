@@ -6,4 +6,5 @@ weir_library(record
     LINK base m)
 
 weir_require(PCRE2 libpcre2-8>=10.36)
-weir_library(record_search SOURCES search.c posix_pattern.c condition.c LINK record gzip PkgConfig::PCRE2)
+weir_library(record_search SOURCES search.c posix_pattern.c condition.c where.c
+    LINK record gzip PkgConfig::PCRE2)

@@ -139,6 +139,23 @@ static enum status skip(struct json_reader *json)
     return scan_value(json, NULL) ? STATUS_NOT_FOUND : STATUS_INVALID;
 }
 
+struct found_values {
+    struct buf *text;
+    size_t count;
+};
+
+/* Never OK, so that the search goes on. */
+static enum status collect(struct found_values *found, struct json_reader *json)
+{
+    struct bytes text;
+    if (json_peek(json) == '"' ? scan_text(json, &text) != STATUS_OK : !scan_value(json, &text)) {
+        return STATUS_INVALID;
+    }
+    bool is_added = (found->count++ == 0 || buf_append(found->text, ", ", 2) == STATUS_OK) &&
+                    buf_append(found->text, text.data, text.size) == STATUS_OK;
+    return is_added ? STATUS_NOT_FOUND : STATUS_NO_MEMORY;
+}
+
 static enum status search_container(const struct json_condition *c, struct json_reader *json,
                                     struct bytes path)
 {
@@ -171,7 +188,7 @@ static enum status search(const struct json_condition *c, struct json_reader *js
     uint8_t first = json_peek(json);
     struct bytes text;
     if (path.size == 0 && c->op == NULL) {
-        return STATUS_OK;
+        return c->found == NULL ? STATUS_OK : collect(c->found, json);
     }
     if (first == '{' || first == '[') {
         enum status status =
@@ -191,6 +208,11 @@ static bool holds_in_any_member(const struct json_condition *condition, struct b
     for (record = scan_trimmed(record); record.size > 0;) {
         struct json_reader json = scan_of(record, scratch);
         enum status status = search(condition, &json, condition->path);
+        for (const struct json_condition *c = condition->next; c != NULL && status == STATUS_OK;
+             c = c->next) {
+            json = scan_of(record, scratch);
+            status = search(c, &json, c->path);
+        }
         if (status == STATUS_OK) {
             return true;
         }
@@ -206,4 +228,14 @@ bool json_condition_holds(const struct json_condition *condition, struct bytes r
 {
     return holds_in_any_member(condition, record, scratch) &&
            (!duplicates_erase(&record, scratch) || holds_in_any_member(condition, record, scratch));
+}
+
+size_t json_condition_values(const struct json_condition *condition, struct bytes record,
+                             struct arena *scratch, struct buf *out)
+{
+    struct found_values found = {.text = out};
+    const struct json_condition any = {.path = condition->path, .found = &found};
+    (void)duplicates_erase(&record, scratch);
+    (void)holds_in_any_member(&any, record, scratch);
+    return found.count;
 }

@@ -14,7 +14,9 @@ struct json_condition {
     const char *op;     /* =, !=, <, <=, > or >=; NULL: the path only has to exist */
     bool is_number, is_time, is_boolean;
     struct numeral number;
-    int64_t meaning; /* of a time, in microseconds; of a boolean */
+    int64_t meaning;             /* of a time, in microseconds; of a boolean */
+    struct json_condition *next; /* must hold too, in the same object; or NULL */
+    struct found_values *found;  /* private */
 };
 
 /* Borrows the texts and the arena. `op` NULL is =. INVALID with a sentence; NO_MEMORY. */
@@ -25,3 +27,8 @@ NODISCARD enum status json_condition_parse(struct bytes path, const char *op, st
 /* Numbers, times and booleans are compared by their meaning, all else as text. False if no object of the record has such a path. */
 bool json_condition_holds(const struct json_condition *condition, struct bytes record,
                           struct arena *scratch);
+
+/* Appends the values at the condition's path, with ", " between them: the contents of strings, and
+ * all else as it is written. Returns their number. */
+size_t json_condition_values(const struct json_condition *condition, struct bytes record,
+                             struct arena *scratch, struct buf *out);

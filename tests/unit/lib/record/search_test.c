@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "lib/record/path.h"
+#include "lib/record/where.h"
 #include "tests/support/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -101,4 +102,54 @@ TEST(a_path_takes_the_last_of_equal_members_as_a_column_does)
     struct bytes found;
     assert_int_equal(path_text(bytes_of_string("a.b"), record, &arena, &found), STATUS_OK);
     assert_true(bytes_equal(found, bytes_of_string("3")));
+}
+
+static void expect_where(const char *text, enum status wanted)
+{
+    static const char record[] =
+        "{\"state\":\"OR\",\"n\":12,\"who\":\"O'Brien\",\"a and b=\":1,\"first name\":\"Ann Lee\","
+        "\"song\":\"rock and roll\",\"url\":\"/?a=1&b=2\"}\n{\"other\":1}";
+    AUTO(arena_release) struct arena arena = {0};
+    struct json_condition condition;
+    enum status status = where_parse(bytes_of_string(text), &arena, &condition, NULL);
+    if (status == STATUS_OK && !json_condition_holds(&condition, bytes_of_string(record), &arena)) {
+        status = STATUS_NOT_FOUND;
+    }
+    if (status != wanted) {
+        fail_msg("%s: status %d", text, (int)status);
+    }
+}
+
+TEST(all_comparisons_hold_in_one_object)
+{
+    expect_where("state = OR AND n > 9 and n <= 12", STATUS_OK);
+    expect_where("state==\"OR\"&&n<>3", STATUS_OK);
+    expect_where("who = O'Brien and song = 'rock and roll'", STATUS_OK);
+    expect_where("$['a and b='] = 1 and first name = Ann Lee and url = /?a=1&b=2", STATUS_OK);
+    expect_where("other = 1 and other < 2", STATUS_OK);
+    expect_where("state = OR and n > 12", STATUS_NOT_FOUND);
+    expect_where("state = WA and n > 9", STATUS_NOT_FOUND);
+    expect_where("n = 12 and other = 1", STATUS_NOT_FOUND);
+}
+
+TEST(other_syntax_is_not_taken_for_a_value)
+{
+    static const char *const texts[] = {"n = 1 or n = 12",
+                                        "n = 1 || 12",
+                                        "n = 12 and",
+                                        "n = 12 and who",
+                                        "who and n = 12",
+                                        "(n = 12)",
+                                        "not n = 1",
+                                        "n in (1, 12)",
+                                        "n = 12, who = x",
+                                        "1 < n < 20",
+                                        "n => 1",
+                                        "who =~ O",
+                                        "n =",
+                                        "= 1",
+                                        "who = 'O"};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        expect_where(texts[i], STATUS_INVALID);
+    }
 }
