@@ -3,7 +3,7 @@ weir_require(CURL libcurl>=7.85)
 add_subdirectory(web)
 
 weir_library(console_request
-    SOURCES request/command_line.c request/current.c request/filter.c request/guard.c
+    SOURCES request/command_line.c request/current.c request/fields.c request/filter.c request/guard.c
             request/reply.c request/routes.c
     LINK aws delivery_spec http iam weir_headers record_search gzip m)
 

@@ -49,7 +49,8 @@ def streams():
                  "DELETE /streams/{stream}/consumers/{consumer}")
     yield look(SEE, "weir stream list", "weirctl stream list --all", "GET /streams q={stream}", "GET /search q={stream}", "GET /overview",
                shows="{stream}", any_action=True)
-    yield look(SEE, "weir stream describe {stream}", "weirctl stream describe {stream}", "weirctl shard list {stream}", "weirctl shard metrics {stream}",
+    yield look(SEE, "weir stream describe {stream}", "weirctl stream describe {stream}", "weirctl consumer list --stream {stream}",
+               "weirctl shard list {stream}", "weirctl shard metrics {stream}",
                "GET /streams/{stream}", "GET /streams/{stream}/shards", "GET /streams/{stream}/shards/0", "GET /streams/{stream}/locate key=k",
                "GET /history of=stream/{stream} range=3h", any_action=True, given=monitor)
 

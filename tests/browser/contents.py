@@ -125,6 +125,40 @@ def shown_command_does_the_same(page):
     expect((record["partition_key"], record["data"]) == ("a 'b'", data), f"the command put {record}")
 
 
+def filters_and_columns(page):
+    page.cluster.create("orders", 1)
+    orders = [{"note": "x" * 300, "user": {"country": country}, "total": total} for country, total in (("DE", 5), ("FR", 20), ("DE", 30))]
+    page.cluster.run("weir", "put", "orders", stdin="\n".join(map(json.dumps, orders)))
+    page.go("/streams/orders?fields=user.country,total")
+    page.see_row("Records", {"user.country": "FR", "total": "20"})
+    page.cluster.run("weir", "put", "orders", stdin='{"total": 77}')
+    page.see_row("Records", {"user.country": "none", "total": "77"})
+    page.fill({"JSON": "user.country = 'DE' and total > 10", "From": "1h"})
+    page.click("button", "Search")
+    page.see("1 match in 4 records")
+    page.see_row("Records", {"user.country": "DE", "total": "30"})
+    page.click("button", "Export")
+    printed = page.cluster.run("bash", "-c", page.js("document.querySelector('dialog code').textContent")).stdout
+    expect(json.loads(printed) == json.loads(page.download()), f"Export's command printed {printed}")
+
+
+def names_are_whole(page):
+    name = "prod-eu-west-1-checkout-payment-events-v2"
+    cluster = page.cluster
+    cluster.create(name, 1)
+    cluster.run("weir", "queue", "create", f"{name}-failed")
+    cluster.run("weir", "queue", "create", name, "--dead-letter", f"{name}-failed", "--receives", "1")
+    cluster.run("weir", "queue", "send", name, stdin="bounced")
+    cluster.run("weir", "queue", "work", name, "--retry-delay", "0", "--until-empty", "--", "false")
+    page.resize(1366, 768)
+    cut = "[...document.querySelectorAll('td')].some(cell => cell.textContent.includes(arguments[0]) && cell.scrollWidth > cell.clientWidth)"
+    for path, table, cells in (("/streams", "Streams", {"Name": name}), ("/queues", "Queues", {"Name": name, "Dead": "1"}),
+                               (f"/queues/{name}-failed", "Messages", {"Dead letter of": name})):
+        page.go(path)
+        page.see_row(table, cells)
+        page.wait(lambda: not page.js(cut, name), "a name is cut")
+
+
 def user_with_one_stream(page):
     cluster = page.cluster
     for stream in ("mine", "confidential"):
@@ -163,7 +197,8 @@ def main():
     arguments = arguments_of(__doc__, "--only")
     alone()
     with Cluster(arguments.bin, controllers=1, analysts=0, console=True) as cluster, Browser(cluster) as page:
-        return run_all(page.cases(records_stay_text, names_stay_text, shown_command_does_the_same, user_with_one_stream), arguments.only)
+        return run_all(page.cases(records_stay_text, names_stay_text, shown_command_does_the_same, filters_and_columns, names_are_whole,
+                                  user_with_one_stream), arguments.only)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from browser import Browser, Keys
 from cluster import Cluster, alone, arguments_of, expect, run_all
 
 LOGIN, CART, PAY = '{"page": "/login", "ms": 12}', '{"page": "/cart", "ms": 48}', '{"page": "/pay", "ms": 95}'
-QUERY = 'SELECT STREAM "page", "ms" FROM visits WHERE "ms" > 40'  # the tutorial's
+QUERY = 'SELECT page, ms FROM visits WHERE ms > 40'  # the tutorial's
 
 
 def wait_column(page, table, column, values):
@@ -48,14 +48,14 @@ def first_hour(page):
     page.click("button", "Run")
     wait_column(page, "Rows", "page", ["/cart", "/pay"])
 
-    archive = pathlib.Path(cluster.dir, "archive")
-    archive.mkdir()
+    lake = pathlib.Path(cluster.dir, "lake")
+    lake.mkdir()
     page.click("link", "Deliveries")
-    page.change("Create target", {"Name": "archive", "Path": str(archive)})
-    page.change("Create delivery", {"Name": "visits-raw", "Stream": "visits", "Target": "archive", "Buffer for at most": "1s"})
+    page.change("Create target", {"Name": "lake", "Path": str(lake)})
+    page.change("Create delivery", {"Name": "visits-raw", "Stream": "visits", "Target": "lake", "Buffer for at most": "1s"})
     page.see("\n3\n", "region", "Records read")
     page.see("\n0\n", "region", "Records not delivered")
-    lines = [line for path in archive.glob("*/*/*/*/visits-raw-*") for line in path.read_text().splitlines()]
+    lines = [line for path in lake.glob("*/*/*/*/visits-raw-*") for line in path.read_text().splitlines()]
     expect(sorted(lines) == [CART, LOGIN, PAY], f"delivered: {lines}")
 
 

@@ -50,7 +50,7 @@ class Night:
         text = self.cluster.run("weirctl", "events", "--since", "1h", "--stream", "orders").stdout.splitlines()
         expect(len(text) == 4 and text[0].endswith("  admin          orders: was created with 4 shards"), f"for people: {text}")
         refused = self.cluster.run("weirctl", "events", "--since", "trim-horizon", check=False)
-        expect(refused.returncode == 2 and "--since is a time" in refused.stderr, f"trim-horizon: {refused.stderr}")
+        expect(refused.returncode == 2 and "--from is a time" in refused.stderr, f"trim-horizon: {refused.stderr}")
 
     def between_two_times(self):
         """By time, key, pattern and format, over a shard that is split and merged again."""

@@ -100,7 +100,7 @@ def mistakes_are_explained(c):
     q = Queue(c, "mistakes.fifo")
     for text, *command in (("needs --group", "send"), ("in the past", "send", "--at", "5m"), ("at most 12h", "set", "--visibility", "1d"),
                            ("whole seconds", "set", "--delay", "1.5s"), ("together", "set", "--receives", "3"), ("no setting", "set"),
-                           ("etention", "set", "--retention", "5s"), ("--state must", "peek", "--state", "gone"), ("--since", "replay"),
+                           ("etention", "set", "--retention", "5s"), ("--state must", "peek", "--state", "gone"), ("--from", "replay"),
                            ("NAME=VALUE", "send", "--group", "g", "--attribute", "a"), ("not found", "work", "--", "no-such-program")):
         q.fails(2, text, *command)
     q.fails(1, "128", "send", "--group-field", "1", stdin="g" * 200)

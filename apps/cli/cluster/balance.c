@@ -203,7 +203,7 @@ int run_balance_off(struct program *program, const char *const *words)
 }
 
 /* A number, a time, or "default". */
-int run_balance_set(struct program *program, const char *const *words)
+int run_balance_update(struct program *program, const char *const *words)
 {
     struct weir_balance_change change = {.key = words[0]};
     bool is_time = strcmp(words[0], "interval") == 0 || strcmp(words[0], "rest") == 0 ||

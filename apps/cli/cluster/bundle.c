@@ -219,8 +219,7 @@ static int fill_and_pack(struct bundle *b, const char *out)
         (void)unlink(out);
         return program_fail(b->program, WEIR_IO, "tar could not write %s", out);
     }
-    (void)printf("%s\n", out);
-    return EXIT_CODE_OK;
+    return program_print_text(b->program, "file", bytes_of_string(out));
 }
 
 int run_debug_bundle(struct program *program, const char *const *words)

@@ -48,6 +48,7 @@ struct job {
     char controllers[TEXT_BYTES]; /* "1=a:7301,2=b:7301" */
     uint64_t days;
     struct authority *authority;
+    struct json json; /* for --json; its array "issued" is open while the files are made */
     struct error error;
 };
 
@@ -188,7 +189,12 @@ static enum status issue(struct job *job, const char *dir, const char *role, con
     bool made = false;
     enum status status = authority_issue(job->authority, dir, &wish, &made, &job->error);
     if (status == STATUS_OK && made) {
-        (void)printf("%s/%s.crt\n", dir, name);
+        char path[2 * PATH_BYTES];
+        (void)snprintf(path, sizeof(path), "%s/%s.crt", dir, name);
+        json_string(&job->json, NULL, path);
+        if (!job->program->json) {
+            (void)puts(path);
+        }
     }
     return status;
 }
@@ -221,7 +227,8 @@ static enum status make_controller(struct job *job, const char *dir, const struc
                                              : write_settings(job, dir, "controller.conf", text);
     }
     if (status == STATUS_OK && job->cluster_keys == NULL) {
-        (void)printf("%s has no cluster-key: a new controller needs a copy of the others'\n", dir);
+        (void)fprintf(job->program->json ? stderr : stdout,
+                      "%s has no cluster-key: a new controller needs a copy of the others'\n", dir);
     } else if (status == STATUS_OK) {
         status = write_once(job, dir, "cluster-key", job->cluster_keys);
     }
@@ -448,18 +455,46 @@ static enum status make_all(struct job *job, const char *hosts)
     return status == STATUS_OK ? make_client(job) : status;
 }
 
+static const char *files_to_copy(const struct machine *m)
+{
+    return m->is_new               ? "."
+           : m->has_new_controller ? "{*.crt,*.key,controller.conf}"
+                                   : "*.{crt,key}";
+}
+
+static int print_json(struct job *job)
+{
+    struct json *json = &job->json;
+    json_array_end(json);
+    json_string(json, "directory", job->out);
+    json_array_begin(json, "machines");
+    for (size_t i = 0; i < job->machines.count; i++) {
+        const struct machine *m = &job->machines.all[i];
+        if (m->is_listed) {
+            json_object_begin(json, NULL);
+            json_string(json, "host", m->host);
+            json_number(json, "broker", m->id);
+            if (m->controller != 0) {
+                json_number(json, "controller", m->controller);
+            }
+            json_string(json, "copy", job->machines.are_renumbered ? "." : files_to_copy(m));
+            json_object_end(json);
+        }
+    }
+    json_array_end(json);
+    json_object_end(json);
+    return program_print_json(job->program, json);
+}
+
 static void print_copies(const struct job *job)
 {
     (void)printf(
         "\nCopy only these files, so that each machine keeps its settings and cluster keys:\n");
     for (size_t i = 0; i < job->machines.count; i++) {
         const struct machine *m = &job->machines.all[i];
-        const char *files = m->is_new               ? "."
-                            : m->has_new_controller ? "{*.crt,*.key,controller.conf}"
-                                                    : "*.{crt,key}";
         if (m->is_listed) {
             (void)printf("  scp -r %s/%s/%s root@%s:/etc/weir/  # broker-%u", job->out, m->host,
-                         files, m->host, m->id);
+                         files_to_copy(m), m->host, m->id);
             (void)(m->controller == 0 ? printf("\n") : printf(", controller-%u\n", m->controller));
         }
         if (m->has_new_controller) {
@@ -498,13 +533,18 @@ int run_certificates(struct program *program, const char *const *words)
         return program_fail(program, WEIR_NO_MEMORY, "out of memory");
     }
     job->program = program;
+    json_object_begin(&job->json, NULL);
+    json_array_begin(&job->json, "issued");
     int code = EXIT_CODE_OK;
     enum status status = make_all(job, words[0]);
     if (status != STATUS_OK) {
         code = program_fail(program, (enum weir_status)status, "%s", job->error.text);
+    } else if (program->json) {
+        code = print_json(job);
     } else {
         print_steps(job);
     }
+    json_release(&job->json);
     authority_close(job->authority);
     text_file_free(&job->cluster_keys);
     free(job);

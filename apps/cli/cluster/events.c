@@ -97,13 +97,13 @@ static enum status take_options(const struct program *program, struct weir_event
                                 struct error *error)
 {
     uint64_t most = 0;
-    enum status status = read_time(program->since != NULL ? program->since : default_since, NULL,
-                                   "--since", &query->from_ms, error);
-    if (status == STATUS_OK && program->to != NULL) {
-        status = read_time(program->to, program->to_what, "--to", &query->until_ms, error);
+    enum status status = read_time(program->from != NULL ? program->from : default_since,
+                                   program->from_what, "--from", &query->from_ms, error);
+    if (status == STATUS_OK && program->until != NULL) {
+        status = read_time(program->until, program->until_what, "--until", &query->until_ms, error);
     }
     if (status == STATUS_OK && query->until_ms != 0 && query->until_ms <= query->from_ms) {
-        return error_set(error, STATUS_INVALID, "--to is not after --since");
+        return error_set(error, STATUS_INVALID, "--until is not after --from");
     }
     if (status == STATUS_OK && program->count != NULL) {
         status = args_number(program->count, "--count", 1, 1000000, &most, error);
@@ -135,7 +135,7 @@ int run_events(struct program *program, const char *const *words)
         }
         if (events->count == 0) {
             (void)printf("nothing changed since %s%s%s\n",
-                         program->since != NULL ? program->since : default_since,
+                         program->from != NULL ? program->from : default_since,
                          program->stream != NULL ? " of " : "",
                          program->stream != NULL ? program->stream : "");
         }

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/split.h"
+
 const struct command_option command_global_options[] = {
     {"--bootstrap LIST", "controllers as host:port,host:port; one that is reachable is enough "
                          "(environment: WEIR_BOOTSTRAP)"},
@@ -16,13 +18,19 @@ const struct command_option command_global_options[] = {
     {NULL, NULL},
 };
 
+static bool is_update(struct bytes word)
+{
+    return bytes_are(word, "update") || bytes_are(word, "set");
+}
+
 bool command_matches(const struct command *command, const struct args *args)
 {
     const char *name = command->name;
     bool same = command->kind == COMMAND_ACTION;
     for (size_t i = 0; same && i < args->word_count && *name != '\0'; i++) {
         size_t length = strcspn(name, " ");
-        same = strlen(args->words[i]) == length && memcmp(args->words[i], name, length) == 0;
+        struct bytes typed = bytes_of_string(args->words[i]), word = bytes_of(name, length);
+        same = bytes_equal(typed, word) || (is_update(typed) && is_update(word));
         name += length + (name[length] == ' ');
     }
     return same;

@@ -40,6 +40,7 @@ struct command_set {
     const char *summary;
     const struct command *commands;
     size_t count;
+    const struct command_set *other; /* of the other program, to which help and errors point */
 };
 
 /* The options that every command accepts; ends with a NULL form. */
@@ -49,7 +50,8 @@ extern const struct command_option command_global_options[];
  * number of arguments decides. */
 const struct command *command_find(const struct command_set *set, const struct args *args);
 
-/* Whether the row is a command whose name agrees with the words, as far as both go. */
+/* Whether the row is a command whose name agrees with the words, as far as both go. "set" and
+ * "update" are the same word. */
 bool command_matches(const struct command *command, const struct args *args);
 
 size_t command_name_words(const struct command *command);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "apps/cli/common/complete.h"
+#include "apps/cli/common/former.h"
 #include "apps/cli/common/help.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/usage.h"
@@ -152,6 +153,36 @@ int program_print_either(const struct program *program, struct json *json, struc
     return program_print_table(program, table);
 }
 
+int program_print_text(const struct program *program, const char *name, struct bytes text)
+{
+    if (!program->json) {
+        if (text.size > 0) {
+            (void)fwrite(text.data, 1, text.size, stdout);
+            (void)fputs(text.data[text.size - 1] == '\n' ? "" : "\n", stdout);
+        }
+        return check_output(program);
+    }
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_text(&json, name, text);
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
+int program_print_totals(const struct program *program, const struct program_total *totals)
+{
+    if (!program->json) {
+        return EXIT_CODE_OK;
+    }
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    for (; totals->name != NULL; totals++) {
+        json_number(&json, totals->name, totals->value);
+    }
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
 int program_changed(const struct program *program, const char *stream, bool settled)
 {
     if (!program->json) {
@@ -185,7 +216,7 @@ static const struct option {
     }
     PLACE("--from", from),
     PLACE("--to", to),
-    VALUE("--since", since),
+    PLACE("--until", until),
     VALUE("--match", match),
     VALUE("--format", format),
     FLAG("--help", want_help),
@@ -335,6 +366,7 @@ NODISCARD static enum status parse(struct program *p, const struct command_set *
             all[i].more = (const char **)(void *)((char *)p + known_options[i].more);
         }
     }
+    all[count++] = args_value("--since", NULL); /* see former.h */
     for (size_t i = 0; i < set->count; i++) {
         add_options(set->commands[i].options, all, &count);
     }
@@ -354,6 +386,13 @@ enum status program_parse(struct program *program, const struct command_set *set
         program->rest = argv + dashes + 1;
     } else if (dashes < argc) {
         status = parse(program, set, argc, argv, error);
+    }
+    command = command_find(set, &program->args);
+    if (command == NULL && usage_is_elsewhere(set, &program->args)) {
+        return STATUS_OK; /* whatever its options are: usage_check() names the other program */
+    }
+    if (status == STATUS_OK && command != NULL) {
+        former_respell(program, command);
     }
     if (status == STATUS_OK && program->timeout != NULL) {
         status = args_duration(program->timeout, "--timeout", &program->timeout_ms, error);
@@ -461,7 +500,7 @@ static int print_help(struct program *program, const struct command_set *set)
             }
         }
     }
-    if (!help_print(set, args, format, stdout)) {
+    if (usage_is_elsewhere(set, args) || !help_print(set, args, format, stdout)) {
         (void)usage_check(set, args, stderr);
         return EXIT_CODE_USAGE;
     }

@@ -45,9 +45,9 @@ struct program {
     const char *endpoint;         /* of iam explain */
     bool no_policy, export_lines; /* of key create */
     const char *timeout, *give_up, *shards, *retention, *key, *key_field, *delimiter, *ack_log,
-        *from, *from_what, *to, *to_what, *since, *match, *format, *shard, *count, *key_name, *at,
-        *alias, *description, *days, *compression, *gather, *aggregate_bytes, *producers,
-        *consumers, *record_bytes, *rate, *duration, *keys;
+        *from, *from_what, *to, *to_what, *until, *until_what, *match, *format, *shard, *count,
+        *key_name, *at, *alias, *description, *days, *compression, *gather, *aggregate_bytes,
+        *producers, *consumers, *record_bytes, *rate, *duration, *keys;
     struct program_delivery {
         const char *target, *bucket, *prefix, *error_prefix, *size, *time_zone, *split, *partition,
             *columns;
@@ -114,6 +114,16 @@ int program_print_json(const struct program *program, struct json *json);
 int program_print_table(const struct program *program, struct table *table);
 /* The first with --json, else the second; releases both. */
 int program_print_either(const struct program *program, struct json *json, struct table *table);
+/* A result that is text, with a line end if it has none; with --json, the member `name` of an object. */
+int program_print_text(const struct program *program, const char *name, struct bytes text);
+
+struct program_total {
+    const char *name;
+    uint64_t value;
+};
+
+/* With --json prints them as one object, otherwise nothing. The list ends with a NULL name. */
+int program_print_totals(const struct program *program, const struct program_total *totals);
 
 /* A stream was changed: tells programs so (--json), people are told of failures only. `settled`: it
  * was waited for. */

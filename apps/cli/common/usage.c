@@ -2,8 +2,10 @@
 
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "apps/cli/common/help.h"
+#include "base/minmax.h"
 #include "base/nearest.h"
 
 static void print_synopsis(const char *before, const struct command_set *set,
@@ -28,7 +30,11 @@ static const char *const synonyms[][2] = {
     {"nodes", "broker list"},
     {"controllers", "controller list"},
     {"streams", "stream list"},
-    {"topics", "stream list"},
+    {"topics", "topic list"},
+    {"queues", "queue list"},
+    {"consumers", "app list"},
+    {"consumer describe", "app describe"},
+    {"consumer reset", "app reset"},
     {"list", "stream list"},
     {"ls", "stream list"},
     {"stream ls", "stream list"},
@@ -103,9 +109,14 @@ static void print_unknown_command(const struct command_set *set, const struct ar
         is_group |= is_of_group(&set->commands[i], args);
     }
     const char *likely = args->word_count == 0 ? NULL : meant(set, args);
+    const struct command_set *owner = set;
     char hint[128] = "";
+    if (likely == NULL && args->word_count > 0) {
+        owner = set->other;
+        likely = meant(owner, args);
+    }
     if (likely != NULL) {
-        (void)snprintf(hint, sizeof(hint), "; did you mean '%s %s'?", set->program, likely);
+        (void)snprintf(hint, sizeof(hint), "; did you mean '%s %s'?", owner->program, likely);
     }
     if (args->word_count == 0) {
         (void)fprintf(to, "%s: no command given\n", set->program);
@@ -169,9 +180,54 @@ static bool check_options(const struct command_set *set, const struct command *c
     return true;
 }
 
+/* How many of the words are, or begin, the name of a command. */
+static size_t known_words(const struct command_set *set, const struct args *args)
+{
+    size_t most = 0;
+    for (size_t i = 0; i < set->count; i++) {
+        if (command_matches(&set->commands[i], args)) {
+            most = max_u64(most, min_u64(command_name_words(&set->commands[i]), args->word_count));
+        }
+    }
+    return most;
+}
+
+bool usage_is_elsewhere(const struct command_set *set, const struct args *args)
+{
+    return known_words(set->other, args) > known_words(set, args);
+}
+
+/* In "sql", the programs share a word, and what follows it may be a command or a file. */
+static bool is_for_other(const struct command_set *set, const struct command *own,
+                         const struct args *args)
+{
+    if (usage_is_elsewhere(set, args)) {
+        return own == NULL || access(args->words[command_name_words(own)], F_OK) != 0;
+    }
+    return own == NULL && command_find(set->other, args) != NULL &&
+           (args->word_count == 1 ? args_given(args, "-c", 0) != NULL
+                                  : strchr(args->words[1], '.') != NULL);
+}
+
+static void print_elsewhere(const struct command_set *set, const struct args *args, FILE *to)
+{
+    const struct command_set *other = set->other;
+    size_t words = known_words(other, args);
+    (void)fprintf(to, "%s: this is a command of %s:\n", set->program, other->program);
+    for (const struct command *at = other->commands; at < other->commands + other->count; at++) {
+        if (command_matches(at, args) && command_name_words(at) >= words) {
+            print_synopsis("  ", other, at, to);
+        }
+    }
+}
+
 const struct command *usage_check(const struct command_set *set, const struct args *args, FILE *to)
 {
     const struct command *command = command_find(set, args);
+    if (is_for_other(set, command, args)) {
+        print_elsewhere(set, args, to);
+        return NULL;
+    }
     if (args->unknown != NULL) {
         (void)fprintf(to, "%s: unknown option %.60s", set->program, args->unknown);
         suggest_option(command, args->unknown, to);

@@ -9,5 +9,6 @@ static const struct command commands[] = {
 
 const struct command_set commands_of_weir = {.program = "weir",
                                              .summary = "Write and read the data of a Weir cluster",
+                                             .other = &commands_of_weirctl,
                                              .commands = commands,
                                              .count = sizeof(commands) / sizeof(commands[0])};

@@ -9,5 +9,6 @@ static const struct command commands[] = {
 
 const struct command_set commands_of_weirctl = {.program = "weirctl",
                                                 .summary = "Inspect and operate a Weir cluster",
+                                                .other = &commands_of_weir,
                                                 .commands = commands,
                                                 .count = sizeof(commands) / sizeof(commands[0])};

@@ -1,5 +1,4 @@
 /* weirctl console link. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/cli/common/program.h"
@@ -40,6 +39,5 @@ int run_console_link(struct program *program, const char *const *words)
     if (console_link(&site, &credentials, link, &error) != STATUS_OK) {
         return program_fail(program, (enum weir_status)error.status, "%s", error.text);
     }
-    (void)puts(link);
-    return EXIT_CODE_OK;
+    return program_print_text(program, "link", bytes_of_string(link));
 }

@@ -16,6 +16,7 @@ struct daemon {
     char *const *command;
     enum weir_from from;
     uint32_t timeout_ms; /* of an answer; 0: none */
+    _Atomic uint64_t records, failures;
 };
 
 /* A shard and its child; the lease's data. */
@@ -32,6 +33,7 @@ struct processor {
 static enum weir_processed fail(struct processor *p, const char *action, const char *why)
 {
     worker_say(p->lease, "the record processor failed in %s: %s", action, why);
+    p->daemon->failures++;
     child_end(p->child, true);
     p->child = NULL;
     return WEIR_FAILED;
@@ -241,7 +243,9 @@ static enum weir_processed on_records(struct weir_lease *lease,
     worker_say_gaps(lease, delivery);
     p->json.out.size = 0;
     multilang_process_records(&p->json, delivery->records, delivery->count, behind_ms(delivery));
-    return ask(p, "processRecords");
+    enum weir_processed result = ask(p, "processRecords");
+    p->daemon->records += result == WEIR_PROCESSED ? delivery->count : 0;
+    return result;
 }
 
 static enum weir_processed on_ended(struct weir_lease *lease, void *context)
@@ -323,5 +327,8 @@ int run_consume_exec(struct program *program, const char *const *words)
                                              .lost = on_lost,
                                              .closed = on_closed,
                                              .trouble = worker_trouble};
-    return worker_run(program, &options, &processor);
+    int code = worker_run(program, &options, &processor);
+    const struct program_total totals[] = {
+        {"records", daemon.records}, {"failures", daemon.failures}, {NULL, 0}};
+    return code == EXIT_CODE_OK ? program_print_totals(program, totals) : code;
 }

@@ -39,6 +39,7 @@ int run_dev(struct program *program, const char *const *words)
         .hooks = hooks,
         .hook_count = all_values(args, "--hooks", hooks),
         .verbose = args_given(args, "--verbose", 0) != NULL,
+        .json = program->json,
     };
     struct error error;
     return finish(program, dev_run(&options, &error), &error);
@@ -49,7 +50,20 @@ int run_dev_env(struct program *program, const char *const *words)
     (void)words;
     struct error error;
     const char *port = args_given(&program->args, "--port", 0);
-    return finish(program, dev_print_env(port, program->timeout_ms, &error), &error);
+    struct dev_cluster cluster = {0};
+    enum status status = dev_wait(port, program->timeout_ms, &cluster, &error);
+    if (status != STATUS_OK) {
+        return finish(program, status, &error);
+    }
+    if (!program->json) {
+        dev_print_env(&cluster, NULL);
+        return EXIT_CODE_OK;
+    }
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    dev_print_env(&cluster, &json);
+    json_object_end(&json);
+    return program_print_json(program, &json);
 }
 
 int run_dev_console(struct program *program, const char *const *words)
@@ -57,7 +71,14 @@ int run_dev_console(struct program *program, const char *const *words)
     (void)words;
     struct error error;
     const char *port = args_given(&program->args, "--port", 0);
-    return finish(program, dev_print_link(port, program->timeout_ms, &error), &error);
+    struct dev_cluster cluster;
+    char link[CONSOLE_LINK_BYTES];
+    enum status status = dev_wait(port, program->timeout_ms, &cluster, &error);
+    if (status == STATUS_OK) {
+        status = dev_console_link(&cluster, program->timeout_ms, link, &error);
+    }
+    return status == STATUS_OK ? program_print_text(program, "link", bytes_of_string(link))
+                               : finish(program, status, &error);
 }
 
 bool program_find_dev(struct weir_options *out)

@@ -357,10 +357,7 @@ NODISCARD static enum status take_from(struct get *get, const struct program *pr
                                        uint32_t *out_shard, bool *out_one_shard,
                                        struct error *error)
 {
-    if (program->since != NULL && program->from != NULL) {
-        return error_set(error, STATUS_INVALID, "--from and --since are mutually exclusive");
-    }
-    const char *word = program->since != NULL ? program->since : program->from;
+    const char *word = program->from;
     struct read_place place;
     enum status status =
         place_read(word != NULL ? word : "trim-horizon", program->from_what, &place, error);
@@ -375,26 +372,27 @@ NODISCARD static enum status take_from(struct get *get, const struct program *pr
                : take_shard(place.position.shard, out_shard, out_one_shard, error);
 }
 
-NODISCARD static enum status take_to(struct get *get, const struct program *program,
-                                     uint32_t *out_shard, bool *out_one_shard, struct error *error)
+NODISCARD static enum status take_until(struct get *get, const struct program *program,
+                                        uint32_t *out_shard, bool *out_one_shard,
+                                        struct error *error)
 {
     struct read_place place;
-    if (program->to == NULL) {
+    if (program->until == NULL) {
         return STATUS_OK;
     }
-    enum status status = place_read(program->to, program->to_what, &place, error);
+    enum status status = place_read(program->until, program->until_what, &place, error);
     if (status != STATUS_OK || place.from == WEIR_LATEST) {
         return status; /* all that is there now: that is where a get ends */
     }
     if (place.from == WEIR_AT_TIMESTAMP) {
         get->from.until_ms = place.timestamp_ms;
         return get->from.from == WEIR_AT_TIMESTAMP && get->from.timestamp_ms >= place.timestamp_ms
-                   ? error_set(error, STATUS_INVALID, "--to is not after the starting position")
+                   ? error_set(error, STATUS_INVALID, "--until is not after the starting position")
                    : STATUS_OK;
     }
     if (place.from != WEIR_AT_SEQUENCE_NUMBER) {
         return error_set(error, STATUS_INVALID,
-                         "--to must be a time, or the sequence number of the last record");
+                         "--until must be a time, or the sequence number of the last record");
     }
     get->from.until_sequence_number = place.sequence_number;
     return take_shard(place.position.shard, out_shard, out_one_shard, error);
@@ -405,9 +403,8 @@ NODISCARD static enum status take_tail(struct get *get, const struct program *pr
 {
     const char *text = args_given(&program->args, "--tail", 0);
     get->has_tail = text != NULL;
-    if (get->has_tail && (program->from != NULL || program->since != NULL || program->to != NULL)) {
-        return error_set(error, STATUS_INVALID,
-                         "--tail cannot be combined with --from, --since or --to");
+    if (get->has_tail && (program->from != NULL || program->until != NULL)) {
+        return error_set(error, STATUS_INVALID, "--tail cannot be combined with --from or --until");
     }
     return get->has_tail ? args_number(text, "--tail", 0, 1000000, &get->tail, error) : STATUS_OK;
 }
@@ -418,7 +415,7 @@ NODISCARD static enum status take_options(struct get *get, const struct program 
 {
     enum status status = take_from(get, program, out_shard, out_one_shard, error);
     if (status == STATUS_OK) {
-        status = take_to(get, program, out_shard, out_one_shard, error);
+        status = take_until(get, program, out_shard, out_one_shard, error);
     }
     if (status == STATUS_OK && program->shard != NULL) {
         uint32_t shard;
@@ -437,9 +434,7 @@ NODISCARD static enum status take_options(struct get *get, const struct program 
     if (status == STATUS_OK && program->json && program->format != NULL) {
         return error_set(error, STATUS_INVALID, "--json and --format are mutually exclusive");
     }
-    return status != STATUS_OK
-               ? status
-               : pick_open(&get->pick, program->key, program->match, program->format, error);
+    return status != STATUS_OK ? status : pick_open(&get->pick, program, error);
 }
 
 /* Where to begin: at the shards whose parents are gone, or from LATEST at those that take records.

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/cli/common/text.h"
+#include "lib/record/where.h"
 
 static const char fields[] = "kvsptTn%", escapes[] = "ntr0\\", escaped[] = "\n\t\r\0\\";
 
@@ -28,10 +29,11 @@ static enum status check_format(const char *format, struct error *error)
     return STATUS_OK;
 }
 
-enum status pick_open(struct pick *pick, const char *key, const char *pattern, const char *format,
-                      struct error *error)
+enum status pick_open(struct pick *pick, const struct program *program, struct error *error)
 {
-    *pick = (struct pick){.key = key, .format = format};
+    const char *pattern = program->match, *format = program->format;
+    const char *where = args_given(&program->args, "--where", 0);
+    *pick = (struct pick){.key = program->key, .format = format};
     if (format != NULL && check_format(format, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
@@ -40,13 +42,22 @@ enum status pick_open(struct pick *pick, const char *key, const char *pattern, c
         pattern == NULL
             ? STATUS_OK
             : record_search_compile(&pick->search, bytes_of_string(pattern), SEARCH_THOROUGH, &why);
-    return status == STATUS_OK ? status
-                               : error_set(error, status, "--match '%.60s': %s", pattern, why.text);
+    if (status != STATUS_OK) {
+        return error_set(error, status, "--match '%.60s': %s", pattern, why.text);
+    }
+    if (where != NULL) {
+        status = where_parse(bytes_of_string(where), &pick->arena, &pick->search.condition, error);
+    }
+    if (status != STATUS_OK) {
+        pick_close(pick);
+    }
+    return status;
 }
 
 void pick_close(struct pick *pick)
 {
     record_search_release(&pick->search);
+    arena_release(&pick->arena);
 }
 
 bool pick_wants(const struct program *program, struct pick *pick,

@@ -11,13 +11,13 @@
 struct pick {
     const char *key;             /* NULL: any */
     struct record_search search; /* of the data */
+    struct arena arena;          /* of its condition */
     const char *format;
 };
 
-/* `pattern` is a regular expression, `format` as pick_format() has it; each may be NULL.
- * INVALID with a sentence. */
-NODISCARD enum status pick_open(struct pick *pick, const char *key, const char *pattern,
-                                const char *format, struct error *error);
+/* From --key, --match, --where and --format, which it borrows. INVALID with a sentence. */
+NODISCARD enum status pick_open(struct pick *pick, const struct program *program,
+                                struct error *error);
 void pick_close(struct pick *pick);
 
 /* False, too, if the pattern cannot be decided: then *code is set to the exit code of that error. */

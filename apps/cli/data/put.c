@@ -348,7 +348,11 @@ static int summary(struct put *put, int code)
                             "the log of acknowledgements could not be written: %s is incomplete",
                             put->program->ack_log);
     }
-    if (!put->program->quiet) {
+    const struct program_total totals[] = {
+        {"read", put->read}, {"acknowledged", put->acked}, {"failed", put->failed}, {NULL, 0}};
+    int printed = program_print_totals(put->program, totals);
+    code = code == EXIT_CODE_OK ? printed : code;
+    if (!put->program->quiet && !put->program->json) {
         (void)fprintf(stderr,
                       "%" PRIu64 " line%s read, %" PRIu64 " record%s acknowledged, %" PRIu64
                       " failed, in %.2f s (%.0f per second)\n",

@@ -264,9 +264,9 @@ int run_delivery_schema_infer(struct program *program, const char *const *words)
         status =
             args_number(program->count, "--count", 1, SAMPLE_RECORDS_MAX, &sample.wanted, &why);
     }
-    if (status == STATUS_OK && program->since != NULL) {
+    if (status == STATUS_OK && program->from != NULL) {
         sample.from.from = WEIR_AT_TIMESTAMP;
-        status = moment_read(program->since, clock_unix_ms(), &sample.from.timestamp_ms, &why);
+        status = moment_read(program->from, clock_unix_ms(), &sample.from.timestamp_ms, &why);
     }
     if (status != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);

@@ -8,27 +8,37 @@
 #include "apps/cli/delivery/delivery.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/split.h"
 #include "lib/delivery/spec/report.h"
 
 /* ---- test ---- */
 
 enum { POLL_MS = 250, WORKER_WAIT_MS = 15000, HEARD_MS = 8000, WORKERS_TRIED = 3, UNHEARD = -1 };
 
-/* Prints what the workers have found out; how many say that it works, and how many that it does not.
- */
-static void print_results(const struct program *program, const struct weir_definitions *list,
-                          size_t *out_good, size_t *out_bad)
+/* Prints what the workers have found out. Fails if it does not work for one of them. */
+static int print_results(const struct program *program, const struct weir_definitions *list)
 {
+    AUTO(json_release) struct json json = {0};
+    bool are_good = true;
+    json_object_begin(&json, NULL);
+    json_array_begin(&json, "workers");
     for (size_t i = 0; i < list->report_count; i++) {
         const struct weir_report *report = &list->reports[i];
-        bool good = report->body_size == 2 && memcmp(report->body, "ok", 2) == 0;
-        *out_good += good;
-        *out_bad += !good;
-        if (!program->quiet) {
-            (void)printf("%s: %.*s\n", report->worker, (int)report->body_size,
-                         (const char *)report->body);
+        struct bytes text = bytes_of(report->body, report->body_size);
+        are_good &= bytes_are(text, "ok");
+        json_object_begin(&json, NULL);
+        json_string(&json, "worker", report->worker);
+        json_text(&json, "result", text);
+        json_object_end(&json);
+        if (!program->quiet && !program->json) {
+            (void)printf("%s: %.*s\n", report->worker, (int)text.size, (const char *)text.data);
         }
     }
+    json_array_end(&json);
+    json_bool(&json, "ok", are_good);
+    json_object_end(&json);
+    int code = program->json ? program_print_json(program, &json) : EXIT_CODE_OK;
+    return are_good ? code : EXIT_CODE_FAILED;
 }
 
 static int wait_for_results(struct program *program, const char *name)
@@ -39,15 +49,14 @@ static int wait_for_results(struct program *program, const char *name)
     struct weir_error error = {0};
     for (uint32_t past = 0; past < program->timeout_ms; past += POLL_MS) {
         struct weir_definitions *list = NULL;
-        size_t good = 0, bad = 0;
         clock_sleep_ms(POLL_MS);
         if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
             return program_error(program, &error);
         }
-        print_results(program, list, &good, &bad);
+        int code = list->report_count > 0 ? print_results(program, list) : UNHEARD;
         weir_definitions_free(list);
-        if (good + bad > 0) {
-            return bad == 0 ? EXIT_CODE_OK : EXIT_CODE_FAILED;
+        if (code != UNHEARD) {
+            return code;
         }
     }
     return program_fail(program, WEIR_UNAVAILABLE,
@@ -115,11 +124,12 @@ int run_delivery_release(struct program *program, const char *const *words)
     if (status != WEIR_OK) {
         return program_error(program, &error);
     }
-    if (!program->quiet) {
+    if (!program->quiet && !program->json) {
         (void)printf("records that wait under earlier versions move to version %llu\n",
                      (unsigned long long)order.version);
     }
-    return EXIT_CODE_OK;
+    const struct program_total totals[] = {{"version", order.version}, {NULL, 0}};
+    return program_print_totals(program, totals);
 }
 
 /* ---- redrive ---- */
@@ -198,7 +208,7 @@ static int print_redriven(const struct program *program, const struct redrive_re
                             (unsigned long long)report->records,
                             (unsigned long long)report->objects, report->trouble);
     }
-    if (!program->quiet) {
+    if (!program->quiet && !program->json) {
         (void)printf("%llu records of %llu objects are processed again\n",
                      (unsigned long long)report->records, (unsigned long long)report->objects);
     }
@@ -207,7 +217,11 @@ static int print_redriven(const struct program *program, const struct redrive_re
                       "weirctl: %llu records have failed again, and are in new error objects\n",
                       (unsigned long long)report->failed);
     }
-    return EXIT_CODE_OK;
+    const struct program_total totals[] = {{"records", report->records},
+                                           {"objects", report->objects},
+                                           {"failed", report->failed},
+                                           {NULL, 0}};
+    return program_print_totals(program, totals);
 }
 
 /* As long as the worker says how it goes. UNHEARD: it has said nothing, and may be dead. */
@@ -284,13 +298,13 @@ int run_delivery_redrive(struct program *program, const char *const *words)
                             words[0]);
     }
     struct redrive_order order = {0};
-    if (program->since != NULL) {
+    if (program->from != NULL) {
         struct read_place place;
         struct error why;
-        if (place_read(program->since, program->from_what, &place, &why) != STATUS_OK ||
+        if (place_read(program->from, program->from_what, &place, &why) != STATUS_OK ||
             place.from != WEIR_AT_TIMESTAMP) {
             return program_fail(program, WEIR_INVALID,
-                                "--since must be a time, such as 1h or 2026-02-01");
+                                "--from must be a time, such as 1h or 2026-02-01");
         }
         order.since_ms = place.timestamp_ms;
     }

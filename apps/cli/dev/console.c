@@ -37,11 +37,10 @@ void dev_console_make_key(const struct dev *dev, struct weir_client *client, uin
     }
 }
 
-enum status dev_console_print(const struct dev_cluster *cluster, const char *prefix,
-                              uint32_t timeout_ms, struct error *error)
+enum status dev_console_link(const struct dev_cluster *cluster, uint32_t timeout_ms,
+                             char link[CONSOLE_LINK_BYTES], struct error *error)
 {
     struct weir_key key;
-    char link[CONSOLE_LINK_BYTES];
     if (cluster->console[0] == '\0') {
         return error_set(error, STATUS_UNSUPPORTED, "weir-console is not installed beside weir");
     }
@@ -56,10 +55,6 @@ enum status dev_console_print(const struct dev_cluster *cluster, const char *pre
     while ((status = console_link(&site, &credentials, link, error)) == STATUS_UNAVAILABLE &&
            clock_steady_ms() < end_ms) {
         clock_sleep_ms(RETRY_MS);
-    }
-    if (status == STATUS_OK) {
-        (void)printf("%s%s\n", prefix, link);
-        (void)fflush(stdout);
     }
     return status;
 }

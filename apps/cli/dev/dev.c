@@ -249,25 +249,53 @@ static enum status start(struct dev *dev)
 }
 
 /* The cluster is of use without it. */
-static bool print_link(const struct dev *dev)
+static bool make_link(const struct dev *dev, char link[CONSOLE_LINK_BYTES])
 {
     enum { LINK_MS = 10000 };
     struct error error;
-    if (dev_console_print(&dev->cluster, "Console: ", LINK_MS, &error) != STATUS_OK) {
+    if (dev->cluster.console[0] == '\0') {
+        return false;
+    }
+    if (dev_console_link(&dev->cluster, LINK_MS, link, &error) != STATUS_OK) {
         (void)fprintf(stderr, "weir: no link to the console: %s\n", error.text);
+        return false;
     }
     return true;
 }
 
-static enum status serve(struct dev *dev)
+static bool announce(const struct dev *dev)
 {
+    char link[CONSOLE_LINK_BYTES];
     (void)printf("Weir is ready at %s\n", dev->cluster.endpoint);
     (void)fflush(stdout);
-    enum status status = dev->cluster.console[0] != '\0' ? run_step(dev, print_link) : STATUS_OK;
-    if (status == STATUS_OK) {
-        (void)puts("Ready."); /* what set-ups for LocalStack wait for */
-        (void)fflush(stdout);
+    if (make_link(dev, link)) {
+        (void)printf("Console: %s\n", link);
     }
+    (void)puts("Ready."); /* what set-ups for LocalStack wait for */
+    (void)fflush(stdout);
+    return true;
+}
+
+static bool announce_as_json(const struct dev *dev)
+{
+    char link[CONSOLE_LINK_BYTES];
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_string(&json, "endpoint", dev->cluster.endpoint);
+    if (make_link(dev, link)) {
+        json_string(&json, "console", link);
+    }
+    json_object_end(&json);
+    json_line_end(&json);
+    bool is_written = !json.failed && fwrite(json.out.data, json.out.size, 1, stdout) == 1;
+    (void)fflush(stdout);
+    json_release(&json);
+    return is_written;
+}
+
+static enum status serve(struct dev *dev)
+{
+    enum status status = run_step(dev, dev->options->json ? announce_as_json : announce);
     while (status == STATUS_OK) {
         struct pollfd ready[] = {{.fd = dev->signals, .events = POLLIN},
                                  {.fd = dev->discovery, .events = POLLIN}};

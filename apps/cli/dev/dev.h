@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "apps/cli/console/link.h"
+#include "base/json.h"
 #include "base/status.h"
 
 /* As typed on the command line, borrowed. NULL: the default. */
@@ -18,7 +20,7 @@ struct dev_options {
     size_t setting_count;
     const char *const *hooks; /* directories */
     size_t hook_count;
-    bool verbose;
+    bool verbose, json;
 };
 
 /* Runs the cluster until SIGINT, SIGTERM or SIGHUP. It forks, so the process must have no other
@@ -39,8 +41,12 @@ struct dev_cluster {
 /* This user's cluster on the default port. Waits while it starts; false if there is none. */
 bool dev_find(struct dev_cluster *out);
 
-/* Waits until this user's cluster on `port` is ready, and prints `export` lines for a shell.
- * INVALID: not a port. UNAVAILABLE: not ready in time. DENIED: another user runs it. */
-NODISCARD enum status dev_print_env(const char *port, uint32_t timeout_ms, struct error *error);
-/* The same with a link that signs in at its console. */
-NODISCARD enum status dev_print_link(const char *port, uint32_t timeout_ms, struct error *error);
+/* Waits until this user's cluster on `port` is ready. INVALID: not a port. UNAVAILABLE: not ready in
+ * time. DENIED: another user runs it. */
+NODISCARD enum status dev_wait(const char *port, uint32_t timeout_ms, struct dev_cluster *out,
+                               struct error *error);
+/* Prints the variables for its clients as `export` lines for a shell, or adds them to `json`. */
+void dev_print_env(const struct dev_cluster *cluster, struct json *json);
+/* A link that signs in at its console. Waits for a console that is starting. */
+NODISCARD enum status dev_console_link(const struct dev_cluster *cluster, uint32_t timeout_ms,
+                                       char link[CONSOLE_LINK_BYTES], struct error *error);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -84,8 +85,12 @@ struct dev_variables dev_variables(const struct dev_cluster *cluster, const char
                                    {"WEIR_KEY", cluster->key_file}}};
 }
 
-static void print_export(const char *name, const char *value)
+static void print_export(struct json *json, const char *name, const char *value)
 {
+    if (json != NULL) {
+        json_string(json, name, value);
+        return;
+    }
     (void)printf("export %s='", name);
     for (; *value != '\0'; value++) {
         (void)(*value == '\'' ? fputs("'\\''", stdout) : putchar(*value));
@@ -93,8 +98,8 @@ static void print_export(const char *name, const char *value)
     (void)puts("'");
 }
 
-static enum status wait_for(const char *port, uint32_t timeout_ms, struct dev_cluster *out,
-                            struct error *error)
+enum status dev_wait(const char *port, uint32_t timeout_ms, struct dev_cluster *out,
+                     struct error *error)
 {
     uint64_t number = DEV_DEFAULT_PORT, end_ms = clock_steady_ms() + timeout_ms;
     if (port != NULL && args_number(port, "--port", 1, UINT16_MAX, &number, error) != STATUS_OK) {
@@ -115,25 +120,25 @@ static enum status wait_for(const char *port, uint32_t timeout_ms, struct dev_cl
     return STATUS_OK;
 }
 
-enum status dev_print_link(const char *port, uint32_t timeout_ms, struct error *error)
+static const char *variable_or(const char *name, const char *fallback)
 {
-    struct dev_cluster cluster;
-    enum status status = wait_for(port, timeout_ms, &cluster, error);
-    return status == STATUS_OK ? dev_console_print(&cluster, "", timeout_ms, error) : status;
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : fallback;
 }
 
-enum status dev_print_env(const char *port, uint32_t timeout_ms, struct error *error)
+void dev_print_env(const struct dev_cluster *cluster, struct json *json)
 {
-    struct dev_cluster cluster = {0};
-    enum status status = wait_for(port, timeout_ms, &cluster, error);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    const struct dev_variables variables = dev_variables(&cluster, "test", "test");
+    const struct dev_variables variables = dev_variables(cluster, "test", "test");
     for (size_t i = 0; i < DEV_VARIABLES; i++) {
-        print_export(variables.all[i][0], variables.all[i][1]);
+        print_export(json, variables.all[i][0], variables.all[i][1]);
     }
-    (void)puts("export AWS_REGION=\"${AWS_REGION:-${AWS_DEFAULT_REGION:-us-east-1}}\"\n"
-               "export AWS_DEFAULT_REGION=\"$AWS_REGION\"");
-    return STATUS_OK;
+    if (json != NULL) {
+        const char *region =
+            variable_or("AWS_REGION", variable_or("AWS_DEFAULT_REGION", "us-east-1"));
+        json_string(json, "AWS_REGION", region);
+        json_string(json, "AWS_DEFAULT_REGION", region);
+    } else {
+        (void)puts("export AWS_REGION=\"${AWS_REGION:-${AWS_DEFAULT_REGION:-us-east-1}}\"\n"
+                   "export AWS_DEFAULT_REGION=\"$AWS_REGION\"");
+    }
 }

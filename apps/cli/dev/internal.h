@@ -99,9 +99,6 @@ bool dev_run_hooks(const struct dev *dev);
 struct weir_client;
 /* Replaces the access key that signs in. Failure is no reason to stop: links will report it. */
 void dev_console_make_key(const struct dev *dev, struct weir_client *client, uint32_t timeout_ms);
-/* Prints `prefix` and a link. Waits for a console that is starting. */
-NODISCARD enum status dev_console_print(const struct dev_cluster *cluster, const char *prefix,
-                                        uint32_t timeout_ms, struct error *error);
 
 /* ---- discovery.c ---- */
 

@@ -5,11 +5,11 @@
 
 #include "apps/cli/cluster/processes.h"
 #include "apps/cli/common/text.h"
+#include "apps/cli/common/values.h"
 #include "apps/cli/iam/iam.h"
 #include "base/clock.h"
 #include "base/date.h"
 #include "lib/iam/rights/rights.h"
-#include "lib/record/moment.h"
 
 enum { ANSWER_MS = 10000, SHOWN = 20, DAYS = 30 };
 
@@ -297,15 +297,21 @@ static int print_audit(struct program *program, const struct events *events, uin
     return program_print_table(program, &table);
 }
 
-/* `events` are sorted, newest first. */
-static void drop_before(struct events *events, uint64_t since_ms)
+/* Keeps the events of a period, to the second. `until_ms` 0: it has no end. */
+static void keep_period(struct events *events, uint64_t from_ms, uint64_t until_ms)
 {
-    char since[TEXT_TIME_BYTES];
-    text_time(since_ms, since);
-    struct bytes seconds = bytes_of(since, strcspn(since, "."));
-    while (events->count > 0 && compare(events->event[events->count - 1].time, seconds) < 0) {
-        events->count--;
+    char from[TEXT_TIME_BYTES], until[TEXT_TIME_BYTES];
+    size_t count = 0;
+    text_time(from_ms, from);
+    text_time(until_ms, until);
+    for (size_t i = 0; i < events->count; i++) {
+        struct bytes time = events->event[i].time;
+        if (compare(time, bytes_of(from, strcspn(from, "."))) >= 0 &&
+            (until_ms == 0 || compare(time, bytes_of(until, strcspn(until, "."))) < 0)) {
+            events->event[count++] = events->event[i];
+        }
     }
+    events->count = count;
 }
 
 int run_audit(struct program *program, const char *const *words)
@@ -313,24 +319,22 @@ int run_audit(struct program *program, const char *const *words)
     struct processes processes = {0};
     struct events events = {0};
     struct arena arena = {0};
-    struct error error;
+    struct values values = {.program = program};
     char about[80] = "";
-    uint64_t most = 100, since_ms = 0;
+    uint64_t from_ms = values_time(&values, "--from", 0);
+    uint64_t until_ms = values_time(&values, "--until", 0);
+    uint64_t most = values_number(&values, "--count", 1, 1000000, 100);
     (void)words;
-    if (program->since != NULL &&
-        moment_read(program->since, clock_unix_ms(), &since_ms, &error) != STATUS_OK) {
-        return program_fail(program, WEIR_INVALID, "--since: %s", error.text);
-    }
-    if (program->count != NULL &&
-        args_number(program->count, "--count", 1, 1000000, &most, &error) != STATUS_OK) {
-        return program_fail(program, WEIR_INVALID, "%s", error.text);
+    values_require(&values, until_ms == 0 || until_ms > from_ms, "--until is not after --from");
+    if (values_finish(&values) != EXIT_CODE_OK) {
+        return EXIT_CODE_USAGE;
     }
     if (program->key_name != NULL) {
         write_about(program->key_name, about);
     }
     int code = read_events(program, about, false, &processes, &arena, &events);
     sort(&events, by_time);
-    drop_before(&events, since_ms);
+    keep_period(&events, from_ms, until_ms);
     code = code == EXIT_CODE_OK ? print_audit(program, &events, most) : code;
     code = finish(program, &events, code);
     free(events.event);

@@ -5,6 +5,7 @@
 
 #include "apps/cli/common/input.h"
 #include "apps/cli/iam/iam.h"
+#include "base/split.h"
 #include "lib/iam/cases.h"
 
 enum { FILE_MAX = 256 * 1024 * 1024 };
@@ -21,6 +22,21 @@ enum status iam_read_file(const char *path, struct buf *out, struct error *error
     return status == STATUS_OK ? status : error_set(error, status, "%s: out of memory", path);
 }
 
+static int print_json(const struct program *program, struct bytes lines, struct iam_tally tally)
+{
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_number(&json, "cases", tally.cases);
+    json_number(&json, "wrong", tally.wrong);
+    json_array_begin(&json, "results");
+    while (lines.size > 0) {
+        json_text(&json, NULL, bytes_split(&lines, '\n'));
+    }
+    json_array_end(&json);
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
 int run_iam_test(struct program *program, const char *const *words)
 {
     struct buf file = {0}, lines = {0};
@@ -31,7 +47,9 @@ int run_iam_test(struct program *program, const char *const *words)
         status = iam_run_cases(buf_bytes(&file), &lines, &tally, &error);
     }
     int code = EXIT_CODE_OK;
-    if (lines.size > 0) {
+    if (program->json && status == STATUS_OK) {
+        code = print_json(program, buf_bytes(&lines), tally);
+    } else if (!program->json && lines.size > 0) {
         (void)fwrite(lines.data, 1, lines.size, stdout);
     }
     if (status != STATUS_OK) {

@@ -23,19 +23,13 @@ static void key_fields(struct json *json, const struct weir_key *key)
 
 int run_key_create(struct program *program, const char *const *words)
 {
-    (void)words;
     struct weir_error error;
     struct weir_key key;
-    if (program->key_name == NULL) {
-        return program_fail(program, WEIR_INVALID,
-                            "key create needs --name NAME, the user who owns the key");
-    }
-    int made = iam_make_user(program, program->key_name);
+    int made = iam_make_user(program, words[0]);
     if (made != EXIT_CODE_OK) {
         return made;
     }
-    if (weir_key_create(program->client, program->key_name, program->timeout_ms, &key, &error) !=
-        WEIR_OK) {
+    if (weir_key_create(program->client, words[0], program->timeout_ms, &key, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     int code = EXIT_CODE_OK;

@@ -168,13 +168,13 @@ int run_queue_create(struct program *program, const char *const *words)
     return change(&values, &request);
 }
 
-int run_queue_set(struct program *program, const char *const *words)
+int run_queue_update(struct program *program, const char *const *words)
 {
     struct values values = {.program = program};
     struct weir_queue_request request = {.action = WEIR_QUEUE_SET, .name = words[0]};
     read_settings(&values, words[0], &request.settings);
     values_require(&values, request.settings.given != 0,
-                   "no setting is given; see 'weir queue set --help'");
+                   "no setting is given; see 'weir queue update --help'");
     return change(&values, &request);
 }
 

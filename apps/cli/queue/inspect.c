@@ -46,7 +46,7 @@ static int run_scan(struct scan *scan)
     struct weir_queue_view *previous = NULL;
     struct pick pick;
     struct error bad;
-    if (pick_open(&pick, NULL, program->match, NULL, &bad) != STATUS_OK) {
+    if (pick_open(&pick, program, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
     int code = EXIT_CODE_OK;
@@ -88,7 +88,7 @@ int run_queue_peek(struct program *program, const char *const *words)
     values_require(&values, state == NULL || scan.query.state != WEIR_MESSAGE_ANY,
                    "--state must be ready, in-flight, delayed or dead");
     scan.limit = values_number(&values, "--count", 1, UINT64_MAX - 1, UINT64_MAX);
-    if (program->match == NULL) {
+    if (program->match == NULL && values_text(&values, "--where") == NULL) {
         scan.query.max_messages = (uint32_t)min_u64(scan.limit, WEIR_QUEUE_BATCH_MAX);
     }
     int code = values_finish(&values);
@@ -221,12 +221,12 @@ int run_queue_replay(struct program *program, const char *const *words)
     struct weir_queue_query *query = &replay.scan.query;
     values_require(&values, weir_queue_kind_of(words[0]) != WEIR_QUEUE_OVER_STREAM,
                    "to replay a stream, create another queue over it with --from");
-    values_require(&values, program->since != NULL, "--since TIME is required");
-    query->since_ms = values_time(&values, "--since", 0);
+    values_require(&values, program->from != NULL, "--from TIME is required");
+    query->since_ms = values_time(&values, "--from", 0);
     /* A fixed end, or what consumers delete during the replay would be replayed again. */
     query->until_ms = min_u64(values_time(&values, "--until", UINT64_MAX), clock_unix_ms());
     values_require(&values, query->since_ms < query->until_ms,
-                   "--since must be before --until, and in the past");
+                   "--from must be before --until, and in the past");
     int code = values_finish(&values);
     if (code == EXIT_CODE_OK) {
         code = values_text(&values, "--dry-run") != NULL
@@ -237,7 +237,7 @@ int run_queue_replay(struct program *program, const char *const *words)
         char time[TEXT_TIME_BYTES];
         text_time(replay.scan.kept_since_ms, time);
         (void)fprintf(stderr,
-                      "%s: the queue's history starts at %s (see 'weir queue set --keep')\n",
+                      "%s: the queue's history starts at %s (see 'weir queue update --keep')\n",
                       program->name, time);
     }
     return code;

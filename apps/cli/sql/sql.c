@@ -44,6 +44,37 @@ static void print_messages(const char *path, struct bytes code, const struct sql
     buf_release(&text);
 }
 
+void sql_write_messages(const struct sql_errors *messages, struct json *json)
+{
+    for (size_t i = 0; i < messages->count; i++) {
+        const struct sql_error *one = &messages->list[i];
+        size_t prefix = strncmp(one->text, "warning: ", 9) == 0 ? 9 : 0;
+        json_object_begin(json, NULL);
+        json_string(json, "severity", prefix > 0 ? "warning" : "error");
+        json_number(json, "line", one->place.line);
+        json_number(json, "column", one->place.column);
+        json_number(json, "length", one->place.length);
+        json_string(json, "message", one->text + prefix);
+        if (one->hint[0]) {
+            json_string(json, "hint", one->hint);
+        } else {
+            json_null(json, "hint");
+        }
+        json_object_end(json);
+    }
+}
+
+/* Into `json`, or else to standard error. */
+static void report(const char *path, struct bytes code, const struct sql_errors *messages,
+                   struct json *json)
+{
+    if (json) {
+        sql_write_messages(messages, json);
+    } else {
+        print_messages(path, code, messages);
+    }
+}
+
 int sql_report(const char *path, struct bytes code, const struct sql_errors *errors)
 {
     print_messages(path, code, errors);
@@ -117,13 +148,14 @@ static enum status read_table(const char *path, struct plan *plan, size_t number
     return status;
 }
 
-int sql_read_tables(const char *path, struct bytes code, struct plan *plan, bool may_lack,
-                    struct table_files *out)
+static int read_tables(const char *path, struct bytes code, struct plan *plan, bool may_lack,
+                       struct table_files *out, struct json *json)
 {
     struct sql_errors errors = {0};
     int exit_code = EXIT_CODE_FAILED;
     if (!sql_is_allowed(plan, &errors)) {
-        return sql_report(path, code, &errors);
+        report(path, code, &errors, json);
+        return exit_code;
     }
     for (size_t i = 0; i < plan->table_count; i++) {
         plan->warnings.count = 0; /* those so far were printed */
@@ -133,10 +165,16 @@ int sql_read_tables(const char *path, struct bytes code, struct plan *plan, bool
             out->texts[i] = buf_bytes(&out->files[i]);
             (void)plan_check_table(plan, i, out->texts[i], &errors);
         }
-        print_messages(path, code, &plan->warnings);
+        report(path, code, &plan->warnings, json);
     }
-    print_messages(path, code, &errors);
+    report(path, code, &errors, json);
     return errors.count == 0 ? EXIT_CODE_OK : exit_code;
+}
+
+int sql_read_tables(const char *path, struct bytes code, struct plan *plan, bool may_lack,
+                    struct table_files *out)
+{
+    return read_tables(path, code, plan, may_lack, out, NULL);
 }
 
 /* ---- check and explain ---- */
@@ -160,11 +198,23 @@ int run_sql_check(struct program *program, const char *const *words)
     if (exit_code != EXIT_CODE_OK) {
         return exit_code;
     }
-    struct plan *plan = sql_plan(words[0], buf_bytes(&code), NULL);
+    AUTO(json_release) struct json json = {0};
+    struct json *to = program->json ? &json : NULL;
+    struct sql_errors errors = {0};
+    struct plan *plan = plan_new(buf_bytes(&code), NULL, &errors);
+    if (!plan && !to) {
+        return sql_report(words[0], buf_bytes(&code), &errors);
+    }
+    json_object_begin(&json, NULL);
+    json_array_begin(&json, "messages");
+    report(words[0], buf_bytes(&code), plan ? &plan->warnings : &errors, to);
     exit_code =
-        plan ? sql_read_tables(words[0], buf_bytes(&code), plan, true, &tables) : EXIT_CODE_FAILED;
+        plan ? read_tables(words[0], buf_bytes(&code), plan, true, &tables, to) : EXIT_CODE_FAILED;
     plan_free(plan);
-    return exit_code;
+    json_array_end(&json);
+    json_object_end(&json);
+    int printed = to ? program_print_json(program, to) : EXIT_CODE_OK;
+    return exit_code == EXIT_CODE_OK ? printed : exit_code;
 }
 
 int run_sql_explain(struct program *program, const char *const *words)
@@ -174,7 +224,7 @@ int run_sql_explain(struct program *program, const char *const *words)
     int exit_code = read_plan(program, words[0], &plan);
     if (plan) {
         plan_explain(plan, &text);
-        (void)fwrite(text.data, 1, text.size, stdout);
+        exit_code = program_print_text(program, "plan", buf_bytes(&text));
     }
     buf_release(&text);
     plan_free(plan);

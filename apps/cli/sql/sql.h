@@ -14,6 +14,8 @@ int sql_read_text(const struct program *program, const char *path, size_t most, 
 
 /* Prints the errors of a text, each with its line; the exit code. */
 int sql_report(const char *path, struct bytes code, const struct sql_errors *errors);
+/* Errors or warnings as items of an array. */
+void sql_write_messages(const struct sql_errors *messages, struct json *json);
 
 /* Plans a text, and prints its warnings to standard error. NULL: its errors were printed. */
 struct plan *sql_plan(const char *path, struct bytes code, const struct plan_given *given);

@@ -71,15 +71,14 @@ int run_sql_import(struct program *program, const char *const *words)
                             arena.failed ? "It is too large." : error.text);
     }
     if (args_given(&program->args, "--dry-run", 0) != NULL) {
-        return fwrite(sql.text.data, 1, sql.text.size, stdout) == sql.text.size ? EXIT_CODE_OK
-                                                                                : EXIT_CODE_FAILED;
+        return program_print_text(program, "sql", sql.text);
     }
     struct weir_error unreachable = {0};
     if (program_connect(program, &program->client, &unreachable) != WEIR_OK) {
         return program_error(program, &unreachable);
     }
     exit_code = sql_create(program, name, &source);
-    if (exit_code == EXIT_CODE_OK) {
+    if (exit_code == EXIT_CODE_OK && !program->json) {
         (void)printf("created the application %s\n", name);
     }
     return exit_code;

@@ -142,27 +142,6 @@ int run_sql_discover(struct program *program, const char *const *words)
 
 /* ---- checking ---- */
 
-static void write_messages(const struct sql_errors *messages, const char *severity,
-                           struct json *json)
-{
-    for (size_t i = 0; i < messages->count; i++) {
-        const struct sql_error *one = &messages->list[i];
-        size_t prefix = strncmp(one->text, "warning: ", 9) == 0 ? 9 : 0;
-        json_object_begin(json, NULL);
-        json_string(json, "severity", severity);
-        json_number(json, "line", one->place.line);
-        json_number(json, "column", one->place.column);
-        json_number(json, "length", one->place.length);
-        json_string(json, "message", one->text + prefix);
-        if (one->hint[0]) {
-            json_string(json, "hint", one->hint);
-        } else {
-            json_null(json, "hint");
-        }
-        json_object_end(json);
-    }
-}
-
 static int check_as_json(const struct program *program, struct bytes code,
                          const struct plan_given *given)
 {
@@ -172,9 +151,9 @@ static int check_as_json(const struct program *program, struct bytes code,
     bool is_good = plan && sql_is_allowed(plan, &errors);
     json_object_begin(&json, NULL);
     json_array_begin(&json, "messages");
-    write_messages(&errors, "error", &json);
+    sql_write_messages(&errors, &json);
     if (plan) {
-        write_messages(&plan->warnings, "warning", &json);
+        sql_write_messages(&plan->warnings, &json);
     }
     json_array_end(&json);
     json_bool(&json, "has_output", plan && plan->output_count > 0);

@@ -20,8 +20,7 @@ void handle_records(struct call *call)
     if (stream == NULL || !page_open(&page, call)) {
         return;
     }
-    struct newest newest = {.wanted = page.limit,
-                            .rows = call_take(call, page.limit, sizeof(struct record_row))};
+    struct newest newest = {.wanted = page.limit, .rows = record_rows_take(call, page.limit)};
     if (newest.rows == NULL) {
         return;
     }
@@ -65,7 +64,7 @@ static bool on_shown_record(const struct weir_read_record *record, void *context
     AUTO(buf_release) struct buf plain = {0};
     struct call *call = context;
     struct bytes data = bytes_of(record->data, record->data_size);
-    struct record_row row;
+    struct record_row row = {.fields = &(const struct record_fields){0}};
     bool is_truncated = false;
     record_row_fill(&row, record);
     if (row.is_gzip && params_number(&call->params, "raw", false) == 0) {

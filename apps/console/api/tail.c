@@ -153,7 +153,7 @@ void handle_tail(struct call *call)
     AUTO(watch_end) struct watch watch = {0};
     AUTO(record_scan_release) struct record_scan scan = {0};
     struct tail tail = {.watch = &watch, .scan = &scan};
-    struct record_row *rows = call_take(call, TAIL_PER_S, sizeof(*rows));
+    struct record_row *rows = record_rows_take(call, TAIL_PER_S);
     if (rows == NULL || !watch_attach(&watch, call) || !record_scan_open(&scan, call)) {
         return;
     }
@@ -213,7 +213,7 @@ void handle_scan(struct call *call)
         call_fail(call, FAULT_INVALID, "limit must be from 1 to %d", MATCHES_MAX);
         return;
     }
-    search.rows = call_take(call, search.limit, sizeof(*search.rows));
+    search.rows = record_rows_take(call, search.limit);
     if (search.rows == NULL || !watch_attach(&watch, call) || !record_scan_open(&scan, call)) {
         return;
     }

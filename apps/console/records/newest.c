@@ -3,16 +3,38 @@
 #include "base/array.h"
 #include "base/minmax.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/search.h"
 
 enum { FIRST_WINDOW_MAX = 8, WINDOW_GROWTH = 3 };
+
+struct record_row *record_rows_take(struct call *call, size_t count)
+{
+    struct record_fields *fields = call_take(call, 1, sizeof(*fields));
+    struct record_row *rows = call_take(call, count, sizeof(*rows));
+    struct error error;
+    if (fields == NULL || rows == NULL) {
+        return NULL;
+    }
+    if (record_fields_parse(params_bytes(&call->params, "fields"), &call->arena, fields, &error) !=
+        STATUS_OK) {
+        call_fail(call, FAULT_INVALID, "%s", error.text);
+        return NULL;
+    }
+    for (size_t i = 0; i < count; i++) {
+        rows[i].fields = fields;
+    }
+    return rows;
+}
 
 void record_row_fill(struct record_row *row, const struct weir_read_record *record)
 {
     AUTO(buf_release) struct buf plain = {0};
     struct bytes data = bytes_of(record->data, record->data_size);
-    row->is_gzip = gzip_is_packed(data) &&
-                   (gzip_unpack(data, PREVIEW_BYTES, &plain) == STATUS_OK || plain.size > 0);
+    size_t needed = row->fields->count > 0 ? (size_t)UNPACKED_BYTES_MAX : PREVIEW_BYTES;
+    row->is_gzip =
+        gzip_is_packed(data) && (gzip_unpack(data, needed, &plain) == STATUS_OK || plain.size > 0);
     data = row->is_gzip ? buf_bytes(&plain) : data;
+    record_fields_read(row->fields, data, row->values);
     row->record = *record;
     row->record.key = row->record.data = NULL;
     row->record.key_size = min_u64(record->key_size, ROW_KEY_BYTES);
@@ -44,6 +66,7 @@ void record_row_write(const struct record_row *row, struct json *json)
     json_object_begin(json, NULL);
     record_row_write_head(row, json);
     json_base64(json, "preview_base64", bytes_of(row->preview, row->preview_size));
+    record_fields_write(row->fields, row->values, json);
     json_object_end(json);
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "apps/console/records/reading.h"
+#include "apps/console/request/fields.h"
 
 enum { PREVIEW_BYTES = 256, ROW_KEY_BYTES = 1024 };
 
@@ -10,8 +11,13 @@ struct record_row {
     bool is_gzip;
     size_t preview_size;
     uint8_t key[ROW_KEY_BYTES], preview[PREVIEW_BYTES];
+    const struct record_fields *fields;
+    struct field_value values[FIELDS_MAX];
 };
 
+/* Rows with the columns of the call's parameter `fields`. NULL: the call has failed. */
+struct record_row *record_rows_take(struct call *call, size_t count);
+/* `row` has its `fields` already. */
 void record_row_fill(struct record_row *row, const struct weir_read_record *record);
 /* The members of a RecordHead; and a whole RecordRow. */
 void record_row_write_head(const struct record_row *row, struct json *json);

@@ -1,5 +1,7 @@
 #include "apps/console/request/filter.h"
 
+#include "lib/record/where.h"
+
 enum status record_filter_open(struct record_filter *filter, const struct params *params,
                                struct arena *arena, struct error *error)
 {
@@ -9,9 +11,15 @@ enum status record_filter_open(struct record_filter *filter, const struct params
     if (match.size > PATTERN_BYTES_MAX) {
         return error_set(error, STATUS_INVALID, "match is longer than %d bytes", PATTERN_BYTES_MAX);
     }
-    enum status status = json_condition_parse(
-        params_bytes(params, "path"), params_text(params, "op"), params_bytes(params, "value"),
-        arena, &filter->search.condition, error);
+    struct bytes where = params_bytes(params, "where"), path = params_bytes(params, "path");
+    struct bytes value = params_bytes(params, "value");
+    struct json_condition *condition = &filter->search.condition;
+    if (where.size > 0 && path.size + value.size > 0) {
+        return error_set(error, STATUS_INVALID, "give either where, or path and value");
+    }
+    enum status status = where.size > 0 ? where_parse(where, arena, condition, error)
+                                        : json_condition_parse(path, params_text(params, "op"),
+                                                               value, arena, condition, error);
     return status == STATUS_OK
                ? record_search_compile(&filter->search, match, SEARCH_BOUNDED, error)
                : status;

@@ -12,7 +12,7 @@ struct record_filter {
     struct record_search search;
 };
 
-/* From the parameters key, match, path, op and value, which it borrows, as it does the arena. Release it
+/* From the parameters key, match, where, path, op and value, which it borrows, as it does the arena. Release it
  * after any status. INVALID with a sentence; NO_MEMORY. */
 NODISCARD enum status record_filter_open(struct record_filter *filter, const struct params *params,
                                          struct arena *arena, struct error *error);

@@ -25,14 +25,6 @@ const struct api_route api_routes[] = {
 };
 const size_t api_route_count = sizeof(api_routes) / sizeof(api_routes[0]);
 
-struct bytes bytes_split(struct bytes *rest, char separator)
-{
-    const uint8_t *end = rest->size == 0 ? NULL : memchr(rest->data, separator, rest->size);
-    struct bytes first = end == NULL ? *rest : bytes_of(rest->data, (size_t)(end - rest->data));
-    *rest = end == NULL ? bytes_of_string("") : bytes_of(end + 1, rest->size - first.size - 1);
-    return first;
-}
-
 bool number_parse(struct bytes text, uint64_t *out)
 {
     *out = 0;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json_tree.h"
+#include "base/split.h"
 
 #define API_PREFIX "/api/v1"
 
@@ -50,10 +51,3 @@ uint64_t params_number(const struct params *params, const char *name, uint64_t f
 
 /* Up to 18 digits and nothing else. */
 bool number_parse(struct bytes text, uint64_t *out);
-/* Takes what precedes the separator, and the separator, off the front of *rest. */
-struct bytes bytes_split(struct bytes *rest, char separator);
-
-static inline bool bytes_are(struct bytes bytes, const char *text)
-{
-    return bytes_equal(bytes, bytes_of_string(text));
-}

@@ -45,7 +45,8 @@ export type Timeline = { from_ms: number; step_ms: number; /** empty if no shard
 export type StreamAccess = { identities: Grant[]; complete: boolean };
 export type Grant = { who: string; put: boolean; read: boolean; manage: boolean };
 export type RecordHead = { shard: number; sequence_number: string; /** within an aggregated record */ sub_sequence: number | null; partition_key: string; arrival_ms: number; size: number; gzip: boolean };
-export type RecordRow = RecordHead & { /** the first 256 bytes, unpacked */ preview_base64: string };
+export type RecordRow = RecordHead & { /** the first 256 bytes, unpacked */ preview_base64: string; /** for the parameter `fields`: up to 8 paths, with commas */ fields?: RecordField[] };
+export type RecordField = { path: string; /** cut at 128 bytes */ value?: string };
 export type Records = { records: RecordRow[]; /** that did not respond in time */ unread_shards: number };
 export type RecordPart = RecordHead & { offset: number; data_base64: string; /** the size after unpacking */ total: number; /** unpacking stopped at 10 MiB, or at damaged data */ truncated: boolean };
 export type Put = { shard: number; sequence_number: string };
@@ -158,14 +159,14 @@ export interface Routes {
   "POST /streams/:stream/merge": { path: { stream: string }; params: { shard: number; neighbour: number }; reply: Envelope & Done };
   "POST /streams/:stream/move-leader": { path: { stream: string }; params: { shard: number; broker: string }; reply: Envelope & Done };
   "DELETE /streams/:stream/consumers/:name": { path: { stream: string; name: string }; params: Record<never, never>; reply: Envelope & Done };
-  "GET /streams/:stream/records": { path: { stream: string }; params: { shard?: number; limit?: number }; reply: Envelope & Records };
+  "GET /streams/:stream/records": { path: { stream: string }; params: { shard?: number; limit?: number; fields?: string }; reply: Envelope & Records };
   "POST /streams/:stream/records": { path: { stream: string }; params: { id: string; partition_key: string; data?: string; data_base64?: string }; reply: Envelope & Put };
   "GET /streams/:stream/records/:shard/:sequence": { path: { stream: string; shard: number; sequence: string }; params: { sub_sequence?: number; offset?: number; raw?: boolean }; reply: Envelope & RecordPart };
   "GET /streams/:stream/records/:shard/:sequence/download": { path: { stream: string; shard: number; sequence: string }; params: { sub_sequence?: number }; reply: never };
-  "GET /streams/:stream/export": { path: { stream: string }; params: { format: "jsonl" | "csv"; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">="; from_ms?: number; to_ms?: number; limit?: number }; reply: never };
+  "GET /streams/:stream/export": { path: { stream: string }; params: { format: "jsonl" | "csv"; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">="; where?: string; from_ms?: number; to_ms?: number; limit?: number }; reply: never };
   "GET /live": { path: Record<never, never>; params: Record<never, never>; reply: never };
-  "POST /live/:live/tails": { path: { live: string }; params: { watch: string; stream: string; from_ms?: number; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">=" }; reply: Envelope & Empty };
-  "POST /live/:live/searches": { path: { live: string }; params: { watch: string; stream: string; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">="; from_ms?: number; to_ms?: number; limit?: number; cursor?: string }; reply: Envelope & Empty };
+  "POST /live/:live/tails": { path: { live: string }; params: { watch: string; stream: string; from_ms?: number; fields?: string; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">="; where?: string }; reply: Envelope & Empty };
+  "POST /live/:live/searches": { path: { live: string }; params: { watch: string; stream: string; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">="; where?: string; from_ms?: number; to_ms?: number; limit?: number; cursor?: string; fields?: string }; reply: Envelope & Empty };
   "POST /live/:live/queries": { path: { live: string }; params: { watch: string; sql: string; from?: string; until_now?: boolean }; reply: Envelope & Empty };
   "DELETE /live/:live/watches/:watch": { path: { live: string; watch: string }; params: Record<never, never>; reply: Envelope & Empty };
   "GET /apps": { path: Record<never, never>; params: { q?: string; sort?: string; limit?: number; cursor?: string; stream?: string }; reply: Envelope & Apps };
@@ -182,7 +183,7 @@ export interface Routes {
   "POST /deliveries/:name/pause": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /deliveries/:name/resume": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /deliveries/:name/rewind": { path: { name: string }; params: { from: string }; reply: Envelope & Done };
-  "POST /deliveries/:name/redrive": { path: { name: string }; params: { since?: string }; reply: Envelope & Done };
+  "POST /deliveries/:name/redrive": { path: { name: string }; params: { from?: string; since?: string }; reply: Envelope & Done };
   "DELETE /deliveries/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "GET /targets": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Targets };
   "POST /targets": { path: Record<never, never>; params: { name: string; folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
@@ -207,8 +208,8 @@ export interface Routes {
   "PUT /queues/:queue": { path: { queue: string }; params: { visibility?: string; retention?: string; delay?: string; wait?: string; max_size?: string; dead_letter?: string; receives?: number; keep?: string; content_deduplication?: string }; reply: Envelope & Done };
   "POST /queues/:queue/redrive": { path: { queue: string }; params: { to?: string; rate?: number }; reply: Envelope & Done };
   "DELETE /queues/:queue/redrive": { path: { queue: string }; params: Record<never, never>; reply: Envelope & Done };
-  "GET /queues/:queue/replay": { path: { queue: string }; params: { since: string; until?: string; match?: string }; reply: Envelope & { items: Message[]; total: number } };
-  "POST /queues/:queue/replay": { path: { queue: string }; params: { since: string; until?: string; match?: string; to?: string }; reply: Envelope & Done };
+  "GET /queues/:queue/replay": { path: { queue: string }; params: { from?: string; since?: string; until?: string; match?: string }; reply: Envelope & { items: Message[]; total: number } };
+  "POST /queues/:queue/replay": { path: { queue: string }; params: { from?: string; since?: string; until?: string; match?: string; to?: string }; reply: Envelope & Done };
   "POST /queues/:queue/purge": { path: { queue: string }; params: Record<never, never>; reply: Envelope & Done };
   "DELETE /queues/:queue": { path: { queue: string }; params: Record<never, never>; reply: Envelope & Done };
   "GET /topics": { path: Record<never, never>; params: { q?: string; limit?: number; cursor?: string }; reply: Envelope & Topics };
@@ -281,7 +282,7 @@ export const commands = {
   "POST /sql/apps/:name/start": "weirctl sql start {name}",
   "DELETE /sql/apps/:name": "weirctl sql delete {name}",
   "POST /queues": "weir queue create {name}",
-  "PUT /queues/:queue": "weir queue set {queue}",
+  "PUT /queues/:queue": "weir queue update {queue}",
   "POST /queues/:queue/redrive": "weir queue redrive {queue} --no-wait",
   "DELETE /queues/:queue/redrive": "weir queue redrive {queue} --cancel",
   "POST /queues/:queue/replay": "weir queue replay {queue}",
@@ -297,7 +298,7 @@ export const commands = {
   "POST /identities/:who/attach": "weirctl iam attach {who} {policy}",
   "POST /identities/:who/detach": "weirctl iam detach {who} {policy}",
   "DELETE /identities/:who": "weirctl iam delete {who}",
-  "POST /keys": "weirctl key create",
+  "POST /keys": "weirctl key create {name}",
   "POST /keys/:key/disable": "weirctl key disable {key}",
   "POST /keys/:key/enable": "weirctl key enable {key}",
   "DELETE /keys/:key": "weirctl key delete {key}",

@@ -14,6 +14,7 @@ import type { Binding } from "./Field";
 import { Icon } from "./Icon";
 import { display } from "./Layout";
 import { Link } from "./Link";
+import { useFit, widthOf } from "./useFit";
 
 export interface Column<Row> {
   title: string;
@@ -21,7 +22,7 @@ export interface Column<Row> {
   /** In pixels, so that live values move nothing. Columns without one share the rest. */
   width?: number;
   kind?: "number" | "data" | "actions";
-  /** Left out on a phone. */
+  /** Left out on a phone, and where long names need the room. */
   minor?: boolean;
   /** The server's name for this order. */
   sort?: string;
@@ -45,7 +46,6 @@ interface Props<Row> {
 
 const ROW_HEIGHT = 36;
 const WINDOW_STEP = 5;
-const FLEXIBLE_WIDTH_MIN = 130;
 const PHONE_WIDTH = 341;
 /** Wrapped rows differ in height, so all of them are rendered. */
 const WRAPPED_ROWS_MAX = 100;
@@ -122,11 +122,11 @@ const Spacer = ({ rows }: { rows: number }) => (rows > 0 ? <tr style={{ height: 
 
 export function Table<Row>({ label, columns: all, rows, id, to, selected, order, empty, dense }: Props<Row>) {
   const narrow = useStore(isPhone);
-  const columns = all.filter((column) => !(narrow && column.minor));
+  const { columns, scrolls, setFrame } = useFit(all.filter((column) => !(narrow && column.minor)));
   const body = useRef<HTMLTableSectionElement>(null);
   const [ordered, pointerHandlers] = useSteadyOrder(rows, id);
 
-  const minWidth = columns.reduce((total, column) => total + (column.width ?? FLEXIBLE_WIDTH_MIN), 0);
+  const minWidth = widthOf(columns);
   const wrapped = narrow && !dense && minWidth > PHONE_WIDTH && rows.length <= WRAPPED_ROWS_MAX;
   const [first, end] = useWindow(body, wrapped ? 0 : rows.length);
   const shown = wrapped ? ordered : ordered.slice(first, end);
@@ -136,7 +136,7 @@ export function Table<Row>({ label, columns: all, rows, id, to, selected, order,
     const content = display(column.cell(row));
     return (
       <td
-        key={column.title}
+        key={columns.indexOf(column)}
         className={classes(column.kind, wrapped && (column.width ?? Infinity) > 200 && "wide")}
         data-label={wrapped ? column.title : undefined}
         title={typeof content === "string" && content.length > 16 ? content : undefined}
@@ -152,12 +152,12 @@ export function Table<Row>({ label, columns: all, rows, id, to, selected, order,
     );
   };
   return (
-    <div className={classes("table", wrapped && "wrapped")}>
+    <div ref={setFrame} className={classes("table", wrapped && "wrapped", scrolls && "scrolls")}>
       <table aria-label={label} aria-rowcount={rows.length + 1} style={wrapped ? undefined : { minWidth }}>
         <thead>
           <tr>
             {columns.map((column) => (
-              <Heading key={column.title} column={column} order={order} />
+              <Heading key={columns.indexOf(column)} column={column} order={order} />
             ))}
           </tr>
         </thead>

@@ -54,10 +54,34 @@ static void expect(const struct command_set *set, enum action action, const char
     }
 }
 
+static void check_spellings(const struct command *row)
+{
+    const struct command_option *to = command_option(row, "--to");
+    if (command_option(row, "--json") == NULL) {
+        fail_msg("'%s' has no --json", row->name);
+    }
+    if (command_option(row, "--since") != NULL ||
+        (to != NULL && strcmp(command_option_value(to), "QUEUE") != 0)) {
+        fail_msg("'%s' must spell its range --from and --until", row->name);
+    }
+}
+
+/* The other program runs it too, or names it. */
+static void check_pointer(const struct command_set *set, const struct command *row)
+{
+    char name[96];
+    (void)snprintf(name, sizeof(name), "%s %s", set->program, row->name);
+    const struct command *twin = type(set->other, VALIDATE, row->examples);
+    if (twin != NULL ? twin->run != row->run : strstr(output, name) == NULL) {
+        fail_msg("%s does not point to '%s':\n%s", set->other->program, name, output);
+    }
+}
+
 static void check_row(const struct command_set *set, const struct command *row)
 {
     assert_in_range(strlen(row->summary), 10, 70);
     assert_non_null(row->examples);
+    check_spellings(row);
     for (const char *line = row->examples; line != NULL; line = strchr(line, '\n')) {
         line += *line == '\n';
         if (type(set, VALIDATE, line) != row) {
@@ -77,6 +101,7 @@ TEST(every_command_has_help_and_examples_that_parse)
         for (size_t i = 0; i < sets[s]->count; i++) {
             if (sets[s]->commands[i].kind == COMMAND_ACTION) {
                 check_row(sets[s], &sets[s]->commands[i]);
+                check_pointer(sets[s], &sets[s]->commands[i]);
             }
         }
     }
@@ -99,6 +124,7 @@ TEST(help_covers_only_what_was_typed)
     expect(ctl, HELP, "delivery target", "delivery target list");
     assert_null(strstr(output, "schema"));
     expect(weir, HELP, "sql", "sql discover");
+    expect(ctl, HELP, "queue", "More in 'weir queue':\n  create, list,");
 }
 
 TEST(mistakes_are_explained)
@@ -106,6 +132,9 @@ TEST(mistakes_are_explained)
     expect(weir, VALIDATE, "", "no command given");
     expect(weir, VALIDATE, "produce s", "unknown command 'produce'; did you mean 'weir put'?");
     expect(weir, VALIDATE, "stream burn", "  weir stream delete STREAM [OPTIONS]\n");
+    expect(ctl, VALIDATE, "produce s", "did you mean 'weir put'?");
+    expect(weir, VALIDATE, "get s --since 1h --from 2h", "--from is given twice");
+    expect(ctl, VALIDATE, "iam explain a put s --since 1h", "takes no --since");
     expect(weir, VALIDATE, "get", "usage: weir get STREAM");
     expect(weir, VALIDATE, "stream delete s --shard 3", "stream delete takes no --shard\n");
     expect(weir, VALIDATE, "get s --tail 1 --tail 2", "--tail is given twice");
@@ -119,6 +148,11 @@ TEST(old_and_new_spellings_are_accepted)
     assert_non_null(type(ctl, VALIDATE, "shard force-recover s 0 --force"));
     assert_non_null(type(ctl, VALIDATE, "delivery target create t --authority f"));
     assert_non_null(type(ctl, VALIDATE, "delivery target create t --ca-file f"));
+    assert_non_null(type(weir, VALIDATE, "queue set q --keep 1h"));
+    assert_non_null(type(weir, VALIDATE, "queue replay q --since 2h --until 1h --to other"));
+    assert_non_null(type(ctl, VALIDATE, "events --since 2h --to 1h"));
+    assert_non_null(type(ctl, VALIDATE, "archive update --lag 10s"));
+    assert_non_null(type(ctl, VALIDATE, "key create --name ann --no-policy"));
     assert_non_null(type(weir, VALIDATE, "--timeout 1s get -f -n 1 -- -stream"));
     assert_non_null(type(weir, VALIDATE, "consume-exec a s -- program --its-option"));
 }

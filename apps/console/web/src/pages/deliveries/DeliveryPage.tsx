@@ -45,12 +45,12 @@ function Actions({ delivery }: { delivery: Delivery }) {
       <Action
         {...titled("Redrive")}
         route="POST /deliveries/:name/redrive"
-        initial={{ since: "" }}
-        args={({ since }) => ({ name, since: clock.absolute(since) })}
+        initial={{ from: "" }}
+        args={({ from }) => ({ name, from: clock.absolute(from) })}
         result={showOutput}
       >
         {({ bind }) => (
-          <Field label="Process failed records again, since" placeholder="the beginning" {...bind("since")} />
+          <Field label="Process failed records again, since" placeholder="the beginning" {...bind("from")} />
         )}
       </Action>
       <Action

@@ -1,4 +1,5 @@
 import { useMemo } from "react";
+import { pageOf } from "@/api/subjects";
 import type { Message } from "@/api/types";
 import { SLOW, useApi } from "@/api/useApi";
 import { fromBase64, utf8 } from "@/lib/bytes";
@@ -9,6 +10,7 @@ import { humanize } from "@/lib/text";
 import { Segmented } from "@/ui/Button";
 import { Field, Filter } from "@/ui/Field";
 import { Card, Empty, Facts } from "@/ui/Layout";
+import { Link } from "@/ui/Link";
 import { Loaded } from "@/ui/Loaded";
 import { Panel } from "@/ui/Overlay";
 import { WholePayload } from "@/ui/Payload";
@@ -30,6 +32,15 @@ const COLUMNS: Column<Message>[] = [
   { title: "Receives", width: 76, kind: "number", minor: true, cell: (message) => count(message.receive_count) },
   { title: "Body", kind: "data", cell: ({ body }) => body?.slice(0, 256) ?? <span className="tag">binary</span> },
 ];
+
+const SOURCE: Column<Message> = {
+  title: "Dead letter of",
+  width: 140,
+  cell: ({ source_queue: name }) => name && <Link to={pageOf("queue", name)}>{name}</Link>,
+};
+
+const columnsFor = (messages: Message[]) =>
+  messages.some((message) => message.source_queue) ? [...COLUMNS.slice(0, -1), SOURCE, ...COLUMNS.slice(-1)] : COLUMNS;
 
 function MessageDetails({ message }: { message: Message }) {
   const { body, body_base64 = "", state = "" } = message;
@@ -91,7 +102,7 @@ export function Messages({ queue }: { queue: string }) {
         {({ items }) => (
           <Table
             label="Messages"
-            columns={COLUMNS}
+            columns={columnsFor(items)}
             rows={items}
             id={(row) => row.id}
             to={(row) => here({ message: row.id })}

@@ -87,9 +87,9 @@ export function Redrive({ queue: { name: queue, redrives } }: Props) {
   );
 }
 
-function DryRun(args: { queue: string; since: string; until: string; match: string }) {
+function DryRun(args: { queue: string; from: string; until: string; match: string }) {
   const settled = useDebounced(JSON.stringify(args), 400) === JSON.stringify(args);
-  const { data, error } = useApi("GET /queues/:queue/replay", settled && args.since ? args : null, ONCE);
+  const { data, error } = useApi("GET /queues/:queue/replay", settled && args.from ? args : null, ONCE);
   if (!data) return <Notice tone="idle">{error ? sentence(error.message) : "Dry run…"}</Notice>;
   return (
     <Notice tone="info">
@@ -105,10 +105,10 @@ function DryRun(args: { queue: string; since: string; until: string; match: stri
 
 export function Replay({ queue: { name: queue } }: Props) {
   const clock = useClock();
-  const initial = { since: "30m", until: "", match: "", to: "" };
-  const selection = ({ since, until, match }: typeof initial) => ({
+  const initial = { from: "30m", until: "", match: "", to: "" };
+  const selection = ({ from, until, match }: typeof initial) => ({
     queue,
-    since: clock.absolute(since),
+    from: clock.absolute(from),
     until: clock.absolute(until),
     match,
   });
@@ -123,7 +123,7 @@ export function Replay({ queue: { name: queue } }: Props) {
       {({ values, bind }) => (
         <>
           <div className="fields">
-            <Field label="Deleted since" required {...bind("since")} />
+            <Field label="Deleted since" required {...bind("from")} />
             <Field label="Until" placeholder="now" {...bind("until")} />
           </div>
           <div className="fields">

@@ -11,9 +11,10 @@ import type { Selection } from "./useRecords";
 export function Export({ selection }: { selection: Selection }) {
   const [open, setOpen] = useState(false);
   const { values, bind } = useForm({ format: "jsonl", limit: "10000" });
-  const { stream, shard, key, match, path, from_ms: since, to_ms: to } = selection;
+  const { fields: _fields, ...filter } = selection;
+  const { stream, shard, key, match, where, from_ms: from, to_ms: until } = filter;
   const format = values.format === "csv" ? "csv" : "jsonl";
-  const url = urlOf("GET /streams/:stream/export", { ...selection, format, limit: optionalNumber(values.limit) });
+  const url = urlOf("GET /streams/:stream/export", { ...filter, format, limit: optionalNumber(values.limit) });
   return (
     <>
       <Button kind="quiet" icon="download" onClick={() => setOpen(true)}>
@@ -21,14 +22,14 @@ export function Export({ selection }: { selection: Selection }) {
       </Button>
       {open && (
         <Dialog title="Export records" onClose={() => setOpen(false)}>
-          <p>The records that match the filters, from the oldest on, in order within each shard.</p>
+          <p>The whole records that match the filters, from the oldest on, in order within each shard.</p>
           <div className="fields">
             <Field label="Format" options={{ jsonl: "JSON lines", csv: "CSV" }} {...bind("format")} />
             <Field label="At most" type="number" min={1} placeholder="all" {...bind("limit")} />
           </div>
-          {format === "jsonl" && !path && (
+          {format === "jsonl" && (
             <Command
-              text={shell`weir get ${stream} --json --deaggregate ${{ shard, key, match, since, to, count: values.limit }}`}
+              text={shell`weir get ${stream} --json --deaggregate ${{ shard, key, match, where, from, until, count: values.limit }}`}
             />
           )}
           <a className="button primary end" href={url} download>

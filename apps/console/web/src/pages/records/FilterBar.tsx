@@ -8,23 +8,18 @@ import { Field } from "@/ui/Field";
 import { TimeField } from "@/ui/Time";
 import type { Selection } from "./useRecords";
 
-const NAMES = ["match", "key", "where", "shard", "from", "to"] as const;
+const NAMES = ["match", "key", "where", "shard", "from", "to", "fields"] as const;
 type Filters = Record<(typeof NAMES)[number], string>;
 
 export const filtersOf = (address: URL) =>
   Object.fromEntries(NAMES.map((name) => [name, address.searchParams.get(name) ?? ""])) as Filters;
 
-export const needsSearch = (filters: Filters) => NAMES.some((name) => name !== "shard" && filters[name]);
+export const needsSearch = ({ match, key, where, from, to }: Filters) => Boolean(match || key || where || from || to);
 
-export function selectionOf(stream: string, { match, key, where, shard, from, to }: Filters, clock: Clock): Selection {
-  const [, path, op, value] = /^\s*(.+?)\s*(?:(<>|[!<>]=|[<>]|=)=*\s*(.*?)\s*)?$/.exec(where) ?? [];
+export function selectionOf(stream: string, { shard, from, to, ...texts }: Filters, clock: Clock): Selection {
   return {
     stream,
-    match,
-    key,
-    path,
-    op: (op === "<>" ? "!=" : op) as Selection["op"],
-    value,
+    ...texts,
     shard: optionalNumber(shard.replace("shardId-", "")),
     from_ms: clock.parse(from),
     to_ms: clock.parse(to),
@@ -50,14 +45,9 @@ export function FilterBar({ filters }: { filters: Filters }) {
   return (
     <form id={id} className="toolbar record-filters" aria-label="Filters" onSubmit={onSubmit}>
       <Field label="Data" placeholder="regular expression" {...bind("match")} />
+      <Field label="JSON" placeholder="user.country = DE and total > 10" {...bind("where")} />
+      <Field label="Columns" placeholder="user.id, total" {...bind("fields")} />
       <Field label="Key" placeholder="any" {...bind("key")} />
-      <Field
-        label="JSON"
-        placeholder="path = value"
-        pattern=".+[=<>].+"
-        title="For example: customer.tier = gold, or total > 100"
-        {...bind("where")}
-      />
       <Field
         label="Shard"
         placeholder="all"
@@ -67,7 +57,7 @@ export function FilterBar({ filters }: { filters: Filters }) {
         {...bind("shard")}
       />
       <TimeField label="From" placeholder="oldest" {...bind("from")} />
-      <TimeField label="To" placeholder="now" {...bind("to")} />
+      <TimeField label="Until" placeholder="now" {...bind("to")} />
       <Button type="submit" icon="search">
         Search
       </Button>

@@ -33,8 +33,8 @@ function useReading() {
   return [scrolled || pointing || focused, handlers] as const;
 }
 
-function Waiting({ selection: { stream, shard, key, match, path } }: { selection: Selection }) {
-  if (key || match || path || isKnown(shard)) return <Empty icon="search" title="Waiting for a record that matches" />;
+function Waiting({ selection: { stream, shard, key, match, where } }: { selection: Selection }) {
+  if (key || match || where || isKnown(shard)) return <Empty icon="search" title="Waiting for a record that matches" />;
   return (
     <Empty icon="streams" title="Waiting for the first record">
       <p>Records appear here as they arrive.</p>

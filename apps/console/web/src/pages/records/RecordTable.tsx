@@ -26,8 +26,17 @@ const COLUMNS: Column<RecordRow>[] = [
   { title: "Shard", width: 56, kind: "number", minor: true, cell: (record) => record.shard },
   { title: "Key", width: 168, kind: "data", minor: true, cell: (record) => record.partition_key },
   { title: "Size", width: 80, kind: "number", minor: true, cell: (record) => bytes(record.size) },
-  { title: "Data", kind: "data", cell: (record) => <Preview record={record} /> },
 ];
+
+/** The chosen fields take the place of the data. */
+function dataColumns(first?: RecordRow): Column<RecordRow>[] {
+  if (!first?.fields) return [{ title: "Data", kind: "data", cell: (record) => <Preview record={record} /> }];
+  return first.fields.map(({ path }, i) => ({
+    title: path,
+    kind: "data",
+    cell: (record) => record.fields?.[i]?.value ?? <span className="tag">none</span>,
+  }));
+}
 
 export const RecordTable = memo(({ records }: { records: RecordRow[] }) => {
   const clock = useClock();
@@ -43,7 +52,7 @@ export const RecordTable = memo(({ records }: { records: RecordRow[] }) => {
   return (
     <Table
       label="Records"
-      columns={[time, ...COLUMNS]}
+      columns={[time, ...COLUMNS, ...dataColumns(records[0])]}
       rows={records}
       id={recordId}
       selected={selected}

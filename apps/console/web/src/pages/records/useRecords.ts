@@ -44,10 +44,9 @@ function follow(selection: Selection, update: (change: (tail: Tail) => Tail) => 
   };
 
   const begin = async () => {
-    const filtered = filter.key || filter.match || filter.path;
-    const newest = filtered
-      ? undefined
-      : await call("GET /streams/:stream/records", { stream: filter.stream, shard: filter.shard });
+    const { stream, shard, fields } = filter;
+    const filtered = filter.key || filter.match || filter.where;
+    const newest = filtered ? undefined : await call("GET /streams/:stream/records", { stream, shard, fields });
     if (!stop) return;
     if (newest?.error) return onError(newest.error);
     if (newest?.data.unread_shards && !newest.data.records.length) return onError(NO_RESPONSE);

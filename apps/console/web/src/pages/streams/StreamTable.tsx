@@ -30,10 +30,10 @@ export const STREAM_COLUMNS = {
   trend: column({ title: "Last 5 min", width: 116, minor: true, cell: (row) => <Sparkline values={row.spark} /> }),
   bytesIn: number("In", "in_bytes_per_s", 96, (row) => byteRate(row.in_bytes_per_s)),
   bytesOut: number("Out", "out_bytes_per_s", 96, (row) => byteRate(row.out_bytes_per_s)),
-  throttles: number("Throttles", "throttles_per_s", 86, (row) => rate(row.throttles_per_s)),
+  throttles: { ...number("Throttles", "throttles_per_s", 86, (row) => rate(row.throttles_per_s)), minor: true },
   size: number("Size", "bytes", 88, (row) => bytes(row.bytes)),
   lastWrite: number("Last write", "last_write_ms", 96, (row) => <Ago ms={row.last_write_ms} />),
-  consumers: number("Consumers", "consumers", 98, (row) => count(row.consumers)),
+  consumers: { ...number("Consumers", "consumers", 98, (row) => count(row.consumers)), minor: true },
   lag: number("Lag", "lag_ms", 100, (row) => <span title={visible(row.lag_app ?? "")}>{duration(row.lag_ms)}</span>),
 };
 
