@@ -189,12 +189,12 @@ def a_backup_of_a_newer_weir(c):
 def every_process_tells_its_formats(c):
     said = json.loads(c.run("weirctl", "upgrade", "check", "--json", check=False).stdout)
     text = c.run("weirctl", "upgrade", "check", check=False).stdout
-    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/operating/upgrades.md"), encoding="utf-8") as file:
+    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/internals/formats.md"), encoding="utf-8") as file:
         docs = file.read()
     names = {f["name"] for p in said["processes"] for f in p["formats"]}
     expect(len(said["processes"]) == 6 and all(p["formats"] for p in said["processes"]), f"all six tell their formats: {said}")
     for name in names:
-        expect(f"| `{name}` |" in docs, f"docs/operating/upgrades.md explains the format {name}")
+        expect(f"| `{name}` |" in docs, f"docs/internals/formats.md explains the format {name}")
         expect(any(line.split()[:1] == [name] for line in text.splitlines()), f"upgrade check shows {name}: {text}")
     return f"{len(names)} formats"
 
