@@ -9,7 +9,7 @@ from browser import Browser, Keys
 from cluster import Cluster, alone, arguments_of, expect, run_all
 
 LOGIN, CART, PAY = '{"page": "/login", "ms": 12}', '{"page": "/cart", "ms": 48}', '{"page": "/pay", "ms": 95}'
-QUERY = 'SELECT page, ms FROM visits WHERE ms > 40'  # the tutorial's
+QUERY = 'SELECT page, ms FROM visits WHERE ms > 40 EMIT CHANGES'  # the tutorial's
 
 
 def wait_column(page, table, column, values):

@@ -71,7 +71,7 @@ def test_json_of_the_cluster(cluster, admin, stream, tmp_path):
     assert cluster.json("weirctl", "delivery", "release", stream) == {"version": 2}
     assert cluster.json("weirctl", "delivery", "redrive", stream, "--from", "1h") == {"records": 0, "objects": 0, "failed": 0}
     assert cluster.json("weirctl", "debug", "bundle", "--out", f"{tmp_path}/bundle.tgz") == {"file": f"{tmp_path}/bundle.tgz"}
-    assert [json.loads(line) for line in cluster.run("weirctl", "iam", "export", "--json").stdout.splitlines()]
+    assert cluster.json("weirctl", "iam", "export")
     assert json.loads(admin.run("weirctl", "console", "link", "--json").stdout)["link"].startswith("http")
 
 

@@ -49,6 +49,7 @@ int run_iam_export(struct program *program, const char *const *words)
 {
     struct account account = {0};
     (void)words;
+    program->json = false; /* or each reply is printed too */
     int code = account_read(program, &account);
     for (size_t i = 0; i < ACCOUNT_LISTS && code == EXIT_CODE_OK; i++) {
         const char *before = "";
