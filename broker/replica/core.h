@@ -9,7 +9,7 @@
  *     move.c       learners (R14), handing the leadership over, installing a copy
  *     archived.c   copies that begin at the archived end, and leaders that resume there (A9, A21)
  *     holes.c      known damage below the end
- *     uncertain.c  the mark of a damaged log (docs/operating/damage.md, R13)
+ *     uncertain.c  the mark of a damaged log (docs/internals/damage.md, R13)
  *     durable.c    which effects the disk holds
  *     history.c    where epochs begin in the log
  *     search.c     the divergence search */

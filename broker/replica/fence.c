@@ -1,4 +1,4 @@
-/* Promises, and the reports that elections count; the floor of lost promises (docs/operating/damage.md).
+/* Promises, and the reports that elections count; the floor of lost promises (docs/internals/damage.md).
  *
  * R2   A promise is durable before it is said, and nothing older is accepted after it.
  * R3   Promise and report of the log are one step.

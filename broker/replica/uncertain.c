@@ -1,4 +1,4 @@
-/* Damaged is not absent (docs/operating/damage.md, R13): a replica that lost synced batches stays uncertain
+/* Damaged is not absent (docs/internals/damage.md, R13): a replica that lost synced batches stays uncertain
  * until it holds, durably and verified, all that a leader had when it learned of the damage. */
 #include "broker/replica/core.h"
 

@@ -105,7 +105,7 @@ static void on_disk(struct net_watch *watch, void *data)
 }
 
 /* A damaged journal may have lost promises. The metadata of our registration or later have every
- * epoch that we can have promised in an earlier boot (docs/operating/damage.md). */
+ * epoch that we can have promised in an earlier boot (docs/internals/damage.md). */
 static void set_floors(struct group *g)
 {
     uint64_t version = g->orders.floor_version;

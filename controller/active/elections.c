@@ -127,7 +127,7 @@ void elections_broker_down(struct controller *c, uint32_t broker)
 }
 
 /* A replica's log may have seen a forced recovery that the row has not: the state was restored from
- * a backup (docs/operating/moves.md). */
+ * a backup (docs/internals/moves.md). */
 static void learn_generation(struct controller *c, uint64_t id, uint32_t epoch, uint32_t generation)
 {
     const struct db_shard *row = watch_shard(c->watch, id);

@@ -1,5 +1,5 @@
 /* The shell around the lease core (controller/core/lease): rows in, commands out; and the calls of
- * consumers. The core decides, rows are the truth (docs/using/leases.md). */
+ * consumers. The core decides, rows are the truth (docs/internals/leases.md). */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

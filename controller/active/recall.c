@@ -1,5 +1,5 @@
 /* After the restore of a backup: elections wait until every broker has told to where replicas have
- * moved since (docs/operating/moves.md). Whoever leads goes on meanwhile. */
+ * moved since (docs/internals/moves.md). Whoever leads goes on meanwhile. */
 #include "base/trace.h"
 #include "controller/active/duty.h"
 

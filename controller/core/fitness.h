@@ -1,6 +1,6 @@
 /* Brokers that should lead nothing, although they are alive: their disk or process is slow while
  * others' are not, their disk is full, their certificate has expired, or their clock is far off
- * (docs/operating/failures.md, "A leader" and "Clocks are wrong"). Their leaderships move away, a few at a time, and none is given
+ * (docs/internals/failures.md, "A leader" and "Clocks are wrong"). Their leaderships move away, a few at a time, and none is given
  * to them until what is wrong has been over for some minutes, as they say themselves.
  *
  * At most FITNESS_PERCENT of all brokers (one at least) are so at a time: when more say that of

@@ -5,7 +5,7 @@
  *   - no beat of it has come for `timeout_ms`, or
  *   - its session was lost and is not back within `grace_ms`, or
  *   - its session was lost and another broker says that its own was reset as well: at once.
- * Judging a living broker dead is always safe; it costs an election (docs/operating/failures.md). A
+ * Judging a living broker dead is always safe; it costs an election (docs/internals/failures.md). A
  * controller that has just become active gives every broker a full timeout, and time in which the
  * controller itself stood still counts for nobody.
  *
@@ -18,7 +18,7 @@
  * At most LIVENESS_BUDGET_PERCENT of all brokers (one at least), or those of one zone while most of
  * the others still talk to us, are judged dead within LIVENESS_BUDGET_MS: when more seem to be, it
  * is more likely that this controller is cut off. The others are held: nothing is done about them
- * until they come back, fewer are dead, or an operator consents (docs/operating/failures.md).
+ * until they come back, fewer are dead, or an operator consents (docs/internals/failures.md).
  *
  * Pure: no clock, no I/O. One thread. */
 #pragma once

@@ -7,7 +7,7 @@
  *
  * A recorded directory is damaged in one place and opened. Either it is refused with a sentence, or
  * every byte that a reader gets is as it was written; a shard that has forgotten a record or a
- * promise is uncertain (docs/operating/damage.md), what is missing below its end is refused as a
+ * promise is uncertain (docs/internals/damage.md), what is missing below its end is refused as a
  * hole; and the boot id is above all that were used. With --all every bit of the headers flips. */
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
  *   --plain     at each step: nothing that was not synced arrived, all did, the newest write is
  *               torn at each 512 bytes; else many more fates, for a shorter trace
  *
- * Random work is recorded; then every crash point is recovered (docs/operating/damage.md). What was
+ * Random work is recorded; then every crash point is recovered (docs/internals/damage.md). What was
  * reported as synced must be there, nothing that was never appended, every promise, and a boot id
  * above all that were used. A shard is uncertain exactly when the write that was under way left
  * its persist mark without all of its block, and was named in it. A second recovery finds the same,

@@ -1,6 +1,6 @@
 /* Splits and merges, as the controllers' rows order them: the leaders of the parents are asked for
  * a SEAL until its commit is told; when that is a row for every parent of a child, the child is
- * open, and brokers learn it some time later (docs/operating/moves.md). */
+ * open, and brokers learn it some time later (docs/internals/moves.md). */
 #include "tests/sim/world.h"
 
 void reshard_init(struct world *w)

@@ -1,5 +1,5 @@
 /* Whether this broker is slow while others are not: a disk that takes long and does not fail, a
- * process that gets no processor (docs/operating/failures.md, "A leader is slow").
+ * process that gets no processor (docs/internals/failures.md, "A leader is slow").
  *
  * Once a second it is told how long syncs took and how late the loop was, and how that was for the
  * others. Slow is who is more than `factor` times as slow as the middle one of those others, and

@@ -1,4 +1,4 @@
-/* Leaders that no follower answers (docs/operating/failures.md, "A leader is cut off"). A
+/* Leaders that no follower answers (docs/internals/failures.md, "A leader is cut off"). A
  * stall of the core needs something that waits for its commit; this is noticed without. */
 #include "broker/cluster/peers/internal.h"
 

@@ -1,4 +1,4 @@
-/* Repair of damaged pieces of segments from other replicas (docs/operating/damage.md), and the other
+/* Repair of damaged pieces of segments from other replicas (docs/internals/damage.md), and the other
  * brokers' part of it.
  *
  * A read, or the scrubber, has met bytes that are not what was written. Here the piece is found,

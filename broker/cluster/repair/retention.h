@@ -1,4 +1,4 @@
-/* What may be dropped: retention by cluster time, guarded (docs/operating/moves.md). Nothing is
+/* What may be dropped: retention by cluster time, guarded (docs/internals/moves.md). Nothing is
  * ever deleted on one clock's word, and not much faster than it was written unless an operator has
  * lowered retention. Of an archived stream, what the archive has goes after the local time
  * (docs/internals/archive.md, A7 and A8). */

@@ -1,5 +1,5 @@
 /* The scrubber: re-reads and checks every byte of every segment once in `period_ms`, at the pace
- * that this takes and never faster than `rate` (docs/operating/damage.md). What it finds damaged is
+ * that this takes and never faster than `rate` (docs/internals/damage.md). What it finds damaged is
  * repaired; what whole segments hash to is compared with the other replicas. Where it has come to
  * is kept in DIR/scrub, so that a restart goes on there.
  *

@@ -32,7 +32,7 @@ void put_entries_spread(struct put_entry *entries, uint32_t count, const uint8_t
 
 /* Gives each that waits the open shard of its hash key, where there is one. A retry may be in a
  * shard that has been closed meanwhile: those closed at or after `closed_ms` are asked first, in
- * the order of their numbers (docs/operating/moves.md); UINT64_MAX: none. */
+ * the order of their numbers (docs/internals/moves.md); UINT64_MAX: none. */
 void put_entries_route(struct put_entry *entries, uint32_t count, const struct route_stream *stream,
                        uint64_t closed_ms);
 

@@ -3,7 +3,7 @@
  *    header      512 bytes
  *    records     `used` bytes
  *    zeros
- *    trailer     the last 512 bytes: the persist mark of docs/operating/damage.md, a sector of its own
+ *    trailer     the last 512 bytes: the persist mark of docs/internals/damage.md, a sector of its own
  *
  * Header:
  *   0 u32 magic "WJBH"      4 u32 crc over [8, 512)     8 16 B journal id

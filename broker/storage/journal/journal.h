@@ -12,7 +12,7 @@
  * Files are preallocated, prewritten with zeros and used again and again (journal/0000, 0001 ...);
  * a file may be reused once all its records are durable elsewhere (journal_release) and the
  * records of state at the head of the next file are synced. Block format: block.h. What recovery
- * makes of a bad block: docs/operating/damage.md.
+ * makes of a bad block: docs/internals/damage.md.
  *
  * One home thread; no call blocks but open, recover and close. After the first failed write the
  * journal is OUT: every append returns IO for ever, nothing is retried. */
@@ -117,7 +117,7 @@ struct journal_visitor {
     void *context;
     enum status (*record)(void *context, const struct journal_record *record);
     /* Synced records of `shard` may be missing here; with `all`, of every shard known so far or
-     * created later. docs/operating/damage.md, cases 1 and 3. */
+     * created later. docs/internals/damage.md, cases 1 and 3. */
     enum status (*damage)(void *context, uint64_t shard, bool all);
 };
 

@@ -1,4 +1,4 @@
-/* Replay, and what to make of blocks that are not as they were written: docs/operating/damage.md.
+/* Replay, and what to make of blocks that are not as they were written: docs/internals/damage.md.
  *
  * The newest block names the oldest one needed, and every header and every trailer names the block
  * before, so the blocks that count are found by walking back from the newest; whatever else carries

@@ -1,4 +1,4 @@
-/* The age of a log's segments, for retention (docs/operating/moves.md, "Trimming").
+/* The age of a log's segments, for retention (docs/internals/moves.md, "Trimming").
  *
  * Only a segment that has a successor is dropped, so a segment also ends by age. When the records of
  * the last one have expired and no batch follows, the leader appends a roll batch: a second

@@ -1,5 +1,5 @@
 /* Known damage, shard by shard: kept in DIR/damage over restarts, so that a broker knows its holes
- * before it reports to a fence (docs/operating/damage.md).
+ * before it reports to a fence (docs/internals/damage.md).
  *
  * The file only says where to look. It is written beside the old one, synced and renamed, on the
  * reader thread; one that is damaged, old or of another disk is as good as none. What it names and

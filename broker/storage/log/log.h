@@ -237,7 +237,7 @@ void shard_log_commit_hint(struct shard_log *log, uint64_t offset);
 NODISCARD enum status shard_log_trim(struct shard_log *log, uint64_t offset, uint64_t *out_lsn);
 
 /* The greatest segment boundary <= limit such that no record below it is younger than `cutoff_ms`;
- * log_start when there is none. The guards of docs/operating/moves.md, "Trimming", are the caller's. */
+ * log_start when there is none. The guards of docs/internals/moves.md, "Trimming", are the caller's. */
 uint64_t shard_log_retention(const struct shard_log *log, uint64_t cutoff_ms, uint64_t limit);
 uint64_t shard_log_segment_bytes(const struct shard_log *log); /* of all its segments */
 
@@ -360,7 +360,7 @@ struct log_seek {
 };
 NODISCARD enum status store_seek(struct store *store, struct log_seek *seek);
 
-/* ---- damage (docs/operating/damage.md): finding it, and writing what other replicas have ---- */
+/* ---- damage (docs/internals/damage.md): finding it, and writing what other replicas have ---- */
 
 /* Told whenever a read has met bytes that are not what was written, or cannot be read: the read
  * waits until shard_log_repaired(), and then begins anew, or ends with CORRUPT. Called from

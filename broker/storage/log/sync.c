@@ -24,7 +24,7 @@ enum status store_sync_names(struct store *store, const char *path)
 }
 
 /* What a failed sync has lost is unknown, and the next one succeeds without it: also when there was
- * no space, nothing of that is tried again (docs/operating/failures.md). */
+ * no space, nothing of that is tried again (docs/internals/failures.md). */
 enum status store_sync_file(struct store *store, int fd)
 {
     return store->disk->sync(store->disk->context, fd) < 0 ? STATUS_IO : STATUS_OK;

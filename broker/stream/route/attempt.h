@@ -2,7 +2,7 @@
  *
  * A broker that is cut off does not answer and says nothing of it. What was asked of it is sent
  * again as soon as somebody else leads the shard: the same bytes with the same token, so that it is
- * stored once (docs/operating/moves.md). And where all other brokers are silent while the
+ * stored once (docs/internals/moves.md). And where all other brokers are silent while the
  * controllers suppose them alive, it is this one that is cut off: a client that is told so goes to
  * another, one that waits here waits for nothing.
  *

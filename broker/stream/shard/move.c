@@ -1,4 +1,4 @@
-/* What the controllers order when replicas or leaderships move (docs/operating/moves.md). */
+/* What the controllers order when replicas or leaderships move (docs/internals/moves.md). */
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/stream/shard/archive.h"

@@ -308,7 +308,7 @@ NODISCARD static enum status append(struct shard *shard, const struct replica_sl
 }
 
 /* After the look-up of retries: a retry of what is in the log is answered, not sent to a child
- * (docs/operating/moves.md). A SEAL that is not committed may still be truncated; only a committed
+ * (docs/internals/moves.md). A SEAL that is not committed may still be truncated; only a committed
  * one says that the batch will never be here. */
 NODISCARD static enum status check_open(const struct shard *shard, struct error *error)
 {

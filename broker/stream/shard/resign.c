@@ -1,4 +1,4 @@
-/* Leaders that cannot go on: docs/operating/failures.md, "A leader is cut off". The
+/* Leaders that cannot go on: docs/internals/failures.md, "A leader is cut off". The
  * controllers may see this broker well while it reaches no follower: nobody else would tell them.
  */
 #include "base/shard_names.h"

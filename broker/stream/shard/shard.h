@@ -183,7 +183,7 @@ struct shard {
     struct shard_counters counters;  /* broker/stream/api's */
     struct shard_observer *observer; /* broker/queue/leader's; NULL for the shards of streams */
 
-    /* For retention (docs/operating/moves.md). The caller's. */
+    /* For retention (docs/internals/moves.md). The caller's. */
     uint32_t retention_hours;
     bool retention_lowered;
     uint64_t trimmed_minute_ms;

@@ -1,4 +1,4 @@
-/* Who of an application's workers reads which shard (docs/using/leases.md), as the active controller
+/* Who of an application's workers reads which shard (docs/internals/leases.md), as the active controller
  * decides it.
  *
  * A pure state machine in the memory of the active controller: no I/O, no clock, no threads, no

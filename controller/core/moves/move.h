@@ -1,4 +1,4 @@
-/* One replica's way from one disk to another (docs/operating/moves.md, R14, R15): a learner copies
+/* One replica's way from one disk to another (docs/internals/moves.md, R14, R15): a learner copies
  * the log, then a new epoch takes it in under a joint fence, and when that epoch's EPOCH_START is
  * committed the old replica is dropped.
  *

@@ -1,4 +1,4 @@
-/* Which replicas should move, and where to (docs/operating/moves.md).
+/* Which replicas should move, and where to (docs/internals/moves.md).
  *
  * In this order: replicas whose disk is gone from a broker that is back; those of brokers that have
  * been dead for too long, or are to be replaced; those of drained brokers and disks; and, when it

@@ -1,5 +1,5 @@
 /* FORCE_RECOVER: an administrator accepts that what a shard's other replicas had is lost
- * (docs/operating/moves.md). The shard goes on with one voter, in a new epoch and a new recovery
+ * (docs/internals/moves.md). The shard goes on with one voter, in a new epoch and a new recovery
  * generation; the others are no voters any more, whatever they hold. */
 #include "controller/state/command/archive.h"
 #include "controller/state/command/internal.h"

@@ -1,5 +1,5 @@
 /* Checkpoints move only forward, and only by the owner with its present counter; operators may
- * reset them, which takes the lease from its owner first (docs/using/leases.md). */
+ * reset them, which takes the lease from its owner first (docs/internals/leases.md). */
 #include <stdlib.h>
 #include <string.h>
 

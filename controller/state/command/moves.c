@@ -1,5 +1,5 @@
 /* Replicas that move: a learner is named, joins with a joint epoch, and when that is stable the old
- * replica owes its deletion (docs/operating/moves.md, R14 … R16). Whatever does not fit the rows
+ * replica owes its deletion (docs/internals/moves.md, R14 … R16). Whatever does not fit the rows
  * any more changes nothing: the active controller plans anew. */
 #include "base/check.h"
 #include "controller/core/moves/plan.h"

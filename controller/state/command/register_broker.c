@@ -1,6 +1,6 @@
 /* A broker has started, or has connected to a new active controller. Its boot id must rise with
  * every start, so that a disk or machine image that went back in time is noticed
- * (docs/operating/moves.md). */
+ * (docs/internals/moves.md). */
 #include <stdio.h>
 
 #include "base/minmax.h"

@@ -1,4 +1,4 @@
-/* RESHARD: a split, a merge, or a number of shards with equal ranges (docs/operating/moves.md).
+/* RESHARD: a split, a merge, or a number of shards with equal ranges (docs/internals/moves.md).
  * The first step's children are made here; what follows, when they have leaders and their parents
  * are closed, is in reshard_advance.c. */
 #include "controller/state/command/reshard.h"

@@ -1,4 +1,4 @@
-/* Known damage below the end of the log: docs/operating/damage.md. */
+/* Known damage below the end of the log: docs/internals/damage.md. */
 #include "fixture.h"
 #include "tests/support/test.h"
 

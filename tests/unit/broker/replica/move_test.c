@@ -1,4 +1,4 @@
-/* Learners, hand-overs, and copies that are installed: docs/internals/replication.md R14, docs/operating/moves.md. */
+/* Learners, hand-overs, and copies that are installed: docs/internals/replication.md R14, docs/internals/moves.md. */
 #include "fixture.h"
 #include "tests/support/test.h"
 

@@ -1,4 +1,4 @@
-/* Closing a shard: docs/operating/moves.md. */
+/* Closing a shard: docs/internals/moves.md. */
 #include "fixture.h"
 #include "tests/support/test.h"
 

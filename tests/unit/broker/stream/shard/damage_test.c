@@ -1,5 +1,5 @@
 /* A log whose last batch cannot be read: when it was appended nobody knows, and yet an epoch has to
- * begin (docs/operating/damage.md). And one with damage in the middle: which retries it knows,
+ * begin (docs/internals/damage.md). And one with damage in the middle: which retries it knows,
  * nobody can say before that is repaired. */
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-/* A leader of a new recovery generation begins with LINEAGE: docs/operating/moves.md. */
+/* A leader of a new recovery generation begins with LINEAGE: docs/internals/moves.md. */
 
 #include "proto/wire/batch.h"
 #include "tests/support/test.h"

@@ -1,4 +1,4 @@
-/* Closing a shard against real stores: docs/operating/moves.md. */
+/* Closing a shard against real stores: docs/internals/moves.md. */
 
 #include "base/trace.h"
 #include "tests/support/test.h"

@@ -1,4 +1,4 @@
-/* A shard that goes on with one voter, by an administrator's word: docs/operating/moves.md. */
+/* A shard that goes on with one voter, by an administrator's word: docs/internals/moves.md. */
 
 #include "base/limits.h"
 #include "controller/core/moves/move.h"

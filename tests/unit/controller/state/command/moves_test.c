@@ -1,4 +1,4 @@
-/* Replicas that move, as rows: docs/operating/moves.md, R14 to R16. */
+/* Replicas that move, as rows: docs/internals/moves.md, R14 to R16. */
 
 #include "controller/core/moves/move.h"
 #include "tests/support/test.h"

@@ -1,4 +1,4 @@
-/* Splits, merges and other numbers of shards as rows: docs/operating/moves.md. */
+/* Splits, merges and other numbers of shards as rows: docs/internals/moves.md. */
 #include <stdlib.h>
 #include <time.h>
 
