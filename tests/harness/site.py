@@ -26,7 +26,7 @@ class Site(World):
     def __init__(self, bin_dir, directory, older=None):
         super().__init__(bin_dir, directory, 7400, older=older, workers=[f"{kind}-{i}" for kind in WORKER_KINDS for i in (1, 2)],
                          deliveries=2, analysts=2, archivists=2, settings=SETTINGS, controller_settings=(*CONTROLLER_SETTINGS, "topic-shards=2"))
-        self.certs, self.disks, self.may_exit = pathlib.Path(self.dir, "certs"), {}, set()
+        self.certs, self.disks, self.may_exit, self.older = pathlib.Path(self.dir, "certs"), {}, set(), older
         for name in self.names_of("broker"):
             self.set_disks(name, [self.new_disk(name), self.new_disk(name)])
         for name in self.names_of("analyst"):
@@ -51,7 +51,7 @@ class Site(World):
     def wait_safe(self):
         """Until a process may be stopped."""
         wait_until(lambda: self.ctl("upgrade", "check", check=False).returncode == 0, 90,
-                   lambda: self.ctl("upgrade", "check", check=False).stdout, every=0.5)
+                   lambda: self.ctl("upgrade", "check", check=False).stdout, every=1)
 
     def restart(self, *names):
         """One after another, each when it is safe."""
@@ -90,19 +90,19 @@ class Site(World):
     def uuid(self):
         return re.search(r"uuid=(.*)", pathlib.Path(self.dir, "cluster").read_text())[1]
 
-    def openssl(self, name, subject, *options, seconds=365 * 86400):
+    def openssl(self, name, subject, *options, seconds=365 * 86400, into=None):
         env = dict(self.env, LD_PRELOAD=FAKETIME, FAKETIME=str(seconds - 730 * 86400))
         expect(os.path.exists(FAKETIME), not_installed("libfaketime", "--tests"))
         self.run("openssl", "req", "-x509", "-config", "/dev/null", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-noenc", "-days", "730",
                  "-keyout", f"{self.certs}/new.key", "-out", f"{self.certs}/new.crt", "-subj", f"/CN={subject}", *options, env=env)
         for suffix in ("key", "crt"):
-            (self.certs / f"new.{suffix}").rename(self.certs / f"{name}.{suffix}")
+            shutil.move(self.certs / f"new.{suffix}", f"{into or self.certs}/{name}.{suffix}")
 
-    def issue(self, name, **validity):
+    def issue(self, name, **options):
         """The first certificate of ca.crt signs. It expires after `seconds`."""
         role = "worker" if kind_of(name) in WORKER_KINDS else kind_of(name)
         self.openssl(name, name, "-CA", f"{self.certs}/ca.crt", "-CAkey", f"{self.certs}/ca.key", "-addext", "extendedKeyUsage=serverAuth,clientAuth",
-                     "-addext", f"subjectAltName=URI:spiffe://{self.uuid}/{role}/{name},IP:127.0.0.1", **validity)
+                     "-addext", f"subjectAltName=URI:spiffe://{self.uuid}/{role}/{name},IP:127.0.0.1", **options)
 
     # -- membership -------------------------------------------------------------------------------------
 

@@ -1,5 +1,6 @@
 """All workloads on one Site, their checkers, and `weirctl health` compared with what the checkers see."""
 import contextlib
+import io
 import json
 import random
 import shlex
@@ -7,6 +8,7 @@ import subprocess
 import threading
 import time
 import traceback
+from unittest import mock
 
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -33,6 +35,7 @@ class System(contextlib.ExitStack):
         self.errors, self.bugs = {}, []  # the last error of each thread; exceptions that no fault explains
         self.threads, self.children, self.clients, self.paused = [], [], {}, set()
         self.lock, self.local, self.over, self.watched = threading.Lock(), threading.local(), threading.Event(), set()
+        self.watched_from = {}
         self.admin, self.store = Administrator(site), Store()
         self.serve("store", self.store.respond)
 
@@ -41,8 +44,9 @@ class System(contextlib.ExitStack):
         return "--s3", f"http://{HUB}:{self.servers['store'].server_port}", "--region", "us-east-1", "--path-style"
 
     def start(self):
-        for workload in WORKLOADS:
-            workload(self)
+        with mock.patch.dict(self.site.env, PATH=f"{self.site.older or self.site.bin}:{self.site.env['PATH']}"):
+            for workload in WORKLOADS:
+                workload(self)
         self.callback(self.stop)
         for thread in self.threads:
             thread.start()
@@ -75,7 +79,7 @@ class System(contextlib.ExitStack):
             while not self.over.wait(0 if has_more else PERIOD_S):
                 has_more = False
                 try:
-                    if not self.paused & {name, "all"} and (name in self.watched or not only_when_watched):
+                    if not self.paused & {name, "all"} and (not only_when_watched or self.is_worth_reading(name)):
                         has_more = call()
                 except (BotoCoreError, ClientError, Failed, subprocess.TimeoutExpired) as error:
                     self.errors[name] = f"at {time.monotonic() - self.began:.0f} s: {str(error)[-240:].strip()}"
@@ -83,6 +87,10 @@ class System(contextlib.ExitStack):
                 except Exception:
                     self.bugs.append(traceback.format_exc())
         self.threads.append(threading.Thread(target=run, args=(len(self.threads),), daemon=True))
+
+    def is_worth_reading(self, name):
+        """Reading a whole destination is costly: only while a checker waits for it, and there is something new."""
+        return name in self.watched and max(self.flows[name].source.acknowledged.copy(), default=-1) >= self.watched_from[name]
 
     def source(self, name, send):
         """send({number: body}) gets one item of each key, and returns the numbers that were acknowledged."""
@@ -99,15 +107,18 @@ class System(contextlib.ExitStack):
         self.flows[name] = Flow(name, *arguments)
         return self.flows[name]
 
+    def spawn(self, name, *command):
+        """A client with unbuffered pipes, which restart_clients() kills."""
+        with self.lock, open(f"{self.site.work}/{name}.log", "ab") as log:
+            expect(not self.over.is_set(), "the test is over")
+            self.children.append(subprocess.Popen(command, env=self.site.env, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log))
+            return self.children[-1]
+
     def follow(self, flow, *command):
         """Keeps a command running that prints a flow's items."""
         def run():
-            with self.lock, open(f"{self.site.work}/{flow.name}.log", "ab") as log:
-                if self.over.is_set():
-                    return
-                self.children.append(child := subprocess.Popen(command, env=self.site.env, stdout=subprocess.PIPE, stderr=log))
-            with child:
-                for line in child.stdout:
+            with self.spawn(flow.name, *command) as child:
+                for line in io.BufferedReader(child.stdout):
                     flow.add([line[:-1]] if line.endswith(b"\n") else [])
             expect(child.returncode == 0, f"{command} exited {child.returncode}")
         self.repeat(flow.name, run)
@@ -161,7 +172,7 @@ class System(contextlib.ExitStack):
             expect(not ended, f"{ended} ended by themselves")
             self.watched = {name for name in self.watched if problem_of(self.flows[name])}
             return not self.watched
-        self.watched = set(names)
+        self.watched_from, self.watched = self.marks(), set(names)
         wait_until(check, seconds, lambda: self.describe(sentence, {name: problem_of(self.flows[name]) for name in sorted(self.watched)}), every=0.25)
 
     def goes_on(self, but=()):
@@ -208,8 +219,16 @@ class System(contextlib.ExitStack):
 
     def settle(self):
         """Before and after every entry: all guarantees hold, and health is green."""
+        def is_healthy():
+            health = self.health()
+            for finding in health["findings"]:
+                if finding["code"] not in seen:
+                    seen.add(finding["code"])
+                    self.note(f"health: {finding['what']}")
+            return health["healthy"]
+        seen = set()
         self.catch_up()
-        wait_until(lambda: self.health()["healthy"], RECOVERY_S, lambda: self.describe("all flows, but health is not green", {}), every=2)
+        wait_until(is_healthy, RECOVERY_S, lambda: self.describe("all flows, but health is not green", {}), every=3)
         self.site.wait_safe()
         self.site.no_reports()
         self.note("healthy")

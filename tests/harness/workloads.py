@@ -1,8 +1,10 @@
 """A workload for each service. Each creates its resources, and registers its sources and its flows with their documented guarantees."""
 import base64
+import contextlib
 import json
 import pathlib
 import re
+import select
 
 from .checkers import Guarantee, key_of, wrong_totals
 from .clients import ACCOUNT
@@ -62,8 +64,16 @@ def encrypted(s):
 @workload
 def aggregated(s):
     def send(items):
-        s.site.run("weir", "put", "aggregated", "--key-field", "2", "--aggregate", "--compression", "zstd", "--give-up", "5s", stdin="\n".join(items.values()))
-        return items
+        nonlocal put
+        if put is None or put.poll() is not None:
+            put = s.spawn("aggregated", "weir", "put", "aggregated", "--key-field", "2", "--aggregate", "--compression", "zstd", "--ack-log", "/dev/stdout")
+        with contextlib.suppress(BrokenPipeError):
+            put.stdin.write("".join(f"{body}\n" for body in items.values()).encode())
+        if all(select.select([put.stdout], [], [], 30)[0] and put.stdout.readline() for _ in items):
+            return items
+        put.kill()
+        return []
+    put = None
     s.site.create("aggregated", 1)
     stream_flow(s, "aggregated", send)
 

@@ -38,6 +38,11 @@ def kill_broker(s):
     _kill(s, s.pick("broker"))
 
 
+def kill_zone(s):
+    zone = s.site.configuration(s.pick("broker"))["zone"]
+    _kill(s, *(name for name in s.site.names_of("broker") if s.site.configuration(name)["zone"] == zone), s.pick("controller"), *_workers(s)[0])
+
+
 def kill_controller(s):
     _kill(s, s.site.active_controller())
 

@@ -146,3 +146,23 @@ def change_key_of_topic(s):
     client(s.site, "sns").set_topic_attributes(TopicArn=arn("sns", "news"), AttributeName="KmsMasterKeyId", AttributeValue=s.new_key("topic"))
     _retire(s, old)
     _reconnect(s)
+
+
+def change_keys_of_fifo(s):
+    """Both begin without a key."""
+    def use(key):
+        client(s.site, "sqs").set_queue_attributes(QueueUrl=s.queues["steps.fifo"], Attributes={"KmsMasterKeyId": key})
+        client(s.site, "sns").set_topic_attributes(TopicArn=arn("sns", "prices.fifo"), AttributeName="KmsMasterKeyId", AttributeValue=key)
+    use(old := s.new_key("fifo"))
+    s.goes_on()
+    use(s.new_key("fifo"))
+    _retire(s, old)
+    _reconnect(s)
+
+
+def delete_key_by_mistake(s):
+    s.ctl("keyring", "delete", s.keys["stream"])
+    s.is_down()
+    s.goes_on(but=["encrypted", "consumer"])
+    s.ctl("keyring", "cancel-deletion", s.keys["stream"])
+    s.ctl("keyring", "enable", s.keys["stream"])

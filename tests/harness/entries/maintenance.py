@@ -1,4 +1,6 @@
-"""The procedures of membership.md, disks.md, upgrades.md and archive.md in docs/operating."""
+"""The procedures of membership.md, disks.md and upgrades.md in docs/operating."""
+import os
+import pathlib
 import shutil
 
 from ..base import expect, wait_for
@@ -6,9 +8,19 @@ from ..clients import unique
 from ..site import WORKER_KINDS
 
 
+def _try_canaries(s):
+    canaries = s.pick("broker"), s.rng.choice([name for name in s.site.names_of("controller") if name != s.site.active_controller()])
+    for programs, names in (s.site.real_bin, canaries), (s.site.older, canaries[::-1]):
+        for name in names:
+            s.site.write(name, "programs", programs)
+            s.site.restart(name)
+        s.goes_on()
+
+
 def upgrade(s):
-    """The site has begun with the last release."""
+    """The site has begun with the last release. A first attempt is rolled back."""
     s.ctl("controller", "backup", "--out", f"{s.site.work}/{unique('backup')}")
+    _try_canaries(s)
     active = s.site.active_controller()
     for name in [*s.site.names_of("broker"), *sorted(s.site.names_of("controller"), key=active.__eq__), *s.site.names_of(WORKER_KINDS)]:
         s.site.wait_safe()
@@ -107,11 +119,28 @@ def add_and_remove_groups(s):
     s.site.start(name)
 
 
-def move_store(s):
-    """The new server has the same objects."""
-    workers, old = s.site.names_of(("archivist", "delivery")), s.servers["store"]
-    s.site.term(*workers)
-    s.serve("store", s.store.respond)
-    old.respond = lambda request: None
-    s.ctl("delivery", "target", "update", "store", *s.store_options)
-    s.site.start(*workers)
+def failed_mounts(s):
+    """One broker cannot write to the bare mount point, the other can."""
+    disks = {name: s.rng.choice(s.site.disks[name]) for name in s.rng.sample(s.site.names_of("broker"), 2)}
+    s.site.kill(*disks)
+    for disk, make in zip(disks.values(), (pathlib.Path.touch, pathlib.Path.mkdir)):
+        os.rename(disk, disk + ".unmounted")
+        make(pathlib.Path(disk))
+    s.site.start(*disks)
+    s.site.wait_serving()
+    s.is_down()
+    for (name, disk), hide in zip(disks.items(), (os.unlink, shutil.rmtree)):
+        s.site.term(name)
+        hide(disk)
+        os.rename(disk + ".unmounted", disk)
+        s.site.start(name)
+        s.goes_on()
+        wait_for("no moves", 90, lambda: not s.site.json("weirctl", "moves", "list")["moves"])
+
+
+def cancel_moves(s):
+    name = s.pick("broker")
+    s.ctl("disk", "drain", name, s.site.disks[name][0], "--no-wait")
+    s.ctl("disk", "undrain", name, s.site.disks[name][0])
+    s.ctl("rebalance", "--no-wait")
+    s.ctl("moves", "stop")

@@ -1,9 +1,11 @@
 """The procedures of recovery.md and restore.md in docs/operating. Each allows the losses and repetitions that its page states."""
-import time
+import os
+import re
 
-from ..base import wait_until
-from ..clients import unique
+from ..base import expect, wait_for, wait_until
+from ..clients import client, unique
 from ..site import WORKER_KINDS
+from .archive import _fetch_command, _fetch_state, _line, _wait_restored, _wait_uploaded
 
 
 def _start_controllers_from(s, keys):
@@ -14,12 +16,8 @@ def _start_controllers_from(s, keys):
     s.site.start(*names)
 
 
-def _wait_archive(s, condition):
-    wait_until(lambda: condition(s.site.json("weirctl", "archive", "restore", "status")), 90, lambda: s.ctl("archive", "restore", "status").stdout, every=1)
-
-
 def _finish_restore(s):
-    _wait_archive(s, lambda status: status["shards_restoring"] + status["shards_behind"] == 0)
+    _wait_restored(s.site)
     for name in s.site.names_of("controller"):
         s.site.edit(name, {"restore-file": None, "restore-from-archive": None})
 
@@ -30,14 +28,16 @@ def empty_broker(s):
     s.site.start(name)
 
 
-def restore_controllers(s):
+def restore_controllers(s, on_backup=lambda: None, on_loss=lambda: None):
     backup, table = f"{s.site.work}/{unique('backup')}", s.flows["table"]
     checkpointed = s.catch_up()
     s.catch_up()  # a delivery checkpoints a window before it stores the next
     saved = table.source.acknowledged.copy()
     s.ctl("controller", "backup", "--out", backup)
+    on_backup()
     s.catch_up()
     s.site.kill(*s.site.names_of("controller"))
+    on_loss()
     table.may_lose.update(set(range(table.source.sent)) - saved)
     s.flows["delivery"].may_repeat.update(s.since(checkpointed, "delivery"))
     _start_controllers_from(s, {"restore-file": backup})
@@ -46,12 +46,28 @@ def restore_controllers(s):
     s.ctl("archive", "adopt", "--accept-loss")
 
 
-def restore_cluster(s):
-    archive_line = s.site.json("weirctl", "archive", "status")["line"]
-    state, uploaded, began = f"{s.site.work}/{unique('state')}", s.catch_up(), time.monotonic()
-    _wait_archive(s, lambda status: max(status["lag_ms"], status["state_lag_ms"]) + status["wanted_lag_ms"] < (time.monotonic() - began) * 1000)
+def restore_controllers_without_escrow(s):
+    def on_backup():
+        sqs.send_message(QueueUrl=sqs.create_queue(QueueName=queue)["QueueUrl"], MessageBody="kept")
+
+    def on_loss():
+        s.site.kill(*s.site.names_of("broker"))
+        for name in s.site.names_of("broker"):
+            for path in s.site.paths(name, "**/escrow"):
+                os.unlink(path)
+        s.site.start(*s.site.names_of("broker"))
+    sqs, queue = client(s.site, "sqs", attempts=10), unique("newer")
+    restore_controllers(s, on_backup, on_loss)
+    wait_for(f"{queue} is adopted", 60, lambda: queue in s.ctl("queue", "adopt", check=False).stdout)
+    messages = sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=20).get("Messages", [])
+    expect([message["Body"] for message in messages] == ["kept"], f"{queue} has {messages}")
+    sqs.delete_queue(QueueUrl=queue)
+
+
+def _lose_all_but_the_archive(s, names):
+    uploaded = _wait_uploaded(s)
     s.paused.add("all")
-    s.site.kill(*s.site.all_names)
+    s.site.kill(*names)
     s.restart_clients()
     for name, flow in s.flows.items():
         is_restored = flow.source.name in ("archived", "table") and name != "sql"  # whose output stream is not archived
@@ -60,8 +76,12 @@ def restore_cluster(s):
     delivery.may_lose.difference_update(delivery.numbers(line for body in s.store.bodies("lake") for line in body.splitlines()))
     for name in ("delivery", "stream-queue"):
         s.flows[name].may_repeat.update(range(s.flows[name].source.sent))
-    s.site.run("weir-archivist", "fetch-state", *s.store_options, "--bucket", "cold", "--out", state, "--line", archive_line)
-    _start_controllers_from(s, {"restore-file": state, "restore-from-archive": "true"})
+
+
+def restore_cluster(s, state=None):
+    line = _line(s.site)
+    _lose_all_but_the_archive(s, s.site.all_names)
+    _start_controllers_from(s, {"restore-file": _fetch_state(s, line, *(["--state", state] if state else [])), "restore-from-archive": "true"})
     for name in s.site.names_of("broker"):
         s.site.wipe(name)
         s.site.start(name)
@@ -72,7 +92,16 @@ def restore_cluster(s):
     for row in s.site.json("weirctl", "delivery", "list")["deliveries"]:
         s.ctl("delivery", "resume", row["name"])
     s.ctl("sql", "start", "totals")
-    s.ctl("archive", "adopt")
+    s.ctl("archive", "adopt", *(["--accept-loss"] if state else []))
+
+
+def restore_older_state(s):
+    marks = _wait_uploaded(s)
+    state = s.site.json(*_fetch_command(s, _line(s.site)), "--list")["states"][0]["state"]
+    s.ctl("delivery", "target", "create", mistake := unique("mistake"), *s.store_options)
+    restore_cluster(s, state)
+    s.flows["table"].may_lose.update(range(marks["table"], max(s.flows["table"].may_lose)))
+    expect(mistake not in s.ctl("delivery", "target", "list").stdout, "a later change is not undone")
 
 
 def force_recovery(s):
@@ -97,3 +126,35 @@ def force_recovery(s):
     for (stream, shard), brokers in survivors.items():
         if len(brokers) == 1:
             s.ctl("shard", "force-recover", stream, shard, "--survivor", brokers[0], "--accept-loss")
+
+
+def lose_all_disks(s):
+    """The controllers and workers live on. The operator gives up what health names."""
+    def follow_advice():
+        text = " ".join(s.ctl("health", check=False).stdout.split())
+        for command in (advice := re.findall(r"weirctl ((?:shard force-recover|queue give-up) \S+ (?:\d+ )?--\S+) --dry-run", text)):
+            s.note(f"advised: {command}")
+            s.ctl(*command.split(), "--dry-run")
+            s.ctl(*command.split(), "--accept-loss")
+        return not advice and s.ctl("upgrade", "check", check=False).returncode == 0
+    _lose_all_but_the_archive(s, brokers := s.site.names_of("broker"))
+    for name in brokers:
+        s.site.wipe(name)
+    s.site.start(*brokers)
+    s.is_down()
+    s.site.wait_serving()
+    wait_until(follow_advice, 120, lambda: s.ctl("health", check=False).stdout, every=1)
+    s.paused.clear()
+
+
+def consent_to_failover(s):
+    def held():
+        return [broker["name"] for broker in s.site.json("weirctl", "broker", "list")["brokers"] if broker["held"]]
+    names = [name for name in s.site.names_of("broker") if s.site.configuration(name)["zone"] != "c"]
+    for name in names:
+        s.site.network.isolate(name)
+    wait_for("a failover is held", 60, held)
+    s.is_down()
+    wait_for("none is held", 60, lambda: s.ctl("cluster", "consent-failover") and not held())
+    s.is_down()
+    s.site.network.heal()
