@@ -232,6 +232,17 @@ static void add_state(struct judge *judge, const struct phrases *p, enum flow_st
 /* False: it is a worker's role. */
 static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
 {
+    static const char *const key_users[] = {FLOW_ROLE_STREAM, FLOW_ROLE_QUEUE, FLOW_ROLE_TOPIC};
+    for (size_t i = 0; i < sizeof(key_users) / sizeof(*key_users); i++) {
+        if (strcmp(flow->detail, key_users[i]) == 0) {
+            judge_add(
+                judge, ABOUT("key_unusable", key_users[i], flow->name, "weirctl keyring list"),
+                PROBLEM,
+                "weirctl keyring enable, after cancel-deletion if needed; or name another key",
+                "%s", flow->error);
+            return true;
+        }
+    }
     if (strcmp(flow->detail, FLOW_ROLE_RESHARD) == 0) {
         judge_add(
             judge, ABOUT("shards_without_children", "stream", flow->name, "weirctl shard list "),

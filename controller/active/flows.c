@@ -37,6 +37,23 @@ static bool may(struct controller *c, const struct session_call *call, enum acce
 }
 
 /* A user needs the permission that shows the same lag and errors elsewhere. */
+/* The cluster's own work may name a resource. */
+static bool sees_subject(struct controller *c, const struct session_call *call,
+                         const Weir__Flow *flow)
+{
+    const char *role = flow->detail;
+    if (strcmp(role, FLOW_ROLE_RESHARD) == 0 || strcmp(role, FLOW_ROLE_STREAM) == 0) {
+        return rights_see(c, call, flow->name, NULL);
+    }
+    if (strcmp(role, FLOW_ROLE_QUEUE) == 0) {
+        return may(c, call, ACCESS_sqs_GetQueueAttributes, ARN_QUEUE, flow->name);
+    }
+    if (strcmp(role, FLOW_ROLE_TOPIC) == 0) {
+        return may(c, call, ACCESS_sns_ListSubscriptionsByTopic, ARN_TOPIC, flow->name);
+    }
+    return strcmp(role, FLOWS_KEY_RING) != 0; /* it names any resource */
+}
+
 static bool is_visible(struct controller *c, const struct session_call *call,
                        const Weir__Flow *flow)
 {
@@ -70,9 +87,7 @@ static bool is_visible(struct controller *c, const struct session_call *call,
     case FLOW_KIND(LEDGER):
     case FLOW_KIND(WORKER):
         return rights_probe(c, call, ACCESS_weir_DescribeCluster, access_cluster) &&
-               strcmp(flow->detail, FLOWS_KEY_RING) != 0 && /* it names any resource */
-               (flow->kind != FLOW_KIND(WORKER) || strcmp(flow->detail, FLOW_ROLE_RESHARD) != 0 ||
-                rights_see(c, call, name, NULL)) &&
+               (flow->kind != FLOW_KIND(WORKER) || sees_subject(c, call, flow)) &&
                (flow->kind != FLOW_KIND(TOPICS) || flow->detail[0] == '\0' ||
                 may(c, call, ACCESS_sns_ListSubscriptionsByTopic, ARN_TOPIC, flow->detail));
     default:

@@ -1,5 +1,6 @@
-/* Streams, queues and topics that still write under a key from which their alias has moved away. Each
- * kind is searched a little in every round. The search stays at what it finds until that has followed. */
+/* Streams, queues and topics whose key cannot be used, or that still write under a key from which
+ * their alias has moved away. Each kind is searched a little in every round. The search stays at what
+ * it finds until that is resolved. */
 #include <stdio.h>
 
 #include "base/cleanup.h"
@@ -32,7 +33,7 @@ static struct key_user next_stream(struct controller *c, uint64_t after, struct 
     }
     const struct db_stream *row = &streams[after];
     const Weir__StreamAttributes *a = watch_attributes(c->watch, row->id);
-    return (struct key_user){after + 1, "stream", row->name,
+    return (struct key_user){after + 1, FLOW_ROLE_STREAM, row->name,
                              a == NULL || row->state == DB_STREAM_DELETING ? NULL : a->key_id,
                              row->id};
 }
@@ -43,7 +44,7 @@ static struct key_user next_queue(struct controller *c, uint64_t after, struct a
     if (row == NULL || row->deleted || row->topic != 0) {
         return (struct key_user){.position = row == NULL ? 0 : row->version};
     }
-    return (struct key_user){row->version, "queue", row->name,
+    return (struct key_user){row->version, FLOW_ROLE_QUEUE, row->name,
                              row->key_status != 0 ? NULL : row->settings->key,
                              access_queue_stream(row)};
 }
@@ -54,7 +55,7 @@ static struct key_user next_topic(struct controller *c, uint64_t after, struct a
     if (row == NULL || row->deleted_ms != 0) {
         return (struct key_user){.position = row == NULL ? 0 : row->version};
     }
-    return (struct key_user){row->version, "topic", row->name,
+    return (struct key_user){row->version, FLOW_ROLE_TOPIC, row->name,
                              row->key_status != 0 ? NULL : row->settings->key,
                              access_topic_stream(row)};
 }
@@ -83,18 +84,37 @@ static bool add_if_left_behind(struct flows *all, const struct key_user *user, c
     return true;
 }
 
+static bool add_if_unusable(struct flows *all, const struct key_user *user, const char *id)
+{
+    AUTO(ring_key_free) Weir__RingKey *key = db_ring_get(all->c->db, id);
+    enum status status = key == NULL ? STATUS_KEY_NOT_FOUND : ring_key_usable(key);
+    if (status == STATUS_OK) {
+        return false;
+    }
+    struct error why;
+    (void)error_set(&why, status, "%s %.80s cannot be written or read: its key %s is %s",
+                    user->kind, user->name, id,
+                    key == NULL                     ? "destroyed"
+                    : status == STATUS_KEY_DISABLED ? "disabled"
+                                                    : "pending deletion or import");
+    flows_add_failure(all, user->kind, user->name, 0, why.text);
+    return true;
+}
+
 static void search(struct flows *all, next_user *next, uint64_t *position)
 {
     AUTO(arena_release) struct arena arena = {0};
     for (uint32_t work = 0; work < ROUND_WORK; work++, arena_reuse(&arena)) {
         const struct key_user user = next(all->c, *position, &arena);
-        const char *id = user.key == NULL || strstr(user.key, "alias/") == NULL
+        const char *id = user.key == NULL
                              ? ""
                              : access_current_key(watch_attributes(all->c->watch, user.stream));
-        if (id[0] != '\0' && add_if_left_behind(all, &user, id)) {
+        bool has_alias = id[0] != '\0' && strstr(user.key, "alias/") != NULL;
+        if ((id[0] != '\0' && add_if_unusable(all, &user, id)) ||
+            (has_alias && add_if_left_behind(all, &user, id))) {
             return;
         }
-        work += id[0] != '\0' ? LOOKUP_WORK : 0;
+        work += has_alias ? LOOKUP_WORK : 0;
         *position = user.position;
         if (user.position == 0) {
             return;

@@ -12,6 +12,10 @@
 #define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */
 #define FLOW_ROLE_RESHARD "reshard" /* a stream */
 #define FLOW_ROLE_RESEAL  "reseal"  /* none */
+/* `name` is such a resource, and the key for its new data cannot be used. */
+#define FLOW_ROLE_STREAM "stream"
+#define FLOW_ROLE_QUEUE  "queue"
+#define FLOW_ROLE_TOPIC  "topic"
 
 enum {
     FLOW_KINDS = FLOW_KIND(WORKER) + 1,
