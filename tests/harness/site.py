@@ -109,13 +109,14 @@ class Site(World):
     def member(self, controller):
         return f"{number(controller)}={address(controller)}:{self.base_port + number(controller)}"
 
-    def add_server(self, like):
-        """Starts a broker or controller with an unused ID and the configuration of another, and returns its name."""
+    def add_server(self, like, certified=None):
+        """Starts a broker or controller with the configuration of another, and returns its name. `certified`: an unused ID that has a certificate."""
         kind = kind_of(like)
-        new = 1 + max(number(name) for name in self.network.holders if kind_of(name) == kind)
+        new = certified or 1 + max(number(name) for name in self.network.holders if kind_of(name) == kind)
         name, port = f"{kind}-{new}", self.base_port + new
         self.network.add(name)
-        self.issue(name)
+        if not certified:
+            self.issue(name)
         os.makedirs(self.data(name))
         self.write(name, "programs", self.real_bin)
         self.edit(name, {"id": new, "data-dir": self.data(name), "cert-file": f"{self.certs}/{name}.crt", "key-file": f"{self.certs}/{name}.key"}, like)

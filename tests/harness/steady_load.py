@@ -224,6 +224,7 @@ class Sdk:
         self.acked = {}
         for r in reports:
             self.acked.update(r["acked"] if isinstance(r["acked"], dict) else {})
+        expect(self.acked, "the SDKs wrote nothing")
         there = self.read_all()
         self.compare({(s, n, d) for s, n, d in there}, len(there), "a new reader")
         seen = [tuple(entry) for r in reports if isinstance(r["acked"], list) for entry in r["acked"]]

@@ -26,10 +26,10 @@ def _reload(s):
     s.site.signal(signal.SIGHUP, *s.site.all_names)
 
 
-def _run_certificates_again(s):
-    """In a directory as its earlier runs would have left it."""
+def _run_certificates_again(s, adds_machine=False):
+    """In a directory as its earlier runs would have left it. Returns the ID of a new machine."""
     out, cluster_key = pathlib.Path(s.site.work, unique("weir-cluster")), pathlib.Path(s.site.dir, "cluster-key")
-    hosts = [address(i + 1) for i in range(max(map(number, s.site.all_names)))]
+    hosts = [address(i + 1) for i in range(max(map(number, s.site.network.holders)))]
     files = {s.site.certs / f"{name}.{suffix}": out / hosts[number(name) - 1] for name in s.site.all_names for suffix in ("key", "crt")}
     files[cluster_key] = out / hosts[0]
     for file, folder in [*files.items(), *((file, out / "authority") for file in (s.site.certs / "ca.crt", s.site.certs / "ca.key", cluster_key))]:
@@ -38,9 +38,23 @@ def _run_certificates_again(s):
     (out / "authority" / "cluster").write_text(s.site.uuid)
     (out / "authority" / "machines").write_text("".join(
         f"{host} broker-{i}" + f" controller-{i}" * (f"controller-{i}" in s.site.all_names) + "\n" for i, host in enumerate(hosts, 1)))
-    s.ctl("certificates", ",".join(hosts), "--out", str(out))
-    for file, folder in files.items():
+    new, options = len(hosts) + 1, ()
+    if adds_machine:
+        hosts.append(address(new))
+        options = "--controller", f"{new}={address(new)}"
+        files = {s.site.certs / f"{kind}-{new}.{suffix}": out / address(new) for kind in ("broker", "controller") for suffix in ("key", "crt")}
+    s.ctl("certificates", ",".join(hosts), "--out", str(out), *options)
+    for file, folder in {**files, s.site.certs / "ca.crt": out / hosts[-1]}.items():
         shutil.copy(folder / file.name, file)
+    return new
+
+
+def add_machine(s):
+    """Its controller replaces a running one."""
+    new, old = _run_certificates_again(s, adds_machine=True), s.pick("controller")
+    s.site.add_server(s.pick("broker"), new)
+    s.ctl("controller", "replace", old, s.site.member(s.site.add_server(old, new)))
+    s.site.forget(old)
 
 
 def renew_certificates(s):
@@ -86,6 +100,7 @@ def rotate_cluster_key(s):
     path, new, earlier = pathlib.Path(s.site.dir, "cluster-key"), secrets.token_hex(32), confirmations()
     run_with(new, *path.read_text().split())
     wait_for("the secrets are under the new key", 60, lambda: confirmations() - earlier)
+    s.ctl("controller", "backup", "--out", f"{s.site.work}/{unique('backup')}")
     run_with(new)
     rotate_ring_keys(s)
 
@@ -166,3 +181,13 @@ def delete_key_by_mistake(s):
     s.goes_on(but=["encrypted", "consumer"])
     s.ctl("keyring", "cancel-deletion", s.keys["stream"])
     s.ctl("keyring", "enable", s.keys["stream"])
+
+
+def move_alias(s):
+    kms, alias, old = client(s.site, "kms"), unique("alias/jobs"), s.keys["queue"]
+    kms.create_alias(AliasName=alias, TargetKeyId=old)
+    client(s.site, "sqs").set_queue_attributes(QueueUrl=s.queues["jobs"], Attributes={"KmsMasterKeyId": alias})
+    kms.update_alias(AliasName=alias, TargetKeyId=s.new_key("queue"))
+    wait_for("the queue follows", 60, lambda: "jobs" in s.ctl("keyring", "describe", s.keys["queue"]).stdout.replace(alias, ""))
+    _retire(s, old)
+    _reconnect(s)

@@ -46,6 +46,19 @@ def restore_controllers(s, on_backup=lambda: None, on_loss=lambda: None):
     s.ctl("archive", "adopt", "--accept-loss")
 
 
+def restore_controllers_from_the_store(s):
+    line, checkpointed = _line(s.site), s.catch_up()
+    uploaded = _wait_uploaded(s)
+    s.site.kill(*s.site.names_of("controller"))
+    s.flows["table"].may_lose.update(s.since(uploaded, "table"))
+    s.flows["delivery"].may_repeat.update(s.since(checkpointed, "delivery"))
+    s.is_down()
+    _start_controllers_from(s, {"restore-file": _fetch_state(s, line)})
+    s.site.wait_serving()
+    _finish_restore(s)
+    s.ctl("archive", "adopt")
+
+
 def restore_controllers_without_escrow(s):
     def on_backup():
         sqs.send_message(QueueUrl=sqs.create_queue(QueueName=queue)["QueueUrl"], MessageBody="kept")
