@@ -59,6 +59,7 @@ def encrypted(s):
     s.site.create("encrypted", 1)
     s.ctl("stream", "encrypt", "encrypted", "--key", s.new_key("stream"))
     kinesis_stream(s, "encrypted")
+    s.flows["encrypted"].health = ("worker/encrypted/stream",)
 
 
 @workload

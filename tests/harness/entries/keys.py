@@ -177,7 +177,7 @@ def change_keys_of_fifo(s):
 
 def delete_key_by_mistake(s):
     s.ctl("keyring", "delete", s.keys["stream"])
-    s.is_down()
+    s.is_reported("encrypted")
     s.goes_on(but=["encrypted", "consumer"])
     s.ctl("keyring", "cancel-deletion", s.keys["stream"])
     s.ctl("keyring", "enable", s.keys["stream"])
