@@ -252,8 +252,8 @@ def test_a_table_in_several_tasks_outlives_its_input(own_cluster, tmp_path, monk
     ask("fresh", 1, 3, 9, 9)
 
 
-@pytest.mark.parametrize(("before", "after"), [(2, 3), (1, 2)])
-def test_a_table_expires_while_its_keys_move(own_cluster, tmp_path, monkeypatch, before, after):
+@pytest.mark.parametrize(("before", "after", "step"), [(2, 3, "moved"), (1, 2, "moved"), (1, 2, "prepared")])
+def test_a_table_expires_while_its_keys_move(own_cluster, tmp_path, monkeypatch, before, after, step):
     apps, run = Apps(own_cluster, tmp_path), own_cluster.run
     asks = "".join(json.dumps({"k": k}) + "\n" for k in KEYS)
     for stream in ("asks", "joined"):
@@ -265,7 +265,10 @@ def test_a_table_expires_while_its_keys_move(own_cluster, tmp_path, monkeypatch,
     run("weir", "put", "asks", stdin=asks)
     apps.expect("joined", 7)
     apps.sql("scale", "joined", f"1+{after}")
-    wait_until(lambda: f"of {1 + after}: resuming" in own_cluster.log("analyst-1"), 60, "no new task runs", every=0.005)
+    if step == "moved":
+        wait_until(lambda: f"of {1 + after}: resuming" in own_cluster.log("analyst-1"), 60, "no new task runs", every=0.005)
+    else:
+        time.sleep(3)  # a single writer needs 10 s to reach its limit
     os.kill(own_cluster.pid("analyst-1"), signal.SIGSTOP)
     own_cluster.local("kill", "analyst-1")
     apps.let_the_input_expire(monkeypatch, is_killed=True)

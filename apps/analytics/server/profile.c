@@ -111,7 +111,10 @@ enum weir_status profile_pin(struct run *run, struct profile *profile, struct we
     if (layout_is_by_key(layout)) {
         memcpy(profile->keys, layout->keys, sizeof(profile->keys));
     }
-    profile->reach_ms = wanted > 1 || layout_is_by_key(&view->app.layout) ? TIME_NEVER : 0;
+    /* A change that is prepared happens even after a refusal, and only this reach gets it a fallback. */
+    bool may_move = wanted > 1 || run->refusal[0] != '\0' || layout_is_by_key(layout) ||
+                    layout_is_by_key(&view->app.layout) || layout_is_by_key(&view->app.next);
+    profile->reach_ms = may_move ? TIME_NEVER : 0;
     set_writers(profile, wanted);
     return WEIR_OK;
 }
