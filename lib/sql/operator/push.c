@@ -165,11 +165,16 @@ void operator_take(struct op *op, unsigned side, const struct rows *rows)
     if (op->flow->dry_run && !op->kind->takes_any_order) {
         return;
     }
-    if (op->flow->straggler.is_passing && !op->gets_stragglers && rows->count > 0) {
+    struct work work = {.op = op, .side = side};
+    if (!op->flow->straggler.is_passing || op->gets_stragglers || rows->count == 0) {
+        run_in_groups(&work, rows);
+    } else if (op->leader) {
         operator_note_late(op);
-        return;
+    } else { /* the rows of several clocks are in no order, so none is behind */
+        const struct straggler outer = clock_enter(op);
+        run_in_groups(&work, rows);
+        op->flow->straggler = outer;
     }
-    run_in_groups(&(struct work){.op = op, .side = side}, rows);
 }
 
 void operator_push(struct op *op, unsigned side, const struct batch *batch)
