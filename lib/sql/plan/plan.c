@@ -392,7 +392,7 @@ static void add_output(struct planner *planner, const struct statement *s)
         stream->columns[i].is_unused = false;
     }
     struct record_format format = s->format;
-    format.has_raw_bytes = plan->rules == SQL_RULES_1;
+    format.has_raw_bytes = plan->rules == SQL_RULES_1 || s->dialect != DIALECT_STANDARD;
     plan->outputs[plan->output_count] = (struct plan_output){
         .next = stream->outputs,
         .writer = record_writer_new(&plan->arena, &format, stream->columns, stream->count),

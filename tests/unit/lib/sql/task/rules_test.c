@@ -113,6 +113,24 @@ TEST(bytes_that_are_written_as_csv_are_read_back)
     }
 }
 
+TEST(the_kinesis_dialect_writes_bytes_to_csv_as_they_are)
+{
+    const char *sql = "CREATE INPUT e (b VARBINARY(9)) FROM STREAM 'e' FORMAT JSON;"
+                      "CREATE STREAM o (b VARBINARY(9));"
+                      "CREATE PUMP p AS INSERT INTO o SELECT STREAM b FROM e;"
+                      "CREATE OUTPUT FROM o TO STREAM 'o' FORMAT CSV";
+    struct plan *plan = plan_new(bytes_of_string(sql), &(struct plan_given){.rules = SQL_RULES_2},
+                                 &(struct sql_errors){0});
+    struct json out = {0};
+    assert_non_null(plan);
+    struct batch *row = batch_new(&plan->arena, 1);
+    row->columns[0].cells[0].text = bytes_of_string("abc");
+    record_write(plan->outputs[0].writer, row, 0, 0, &out);
+    assert_memory_equal(out.out.data, "abc", 3);
+    json_release(&out);
+    plan_free(plan);
+}
+
 TEST(months_are_only_added_and_subtracted)
 {
     assert_string_equal(
