@@ -41,32 +41,24 @@ def test_an_expired_key_returns_to_one_place(run, again, ranks):
     assert dict(run(TTL + top("r, m", 2), f"a90 b1 b2 b3 b4 {again}")[0]) == ranks
 
 
-@pytest.mark.parametrize(("rest", "sums"), [
-    ("FROM s GROUP BY k", [1, 3, 6]),
-    ("OVER (PARTITION BY k ORDER BY t) FROM s", [1, 3, 6]),
-    ("FROM s GROUP BY TUMBLE(t, INTERVAL '10' SECOND)", [6]),
-    ("FROM s GROUP BY SESSION(t, INTERVAL '10' SECOND)", [6]),
-    ("FROM s GROUP BY HOP(t, INTERVAL '2' SECOND, INTERVAL '4' SECOND)", [1, 6, 5]),
-    ("FROM TABLE(CUMULATE(TABLE s, DESCRIPTOR(t), INTERVAL '1' SECOND, INTERVAL '4' SECOND)) GROUP BY window_start, window_end", [1, 1, 3, 6])])
+@pytest.mark.parametrize("rest", ["FROM s GROUP BY k", "OVER (PARTITION BY k ORDER BY t) FROM s"])
 @pytest.mark.parametrize("argument", ["n", "DISTINCT n"])
-def test_a_row_that_overflows_a_sum_is_one_error(run, argument, rest, sums):
-    assert run(f"{TABLE} SELECT SUM({argument}) {rest}", HUGE)[:2] == ([(n,) for n in sums], ["OVERFLOW"])
+def test_a_row_that_overflows_a_running_sum_is_one_error(run, argument, rest):
+    assert run(f"{TABLE} SELECT SUM({argument}) {rest}", HUGE)[:2] == ([(1,), (3,), (6,)], ["OVERFLOW"])
 
 
-@pytest.mark.parametrize("value", ["n", "n * 1.9e289"])
-@pytest.mark.parametrize("query", [
-    "SUM({}) OVER (ORDER BY t ROWS 2 PRECEDING), COUNT(*) OVER (ORDER BY t) FROM s WHERE {}",
-    "SUM({}) OVER (ORDER BY t RANGE INTERVAL '3' SECOND PRECEDING) FROM s WHERE {}",
-    "SUM(DISTINCT {}), COUNT(DISTINCT k) FROM s WHERE {} GROUP BY HOP(t, INTERVAL '4' SECOND, INTERVAL '8' SECOND)"])
-def test_the_other_rows_are_as_without_the_one_that_overflows(run, query, value):
-    records = f"a1 a{6 * 10**18} x{7 * 10**18} a2 a3 a4 a5"
-    rows, errors, _ = run(f"{TABLE} SELECT " + query.format(value, "k = 'a'"), records)
-    assert (len(rows) > 2, errors) == (True, [])
-    assert run(f"{TABLE} SELECT " + query.format(value, "TRUE"), records)[:2] == (rows, ["OVERFLOW"])
-
-
-def test_the_largest_number_does_not_fill_a_sliding_window(run):
-    assert run(f"{TABLE} SELECT SUM(n) OVER (ORDER BY t ROWS 2 PRECEDING) FROM s", f"a{2**63 - 1} a1 a2")[:2] == ([(1,), (3,)], ["OVERFLOW"])
+@pytest.mark.parametrize(("query", "windows"), [
+    ("SUM(n) OVER (ORDER BY t ROWS 1 PRECEDING) FROM s", "0 01 12 23 34 45"),
+    ("SUM(n) OVER (ORDER BY t RANGE INTERVAL '2' SECOND PRECEDING) FROM s", "0 01 012 123 234 345"),
+    ("SUM(n) FROM s GROUP BY TUMBLE(t, INTERVAL '3' SECOND)", "012 345"),
+    ("SUM(n) FROM s GROUP BY SESSION(t, INTERVAL '10' SECOND)", "012345"),
+    ("SUM(n) FROM s GROUP BY HOP(t, INTERVAL '2' SECOND, INTERVAL '4' SECOND)", "01 0123 2345 45"),
+    ("SUM(DISTINCT n) FROM s GROUP BY HOP(t, INTERVAL '2' SECOND, INTERVAL '4' SECOND)", "01 0123 2345 45")])
+@pytest.mark.parametrize("numbers", [(2**63 - 1, 1, -20, 2, 3, 4), (1, 6 * 10**18, 7 * 10**18, 8 * 10**18, 2, 3)])
+def test_a_window_gives_the_sum_of_all_its_rows_or_one_error(run, query, windows, numbers):
+    sums = [sum(numbers[int(i)] for i in window) for window in windows.split()]
+    rows, errors, _ = run(f"{TABLE} SELECT {query}", " ".join(f"a{n}" for n in numbers))
+    assert (rows, errors) == ([(n,) for n in sums if n < 2**63], ["OVERFLOW" for n in sums if n >= 2**63])
 
 
 def test_a_repeated_value_overflows_no_distinct_sum(run):
@@ -78,9 +70,11 @@ def test_a_row_that_overflows_a_variance_is_one_error(run):
 
 
 @pytest.mark.parametrize("argument", ["n", "DISTINCT n"])
-def test_a_row_that_overflowed_is_not_subtracted_when_it_is_replaced(run, argument):
+def test_a_sum_is_right_again_when_the_large_value_is_replaced(run, argument):
     table = TABLE.replace("AS t)", "AS t, PRIMARY KEY (k) NOT ENFORCED)")
-    assert run(f"{table} SELECT SUM({argument}), COUNT(*) FROM s", f"a1 b{2**63 - 1} c2 a3 b4")[:2] == ([(1, 1), (3, 2), (5, 2), (9, 3)], ["OVERFLOW"])
+    assert run(f"{table} SELECT SUM({argument}) FROM s", f"a{2**63 - 1} b1 a2")[:2] == ([(2**63 - 1,), (3,)], ["OVERFLOW"])
+    rows, errors, _ = run(f"{table} SELECT SUM({argument} * POWER(2, 1020)) / POWER(2, 1020) FROM s", "a8 b9 c1 b2")
+    assert (rows, errors) == ([(8,), (9,), (11,)], ["OVERFLOW"])
 
 
 def test_a_sum_of_the_kinesis_dialect_comes_back_from_an_overflow(run):

@@ -138,87 +138,30 @@ void group_delete(struct aggregation *g, struct map *map, struct bytes key)
 
 /* ---- rows ---- */
 
-static bool can_overflow(const struct aggregation *g, const struct aggregate *a)
+/* A sum that has overflowed already takes every row, since it may come back. So does an exact one
+ * whose rows can be retracted. From infinity there is no way back. */
+static bool overflows(const struct aggregation *g, const struct aggregate *a, struct state state,
+                      union cell cell)
 {
-    return g->op->flow->skips_overflows && (a->kind == AGGREGATE_SUM || aggregate_rounds(a));
-}
-
-static bool is_huge(const struct aggregate *a, union cell x)
-{
-    return type_is_double(a->argument->type)
-               ? fabs(x.number) > (a->kind <= AGGREGATE_AVG ? 1e300 : 1e150)
-               : fabs((double)x.integer) > 1e17;
-}
-
-bool aggregation_is_huge(const struct aggregation *g, size_t row)
-{
-    for (size_t i = 0; i < g->count; i++) {
-        const struct aggregate *a = &g->aggregates[i];
-        if (can_overflow(g, a) && !g->arguments[i]->nulls[row] &&
-            is_huge(a, g->arguments[i]->cells[row])) {
-            return true;
-        }
+    if (!aggregate_rounds(a)) {
+        int64_t sum;
+        return a->kind == AGGREGATE_SUM && !g->takes_retractions && state.rest == 0 &&
+               __builtin_add_overflow(state.value.integer, cell.integer, &sum);
     }
-    return false;
-}
-
-const struct expression *aggregation_extreme(const struct aggregation *g, size_t row)
-{
-    for (size_t i = 0; i < g->count; i++) {
-        const struct aggregate *a = &g->aggregates[i];
-        if (!can_overflow(g, a) || g->arguments[i]->nulls[row]) {
-            continue;
-        }
-        union cell x = g->arguments[i]->cells[row];
-        if (type_is_double(a->argument->type)
-                ? a->kind > AGGREGATE_AVG && isinf(x.number * x.number)
-                : fabs((double)x.integer) > 9.22e18) {
-            return a->argument;
-        }
-    }
-    return NULL;
-}
-
-/* A sum that has overflowed already takes every row, since it may come back. */
-bool aggregation_overflows(const struct aggregation *g, size_t i, const struct state *state,
-                           size_t row)
-{
-    const struct aggregate *a = &g->aggregates[i];
-    if (a->kind <= AGGREGATE_COUNT || !can_overflow(g, a) || g->arguments[i]->nulls[row]) {
-        return false;
-    }
-    union cell cell = g->arguments[i]->cells[row];
-    int64_t sum;
-    if (!type_is_double(a->argument->type)) {
-        return __builtin_add_overflow(state->value.integer, cell.integer, &sum) && state->rest == 0;
-    }
-    if (a->kind <= AGGREGATE_AVG) {
-        return isfinite(state->value.number) && !isfinite(state->value.number + cell.number);
-    }
-    struct state after = *state;
-    if (is_huge(a, cell)) {
-        aggregate_add(a, &after, cell, false, NULL);
-    }
-    return isfinite(state->rest) && !isfinite(after.rest);
-}
-
-bool aggregation_admits(const struct aggregation *g, const struct expression *overflow, size_t row)
-{
-    if (overflow) {
-        const struct flow_fault fault = {
-            .at = g->op, .where = overflow, .fault = FAULT_OVERFLOW, .batch = g->batch, .row = row};
-        g->op->flow->fault(g->op->flow->context, &fault);
-    }
-    return !overflow;
+    bool was_finite = isfinite(state.rest);
+    aggregate_add(a, &state, cell, false, NULL);
+    return was_finite && !isfinite(state.rest);
 }
 
 const struct expression *group_overflow(struct aggregation *g, const struct group *group,
                                         size_t row)
 {
-    for (size_t i = 0; i < g->count; i++) {
+    for (size_t i = 0; g->op->flow->skips_overflows && i < g->count; i++) {
         const struct aggregate *a = &g->aggregates[i];
-        if (aggregation_overflows(g, i, &group->states[i], row) &&
-            !(a->distinct && members_have(g, group, i, g->arguments[i]->cells[row]))) {
+        const struct column *argument = g->arguments[i];
+        if (argument && !argument->nulls[row] &&
+            overflows(g, a, group->states[i], argument->cells[row]) &&
+            !(a->distinct && members_have(g, group, i, argument->cells[row]))) {
             return a->argument;
         }
     }
@@ -227,7 +170,13 @@ const struct expression *group_overflow(struct aggregation *g, const struct grou
 
 bool group_admits(struct aggregation *g, const struct group *group, size_t row)
 {
-    return aggregation_admits(g, group_overflow(g, group, row), row);
+    const struct expression *where = group_overflow(g, group, row);
+    if (where) {
+        const struct flow_fault fault = {
+            .at = g->op, .where = where, .fault = FAULT_OVERFLOW, .batch = g->batch, .row = row};
+        g->op->flow->fault(g->op->flow->context, &fault);
+    }
+    return !where;
 }
 
 void group_add(struct aggregation *g, const struct group *group, size_t row, struct arena *texts)

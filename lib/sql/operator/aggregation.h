@@ -53,18 +53,6 @@ void aggregation_prefetch(const struct aggregation *g, struct map *map, const st
 void aggregation_describe(const struct aggregation *g, struct lineage *l);
 bool aggregation_partition(const struct aggregation *g, const bool *in, bool *out);
 
-/* Whether the row's value for a sum or variance is so large that a hundred such could overflow it,
- * and such rows are left out. */
-bool aggregation_is_huge(const struct aggregation *g, size_t row);
-/* The argument whose value leaves no room for ordinary ones; NULL: none. Windows that slide refuse it
- * even as their first row: which row is the first differs when they are rebuilt from the input. */
-const struct expression *aggregation_extreme(const struct aggregation *g, size_t row);
-/* Whether the row would make this state of the i-th aggregate overflow, and must be left out. */
-bool aggregation_overflows(const struct aggregation *g, size_t i, const struct state *state,
-                           size_t row);
-/* Reports that the row overflows with this argument, unless it is NULL; then it returns true. */
-bool aggregation_admits(const struct aggregation *g, const struct expression *overflow, size_t row);
-
 /* ---- the present group ---- */
 
 /* A new, empty group with the terms of that row. */
@@ -79,7 +67,8 @@ void group_delete(struct aggregation *g, struct map *map, struct bytes key);
 /* ---- any group ---- */
 
 void group_encode(const struct aggregation *g, const struct group *group, struct encoder *out);
-/* The argument with which the row would make a sum overflow; NULL: none. Such a row is left out. */
+/* The argument with which the row would make a sum overflow; NULL: none. Only a group that never
+ * ends may leave such a row out: a window's result must not depend on the rows before it. */
 const struct expression *group_overflow(struct aggregation *g, const struct group *group,
                                         size_t row);
 /* False: there is one, and the row has been reported. */

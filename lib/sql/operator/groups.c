@@ -153,9 +153,7 @@ static void tumble_rows(struct op *op, unsigned side, const struct rows *given)
         g->next_id += is_new;
         if (entry != SIZE_MAX) {
             const struct group group = group_at(t, entry);
-            if (group_admits(g, &group, r)) {
-                group_add(g, &group, r, &t->values);
-            }
+            group_add(g, &group, r, &t->values);
         } else if (t->is_full) {
             overflow_add_row(&t->overflow, r);
         } else {

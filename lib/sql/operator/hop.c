@@ -106,17 +106,12 @@ static bool shares_members(const struct hop *hop, int64_t end)
            end > hop->unshared_end;
 }
 
-/* The map's key is completed with the row's. False: it overflows a sum, and is left out. */
-static bool add_to_group(struct hop *hop, struct map *map, int64_t end, size_t row,
-                         bool is_reported)
+/* The map's key is completed with the row's. */
+static void add_to_group(struct hop *hop, struct map *map, int64_t end, size_t row)
 {
     struct aggregation *g = &hop->aggregation;
     aggregation_key(g, &map->key, row);
     (void)group_load(g, map, row);
-    if (is_reported ? group_overflow(g, &g->group, row) != NULL
-                    : !group_admits(g, &g->group, row)) {
-        return false;
-    }
     if (shares_members(hop, end)) {
         g->group.mark = SHARES_MEMBERS;
         overlap_add_unshared(&hop->overlap, row);
@@ -124,45 +119,23 @@ static bool add_to_group(struct hop *hop, struct map *map, int64_t end, size_t r
         group_add(g, &g->group, row, NULL);
     }
     group_store(g, map);
-    return true;
-}
-
-/* Windows that share members can refuse a row only together. */
-static bool all_admit(struct hop *hop, size_t row, int64_t last_end)
-{
-    struct aggregation *g = &hop->aggregation;
-    const struct expression *overflow = overlap_overflow(&hop->overlap, row);
-    for (int64_t end = hop->first_end; !overflow && end <= last_end; end += hop->window.slide_ms) {
-        key_encode_integer(map_key(&hop->windows), end);
-        aggregation_key(g, &hop->windows.key, row);
-        overflow = group_load(g, &hop->windows, row) ? group_overflow(g, &g->group, row) : NULL;
-    }
-    return aggregation_admits(g, overflow, row);
 }
 
 /* To the pane's windows up to `last_end`, which are all of them unless it is a straggler. */
 static void add_row(struct hop *hop, size_t row, int64_t last_end)
 {
-    bool is_huge = aggregation_is_huge(&hop->aggregation, row);
-    if (is_huge) { /* it bypasses the pane, so that the windows can refuse it */
-        close_pane(hop);
-    }
     if (shares_members(hop, last_end)) {
-        if (is_huge && !all_admit(hop, row, last_end)) {
-            return;
-        }
         overlap_add(&hop->overlap, row, last_end);
     }
-    if (!is_huge && last_end == hop->last_end &&
+    if (last_end == hop->last_end &&
         (!hop->aggregation.has_members || shares_members(hop, hop->first_end))) {
         (void)map_key(&hop->pane);
-        (void)add_to_group(hop, &hop->pane, last_end, row, false);
+        add_to_group(hop, &hop->pane, last_end, row);
         return;
     }
-    bool is_reported = false;
     for (int64_t end = hop->first_end; end <= last_end; end += hop->window.slide_ms) {
         key_encode_integer(map_key(&hop->windows), end);
-        is_reported |= !add_to_group(hop, &hop->windows, end, row, is_reported);
+        add_to_group(hop, &hop->windows, end, row);
     }
 }
 

@@ -64,7 +64,7 @@ void overflow_add_group(struct overflow *o, const struct group *group)
     map_put(&o->log);
 }
 
-static void aggregate_row(struct overflow *o, struct reader *in, int64_t time)
+static void aggregate_row(struct overflow *o, struct reader *in)
 {
     struct aggregation *g = o->aggregation;
     struct reader key = reader_of(o->log.tree.key);
@@ -80,16 +80,7 @@ static void aggregate_row(struct overflow *o, struct reader *in, int64_t time)
         (void)key_decode_integer(&key);
         g->group.mark = key_decode_integer(&key);
     }
-    const struct expression *where = group_overflow(g, &g->group, 0);
-    if (!where) {
-        group_add(g, &g->group, 0, NULL);
-        return;
-    }
-    /* The row itself is gone, so the error is its group's. */
-    struct flow_fault report = group_write(g, &g->group, time, g->out->count);
-    report.fault = FAULT_OVERFLOW;
-    report.where = where;
-    g->op->flow->fault(g->op->flow->context, &report);
+    group_add(g, &g->group, 0, NULL);
 }
 
 /* Of the group that was found: the number of its first row. Its id is a new one, so that the members of
@@ -100,7 +91,7 @@ static int64_t found_mark(struct map *map)
     return integer_decode(&map->found);
 }
 
-static void aggregate_partition(struct overflow *o, int64_t partition, int64_t time)
+static void aggregate_partition(struct overflow *o, int64_t partition)
 {
     struct aggregation *g = o->aggregation;
     key_encode_integer(map_key(&o->log), partition);
@@ -110,7 +101,7 @@ static void aggregate_partition(struct overflow *o, int64_t partition, int64_t t
             g->group.mark = g->group.id;
             encode_group_key(o, &g->group);
         } else {
-            aggregate_row(o, &o->log.found, time);
+            aggregate_row(o, &o->log.found);
         }
         group_store(g, &o->groups);
     }
@@ -159,7 +150,7 @@ void overflow_emit(struct overflow *o, int64_t time)
     g->term_values = o->columns;
     g->arguments = o->columns + g->terms->count;
     for (int64_t i = 0; i < PARTITIONS; i++) {
-        aggregate_partition(o, i, time);
+        aggregate_partition(o, i);
     }
     g->term_values = terms;
     g->arguments = arguments;

@@ -189,42 +189,6 @@ static void expire_values(struct overlap *o, size_t i, int64_t end)
 
 /* ---- rows and results ---- */
 
-/* Of a DISTINCT aggregate that is recomputed. */
-static struct state state_of_values(struct overlap *o, size_t i)
-{
-    struct state state = {0};
-    struct slot slot = {INT64_MIN, 0};
-    for (union cell value; next_value(o, i, &slot, &value);) {
-        if (newest_slot(o, i, value).number == slot.number) {
-            aggregate_add(&o->aggregation->aggregates[i], &state, value, false, NULL);
-        }
-    }
-    return state;
-}
-
-const struct expression *overlap_overflow(struct overlap *o, size_t row)
-{
-    struct aggregation *g = o->aggregation;
-    aggregation_key(g, group_key(o), row);
-    load_shared(o);
-    if (!o->slides) {
-        return group_overflow(g, &o->shared, row);
-    }
-    for (size_t i = 0; i < g->count; i++) {
-        const struct aggregate *a = &g->aggregates[i];
-        if (!a->distinct || g->arguments[i]->nulls[row] ||
-            newest_slot(o, i, g->arguments[i]->cells[row]).last_end != INT64_MIN) {
-            continue;
-        }
-        const struct state state =
-            aggregate_rounds(a) ? state_of_values(o, i) : o->shared.states[i];
-        if (aggregation_overflows(g, i, &state, row)) {
-            return a->argument;
-        }
-    }
-    return aggregation_extreme(g, row);
-}
-
 void overlap_add(struct overlap *o, size_t row, int64_t last_end)
 {
     struct aggregation *g = o->aggregation;

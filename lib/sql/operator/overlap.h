@@ -18,8 +18,6 @@ struct overlap {
 bool overlap_init(struct overlap *overlap, struct aggregation *g, struct arena *arena, bool slides);
 void overlap_release(struct overlap *overlap);
 
-/* As group_overflow(), for the shared aggregates. */
-const struct expression *overlap_overflow(struct overlap *overlap, size_t row);
 /* Adds one of the present rows to the shared aggregates of all open windows up to `last_end`. */
 void overlap_add(struct overlap *overlap, size_t row, int64_t last_end);
 /* Adds it to the other aggregates, in the aggregation's present group. */

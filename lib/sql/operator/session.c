@@ -88,9 +88,6 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
         operator_note_late(&s->op);
         return;
     }
-    if (!group_admits(g, &g->group, row)) {
-        return;
-    }
     if (!is_open) {
         g->group.mark = end;
         set_timer(s);

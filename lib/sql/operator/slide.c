@@ -280,65 +280,6 @@ static void renew_ring(struct frame *frame, struct ring *ring, int64_t arrival)
     ring->written_ms = arrival;
 }
 
-/* The row's ring, with only the earlier rows of its window. NULL: out of memory. */
-static struct ring *open_ring(struct frame *frame, size_t r)
-{
-    const struct aggregation *g = &frame->aggregation;
-    struct ring *ring = ring_open(&frame->span, g->term_values, r, frame->hashes[r]);
-    if (ring) {
-        if (frame->expiry.ttl_ms > 0) {
-            renew_ring(frame, ring, arrival_of(g->op, g->batch, r));
-        }
-        make_room(frame, ring, batch_time(g->batch, r));
-        ring->last_time = batch_time(g->batch, r);
-    }
-    return ring;
-}
-
-static void open_group(struct frame *frame, size_t r)
-{
-    struct aggregation *g = &frame->aggregation;
-    expiry_visit(&frame->expiry, g->terms, g->term_values, g->batch, r);
-    expiry_write(&frame->expiry);
-    aggregation_key(g, map_key(&frame->groups), r);
-    (void)group_load(g, &frame->groups, r);
-}
-
-static bool frame_admits(struct frame *frame, size_t r)
-{
-    struct aggregation *g = &frame->aggregation;
-    if (!is_bounded(frame)) {
-        open_group(frame, r);
-        return group_admits(g, &g->group, r);
-    }
-    if (!aggregation_admits(g, aggregation_extreme(g, r), r)) {
-        return false;
-    }
-    bool has_rows = ring_last_time(&frame->span, g->term_values, r, frame->hashes[r]) != INT64_MIN;
-    struct ring *ring = has_rows ? open_ring(frame, r) : NULL;
-    if (!ring) {
-        return true;
-    }
-    for (size_t i = 0; i < g->count; i++) {
-        if (is_summed(&g->aggregates[i])) {
-            g->group.states[i] = state_of(&frame->span, ring, i, &g->aggregates[i]);
-        }
-    }
-    ring_close(&frame->span, ring);
-    return group_admits(g, &g->group, r);
-}
-
-/* False: the row has a huge value that overflows one window. It is reported, and enters none. */
-static bool slide_admits(struct slide *slide, size_t r)
-{
-    for (struct frame *f = slide->frames; f < slide->frames + slide->frame_count; f++) {
-        if (aggregation_is_huge(&f->aggregation, r) && !frame_admits(f, r)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* The results of one window for the row of `report`, which gets what fails. False: no memory. */
 static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault *report)
 {
@@ -347,12 +288,22 @@ static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault 
     size_t r = report->row;
     int64_t time = batch_time(report->batch, r);
     if (is_bounded(frame)) {
-        ring = open_ring(frame, r);
-        if (!ring || !add_row(&frame->span, ring, time, g->arguments, r)) {
+        ring = ring_open(&frame->span, g->term_values, r, frame->hashes[r]);
+        if (!ring) {
+            return false;
+        }
+        if (frame->expiry.ttl_ms > 0) {
+            renew_ring(frame, ring, arrival_of(g->op, report->batch, r));
+        }
+        make_room(frame, ring, time);
+        if (!add_row(&frame->span, ring, time, g->arguments, r)) {
             return false;
         }
     } else {
-        open_group(frame, r);
+        expiry_visit(&frame->expiry, g->terms, g->term_values, report->batch, r);
+        expiry_write(&frame->expiry);
+        aggregation_key(g, map_key(&frame->groups), r);
+        (void)group_load(g, &frame->groups, r);
         const struct expression *overflow = group_overflow(g, &g->group, r);
         if (overflow) {
             report->fault = FAULT_OVERFLOW;
@@ -436,9 +387,6 @@ static void slide_rows(struct op *op, unsigned side, const struct rows *given)
         struct flow_fault report = {.at = op, .batch = rows.batch, .row = r};
         if (op->flow->straggler.is_passing && is_late(slide, r, batch_time(rows.batch, r))) {
             operator_note_late(op);
-            continue;
-        }
-        if (!slide_admits(slide, r)) {
             continue;
         }
         for (struct frame *f = slide->frames; f < end; f++) {

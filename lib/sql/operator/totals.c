@@ -88,7 +88,7 @@ static void close_group(struct totals *t, const struct batch *batch, size_t row)
     }
 }
 
-/* A row that would overflow a sum is left out, and so is its retraction. Until then it keeps its
+/* A row that would make a sum infinite is left out, and so is its retraction. Until then it keeps its
  * group alive. */
 static void apply_change(struct aggregation *g, size_t row, bool is_retraction)
 {
