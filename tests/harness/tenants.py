@@ -170,8 +170,9 @@ def quiet_application(admin):
 
 
 def expressions(admin):
-    from_splits = "FROM s" + "".join(f" CROSS JOIN UNNEST(SPLIT(m, 'a')) AS t{i}(x{i})" for i in range(6))
-    first = application(admin, f"SELECT m {from_splits} WHERE x0 || x5 = 'never'")
+    splits = "".join(f" CROSS JOIN UNNEST(SPLIT(m, 'a')) AS t{i}(x{i})" for i in range(3))
+    counted = f"(SELECT m, COUNT(*) OVER (ROWS 1 PRECEDING) AS c FROM s{splits}) AS u"  # each of its rows has a budget of its own
+    first = application(admin, f"SELECT m FROM {counted}{splits} WHERE x0 || x2 = REPEAT('never', c)")
     noisy = [first, application(admin, "SELECT REGEXP_EXTRACT(REPEAT(m, n) || ' @', '[a-z]+@') FROM s", first),
              *(application(admin, "SELECT LEFT(REPEAT(m, n), 80) || LEFT(REPEAT(m, n), 1) FROM s", first) for _ in range(2))]
     yield quiet_application(admin)
