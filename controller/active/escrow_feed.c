@@ -100,7 +100,9 @@ static void note_key_if_changed(const Weir__RingKey *key, void *context)
         feed->id = 0;
         return;
     }
-    feed->staying_keys += add_hash(feed, bytes_of_string(key->id));
+    /* Without its imported material it counts as another key, so that the material leaves too. */
+    size_t id_bytes = strlen(key->id) + (key->n_versions == 0);
+    feed->staying_keys += add_hash(feed, bytes_of(key->id, id_bytes));
     if (!add_hash(feed, bytes_of(data, weir__ring_key__pack(key, data)))) {
         struct change change = {0};
         (void)snprintf(change.key, sizeof(change.key), "%s", key->id);

@@ -36,7 +36,6 @@ static bool may(struct controller *c, const struct session_call *call, enum acce
     return !arena.failed && rights_probe(c, call, rule, resource);
 }
 
-/* A user needs the permission that shows the same lag and errors elsewhere. */
 /* The cluster's own work may name a resource. */
 static bool sees_subject(struct controller *c, const struct session_call *call,
                          const Weir__Flow *flow)
@@ -54,6 +53,7 @@ static bool sees_subject(struct controller *c, const struct session_call *call,
     return strcmp(role, FLOWS_KEY_RING) != 0; /* it names any resource */
 }
 
+/* A user needs the permission that shows the same lag and errors elsewhere. */
 static bool is_visible(struct controller *c, const struct session_call *call,
                        const Weir__Flow *flow)
 {

@@ -1,10 +1,11 @@
 /* Streams, queues and topics whose key cannot be used, or that still write under a key from which
- * their alias has moved away. Each kind is searched a little in every round. The search stays at what
- * it finds until that is resolved. */
+ * their alias has moved away. Each kind is searched a little in every round. A round begins at the
+ * first finding until that is resolved. */
 #include <stdio.h>
 
 #include "base/cleanup.h"
 #include "base/hash.h"
+#include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/state/keyring.h"
 #include "lib/access/keys.h"
@@ -33,8 +34,9 @@ static struct key_user next_stream(struct controller *c, uint64_t after, struct 
     }
     const struct db_stream *row = &streams[after];
     const Weir__StreamAttributes *a = watch_attributes(c->watch, row->id);
-    return (struct key_user){after + 1, FLOW_ROLE_STREAM, row->name,
-                             a == NULL || row->state == DB_STREAM_DELETING ? NULL : a->key_id,
+    /* A hidden stream keeps its key after its queues and topics have changed to another. */
+    bool is_skipped = a == NULL || row->state == DB_STREAM_DELETING || stream_is_hidden(row->name);
+    return (struct key_user){after + 1, FLOW_ROLE_STREAM, row->name, is_skipped ? NULL : a->key_id,
                              row->id};
 }
 
@@ -93,10 +95,7 @@ static bool add_if_unusable(struct flows *all, const struct key_user *user, cons
     }
     struct error why;
     (void)error_set(&why, status, "%s %.80s cannot be written or read: its key %s is %s",
-                    user->kind, user->name, id,
-                    key == NULL                     ? "destroyed"
-                    : status == STATUS_KEY_DISABLED ? "disabled"
-                                                    : "pending deletion or import");
+                    user->kind, user->name, id, key == NULL ? "destroyed" : ring_key_obstacle(key));
     flows_add_failure(all, user->kind, user->name, 0, why.text);
     return true;
 }
@@ -104,18 +103,22 @@ static bool add_if_unusable(struct flows *all, const struct key_user *user, cons
 static void search(struct flows *all, next_user *next, uint64_t *position)
 {
     AUTO(arena_release) struct arena arena = {0};
+    uint64_t after = *position;
+    bool has_found = false;
     for (uint32_t work = 0; work < ROUND_WORK; work++, arena_reuse(&arena)) {
-        const struct key_user user = next(all->c, *position, &arena);
-        const char *id = user.key == NULL
+        const struct key_user user = next(all->c, after, &arena);
+        const char *id = user.key == NULL || user.key[0] == '\0'
                              ? ""
                              : access_current_key(watch_attributes(all->c->watch, user.stream));
         bool has_alias = id[0] != '\0' && strstr(user.key, "alias/") != NULL;
-        if ((id[0] != '\0' && add_if_unusable(all, &user, id)) ||
-            (has_alias && add_if_left_behind(all, &user, id))) {
+        if (id[0] != '\0' && add_if_unusable(all, &user, id)) {
+            has_found = true;
+        } else if (has_alias && add_if_left_behind(all, &user, id)) {
             return;
         }
         work += has_alias ? LOOKUP_WORK : 0;
-        *position = user.position;
+        after = user.position;
+        *position = has_found ? *position : after;
         if (user.position == 0) {
             return;
         }

@@ -197,7 +197,8 @@ def test_transfers_between_queues_and_silent_ledgers(rig):
         SourceArn=rig.queue_arn("dead"))["Results"][0]["ApproximateNumberOfMessagesMoved"] >= 10)
     kms.disable_key(KeyId=key)
     wait_for("the key is unusable", 30, lambda: rig.cluster.run("weir", "queue", "send", "locked", stdin="x\n", check=False).returncode)
-    rig.wait_states({"dead_letters/source": "stalled", "redrive/dead": "stalled", "queue/locked": "failing", "ledger": "failing"},
+    rig.wait_states({"dead_letters/source": "stalled", "redrive/dead": "stalled", "queue/locked": "failing", "ledger": "failing",
+                     "worker/locked": "failing"},
                     lambda: sqs.receive_message(QueueUrl=source))
     kms.enable_key(KeyId=key)
     rig.wait_states({})

@@ -1,6 +1,7 @@
 """Grants, and signing, imported and multi-region keys. The command openssl is the other party."""
 import hashlib
 import os
+import pathlib
 import subprocess
 import time
 
@@ -57,6 +58,8 @@ def test_a_grant_allows_no_more_than_it_says(admin):
         assert error_of(admin.kms.decrypt, CiphertextBlob=blob, EncryptionContext=other) == "InvalidCiphertextException"
     for wider in {"Operations": ["DescribeKey"]}, {"Constraints": {}}, {"Constraints": {"EncryptionContextSubset": context}}:
         assert error_of(user.kms.create_grant, **grant | wider) == DENIED
+    assert error_of(user.kms.encrypt, KeyId=key, Plaintext=b"x", EncryptionContext={"TEAM": context["team"], "team": "b"}) == "ValidationException"
+    assert error_of(user.kms.create_grant, **grant | {"Operations": ["Encrypt"] * 2}) == "ValidationException"
     second = user.kms.create_grant(**grant, RetiringPrincipal=user.arn)
     assert [len(page["Grants"]) for page in admin.kms.get_paginator("list_grants").paginate(KeyId=key, Limit=1)] == [1, 1]
     assert error_of(user.kms.retire_grant, GrantToken=first["GrantToken"]) == DENIED
@@ -108,6 +111,18 @@ def test_data_returns_with_its_material(admin, tmp_path):
     wait_for("the message", 60, lambda: received() == ["kept"])
     kms.delete_imported_key_material(KeyId=key)
     assert state_of(kms, key) == "PendingImport"
+
+
+def test_deleted_material_leaves_the_escrow(admin, cluster, tmp_path):
+    def is_kept():
+        return any(mark.encode() in path.read_bytes() for path in pathlib.Path(cluster.dir).glob("broker-*/**/escrow"))
+    key, mark = new_key(admin, Origin="EXTERNAL"), unique("row-with-material")
+    admin.kms.import_key_material(**wrapped(tmp_path, admin.kms, key, os.urandom(32)))
+    admin.kms.update_key_description(KeyId=key, Description=mark)
+    wait_for("a broker has it", 30, is_kept)
+    admin.kms.update_key_description(KeyId=key, Description="another")
+    admin.kms.delete_imported_key_material(KeyId=key)
+    wait_for("no broker has it", 30, lambda: not is_kept())
 
 
 def test_a_replica_shares_only_the_material(admin, cluster, monkeypatch):

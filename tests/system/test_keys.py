@@ -350,6 +350,19 @@ def test_a_key_names_what_is_under_it(cluster, admin, keys, tmp_path):
     admin.firehose.delete_delivery_stream(DeliveryStreamName=delivery)
 
 
+def test_health_names_only_current_users_of_a_disabled_key(cluster, admin, keys):
+    def named():
+        return {flow["name"] for flow in json.loads(cluster.run("weirctl", "health", "--json", check=False).stdout)["flows"] if flow["kind"] == "worker"}
+    queue, streams = Queue(admin, KmsMasterKeyId=keys.old), [Stream(admin), Stream(admin)]
+    queue.set_key(keys.new)
+    for stream in streams:
+        stream.set_key(keys.old)
+    admin.kms.disable_key(KeyId=keys.old_arn)
+    wait_for("both streams are named", 30, lambda: named() == {stream.name for stream in streams})
+    admin.kms.enable_key(KeyId=keys.old_arn)
+    wait_for("the findings end", 30, lambda: not named())
+
+
 def test_health_names_what_cannot_follow_an_alias(cluster, admin, keys):
     def health():
         return cluster.run("weirctl", "health", check=False).stdout

@@ -40,6 +40,11 @@ static bool take_operations(struct kms_call *call, const struct value *list, Wei
         if (!grant_may_allow(name)) {
             return kms_refuse(call, KMS_INVALID, "A grant cannot allow %.64s.", name);
         }
+        for (size_t i = 0; i < grant->n_operations; i++) {
+            if (strcmp(grant->operations[i], name) == 0) {
+                return kms_refuse(call, KMS_INVALID, "Operations has %s twice.", name);
+            }
+        }
         names[grant->n_operations] = bytes_of_string(name);
         grant->operations[grant->n_operations++] = name;
     }

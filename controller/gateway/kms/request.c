@@ -1,5 +1,6 @@
 /* The members of a request, and the condition keys that follow from them. */
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "base/text.h"
@@ -82,6 +83,17 @@ static int by_key(const void *a, const void *b)
     return strcmp((*(Weir__Tag *const *)a)->key, (*(Weir__Tag *const *)b)->key);
 }
 
+/* A condition ignores the case of keys, and would see only the first of two that are alike. */
+static bool has_context_key(const struct kms_call *call, const char *key)
+{
+    for (uint32_t i = 0; i < call->context_count; i++) {
+        if (strcasecmp(call->context[i]->key, key) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool kms_take_context(struct kms_call *call, const struct value *map)
 {
     struct bytes keys[KMS_CONTEXT_MAX];
@@ -103,6 +115,10 @@ bool kms_take_context(struct kms_call *call, const struct value *map)
         if (item->kind != VALUE_STRING || strlen(pair->key) != item->name.size ||
             strlen(pair->value) != value.size) {
             return kms_refuse(call, KMS_INVALID, "An encryption context has texts without U+0000.");
+        }
+        if (has_context_key(call, pair->key)) {
+            return kms_refuse(call, KMS_INVALID,
+                              "The keys of an encryption context must differ in more than case.");
         }
         kms_add_values(call, (struct iam_fact){IAM_KMS_CONTEXT, item->name, &value, 1});
         keys[call->context_count] = item->name;
