@@ -58,6 +58,7 @@ def test_fields_come_from_the_whole_record(admin, console, stream):
     wanted = {"id": str(2**63 + 1), "items.sku": "a, b", "items[-1]": '{"sku": "b"}', '"x,y"': "null", "absent": None, "long": "é" * 62 + "..."}
     newest = console("GET /streams/:stream/records", stream=stream, fields=", ".join(wanted))["records"][0]
     assert {field["path"]: field.get("value") for field in newest["fields"]} == wanted
+    assert console("GET /streams/:stream/object-name", stream=stream, name="d")["from_record"]  # reads a row without fields
 
 
 def test_json_of_the_cluster(cluster, admin, stream, tmp_path):

@@ -64,7 +64,7 @@ static bool on_shown_record(const struct weir_read_record *record, void *context
     AUTO(buf_release) struct buf plain = {0};
     struct call *call = context;
     struct bytes data = bytes_of(record->data, record->data_size);
-    struct record_row row = {.fields = &(const struct record_fields){0}};
+    struct record_row row = {0};
     bool is_truncated = false;
     record_row_fill(&row, record);
     if (row.is_gzip && params_number(&call->params, "raw", false) == 0) {

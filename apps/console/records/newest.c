@@ -28,6 +28,8 @@ struct record_row *record_rows_take(struct call *call, size_t count)
 
 void record_row_fill(struct record_row *row, const struct weir_read_record *record)
 {
+    static const struct record_fields none = {0};
+    row->fields = row->fields != NULL ? row->fields : &none;
     AUTO(buf_release) struct buf plain = {0};
     struct bytes data = bytes_of(record->data, record->data_size);
     size_t needed = row->fields->count > 0 ? (size_t)UNPACKED_BYTES_MAX : PREVIEW_BYTES;

@@ -17,7 +17,7 @@ struct record_row {
 
 /* Rows with the columns of the call's parameter `fields`. NULL: the call has failed. */
 struct record_row *record_rows_take(struct call *call, size_t count);
-/* `row` has its `fields` already. */
+/* `row` is one of those, or zeroed: then it has no columns. */
 void record_row_fill(struct record_row *row, const struct weir_read_record *record);
 /* The members of a RecordHead; and a whole RecordRow. */
 void record_row_write_head(const struct record_row *row, struct json *json);
