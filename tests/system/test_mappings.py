@@ -162,6 +162,14 @@ def test_nothing_is_given_up_unnoticed(cluster, admin, api, stream, subscriber, 
     expect_batches(subscriber, "app-store", ["b"], ["c"], ["b"])
 
 
+def test_a_function_that_is_missing_or_locked_uses_no_attempt(admin, api, stream, subscriber):
+    statuses = iter([401, 403, 404])
+    subscriber.respond = lambda request: next(statuses, 200) if request.body else 200
+    put_letters(admin, stream, "a")
+    api.create_event_source_mapping(EventSourceArn=stream, FunctionName="app-late", StartingPosition="TRIM_HORIZON", MaximumRetryAttempts=0)
+    expect_batches(subscriber, "app-late", *[["a"]] * 4)
+
+
 def test_only_their_age_limits_records_that_reach_no_function(cluster, admin, api, stream, subscriber):
     subscriber.respond, queues = lambda request: 429, {name: new_queue(admin) for name in ("app-busy", "down")}
     with socket.socket() as closed:

@@ -76,13 +76,15 @@ struct parcel_reader parcel_reader_of(const struct parcel *parcel)
     return reader;
 }
 
+/* A wrong password or a function that is not deployed yet is no fault of the records. */
 static bool was_invoked(CURL *curl)
 {
-    enum { HTTP_TOO_MANY_REQUESTS = 429 };
+    enum { UNAUTHORIZED = 401, FORBIDDEN = 403, NOT_FOUND = 404, THROTTLED = 429 };
     long sent = 0, code = 0;
     (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &code);
-    return sent > 0 && code != HTTP_TOO_MANY_REQUESTS;
+    return sent > 0 && code != UNAUTHORIZED && code != FORBIDDEN && code != NOT_FOUND &&
+           code != THROTTLED;
 }
 
 enum status invoke_send(CURL *curl, const struct target *target, const struct parcel *parcel,
@@ -107,7 +109,8 @@ enum status invoke_send(CURL *curl, const struct target *target, const struct pa
     }
     receipt->tried = event.count;
     enum status status = invoke_post(curl, target, &event, ids, failed, error);
-    receipt->was_invoked = status != STATUS_NO_MEMORY && was_invoked(curl);
+    receipt->was_invoked =
+        target->type == TARGET_FUNCTION && status != STATUS_NO_MEMORY && was_invoked(curl);
     size_t done = 0;
     while (status == STATUS_OK && done < event.count &&
            (!failed[done] || parcel->spec->whole_batches)) {
