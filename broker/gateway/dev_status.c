@@ -26,6 +26,7 @@ bool dev_is_status_request(const struct gateway_request *r)
     bool is_plain = sigv4_service(gateway_header(r, "authorization")).size == 0 &&
                     (r->http->query.size == 0 || starts_with(r->http->query, "reload"));
     return is_about_hooks(r) || is_path(r, "/_localstack/health") ||
+           is_path(r, "/_localstack/info") ||
            (is_plain && (is_path(r, "/health") || is_path(r, "/healthcheck") ||
                          (is_path(r, "/") && r->gateway->pass_on == NULL)));
 }
@@ -65,6 +66,10 @@ void dev_respond_status(struct gateway_request *r)
     json_object_begin(&json, NULL);
     if (is_about_hooks(r)) {
         write_hooks(r, &json);
+    } else if (is_path(r, "/_localstack/info")) {
+        json_string(&json, "version", WEIR_VERSION);
+        json_string(&json, "edition", "weir");
+        json_bool(&json, "is_license_activated", false);
     } else {
         write_services(r->gateway, &json);
     }

@@ -194,7 +194,7 @@ def test_production_is_not_loosened(cluster, admin):
         return boto3.client(service, cluster.env["AWS_REGION"], endpoint_url=at, aws_access_key_id=admin.key[0], verify=cluster.env["AWS_CA_BUNDLE"],
                             aws_secret_access_key=admin.key[1], config=Config(retries={"total_max_attempts": 1}, **config))
 
-    for path in ("/", "/health", "/_localstack/health", "/_localstack/init/ready", "/?Action=ListQueues"):
+    for path in ("/", "/health", "/_localstack/health", "/_localstack/info", "/_localstack/init/ready", "/?Action=ListQueues"):
         assert fetch(url + path)[0] == 403
     assert fetch(plain("sns").generate_presigned_url("list_topics", HttpMethod="GET"))[0] == 403
     assert "MissingAuthenticationToken" in error_of(plain("kinesis", signature_version=botocore.UNSIGNED).list_streams)
@@ -235,6 +235,7 @@ def test_hooks(start, tmp_path):
         wait_for("the first hook", 60, (tmp_path / "began").exists)
         assert fetch(f"{dev.url}/_localstack/health", "HEAD") == (200, "")
         assert '"sqs": "running"' in fetch(f"{dev.url}/_localstack/health?reload")[1]
+        assert json.loads(fetch(f"{dev.url}/_localstack/info")[1])["edition"] == "weir"
         assert '"completed": false' in fetch(f"{dev.url}/_localstack/init/ready")[1]
         (tmp_path / "go").touch()
         assert dev.process.stdout.readline().startswith("Weir is ready") and "Ready.\n" in dev.process.stdout
