@@ -10,6 +10,10 @@ list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/scripts/cmake)
 
 set(WEIR_TESTS AUTO CACHE STRING "Build the tests: ON, OFF, or AUTO (when CMocka is here)")
 option(WEIR_CLIENT_ONLY "Build only libweir, which needs fewer libraries" OFF)
+option(WEIR_CONSOLE "Build the web console, which needs esbuild and JavaScript libraries" ON)
+if(NOT CMAKE_BUILD_TYPE)
+    set(CMAKE_BUILD_TYPE RelWithDebInfo)
+endif()
 
 include(sanitizers)
 include(warnings)
@@ -42,6 +46,4 @@ endif()
 include(packaging)
 
 # All that is installed, without the tests.
-add_custom_target(programs DEPENDS weir weirctl weir-broker weir-controller weir-delivery
-    weir-analyst weir-archivist weir-console weir_inspect weir_package weir_shared weir-wordcount
-    weir-logship manuals)
+add_custom_target(programs DEPENDS ${weir_programs} weir_package weir_shared weir-wordcount weir-logship manuals)

@@ -10,7 +10,7 @@
 #    define HAS_WIDE 0
 #endif
 
-static const char alphabet[64] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /* The value and a bit that says there is one: what is not named has none. */
 enum { DIGIT = 0x40 };

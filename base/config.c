@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/build.h"
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/nearest.h"
@@ -425,7 +426,7 @@ enum status config_load(const struct config_spec *spec, int *argc, char **argv, 
         return STATUS_OK;
     }
     if (first.version) {
-        (void)printf("%s %s\n", spec->program, spec->version);
+        (void)printf("%s %s%s\n", spec->program, spec->version, build_commit_suffix());
         *out_action = CONFIG_EXIT;
         return STATUS_OK;
     }

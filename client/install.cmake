@@ -30,6 +30,7 @@ add_library(weir_shared SHARED libweir.o)
 add_dependencies(weir_shared weir_package) # with Make, both would otherwise build the object at once
 set_target_properties(weir_package weir_shared PROPERTIES OUTPUT_NAME weir LINKER_LANGUAGE C
     ARCHIVE_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib)
+# The API only grows. So the soname does not follow the version, and find_package() accepts any later release.
 set_target_properties(weir_shared PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION 0)
 target_link_libraries(weir_shared PRIVATE
     PkgConfig::UV PkgConfig::PROTOBUF_C PkgConfig::OPENSSL PkgConfig::ZSTD PkgConfig::LZ4 Threads::Threads m)
@@ -47,7 +48,7 @@ endforeach()
 configure_package_config_file(${CMAKE_CURRENT_SOURCE_DIR}/weirConfig.cmake.in
     ${CMAKE_BINARY_DIR}/lib/weirConfig.cmake INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/weir
     PATH_VARS CMAKE_INSTALL_LIBDIR CMAKE_INSTALL_INCLUDEDIR)
-write_basic_package_version_file(${CMAKE_BINARY_DIR}/lib/weirConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+write_basic_package_version_file(${CMAKE_BINARY_DIR}/lib/weirConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 
 install(TARGETS weir_package ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT libweir-dev)
 install(TARGETS weir_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT libweir0 NAMELINK_COMPONENT libweir-dev)

@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 import rattler  # type: ignore[import]
+from rattler.exceptions import SolverError  # type: ignore[import]
 
 UNAVAILABLE = 3
 COMPLETE_PLATFORM = "linux-64"  # it has every pinned package, so a missing one is an error there
@@ -20,7 +21,7 @@ async def install(prefix: Path, cache: Path, specs: list[str]) -> int:
     try:
         records = await rattler.solve(["conda-forge"], specs, gateway=rattler.Gateway(cache / "index"),
                                       virtual_packages=rattler.VirtualPackage.detect())
-    except rattler.exceptions.SolverError:
+    except SolverError:
         if platform == COMPLETE_PLATFORM:
             raise
         print(f"conda-forge has no {' with '.join(specs)} for {platform}")

@@ -1,6 +1,5 @@
 # The web console. request/ is pure; docs/internals/console.md describes the threads of the rest.
 weir_require(CURL libcurl>=7.85)
-add_subdirectory(web)
 
 weir_library(console_request
     SOURCES request/command_line.c request/current.c request/fields.c request/filter.c request/guard.c
@@ -19,4 +18,7 @@ if(SANITIZE)
     target_compile_definitions(console_api PRIVATE WEIR_SANITIZED)
 endif()
 
-weir_program(weir-console SOURCES server/front.c server/main.c LINK console_api console_web process PkgConfig::UV)
+if(WEIR_CONSOLE)
+    add_subdirectory(web)
+    weir_program(weir-console SOURCES server/front.c server/main.c LINK console_api console_web process PkgConfig::UV)
+endif()

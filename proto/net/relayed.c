@@ -4,7 +4,8 @@
 
 #include <netinet/in.h>
 
-static const uint8_t signature[12] = "\r\n\r\n\0\r\nQUIT\n";
+static const uint8_t signature[] = {'\r', '\n', '\r', '\n', 0,   '\r',
+                                    '\n', 'Q',  'U',  'I',  'T', '\n'};
 
 enum {
     HEAD_BYTES = 16, /* signature, command, family, length */

@@ -2,17 +2,35 @@
 # What other folders install without naming a component belongs to libweir-dev.
 include(GNUInstallDirs)
 
-install(TARGETS weir weirctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir)
-install(TARGETS weir-controller RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-controller)
-install(TARGETS weir-delivery RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-delivery)
-install(TARGETS weir-analyst RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-analyst)
-install(TARGETS weir-archivist RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-archivist)
-install(TARGETS weir-console RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-console)
-install(TARGETS weir-broker weir_inspect RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT weir-broker)
+set(roles controller broker delivery analyst archivist)
+if(WEIR_CONSOLE)
+    list(APPEND roles console)
+endif()
+list(TRANSFORM roles PREPEND weir- OUTPUT_VARIABLE servers)
+set(weir_programs weir weirctl weir_inspect ${servers})
 
-# Manual pages: the text that is in --help comes from there, so that a page cannot be out of date.
+# A new commit compiles only this object.
+add_custom_target(find_commit BYPRODUCTS commit.c VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DOUT=${CMAKE_BINARY_DIR}/commit.c -P ${CMAKE_CURRENT_LIST_DIR}/commit.cmake)
+add_library(commit OBJECT ${CMAKE_BINARY_DIR}/commit.c)
+add_dependencies(commit find_commit)
+target_compile_definitions(weir_inspect PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
+
+# Where the tarball and the wheel have their libraries. Unlike RUNPATH, RPATH also finds the libraries that those need.
+foreach(target IN LISTS weir_programs ITEMS weir_shared)
+    set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH "$ORIGIN/../lib/weir")
+    set_target_properties(${target} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
+    target_link_options(${target} PRIVATE -Wl,--disable-new-dtags)
+endforeach()
+
+# Installs a program and its manual page, whose text comes from --help. A cross build cannot run that, and has no pages.
 set(pages)
-function(weir_manual target page component)
+function(weir_install target page component)
+    target_link_libraries(${target} PRIVATE commit)
+    install(TARGETS ${target} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ${component})
+    if(CMAKE_CROSSCOMPILING)
+        return()
+    endif()
     get_filename_component(section ${page} LAST_EXT)
     string(SUBSTRING ${section} 1 -1 section)
     set(out ${CMAKE_BINARY_DIR}/man/${page})
@@ -24,19 +42,16 @@ function(weir_manual target page component)
     set(pages ${pages} ${out} PARENT_SCOPE)
     install(FILES ${out} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section} COMPONENT ${component})
 endfunction()
-weir_manual(weir weir.1 weir)
-weir_manual(weirctl weirctl.1 weir)
-weir_manual(weir-controller weir-controller.8 weir-controller)
-weir_manual(weir-broker weir-broker.8 weir-broker)
-weir_manual(weir_inspect weir-inspect.8 weir-broker)
-weir_manual(weir-delivery weir-delivery.8 weir-delivery)
-weir_manual(weir-analyst weir-analyst.8 weir-analyst)
-weir_manual(weir-archivist weir-archivist.8 weir-archivist)
-weir_manual(weir-console weir-console.8 weir-console)
+weir_install(weir weir.1 weir)
+weir_install(weirctl weirctl.1 weir)
+weir_install(weir_inspect weir-inspect.8 weir-broker)
+foreach(server IN LISTS servers)
+    weir_install(${server} ${server}.8 ${server})
+endforeach()
 add_custom_target(manuals ALL DEPENDS ${pages})
 
 # One completion for all programs: it asks them for their usage.
-foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery weir-analyst weir-archivist weir-console)
+foreach(program IN ITEMS weir weirctl ${servers})
     set(component ${program})
     if(program STREQUAL "weirctl")
         set(component weir)
@@ -46,7 +61,7 @@ foreach(program IN ITEMS weir weirctl weir-controller weir-broker weir-delivery 
 endforeach()
 
 # Units and configuration name paths, which are known when it is installed: /etc belongs to the prefix /usr.
-foreach(role IN ITEMS controller broker delivery analyst archivist console)
+foreach(role IN LISTS roles)
     install(CODE "
         set(CMAKE_INSTALL_FULL_BINDIR \${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR})
         set(CMAKE_INSTALL_FULL_SYSCONFDIR \${CMAKE_INSTALL_PREFIX}/etc)
@@ -70,13 +85,15 @@ foreach(package IN ITEMS weir weir-controller weir-broker weir-delivery weir-ana
         DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${package} COMPONENT ${package})
 endforeach()
 
-# The licences of what is compiled into the console. They are outside doc/, which minimal systems and the image delete.
-install(FILES deploy/debian/weir-console/copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/weir-console COMPONENT weir-console)
-foreach(package IN ITEMS node-react node-chart.js libjs-codemirror fonts-inter-variable)
-    file(REAL_PATH /usr/share/doc/${package}/copyright licence)
-    install(FILES ${licence} RENAME ${package} DESTINATION ${CMAKE_INSTALL_DATADIR}/weir-console/licenses COMPONENT weir-console
-        OPTIONAL) # other distributions keep them elsewhere
-endforeach()
+# The licences of what is compiled into the console. They are outside doc/, which minimal systems delete.
+if(WEIR_CONSOLE)
+    install(FILES deploy/debian/weir-console/copyright DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/weir-console COMPONENT weir-console)
+    foreach(package IN ITEMS node-react node-chart.js libjs-codemirror fonts-inter-variable)
+        file(REAL_PATH /usr/share/doc/${package}/copyright licence)
+        install(FILES ${licence} RENAME ${package} DESTINATION ${CMAKE_INSTALL_DATADIR}/weir-console/licenses COMPONENT weir-console
+            OPTIONAL) # other distributions keep them elsewhere
+    endforeach()
+endif()
 
 # Not under doc/: minimal systems delete that directory, and Prometheus loads the rules from here.
 install(FILES deploy/monitoring/rules/weir.yaml RENAME alerts.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir)
@@ -94,7 +111,7 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_STRIP_FILES ON)
-set(CPACK_COMPONENTS_ALL weir weir-controller weir-broker weir-delivery weir-analyst weir-archivist weir-console libweir0 libweir-dev)
+set(CPACK_COMPONENTS_ALL weir ${servers} libweir0 libweir-dev)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)

@@ -1,7 +1,18 @@
+# Warnings are errors only in development: a user's newer compiler must not stop the build. The preset `release` serves both the
+# quickstart and tests/run, so it asks for TESTED.
+string(COMPARE EQUAL "${WEIR_TESTS}" ON for_tests)
+set(WEIR_WERROR ${for_tests} CACHE STRING "Warnings are errors: ON, OFF, or TESTED (with the default compiler of Debian 12 or 13 on x86-64)")
+cmake_host_system_information(RESULT system QUERY DISTRIB_ID DISTRIB_VERSION_ID)
+set(werror)
+if(WEIR_WERROR AND (NOT WEIR_WERROR STREQUAL "TESTED" OR
+        "${system} ${CMAKE_SYSTEM_PROCESSOR} ${CMAKE_C_COMPILER}" MATCHES "^debian;1[23] x86_64 (/usr)?/bin/g?cc$"))
+    set(werror -Werror)
+endif()
+
 # Our own code links `warnings`; generated code does not.
 add_library(warnings INTERFACE)
 target_compile_options(warnings INTERFACE
-    -Wall -Wextra -Wpedantic -Werror -Wshadow -Wconversion -Wsign-conversion
+    -Wall -Wextra -Wpedantic ${werror} -Wshadow -Wconversion -Wsign-conversion
     -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wundef -Wvla
     -Wwrite-strings -Wpointer-arith -Wformat=2 -Wimplicit-fallthrough
     -Wswitch-enum -Wdate-time

@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(TREE, "tests", "integration"))
 from cluster import Skipped, expect, need_program, patient, propagation  # noqa: E402
 
 CACHE = os.environ.get("WEIR_TEST_CACHE", os.path.join(TREE, "build", "deploy"))
+VERSION = subprocess.check_output([os.path.join(TREE, "scripts", "version")], text=True).strip()
 MACHINE = ("systemd", "systemd-sysv", "dbus", "openssh-server", "openssh-client", "iproute2")  # what an installed Debian has
 
 
@@ -120,7 +121,7 @@ def packages(folder, name=None):
     else:
         root = kept_root("build", name, "true")
         with lock(f"build-{name}"):
-            in_root(root, "/weir/scripts/setup && /weir/scripts/packages /build", [(TREE, "/weir")], timeout=3000)
+            in_root(root, "/weir/scripts/packages /build", [(TREE, "/weir")], timeout=3000)
             copy_packages(os.path.join(root, "build"), folder)
 
 

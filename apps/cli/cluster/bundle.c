@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "apps/cli/cluster/processes.h"
+#include "base/build.h"
 #include "base/clock.h"
 #include "base/date.h"
 
@@ -202,7 +203,8 @@ static void say(const char *what)
 static int fill_and_pack(struct bundle *b, const char *out)
 {
     char versions[128];
-    (void)snprintf(versions, sizeof(versions), "weirctl %s\n", WEIR_VERSION);
+    (void)snprintf(versions, sizeof(versions), "weirctl %s%s\n", WEIR_VERSION,
+                   build_commit_suffix());
     write_file(b, "version", versions, strlen(versions));
     say("status and lists");
     lists(b);

@@ -12,6 +12,7 @@
 #include "apps/cli/common/help.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/usage.h"
+#include "base/build.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
@@ -522,7 +523,7 @@ int program_main(const struct command_set *set, int argc, char **argv)
     }
     const char *first = program.args.word_count > 0 ? program.args.words[0] : "";
     if (program.want_version || strcmp(first, "version") == 0) {
-        (void)printf("%s %s\n", set->program, WEIR_VERSION);
+        (void)printf("%s %s%s\n", set->program, WEIR_VERSION, build_commit_suffix());
         return check_output(&program);
     }
     if (program.want_help || strcmp(first, "help") == 0) {

@@ -12,7 +12,7 @@ endforeach()
 foreach(input IN LISTS inputs)
     if(NOT EXISTS ${input})
         message(FATAL_ERROR "The console's front end needs esbuild, React 18, Chart.js 3, CodeMirror 5 and the font Inter. "
-            "Missing: ${input}. scripts/setup installs everything that a build needs.")
+            "Missing: ${input}. Run scripts/setup, or configure with -DWEIR_CONSOLE=OFF.")
     endif()
 endforeach()
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/build.h"
 #include "broker/storage/log/log.h"
 
 enum { EXIT_USAGE = 2 };
@@ -39,6 +40,10 @@ static void print_shard(void *context, const struct log_summary *s)
 
 int main(int argc, char **argv)
 {
+    if (argc == 2 && strcmp(argv[1], "--version") == 0) {
+        printf("weir-inspect %s%s\n", WEIR_VERSION, build_commit_suffix());
+        return 0;
+    }
     if (argc != 2 || strcmp(argv[1], "--help") == 0) {
         (void)fprintf(argc == 2 ? stdout : stderr,
                       "usage: weir-inspect DIR\n"
