@@ -1,5 +1,5 @@
 # Like overlays/production: nodes in three zones, cert-manager with its CSI driver, and the Prometheus operator.
-# Also set image.repository, image.tag, clusterId and your storage class. Create the cluster key once, and keep a copy:
+# Also set image.repository, clusterId and your storage class. Create the cluster key once, and keep a copy:
 #
 #   kubectl -n weir create secret generic weir-cluster-key --from-literal=cluster-key="$(openssl rand -hex 32)"
 certificates: {issuer: cert-manager}
@@ -21,3 +21,8 @@ broker:
     limits: {memory: 4Gi}
   storage: {size: 1Ti, className: weir-ssd}
   config: {disk-reserve: null, connections-max: null}
+
+delivery: {resources: {requests: {cpu: 250m, memory: 1Gi}}}
+analyst: {resources: {requests: {cpu: 250m, memory: 1Gi}}}
+archivist: {resources: {requests: {cpu: 100m, memory: 256Mi}}}
+console: {resources: {requests: {cpu: 50m, memory: 256Mi}}}

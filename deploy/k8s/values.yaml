@@ -3,7 +3,7 @@
 
 image:
   repository: weir
-  tag: latest
+  tag: "" # the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: [] # [{name: registry}]
 
@@ -21,7 +21,29 @@ certificates:
 # controllers share a node. false: brokers get the made-up zones a, b and c, so one failure can take all replicas of a shard.
 multiZone: false
 
-# Each of the six components also takes nodeSelector, tolerations, priorityClassName and podAnnotations.
+# Labels for every object and pod.
+commonLabels: {}
+
+# For a cluster that release 0.3.0 or earlier installed: keeps its selectors and its readiness probe. `helm upgrade` finds that out by
+# itself. Set it if you apply the output of `helm template`, as Argo CD does.
+legacySelectors: false
+
+# The Service weir-api, for AWS clients. It takes type, annotations, nodePort, externalTrafficPolicy, loadBalancerClass and
+# loadBalancerSourceRanges. With NodePort or LoadBalancer, the NetworkPolicy admits any address to its port.
+service: {}
+
+# An Ingress for it. Tell your controller that the backend speaks HTTPS, and allow bodies of 16 MiB.
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  tlsSecretName: ""
+  annotations: {}
+
+# Each of the six components also takes nodeSelector, tolerations, priorityClassName, podAnnotations, podLabels, and for a
+# certificate of your own or a directory target:
+#   extraVolumes: [{name: lake, persistentVolumeClaim: {claimName: lake}}]
+#   extraVolumeMounts: [{name: lake, mountPath: /srv/lake}]
 # `config` takes the keys of docs/reference/configuration.md.
 controller:
   replicas: 3 # 1, 3 or 5, at the first install only
@@ -46,14 +68,14 @@ broker:
 delivery:
   replicas: 2
   resources:
-    requests: {cpu: 250m, memory: 1Gi}
+    requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 2Gi}
   config: {}
 
 analyst:
   replicas: 2
   resources:
-    requests: {cpu: 250m, memory: 1Gi}
+    requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 2Gi}
   config: {}
 
@@ -61,7 +83,7 @@ analyst:
 archivist:
   replicas: 2
   resources:
-    requests: {cpu: 100m, memory: 256Mi}
+    requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 1Gi}
   config: {}
 
@@ -72,12 +94,13 @@ archivist:
 #             stsEndpoint: "https://sts.eu-west-1.amazonaws.com", audience: sts.amazonaws.com}
 storeCredentials: {}
 
-# The web console. For an Ingress to the Service weir-console, set
-# config: {listen: "0.0.0.0:7380", public-url: "https://console.example", trusted-proxies: 10.0.0.0/8}
+# The web console. With an Ingress, also name its addresses: config: {trusted-proxies: 10.0.0.0/8}
 console:
   replicas: 1 # more need sticky sessions
+  service: {} # as above
+  ingress: {enabled: false} # as above; the backend speaks HTTP
   resources:
-    requests: {cpu: 50m, memory: 256Mi}
+    requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 1Gi}
   config: {}
 
@@ -91,3 +114,7 @@ monitoring:
   namespace: monitoring
   # A ServiceMonitor and a PodMonitor for the Prometheus operator.
   monitors: false
+  # A PrometheusRule with Weir's alerts.
+  rules: false
+  # Labels for these three, by which your Prometheus selects them.
+  labels: {}

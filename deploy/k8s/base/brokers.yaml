@@ -37,13 +37,13 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {app.kubernetes.io/component: broker}
+                  matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app.kubernetes.io/component: broker}
+            matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
       containers:
         - name: broker
           image: weir

@@ -71,6 +71,6 @@ kind: Service
 metadata:
   name: weir-console
 spec:
-  selector: {app.kubernetes.io/component: console}
+  selector: {app.kubernetes.io/name: weir, app.kubernetes.io/component: console}
   ports:
     - {name: http, port: 7380, targetPort: http}

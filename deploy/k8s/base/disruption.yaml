@@ -6,7 +6,7 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app.kubernetes.io/component: controller}
+    matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: controller}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -15,4 +15,4 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app.kubernetes.io/component: broker}
+    matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}

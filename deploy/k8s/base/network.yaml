@@ -6,12 +6,13 @@ metadata:
   name: controller
 spec:
   podSelector:
-    matchLabels: {app.kubernetes.io/component: controller}
+    matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: controller}
   policyTypes: [Ingress]
   ingress:
     - ports: [{protocol: TCP, port: weir}]
       from:
         - podSelector:
+            matchLabels: {app.kubernetes.io/name: weir}
             matchExpressions:
               - {key: app.kubernetes.io/component, operator: In, values: [controller, broker]}
         - namespaceSelector: {}
@@ -26,12 +27,13 @@ metadata:
   name: broker
 spec:
   podSelector:
-    matchLabels: {app.kubernetes.io/component: broker}
+    matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
   policyTypes: [Ingress]
   ingress:
     - ports: [{protocol: TCP, port: weir}]
       from:
         - podSelector:
+            matchLabels: {app.kubernetes.io/name: weir}
             matchExpressions:
               - {key: app.kubernetes.io/component, operator: In, values: [controller, broker]}
         - namespaceSelector: {}

@@ -8,7 +8,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/component: controller}
+  selector: {app.kubernetes.io/name: weir, app.kubernetes.io/component: controller}
   ports:
     - {name: weir, port: 7301, targetPort: weir}
     - {name: metrics, port: 9301, targetPort: metrics}
@@ -21,7 +21,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/component: broker}
+  selector: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
   ports:
     - {name: weir, port: 7311, targetPort: weir}
     - {name: kinesis, port: 7443, targetPort: kinesis}
@@ -33,19 +33,19 @@ kind: Service
 metadata:
   name: weir-bootstrap
 spec:
-  selector: {app.kubernetes.io/component: controller}
+  selector: {app.kubernetes.io/name: weir, app.kubernetes.io/component: controller}
   ports:
     - {name: weir, port: 7301, targetPort: weir}
 ---
 # The AWS endpoint: https://weir-api.NAMESPACE.svc. It includes brokers that are not ready, because readiness only paces rolling
-# updates: while one broker is down, none is ready and the others still serve.
+# updates: while one broker is down, none is ready and the others still serve. The chart has a probe that does both.
 apiVersion: v1
 kind: Service
 metadata:
   name: weir-api
 spec:
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/component: broker}
+  selector: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
   ports:
     - {name: kinesis, port: 443, targetPort: kinesis}
 ---
@@ -56,6 +56,6 @@ metadata:
   name: kinesis
 spec:
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/component: broker}
+  selector: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
   ports:
     - {name: kinesis, port: 443, targetPort: kinesis}

@@ -5,11 +5,15 @@
   {{- $root := first . }}
   {{- $objects := list }}
   {{- $names := append $root.Values.certificates.extraNames "weir-api." | join "," }}
+  {{- if ($root.Values.ingress).enabled }}{{ $names = print $root.Values.ingress.host "," $names }}{{ end }}
   {{- range last . }}
     {{- $text := $root.Files.Get . | required (print . " is missing from the chart") }}
     {{- $text = replace "00000000-0000-4000-8000-000000000000" $root.Values.clusterId $text }}
     {{- $text = replace "metadata.name: monitoring" (printf "metadata.name: %q" $root.Values.monitoring.namespace) $text }}
     {{- $text = replace "\"weir-api." (print "\"" $names) $text }}
+    {{- if not $root.Values.legacySelectors }}
+      {{- $text = replace "{app.kubernetes.io/name:" (printf "{app.kubernetes.io/instance: %q, app.kubernetes.io/name:" $root.Release.Name) $text }}
+    {{- end }}
     {{- range splitList "\n---\n" $text }}
       {{- $objects = append $objects (fromYaml .) }}
     {{- end }}
@@ -46,7 +50,10 @@
   {{- $root := first . }}
   {{- $object := last . }}
   {{- $namespace := $root.Release.Namespace }}
-  {{- $labels := dict "metadata" (dict "labels" (dict "app.kubernetes.io/name" "weir" "app.kubernetes.io/part-of" "weir")) }}
+  {{- $fixed := dict "app.kubernetes.io/name" "weir" "app.kubernetes.io/part-of" "weir" }}
+  {{- $all := merge (dict "app.kubernetes.io/instance" $root.Release.Name) $fixed ($root.Values.commonLabels | default dict) }}
+  {{- if hasPrefix "monitoring." $object.apiVersion }}{{ $_ := merge $all ($root.Values.monitoring.labels | default dict) }}{{ end }}
+  {{- $labels := dict "metadata" (dict "labels" $all) }}
   {{- $_ := merge $object (deepCopy $labels) }}
   {{- if hasPrefix "Cluster" $object.kind }}
     {{- range compact (list $object.metadata $object.roleRef) }}{{ $_ := set . "name" (print .name "-" $namespace) }}{{ end }}
@@ -58,16 +65,34 @@
   {{- if has $object.kind (list "StatefulSet" "Deployment" "Job" "Pod") }}
     {{- $pod := merge ($object.spec.template | default $object) (deepCopy $labels) }}
     {{- $container := first $pod.spec.containers }}
-    {{- $_ := set $container "image" (printf "%s:%v" $root.Values.image.repository $root.Values.image.tag) }}
+    {{- $_ := set $container "image" (printf "%s:%v" $root.Values.image.repository ($root.Values.image.tag | default $root.Chart.AppVersion)) }}
     {{- $_ := set $container "imagePullPolicy" $root.Values.image.pullPolicy }}
     {{- with $root.Values.image.pullSecrets }}{{ $_ := set $pod.spec "imagePullSecrets" . }}{{ end }}
-    {{- range $object.spec.volumeClaimTemplates }}{{ $_ := merge . (deepCopy $labels) }}{{ end }}
+    {{- range $object.spec.volumeClaimTemplates }}{{ $_ := set .metadata "labels" $fixed }}{{ end }}{{/* they are immutable */}}
     {{- if eq $object.kind "Job" }}
       {{- include "weir.job" . }}
     {{- else if ne $object.kind "Pod" }}
       {{- include "weir.component" . }}
     {{- end }}
+  {{- else if eq $object.kind "Service" }}
+    {{- include "weir.service" . }}
+  {{- else if and (eq $object.kind "NetworkPolicy") (ne (($root.Values.service).type | default "ClusterIP") "ClusterIP") }}
+    {{- /* Outside clients may arrive with a node's address, so only the load balancer can tell them apart. */}}
+    {{- range $object.spec.ingress }}
+      {{- if eq (first .ports).port "kinesis" }}{{ $_ := unset . "from" }}{{ end }}
+    {{- end }}
   {{- end }}
+{{- end }}
+
+{{- /* (root, Service) */}}
+{{- define "weir.service" }}
+  {{- $values := (first .).Values }}
+  {{- $service := last . }}
+  {{- with get (dict "weir-api" $values.service "weir-console" $values.console.service) $service.metadata.name }}
+    {{- $_ := merge $service (dict "metadata" (pick . "annotations") "spec" (omit . "annotations" "nodePort")) }}
+    {{- $_ := merge (first $service.spec.ports) (pick . "nodePort") }}
+  {{- end }}
+  {{- if not (or $values.legacySelectors $service.spec.clusterIP) }}{{ $_ := unset $service.spec "publishNotReadyAddresses" }}{{ end }}
 {{- end }}
 
 {{- /* (root, Job): a Job is immutable, so each revision has its own. */}}
@@ -91,6 +116,14 @@
   {{- $_ := set $container "resources" $values.resources }}
   {{- $_ := merge $pod.spec (pick $values "nodeSelector" "tolerations" "priorityClassName") }}
   {{- with $values.podAnnotations }}{{ $_ := set $pod.metadata "annotations" . }}{{ end }}
+  {{- $_ := merge $pod.metadata.labels ($values.podLabels | default dict) }}
+  {{- if not $root.Values.legacySelectors }}
+    {{- $_ := merge $object.spec.selector.matchLabels (pick $pod.metadata.labels "app.kubernetes.io/name" "app.kubernetes.io/instance") }}
+    {{- if eq $object.metadata.name "broker" }}
+      {{- $service := printf "weir-api.%s.svc:443" $root.Release.Namespace }}
+      {{- $_ := set $container.readinessProbe.exec "command" (list "/usr/lib/weir/healthcheck" "--in-service" $service) }}
+    {{- end }}
+  {{- end }}
   {{- range $claim := $object.spec.volumeClaimTemplates }}
     {{- $_ := set $claim.spec.resources.requests "storage" $values.storage.size }}
     {{- with $values.storage.className }}{{ $_ := set $claim.spec "storageClassName" . }}{{ end }}
@@ -113,7 +146,16 @@
   {{- if eq $object.metadata.name "controller" }}
     {{- include "weir.quotas" (list $root $container) }}
   {{- end }}
+  {{- if ($values.ingress).enabled }}
+    {{- $_ := or (get $values.config "trusted-proxies") (get $values.config "console-cert-file")
+          | required "console.ingress needs console.config.trusted-proxies: the addresses of the Ingress controller" }}
+    {{- include "weir.env" (list $container (dict "listen" "0.0.0.0:7380" "public-url" (print "https://" $values.ingress.host))) }}
+  {{- else if and (ne (($values.service).type | default "ClusterIP") "ClusterIP") (not $values.config.listen) }}
+    {{- fail "the console listens on loopback: for console.service.type, set listen and public-url in console.config" }}
+  {{- end }}
   {{- include "weir.env" (list $container $values.config) }}
+  {{- include "weir.upsert" (list $pod.spec "volumes" $values.extraVolumes) }}
+  {{- $_ := set $container "volumeMounts" (concat $container.volumeMounts ($values.extraVolumeMounts | default list)) }}
 {{- end }}
 
 {{- /* (root, controller's container): a cluster that runs without a quota may hold more, and would reject KCL's leases. */}}
@@ -147,7 +189,7 @@
   {{- end }}
 {{- end }}
 
-{{- /* (root, pod's spec): one volume with the files that credentials.yaml names. The kubelet renews them. */}}
+{{- /* (root, pod's spec): one volume with the files that weir.storeObjects names. The kubelet renews them. */}}
 {{- define "weir.credentials" }}
   {{- $pod := last . }}
   {{- $sources := list (dict "configMap" (dict "name" "weir-store-credentials")) }}

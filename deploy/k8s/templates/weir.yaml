@@ -20,7 +20,23 @@
   {{- $files = append $files "overlays/production/monitor.yaml" }}
 {{- end }}
 
-{{- range $object := include "weir.load" (list $ $files) | fromJsonArray }}
+{{- /* Selectors of workloads are immutable, and running pods must stay in their Services. */}}
+{{- range $kind, $names := dict "StatefulSet" (list "controller" "broker") "Deployment" (list "delivery" "analyst") }}
+  {{- range $names }}
+    {{- with lookup "apps/v1" $kind $.Release.Namespace . }}
+      {{- $_ := set $.Values "legacySelectors" (not (hasKey .spec.selector.matchLabels "app.kubernetes.io/instance")) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- $objects := include "weir.load" (list $ $files) | fromJsonArray }}
+{{- $more := print (include "weir.storeObjects" $) (include "weir.alerts" $)
+      (include "weir.ingress" (list .Values.ingress "weir-api" "kinesis"))
+      (include "weir.ingress" (list .Values.console.ingress "weir-console" "http")) }}
+{{- range splitList "\n---\n" $more | rest }}
+  {{- $objects = append $objects (print . "\n" | fromYaml) }}
+{{- end }}
+{{- range $object := $objects }}
   {{- include "weir.object" (list $ $object) }}
 ---
 {{ toYaml $object }}

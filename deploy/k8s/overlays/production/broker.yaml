@@ -12,14 +12,14 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {app.kubernetes.io/component: broker}
+                matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
       topologySpreadConstraints:
         - $patch: replace
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
-            matchLabels: {app.kubernetes.io/component: broker}
+            matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: broker}
       containers:
         - name: broker
           resources:

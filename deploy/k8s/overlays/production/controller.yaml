@@ -12,14 +12,14 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {app.kubernetes.io/component: controller}
+                matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: controller}
       topologySpreadConstraints:
         - $patch: replace
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
-            matchLabels: {app.kubernetes.io/component: controller}
+            matchLabels: {app.kubernetes.io/name: weir, app.kubernetes.io/component: controller}
       containers:
         - name: controller
           env:

@@ -4,6 +4,7 @@ metadata:
   name: weir
 spec:
   selector:
+    matchLabels: {app.kubernetes.io/name: weir}
     matchExpressions:
       - {key: app.kubernetes.io/component, operator: In, values: [controller, broker]}
   endpoints:
@@ -20,6 +21,7 @@ metadata:
   name: weir-workers
 spec:
   selector:
+    matchLabels: {app.kubernetes.io/name: weir}
     matchExpressions:
       - {key: app.kubernetes.io/component, operator: In, values: [delivery, analyst, archivist, console]}
   podMetricsEndpoints:

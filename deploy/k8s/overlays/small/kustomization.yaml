@@ -14,7 +14,10 @@ resources:
   - certificates.yaml
   - tools.yaml
 images:
-  - {name: weir, newName: weir, newTag: latest}
+  - {name: weir, newName: weir, newTag: 0.1.0}
 patches:
   - path: broker.yaml
   - path: controller.yaml
+  - target: {kind: Deployment}
+    patch: |
+      - {op: replace, path: /spec/template/spec/containers/0/resources/requests, value: {cpu: 50m, memory: 128Mi}}
