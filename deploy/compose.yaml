@@ -1,9 +1,9 @@
 # A Weir cluster in containers on one machine: three controllers, three brokers in three zones, certificates of its own.
 #
 #   docker build -t weir -f deploy/docker/Dockerfile .
-#   docker-compose -f deploy/compose.yaml up -d
-#   docker-compose -f deploy/compose.yaml run --rm tools weirctl cluster status
-#   docker-compose -f deploy/compose.yaml --profile monitoring up -d      Prometheus and Grafana as well
+#   docker compose -f deploy/compose.yaml up -d
+#   docker compose -f deploy/compose.yaml run --rm tools weirctl cluster status
+#   docker compose -f deploy/compose.yaml --profile monitoring up -d      Prometheus and Grafana as well
 #
 # The console is at http://127.0.0.1:7380. Sign in with a key from: ... run --rm tools weirctl key create --name NAME
 #
@@ -75,7 +75,7 @@ services:
       - worker-certificates:/etc/weir/issued/worker
       - console-certificates:/etc/weir/issued/console
 
-  # docker-compose run --rm tools weirctl ...
+  # docker compose run --rm tools weirctl ...
   tools:
     image: ${WEIR_IMAGE:-weir}
     command: [weirctl, cluster, status]

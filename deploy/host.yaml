@@ -1,8 +1,8 @@
 # One host of a cluster: a controller, a broker, the workers and the console, on the host's network. /etc/weir has the files that
 # `weirctl certificates` created for this host (docs/operating/install.md).
 #
-#   docker-compose -f host.yaml up -d                                      the first three hosts
-#   docker-compose -f host.yaml up -d broker delivery analyst archivist    further hosts, which have no controller
+#   docker compose -f host.yaml up -d                                      the first three hosts
+#   docker compose -f host.yaml up -d broker delivery analyst archivist    further hosts, which have no controller
 #
 # Settings: WEIR_IMAGE (weir), and the keys of docs/reference/configuration.md in /etc/weir/*.conf.
 x-server: &server

@@ -6,10 +6,12 @@
 # BASE      what all stages stand on: Debian 12 or 13, the release or a slim variant of it
 # PACKAGES  a folder of the build context with Weir's Debian packages for that release (build/release/packages,
 #           which scripts/packages makes); empty: they are built from the sources here
+# WEIR_COMMIT  for --version, if they are: $(git rev-parse HEAD)
 ARG BASE=debian:bookworm-slim
 
 FROM ${BASE} AS packages
 ARG PACKAGES=
+ARG WEIR_COMMIT=
 WORKDIR /source
 COPY . .
 RUN deploy/docker/make-packages "${PACKAGES}" /packages
@@ -21,7 +23,8 @@ RUN export DEBIAN_FRONTEND=noninteractive \
  && apt-get update -qq \
  && apt-get install -y -qq --no-install-recommends /packages/*.deb openssl curl ca-certificates \
  && rm -rf /packages /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* \
-           /usr/share/doc/* /usr/share/man/* /usr/share/locale/* /etc/weir/*.conf \
+           /usr/share/man/* /usr/share/locale/* /etc/weir/*.conf \
+ && find /usr/share/doc -type f ! -name copyright -delete \
  && usermod --uid 7311 weir && groupmod --gid 7311 weir \
  && install -d -o weir -g weir -m 0700 /var/lib/weir /var/lib/weir/data /run/weir \
  && install -d -o weir -g weir -m 0755 /etc/weir /etc/weir/certs /etc/weir/authority \
@@ -43,7 +46,8 @@ USER root
 RUN export DEBIAN_FRONTEND=noninteractive \
  && apt-get update -qq \
  && apt-get install -y -qq --no-install-recommends awscli jq python3-boto3 \
- && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/* /usr/share/doc/*
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/* \
+ && find /usr/share/doc -type f ! -name copyright -delete
 # Scripts are written for version 1 of the AWS CLI, which takes data as it is and has no pager.
 RUN mkdir -p /root/.aws /etc/localstack/init/ready.d && install -d -m 1777 /var/lib/localstack /run/weir \
  && printf '[default]\ncli_binary_format = raw-in-base64-out\ncli_pager =\n' >/root/.aws/config

@@ -2,18 +2,20 @@
 import concurrent.futures
 import os
 import re
+import shutil
 
 from debian import TREE, run
 from cluster import TOOLS, VENV, expect
 from markdown import section
 
 PAGE = "docs/operating/install.md"
+COMPOSE = "docker-compose" if shutil.which("docker-compose") else "docker compose"  # as the page says of Debian 12
 
 
 def script(heading):
     """The block under this heading, without the build of the image."""
     block, = section(PAGE, heading)
-    return re.sub(r"^docker build.*\n", "", block.text, flags=re.M) + "\n"
+    return re.sub(r"^docker build.*\n", "", block.text, flags=re.M).replace("docker compose", COMPOSE) + "\n"
 
 
 def readers_environment(env, home):

@@ -16,7 +16,7 @@ import tempfile
 import urllib.error
 import urllib.request
 
-from cluster import alone, arguments_of, expect, patient, run_all, wait_for, with_modules
+from cluster import TREE, alone, arguments_of, expect, patient, run_all, wait_for, with_modules
 from markdown import blocks, section
 
 PAGE = "docs/using/dev.md"
@@ -289,8 +289,10 @@ def bad_options():
 def documented_examples():
     output = run("bash", "-ec", blocks(PAGE)[0].text)
     expect('"orders"' in output and "\nhello\n" in output, output)
-    pathlib.Path("test_example.py").write_text(section(PAGE, "pytest")[0].text, encoding="utf-8")
-    expect("1 passed" in run(sys.executable, "-m", "pytest", "-q", "test_example.py"), "pytest ran nothing")
+    pathlib.Path("test_example.py").write_text(section(PAGE, "pytest")[1].text, encoding="utf-8")
+    shutil.copytree(os.path.join(TREE, "deploy/python/weir"), "weir")  # as the wheel has it
+    os.symlink(os.path.dirname(shutil.which("weir")), "weir/bin")
+    expect("1 passed" in run(sys.executable, "-m", "pytest", "-q", "-p", "weir.fixtures", "test_example.py"), "pytest ran nothing")
 
 
 def main():

@@ -1,0 +1,86 @@
+"""Weir's programs as a Python package. `with weir.dev() as cluster:` runs a temporary cluster; weir.fixtures does so for pytest."""
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+BIN = Path(__file__).parent / "bin"
+# With one of these, a client could prefer the developer's own account or cluster.
+_OVERRIDING = ("AWS_ENDPOINT_URL", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN",
+               "AWS_SECURITY_TOKEN", "WEIR_")
+
+
+class Cluster(NamedTuple):
+    endpoint: str  # http://127.0.0.1:PORT
+    env: dict[str, str]  # the variables of `weir dev env`
+
+
+@contextlib.contextmanager
+def dev(*options: str) -> Iterator[Cluster]:
+    """Runs `weir dev` with these options on a free port, and points os.environ at it meanwhile.
+
+    Raises RuntimeError, with the program's message, if it does not start or ends with an error."""
+    with _running(options) as endpoint:
+        env = _variables(endpoint.rpartition(":")[2])
+        # The variable also overrides ~/.aws/config.
+        with _environment({**env, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "false"}):
+            yield Cluster(endpoint, env)
+
+
+def _variables(port: str) -> dict[str, str]:
+    region = {name: os.environ[name] for name in ("AWS_REGION", "AWS_DEFAULT_REGION") if name in os.environ}
+    script = subprocess.check_output([BIN / "weir", "dev", "env", "--port", port], text=True)
+    lines = subprocess.check_output(["/bin/sh", "-c", script + "/usr/bin/env -0"], env=region, text=True).split("\0")
+    return dict(line.split("=", 1) for line in lines if line.startswith(("AWS_", "WEIR_")))
+
+
+@contextlib.contextmanager
+def _running(options: tuple[str, ...]) -> Iterator[str]:
+    port = () if any(option.partition("=")[0] == "--port" for option in options) else ("--port", "0")
+    with tempfile.TemporaryFile("w+", errors="replace") as log:
+        with subprocess.Popen([BIN / "weir", "dev", *port, *options], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
+                              text=True) as process:
+            # The shell stops the cluster when its input closes: at the end of this block, or if Python is killed.
+            with subprocess.Popen(["/bin/sh", "-c", f"read _; kill {process.pid}"], stdin=subprocess.PIPE, stderr=log) as guard:
+                assert process.stdout and guard.stdin
+                endpoint = next((line.split()[-1] for line in process.stdout if line.startswith("Weir is ready at ")), None)
+                try:
+                    if endpoint:
+                        yield endpoint
+                finally:
+                    guard.communicate(b"\n")  # a forked child may keep the pipe open
+                    process.stdout.read()
+        if process.returncode != 0 or not endpoint:
+            log.seek(0)
+            raise RuntimeError(f"weir dev exited with {process.returncode}: {log.read().strip()}")
+
+
+@contextlib.contextmanager
+def _environment(variables: dict[str, str]) -> Iterator[None]:
+    saved = {name: os.environ.pop(name) for name in list(os.environ) if name in variables or name.startswith(_OVERRIDING)}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            os.environ.pop(name, None)
+        os.environ.update(saved)
+
+
+def _become(program: str) -> None:
+    for number in signal.SIGPIPE, signal.SIGXFSZ:  # Python ignores them, which a program would inherit
+        signal.signal(number, signal.SIG_DFL)
+    os.execv(BIN / program, [program, *sys.argv[1:]])
+
+
+def run_weir() -> None:
+    _become("weir")
+
+
+def run_weirctl() -> None:
+    _become("weirctl")
