@@ -62,8 +62,8 @@ static bool describe_resource(const struct template *pattern, const struct iam_p
     }
     (void)snprintf(
         out, IAM_ADVICE_BYTES,
-        "arn:%.12s:%.20s:%.32s:%.20s: is another account or region, and matches nothing: "
-        "this cluster's ARNs begin with arn:aws:%.20s:%.32s:%.12s:",
+        "arn:%.12s:%.16s:%.28s:%.20s: is another account or region, and matches nothing: "
+        "this cluster's ARNs begin with arn:aws:%.16s:%.32s:%.12s:",
         field[PARTITION].text, service, field[REGION].text, field[ACCOUNT].text, service, region,
         place->account);
     return true;
