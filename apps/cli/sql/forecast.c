@@ -16,7 +16,7 @@ void forecast_warn(const struct program *program, const struct sql_source *sourc
     if (forecast->old_rules) {
         (void)fprintf(
             stderr,
-            "%s: warning: the application runs under the SQL rules of release bc0af23f, because %s\n",
+            "%s: warning: the application runs under the SQL rules of release 0.3.0, because %s\n",
             program->name, forecast->old_rules);
     }
 }
