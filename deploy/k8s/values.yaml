@@ -24,9 +24,10 @@ multiZone: false
 # Labels for every object and pod.
 commonLabels: {}
 
-# For a cluster that release 0.3.0 or earlier installed: keeps its selectors and its readiness probe. `helm upgrade` finds that out by
-# itself. Set it if you apply the output of `helm template`, as Argo CD does.
-legacySelectors: false
+# true: the selectors and the readiness probe of 0.3.0. false: selectors also name the release, and weir-api has only brokers that serve.
+# `helm install` chooses false, and `helm upgrade` keeps what runs. `helm template` and Argo CD cannot see that, and choose true: there,
+# set false for a new cluster, or one that began with false. Never change it for a running cluster.
+# legacySelectors: false
 
 # The Service weir-api, for AWS clients. It takes type, annotations, nodePort, externalTrafficPolicy, loadBalancerClass and
 # loadBalancerSourceRanges. With NodePort or LoadBalancer, the NetworkPolicy admits any address to its port.

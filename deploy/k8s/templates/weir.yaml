@@ -20,7 +20,11 @@
   {{- $files = append $files "overlays/production/monitor.yaml" }}
 {{- end }}
 
-{{- /* Selectors of workloads are immutable, and running pods must stay in their Services. */}}
+{{- /* Selectors of workloads are immutable, and running pods must stay in their Services. `helm template` cannot see what runs:
+       there, lookup returns nothing, not even an empty list. The legacy selectors match the pods of every release. */}}
+{{- if not (hasKey .Values "legacySelectors") }}
+  {{- $_ := set .Values "legacySelectors" (empty (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
+{{- end }}
 {{- range $kind, $names := dict "StatefulSet" (list "controller" "broker") "Deployment" (list "delivery" "analyst") }}
   {{- range $names }}
     {{- with lookup "apps/v1" $kind $.Release.Namespace . }}
