@@ -129,10 +129,11 @@ def replace_key_of_store(s):
     s.failures.clear()
 
 
-def _retire(s, key):
-    """When its messages are gone."""
+def _retire(s, key, seconds=0):
+    """When its messages have been gone for as long as encryption.md demands."""
     s.goes_on()
     s.catch_up()
+    time.sleep(seconds)
     s.ctl("keyring", "disable", key)
 
 
@@ -152,7 +153,7 @@ def change_key_of_stream(s):
 def change_key_of_queue(s):
     old = s.keys["queue"]
     client(s.site, "sqs").set_queue_attributes(QueueUrl=s.queues["jobs"], Attributes={"KmsMasterKeyId": s.new_key("queue")})
-    _retire(s, old)
+    _retire(s, old, 60)
     _reconnect(s)
 
 
@@ -171,7 +172,7 @@ def change_keys_of_fifo(s):
     use(old := s.new_key("fifo"))
     s.goes_on()
     use(s.new_key("fifo"))
-    _retire(s, old)
+    _retire(s, old, 300)
     _reconnect(s)
 
 
@@ -189,5 +190,5 @@ def move_alias(s):
     client(s.site, "sqs").set_queue_attributes(QueueUrl=s.queues["jobs"], Attributes={"KmsMasterKeyId": alias})
     kms.update_alias(AliasName=alias, TargetKeyId=s.new_key("queue"))
     wait_for("the queue follows", 60, lambda: "jobs" in s.ctl("keyring", "describe", s.keys["queue"]).stdout.replace(alias, ""))
-    _retire(s, old)
+    _retire(s, old, 60)
     _reconnect(s)

@@ -70,6 +70,8 @@ def restore_controllers_without_escrow(s):
                 os.unlink(path)
         s.site.start(*s.site.names_of("broker"))
     sqs, queue = client(s.site, "sqs", attempts=10), unique("newer")
+    for _ in s.site.names_of("broker") * 2:  # only the backup's ledgers can be adopted, and a new queue may get a new one
+        sqs.create_queue(QueueName=unique("older"))
     restore_controllers(s, on_backup, on_loss)
     wait_for(f"{queue} is adopted", 60, lambda: queue in s.ctl("queue", "adopt", check=False).stdout)
     messages = sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=20).get("Messages", [])
