@@ -236,7 +236,7 @@ static const char *kms_region(struct aws_request *r, struct bytes authorization)
             key_row_trait(rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i), KEY_ROW_REGION);
         struct bytes scope =
             region[0] == '\0' ? (struct bytes){0} : arena_format(&r->arena, "/%s/kms/", region);
-        if (scope.size > 0 &&
+        if (scope.size > 0 && authorization.data != NULL &&
             memmem(authorization.data, authorization.size, scope.data, scope.size) != NULL) {
             return region;
         }

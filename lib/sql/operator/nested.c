@@ -41,6 +41,7 @@ bool json_walk_next(struct json_walk *walk)
 static struct bytes member_of(struct bytes json, struct bytes name, bool any_case,
                               const struct scalar *s)
 {
+    CHECK(s->memory != NULL);
     bool takes_last = *s->memory && !type_is_nested(s->e->arguments[0]->type);
     struct json_walk walk;
     struct bytes found = {0}, spelling = name;

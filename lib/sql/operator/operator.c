@@ -189,7 +189,7 @@ static void refuse_late(struct project *project, const struct rows *rows,
 }
 
 static void emit_each(struct project *project, const struct rows *rows,
-                      const struct column *const *results)
+                      const struct column *const *results, size_t count)
 {
     struct op *op = &project->op;
     struct straggler outer = clock_enter(op);
@@ -201,7 +201,7 @@ static void emit_each(struct project *project, const struct rows *rows,
                                          .fault = FAULT_LATE_ROW,
                                          .batch = rows->batch,
                                          .row = r};
-        for (size_t i = 0; i < project->count; i++) {
+        for (size_t i = 0; i < count; i++) {
             project->out->columns[i] =
                 (struct column){.cells = results[i]->cells + r, .nulls = results[i]->nulls + r};
         }
@@ -241,7 +241,7 @@ static void project_rows(struct op *op, unsigned side, const struct rows *rows)
         left.selection = good;
     }
     if (project->retimed && op->gets_stragglers) {
-        emit_each(project, &left, results);
+        emit_each(project, &left, results, count);
         return;
     }
     struct batch *out = project->out;
