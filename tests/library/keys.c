@@ -82,6 +82,15 @@ CASE(an_iam_request_gets_its_response)
     weir_rights_answer_free(response);
 }
 
+CASE(an_iam_request_takes_effect_if_its_response_is_not_wanted)
+{
+    struct weir_rights_answer *response = NULL;
+    OK(weir_rights(client, "Action=CreateGroup&GroupName=writers", 0, NULL, &why));
+    OK(weir_rights(client, "Action=GetGroup&GroupName=writers", 0, &response, &why));
+    assert_int_equal(response->http, 200);
+    weir_rights_answer_free(response);
+}
+
 CASE(a_key_of_the_ring_is_rotated)
 {
     const struct weir_ring_request create = {.action = WEIR_RING_CREATE, .alias = "alias/rotated"};

@@ -219,6 +219,17 @@ def test_an_emptied_store_is_noticed_at_rest_and_under_uploads(start):
     archive.wait("the worker tells", lambda: "was emptied" in archive.status()["workers"][0]["error"])
 
 
+def test_a_store_that_lacks_only_its_marker_does_not_count_as_emptied(start):
+    archive = start()
+    records = with_pieces(archive, 2)
+    [marker] = [name for name in archive.store.sizes(PREFIX) if name.endswith("/weir-marker")]
+    archive.store.delete(marker)
+    records.put(100)
+    archive.wait("the marker is back", lambda: marker in archive.store.sizes(PREFIX))
+    records.wait_archived()
+    records.check()
+
+
 def test_records_under_a_disabled_key_are_skipped(start):
     archive = start()
     for alias in ("old", "new"):

@@ -143,3 +143,17 @@ def test_a_deny_on_an_alias_of_a_function_holds(cluster, admin, subscriber):
     user = admin.user(policy("*"), policy("lambda:InvokeFunction", f"{function}:live", "Deny"))
     assert error_of(user.sns.subscribe, TopicArn=topic, Protocol="lambda", Endpoint=f"{function}:live") == "AuthorizationError"
     user.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=f"{function}:test")
+
+
+@pytest.mark.cluster(controllers=1)
+def test_a_revocation_does_not_wait_for_a_broker_that_nobody_reaches(own_cluster, own_admin):
+    user = own_admin.user(policy("kinesis:*"))
+    own_cluster.local("term", "broker-3")
+
+    def waits():
+        before = len(own_cluster.log("controller-1"))
+        own_admin.iam.put_user_policy(UserName=user.name, PolicyName="p0", PolicyDocument=policy("kinesis:*", f"arn:aws:kinesis:*:*:stream/{unique('s')}"))
+        return "has not confirmed a permission change" in own_cluster.log("controller-1")[before:]
+
+    wait_until(lambda: not waits(), 60, "changes no longer wait for broker-3")
+    assert error_of(user.kinesis.list_streams) == "AccessDeniedException"

@@ -301,26 +301,47 @@ def test_no_input_is_skipped_whose_output_was_stuck(archive, tmp_path):
     assert [tables.scan(TableName=name)["Items"][0]["checkpoint"]["N"] for name in keys] == ["50", "100"]
 
 
-def test_packs_in_a_line_that_the_state_does_not_know(archive):
-    """Restored controllers have continued the log there."""
-    cluster, records = archive.cluster, archive.create("orders", local="24h")
+def continue_in_a_new_line(archive, records):
+    """Puts 50 records, then restores only the controller from the state. Returns the state's line."""
+    cluster, line = archive.cluster, archive.status()["line"]
     records.put(50)
     wait_safe(archive)
-    fetch_state(archive)
+    fetch_state(archive, "--line", line)
     config = Path(cluster.dir, "controller-1", "config")
-    plain, line = config.read_text(), archive.status()["line"]
+    plain = config.read_text()
     config.write_text(f"{plain}restore-file = {state_of(archive)}\n")
     cluster.local("kill", "controller-1")
     shutil.rmtree(data_of(cluster, "controller-1"))
     cluster.local("start", "controller-1")
     wait_restored(archive)
     config.write_text(plain)
+    assert archive.status()["line"] != line
+    return line
+
+
+def test_packs_in_a_line_that_the_state_does_not_know(archive):
+    records = archive.create("orders", local="24h")
+    continue_in_a_new_line(archive, records)
     records.put(50)
     wait_safe(archive)
-    assert archive.status()["line"] != line
-    lose(cluster)()
+    lose(archive.cluster)()
     restore(archive)
     put_and_check(records, range(100), 10)
+
+
+def test_pieces_in_a_line_that_the_state_of_a_restored_cluster_does_not_know(archive):
+    records = archive.create("orders")
+    first, second = (continue_in_a_new_line(archive, records) for _ in range(2))
+    offered = fetch_state(archive, "--dry-run", check=False).stderr
+    assert offered.index(second) < offered.index(first)
+    records.put(50)
+    records.wait_dropped()
+    lose(archive.cluster)()
+    for name in archive.store.sizes(PREFIX):
+        if "/packs/" in name:
+            archive.store.delete(name)
+    restore(archive)
+    put_and_check(records, range(150), 10)
 
 
 @pytest.mark.cluster(keep="2s")

@@ -1,7 +1,11 @@
 """Workers sign with credentials that a file or a mock token service renews, and upload no plaintext unless allowed."""
 import datetime
+import http.server
 import pathlib
 import re
+import ssl
+import subprocess
+import threading
 import time
 import urllib.parse
 
@@ -151,3 +155,32 @@ def test_plaintext_reaches_the_store_only_if_allowed(cluster, admin, cloud):
 
     cluster.run("weirctl", "stream", "encrypt", early)
     assert "before it was encrypted" in cluster.run("weirctl", "stream", "archive", early, check=False).stderr
+
+
+def test_fetch_state_sends_nothing_to_a_store_without_its_ca(cluster, tmp_path):
+    key, certificate, paths = tmp_path / "key", tmp_path / "certificate", []
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", key, "-out", certificate,
+                    "-subj", "/CN=store", "-addext", "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            paths.append(self.path)
+            self.send_error(403)
+
+    def fetch(*options):
+        return cluster.run("weir-archivist", "fetch-state", "--s3", f"https://127.0.0.1:{server.server_port}", "--bucket", "cold", "--list", *options,
+                           env=dict(cluster.env, AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY="secret"), check=False).stderr
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            assert "certificate" in fetch()
+            assert f"cannot read {tmp_path}/missing" in fetch("--ca-file", f"{tmp_path}/missing")
+            assert not paths
+            assert "403" in fetch("--ca-file", str(certificate))
+            assert paths[0].startswith("/cold")
+        finally:
+            server.shutdown()

@@ -7,6 +7,8 @@
 #include <sys/resource.h>
 
 #include "base/trace.h"
+#include "controller/raft/snapshot_file.h"
+#include "proto/schema/raft.pb-c.h"
 #include "tests/support/test.h"
 
 TEST(sets_of_1_3_and_5_commit_and_apply_everywhere)
@@ -269,6 +271,87 @@ TEST(a_shorter_log_than_the_state_machine_is_refused)
     assert_int_equal(raft_node_open(&options, &node, &error), STATUS_CORRUPT);
     assert_non_null(strstr(error.text, "must be replaced"));
     cluster_free(cluster);
+}
+
+TEST(a_snapshot_that_cannot_be_opened_is_an_error_with_its_path)
+{
+    struct error error;
+    assert_int_equal(raft_snapshot_publish_incoming("/nowhere", 5, &error), STATUS_IO);
+    assert_non_null(strstr(error.text, "/nowhere/snapshot.incoming: No such file"));
+}
+
+/* The accepting end of a link that a follower has dialled. */
+static struct {
+    struct controller *follower;
+    struct session *session;
+    struct session_handlers handlers;
+    enum status reply;
+} accepted;
+
+static void note_session(struct session *session, enum rpc_method method, struct bytes body,
+                         struct bytes attachment)
+{
+    struct controller *self = session_data(session);
+    if (self->active && accepted.session == NULL) {
+        accepted.follower = &self->cluster->controllers[session_peer(session)->id - 1];
+        accepted.session = session;
+    }
+    accepted.handlers.messaged(session, method, body, attachment);
+}
+
+static struct cluster *cluster_with_accepted_link(void)
+{
+    struct cluster *cluster = cluster_new(3, 0);
+    put_many(cluster, 1);
+    accepted.session = NULL;
+    accepted.handlers = cluster->handlers;
+    cluster->handlers.messaged = note_session;
+    put_many(cluster, 1);
+    assert_non_null(accepted.session);
+    return cluster;
+}
+
+static void note_reply(struct session_request *request, const struct session_reply *reply)
+{
+    (void)request;
+    accepted.reply = reply->status;
+}
+
+static bool is_error(struct cluster *cluster, const void *status)
+{
+    (void)cluster;
+    return *(const enum status *)status != STATUS_OK;
+}
+
+TEST(a_link_that_a_node_has_dialled_serves_no_calls)
+{
+    struct cluster *cluster = cluster_with_accepted_link();
+    struct session_request request;
+    assert_int_equal(session_call(accepted.session, RPC_WATCH, (struct session_payload){0}, 0,
+                                  &request, note_reply),
+                     STATUS_OK);
+    assert_true(wait_until(cluster, is_error, &accepted.reply));
+    assert_int_equal(accepted.reply, STATUS_UNSUPPORTED);
+    put_many(cluster, 1);
+    wait_equal(cluster);
+    cluster_free(cluster);
+}
+
+TEST(a_follower_ends_when_told_that_it_was_removed_or_has_lost_its_directory)
+{
+    for (int forgetful = 0; forgetful < 2; forgetful++) {
+        struct cluster *cluster = cluster_with_accepted_link();
+        Weir__Removed removed = WEIR__REMOVED__INIT;
+        removed.forgetful = forgetful;
+        removed.index = forgetful ? 0 : 1000;
+        assert_int_equal(session_send(accepted.session, RPC_REMOVED,
+                                      (struct session_payload){.body = &removed.base}),
+                         STATUS_OK);
+        assert_true(wait_until(cluster, is_error, &accepted.follower->failure));
+        assert_int_equal(raft_node_exit_code(accepted.follower->failure), RAFT_NODE_EXIT_REPLACE);
+        accepted.follower->failures = 0;
+        cluster_free(cluster);
+    }
 }
 
 BEFORE_TESTS

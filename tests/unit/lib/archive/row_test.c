@@ -79,3 +79,18 @@ TEST(a_skip_counts_neither_a_lineage_nor_what_is_below_first)
     assert_int_equal(archive_row_count_skip(&row, 0), 250);
     assert_int_equal(archive_row_count_skip(&row, 5000), 650);
 }
+
+TEST(the_tip_jumps_only_over_a_loss_that_was_accepted)
+{
+    struct archive_row row = row_of_1000_offsets();
+    const struct archive_change jump = {
+        .kind = ARCHIVE_JUMP, .line = 1, .lease = 6, .tip = {.end = 1500, .epoch = 3, .crc = 77}};
+    const struct archive_context context = {.line = 1};
+    struct error error;
+    assert_int_not_equal(archive_row_apply(&row, &jump, &context, &error), STATUS_OK);
+    assert_int_equal(row.tip.end, 1000);
+    row.ranges[row.range_count++] = (struct archive_range){ARCHIVE_LOST, 1000, 1200};
+    assert_int_equal(archive_row_apply(&row, &jump, &context, &error), STATUS_OK);
+    assert_true(row.tip.end == 1500 && row.tip.epoch == 3 && row.tip.crc == 77);
+    assert_true(row.range_count == 1 && row.ranges[0].begin == 1000 && row.ranges[0].end == 1500);
+}

@@ -86,6 +86,45 @@ TEST(malformed_statements_about_queues_that_earlier_releases_stored_fail_closed)
     iam_policy_free(policy);
 }
 
+static bool holds_for(const char *condition, enum iam_caller_kind kind, const char *name)
+{
+    char text[512];
+    (void)snprintf(text, sizeof(text),
+                   "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\","
+                   "\"Action\":\"kinesis:*\",\"Resource\":\"*\",\"Condition\":%s}}",
+                   condition);
+    struct iam_policy *policy = compile(text);
+    const struct iam_policy *list = policy;
+    const struct iam_policies policies = {.of[IAM_OF_IDENTITY] = {&list, 1}};
+    const struct iam_caller caller = {kind, bytes_of_string("111122223333"),
+                                      .name = bytes_of_string(name)};
+    const struct iam_question question = {&caller, bytes_of_string("kinesis:PutRecord"),
+                                          .resource = bytes_of_string("*")};
+    bool is_allowed = iam_decide(&policies, &question).is_allowed;
+    iam_policy_free(policy);
+    return is_allowed;
+}
+
+TEST(the_principal_type_tells_users_from_roles)
+{
+    static const char user[] = "{\"StringEquals\":{\"aws:PrincipalType\":\"User\"}}";
+    static const char role[] = "{\"StringEquals\":{\"aws:PrincipalType\":\"AssumedRole\"}}";
+    assert_true(holds_for(user, IAM_USER, "ann"));
+    assert_false(holds_for(user, IAM_ASSUMED, ""));
+    assert_true(holds_for(role, IAM_ASSUMED, ""));
+    assert_false(holds_for(role, IAM_USER, "ann"));
+}
+
+TEST(a_variable_in_a_numeric_condition_must_hold_a_number)
+{
+    static const char less[] =
+        "{\"NumericLessThan\":{\"aws:PrincipalAccount\":\"${aws:username}\"}}";
+    assert_true(holds_for(less, IAM_USER, "1000000000000"));
+    assert_false(holds_for(less, IAM_USER, "3"));
+    assert_false(holds_for(less, IAM_USER, "ann"));
+    assert_false(holds_for(less, IAM_ASSUMED, ""));
+}
+
 TEST(every_operation_of_the_interface_is_known)
 {
     struct arena arena = {0};

@@ -1,4 +1,4 @@
-/* What a seek costs in a large archive. tests/sim/archive tests the jobs' rules. */
+/* Large and damaged archives. tests/sim/archive tests the jobs' rules. */
 #include "apps/archivist/core/internal.h"
 #include "base/array.h"
 #include "tests/support/test.h"
@@ -128,4 +128,89 @@ TEST(a_seek_among_a_million_pieces_takes_four_small_gets)
         buf_release(&store.objects[--store.count].body);
     }
     free(store.objects);
+}
+
+TEST(damage_in_more_places_than_a_row_has_ranges_joins_the_nearest)
+{
+    const struct archive_io io = {.change = change_row};
+    store.row =
+        (struct archive_row){.state = ARCHIVE_ACTIVE, .lease = 1, .chain_ms = 1, .tip.end = 10000};
+    struct archive_job job = {.io = &io, .view.line = 1, .row = store.row};
+    for (uint64_t at = 0; at < 10000; at += 100) {
+        assert_int_equal(ranges_report_loss(&job, at, at + 10), STATUS_OK);
+    }
+    assert_int_equal(ranges_report_loss(&job, 180, 190), STATUS_OK);
+    for (uint64_t at = 0; at < 10000; at += 100) {
+        assert_non_null(archive_row_range(&store.row, ARCHIVE_DAMAGED, at));
+    }
+    assert_true(ranges_have_loss(&store.row, 180, 181));
+    assert_false(ranges_have_loss(&store.row, 110, 180));
+}
+
+static void note_producer(struct archive_head *head, uint64_t number, uint64_t append_ms)
+{
+    uint8_t batch[PIECE_BYTES];
+    struct batch_header h;
+    batch_make_seal(&(struct batch_slot){.append_ms = append_ms, .epoch = 1}, batch, &h);
+    h.producer_id = UINT64_C(1) << 63 | number; /* a named one */
+    batch_header_encode(&h, batch);
+    assert_int_equal(archive_head_note(head, &h, batch), STATUS_OK);
+}
+
+static void expect_producers(const struct archive_head *head, size_t count, uint32_t oldest)
+{
+    struct batch_header h;
+    assert_int_equal(head->producers.size, count * BATCH_HEADER_BYTES);
+    assert_int_equal(batch_header_decode(buf_bytes(&head->producers), &h), STATUS_OK);
+    assert_int_equal((uint32_t)h.producer_id, oldest);
+}
+
+TEST(a_head_keeps_one_batch_of_each_recent_producer)
+{
+    enum { WEEK_MS = 7 * 24 * 3600 * 1000 };
+    struct archive_head head = {0};
+    note_producer(&head, 1, 1);
+    note_producer(&head, 2, 1);
+    note_producer(&head, 1, 2);
+    expect_producers(&head, 2, 2);
+    for (uint64_t number = 3; number <= ARCHIVE_PRODUCERS_MAX + 1; number++) {
+        note_producer(&head, number, number);
+    }
+    expect_producers(&head, ARCHIVE_PRODUCERS_MAX, 1);
+    note_producer(&head, 1, WEEK_MS + ARCHIVE_PRODUCERS_MAX);
+    expect_producers(&head, 3, ARCHIVE_PRODUCERS_MAX);
+    buf_release(&head.producers);
+}
+
+static enum status get_pack(void *context, const char *name, uint64_t from, uint64_t size,
+                            struct buf *out, struct error *error)
+{
+    (void)name, (void)error;
+    const struct buf *pack = context;
+    return buf_append(out, pack->data + from, min_u64(size, pack->size - from));
+}
+
+TEST(the_damaged_directory_of_a_pack_is_derived_from_its_batches)
+{
+    const uint64_t first = archive_directory_bytes(2);
+    const struct archive_fragment fragments[] = {{7, 10, 12, first, 2 * PIECE_BYTES},
+                                                 {8, 5, 6, first + 2 * PIECE_BYTES, PIECE_BYTES}};
+    AUTO(buf_release) struct buf pack = {0};
+    AUTO(buf_release) struct buf found = {0};
+    assert_int_equal(archive_directory_encode(fragments, 2, &pack), STATUS_OK);
+    for (size_t i = 0; i < 2; i++) {
+        for (uint64_t at = fragments[i].begin; at < fragments[i].end; at++) {
+            const struct batch_slot slot = {
+                .shard = fragments[i].shard, .base_offset = at, .epoch = 1};
+            uint8_t batch[PIECE_BYTES];
+            struct batch_header h;
+            batch_make_seal(&slot, batch, &h);
+            assert_int_equal(buf_append(&pack, batch, sizeof(batch)), STATUS_OK);
+        }
+    }
+    pack.data[4] ^= 1; /* the first fragment's shard */
+    struct archive_job job = {.io = &(struct archive_io){.context = &pack, .get = get_pack}};
+    assert_int_equal(pack_get_directory(&job, "pack", &found), STATUS_OK);
+    assert_int_equal(found.size, sizeof(fragments));
+    assert_memory_equal(found.data, fragments, sizeof(fragments));
 }

@@ -1,4 +1,5 @@
-/* Recoveries that were themselves cut off by a crash. */
+/* Recoveries that were themselves cut off by a crash, or find blocks missing. */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -319,5 +320,59 @@ TEST(a_block_that_arrives_late_counts_for_nothing)
                                  .trailer = true});
     }
     recover(&f);
+    release(&f);
+}
+
+/* Writes a block for each shard, and stops. Returns the number of shard 0's. */
+static uint64_t write_three_blocks(struct fixture *f)
+{
+    init(f);
+    for (uint32_t shard = 0; shard < SHARDS; shard++) {
+        append(f, shard);
+        assert_int_equal(journal_sync(f->home.journal), STATUS_OK);
+    }
+    stop(f);
+    return newest_block(f) - (SHARDS - 1);
+}
+
+static void erase_block(void *number, int fd, uint64_t at, const struct block_header *h)
+{
+    if (h->number == *(uint64_t *)number) {
+        erase(fd, at, h->bytes);
+    }
+}
+
+TEST(one_missing_block_damages_its_shards_and_two_in_a_row_damage_all)
+{
+    struct fixture f;
+    uint64_t first = write_three_blocks(&f), second = first + 1;
+    each_block(&f, erase_block, &second);
+    recover(&f);
+    assert_false(f.all_damaged);
+    assert_memory_equal(f.damaged, ((uint32_t[]){0, 1, 0}), sizeof(f.damaged));
+    assert_memory_equal(f.records, ((uint32_t[]){1, 0, 1}), sizeof(f.records));
+    stop(&f);
+    each_block(&f, erase_block, &first);
+    recover(&f);
+    assert_true(f.all_damaged);
+    assert_memory_equal(f.records, ((uint32_t[]){0, 0, 1}), sizeof(f.records));
+    release(&f);
+}
+
+static ssize_t read_but_last_sector(void *context, int fd, void *to, size_t size, uint64_t at)
+{
+    return at + size >= FILE_BYTES ? -EIO : disk_os()->read(context, fd, to, size, at);
+}
+
+TEST(an_unreadable_sector_loses_no_other_block_but_may_hide_one_of_any_shard)
+{
+    struct fixture f;
+    struct disk disk = *disk_os();
+    disk.read = read_but_last_sector;
+    (void)write_three_blocks(&f);
+    f.home.options.disk = &disk;
+    recover(&f);
+    assert_true(f.all_damaged);
+    assert_memory_equal(f.records, ((uint32_t[]){1, 1, 1}), sizeof(f.records));
     release(&f);
 }

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "broker/storage/log/open.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/storage/log/world.h"
 
@@ -408,4 +409,61 @@ TEST(segments_wait_for_descriptors_and_memory)
 {
     segments_wait_while_no_file_can_be_opened(EMFILE);
     segments_wait_while_no_file_can_be_opened(ENOMEM);
+}
+
+TEST(the_default_reserve_is_two_percent_and_at_least_4_gib)
+{
+    const uint64_t gib = UINT64_C(1) << 30;
+    assert_int_equal(store_default_reserve(&(struct disk_space){.total_bytes = 100 * gib}),
+                     4 * gib);
+    assert_int_equal(store_default_reserve(&(struct disk_space){.total_bytes = 500 * gib}),
+                     10 * gib);
+}
+
+TEST(a_batch_that_the_journal_rejects_begins_no_segment)
+{
+    struct world w;
+    struct batch_header header;
+    struct log_appended appended;
+    struct log_segment last;
+    world_open(&w);
+    world_fill(&w, 10);
+    struct bytes batch = test_batch(w.log, 1, 2, TEST_PAYLOAD_MAX, 2000, &header);
+    assert_int_equal(shard_log_append(w.log, &header, &batch, 1, &appended), STATUS_TOO_LARGE);
+    world_fill(&w, 10);
+    world_reopen(&w);
+    assert_int_equal(fixture_check_log(&w.f, w.log), 40);
+    assert_true(shard_log_segment_near(w.log, 40, &last));
+    assert_int_equal(last.base, 0);
+    world_close(&w);
+}
+
+static atomic_bool lists_lack_descriptors;
+
+static int open_but_lists(void *context, const char *path, int flags)
+{
+    return lists_lack_descriptors && strstr(path, ".extents") != NULL
+               ? -EMFILE
+               : disk_os()->open(context, path, flags);
+}
+
+TEST(no_descriptor_for_a_list_of_extents_is_not_damage)
+{
+    struct store_fixture f;
+    struct disk disk = *disk_os();
+    disk.open = open_but_lists;
+    fixture_init(&f);
+    f.options.disk = &disk;
+    f.options.bulk_bytes = 4000;
+    fixture_open(&f);
+    (void)fixture_append_many(&f, fixture_create(&f, 1), 1, 300, 10000);
+    fixture_close(&f);
+    fixture_open(&f);
+    struct log_read read = {.log = store_find_shard(f.store, 1), .end = 600, .max_bytes = 1};
+    lists_lack_descriptors = true;
+    assert_int_equal(fixture_read(&f, &read), STATUS_BUSY);
+    lists_lack_descriptors = false;
+    assert_int_equal(fixture_check_log(&f, read.log), 600);
+    buf_release(&read.data);
+    fixture_release(&f);
 }

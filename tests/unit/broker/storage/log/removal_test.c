@@ -1,6 +1,8 @@
 /* Deleted shards and expired segments go a few files at a time. */
 #include "broker/storage/log/removal.h"
 
+#include <errno.h>
+
 #include "tests/support/test.h"
 #include "tests/unit/broker/storage/log/bulk_fixture.h"
 
@@ -139,5 +141,31 @@ TEST(a_new_segment_takes_the_name_of_an_expired_one_that_is_still_there)
     settle(&f);
     reopen(&f);
     assert_int_equal(fixture_check_log(&f, store_find_shard(f.store, 1)), late.base + 40);
+    fixture_release(&f);
+}
+
+static _Atomic uint32_t rejected_renames;
+
+static int rename_without_space(void *context, const char *from, const char *to)
+{
+    if (strcmp(strrchr(from, '/'), "/0-1") == 0) {
+        rejected_renames++;
+        return -ENOSPC;
+    }
+    return disk_os()->rename(context, from, to);
+}
+
+TEST(a_deleted_shard_goes_even_without_space_to_rename_its_directory)
+{
+    struct store_fixture f;
+    (void)begin(&f);
+    fixture_close(&f);
+    counting.disk.rename = rename_without_space;
+    fixture_open(&f);
+    delete_shard(&f, 1, false);
+    settle(&f);
+    assert_int_equal(rejected_renames, 1);
+    assert_int_equal(fixture_files_in(&f, "shards"), 0);
+    expect_nothing_left(&f);
     fixture_release(&f);
 }

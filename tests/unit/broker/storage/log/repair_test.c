@@ -520,3 +520,16 @@ TEST(reads_end_when_a_repair_fails_or_the_store_closes)
     }
     teardown(&w);
 }
+
+TEST(a_check_of_an_expired_segment_reports_no_damage)
+{
+    struct world w;
+    struct log_check before = {0}, after = {0};
+    uint64_t lsn;
+    setup(&w);
+    assert_int_equal(check_all(&w, &before), STATUS_MORE);
+    assert_int_equal(shard_log_trim(w.log, before.point.end, &lsn), STATUS_OK);
+    assert_int_equal(store_sync(w.f.store, true), STATUS_OK);
+    assert_int_equal(check(&w, &after), STATUS_NOT_FOUND);
+    teardown(&w);
+}

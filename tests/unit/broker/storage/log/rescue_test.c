@@ -88,3 +88,23 @@ TEST(without_its_last_segment_a_log_ends_with_the_one_before)
     (void)expect_end(&s, s.last.base);
     world_close(&s.w);
 }
+
+TEST(without_a_sound_batch_a_log_ends_at_its_start_and_keeps_its_chain)
+{
+    struct scene s;
+    uint64_t lsn;
+    scene_open(&s);
+    world_reopen(&s.w);
+    assert_int_equal(shard_log_trim(s.w.log, s.last.base, &lsn), STATUS_OK);
+    fixture_wait(&s.w.f, lsn);
+    uint32_t crc = fixture_last(s.w.log).crc;
+    world_reopen(&s.w);
+    fixture_close(&s.w.f);
+    for (uint64_t end = BATCH_BYTES; end <= s.last.bytes; end += BATCH_BYTES) {
+        spoil(&s, &s.last, end - 1);
+    }
+    assert_int_equal(expect_end(&s, s.last.base).last.epoch, 1);
+    world_fill(&s.w, (uint32_t)(s.last.bytes / BATCH_BYTES)); /* the same batches again */
+    assert_int_equal(expect_end(&s, END).last.crc, crc);
+    world_close(&s.w);
+}

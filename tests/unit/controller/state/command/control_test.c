@@ -2,6 +2,7 @@
 
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/control_script.h"
+#include "tests/unit/controller/state/command/rows.h"
 
 /* A stream "s" that is ACTIVE, at version 6. */
 #define ONE_STREAM                                         \
@@ -483,4 +484,40 @@ TEST_IN(script_set_up, script_tear_down, access_keys_are_made_switched_and_delet
         "> token\nOK [settings]\n"
         "> settings\naccount 000000000000 region us-east-1 keys 6 commitment 0 from 0 to 0 shards 0 "
         "creating 0\n");
+}
+
+static void change_user(uint64_t version, bool is_gone)
+{
+    char name[32];
+    (void)snprintf(name, sizeof(name), "user-%u", (unsigned)version);
+    Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT, *list = &row;
+    row.kind = WEIR__RIGHTS_ROW__KIND__USER;
+    row.name = name;
+    row.gone = is_gone;
+    Weir__CmdRights rights = WEIR__CMD_RIGHTS__INIT;
+    rights.first = version == 0;
+    rights.version = version;
+    rights.rows = &list;
+    rights.n_rows = rights.first ? 0 : 1;
+    Weir__Command command = WEIR__COMMAND__INIT;
+    command.kind_case = WEIR__COMMAND__KIND_RIGHTS;
+    command.rights = &rights;
+    assert_int_equal(rows_apply(&command), STATUS_OK);
+}
+
+TEST_IN(rows_set_up, rows_tear_down, once_deleted_users_are_forgotten_brokers_must_load_all_rights)
+{
+    uint64_t version = 0;
+    change_user(version++, false);
+    change_user(version++, false);
+    for (int i = 0; i < 1000; i++) {
+        change_user(version++, true);
+    }
+    assert_int_equal(db_rights_gone(rows.db), 1000);
+    change_user(version++, true);
+    assert_int_equal(db_rights_gone(rows.db), 0);
+    assert_true(db_rights_has(rows.db, WEIR__RIGHTS_ROW__KIND__USER, "user-1"));
+    Weir__ClusterSettings *settings = db_settings_get(rows.db);
+    assert_int_equal(settings->rights_since, version);
+    weir__cluster_settings__free_unpacked(settings, NULL);
 }
