@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/json.h"
 #include "lib/record/path.h"
 #include "lib/record/times.h"
