@@ -101,7 +101,7 @@ TYPED = [
     Typed("docs/operating/operations.md", "weirctl health", "take records", run=TERMINAL, ready="weirctl app delete billing; weirctl health"),
     Typed("docs/operating/recovery.md", "weirctl controller backup --out FILE"),
     Typed("docs/operating/security.md", "weirctl key create mary"),
-    Typed("docs/operating/iam.md", "weirctl key create --name bea", "denied"),
+    Typed("docs/operating/iam.md", "weirctl key create bea", "denied"),
     Typed("docs/operating/iam.md", "weirctl iam attach admin", "assumed-role/loader/job1"),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
     Typed("docs/operating/encryption.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
