@@ -431,71 +431,10 @@ void conn_step(struct conn *conn)
     }
 }
 
-static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
-{
-    struct conn *conn = CONTAINER_OF(handle, struct conn, tcp);
-    (void)suggested;
-    *buf = uv_buf_init((char *)conn->loop->read_buffer, READ_BYTES);
-}
-
-static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
-{
-    struct conn *conn = CONTAINER_OF(stream, struct conn, tcp);
-    if (conn->loop->member != NULL) {
-        pool_catch_up(conn->loop->member);
-    }
-    if (conn->is_closing || size == 0) {
-        return;
-    }
-    if (size < 0 && conn->is_lingering) {
-        conn_close(conn);
-    } else if (size == UV_EOF) {
-        conn_fail(conn, STATUS_UNAVAILABLE, "%s closed the connection", conn->address);
-    } else if (size < 0) {
-        conn_fail(conn, STATUS_UNAVAILABLE, "%s: connection lost: %s", conn->address,
-                  uv_strerror((int)size));
-    } else if (!conn->is_lingering) {
-        conn->in = bytes_of(buf->base, (size_t)size);
-        if (conn->is_relayed && !conn->events->relayed(conn)) {
-            conn->in = (struct bytes){0};
-            return;
-        }
-        bool is_asked = conn->ssl != NULL && !conn->is_established && !conn->is_dialer;
-        if (!is_asked || !handshakes_hold(conn)) {
-            conn_step(conn);
-        }
-        conn->in = (struct bytes){0};
-    }
-}
-
-void conn_read_on(struct conn *conn)
-{
-    int rc = uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read);
-    if (rc != 0) {
-        conn_fail(conn, STATUS_IO, "%s: cannot read: %s", conn->address, uv_strerror(rc));
-    }
-}
-
 void conn_keep_buffers(struct conn *conn)
 {
     if (conn->ssl != NULL) {
         (void)SSL_clear_mode(conn->ssl, SSL_MODE_RELEASE_BUFFERS);
-    }
-}
-
-void conn_pause(struct conn *conn)
-{
-    if (!conn->is_paused && !conn->is_closing) {
-        conn->is_paused = true;
-        (void)uv_read_stop((uv_stream_t *)&conn->tcp);
-    }
-}
-
-void conn_resume(struct conn *conn)
-{
-    if (conn->is_paused && !conn->is_closing) {
-        conn->is_paused = false;
-        conn_read_on(conn);
     }
 }
 

@@ -70,6 +70,7 @@ struct conn {
     struct bytes in; /* ciphertext of the current read that OpenSSL has not seen */
     struct chunk *rx;
     size_t rx_wanted;
+    uint8_t full_reads, doublings; /* of the current burst (conn_read.c) */
 
     struct chunk *tx;
     struct list out; /* chunks of ciphertext */

@@ -28,7 +28,7 @@ enum {
     PEER_SILENT_MS = 3000, /* then the session is dialled anew: TCP alone would wait for minutes */
 
     FRAME_SHARDS_MAX = 512,
-    FRAME_BYTES = 2 * 1024 * 1024,      /* of batches in one frame; one batch may be larger */
+    FRAME_BYTES = 256 * 1024,           /* of batches in one frame; one batch may be larger */
     FRAME_PIECES_MAX = 4096,            /* batches in one frame */
     PEER_QUEUE_BYTES = 8 * 1024 * 1024, /* waiting in a session: then sending pauses */
     PEER_READS_MAX = 4,                 /* segment reads at a time for one slow follower */

@@ -5,7 +5,10 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/minmax.h"
 #include "broker/storage/log/private.h"
+
+enum { POPULATE_BYTES = 2 * 1024 * 1024, POPULATE_AHEAD_BYTES = 4 * POPULATE_BYTES };
 
 /* Positions below are overwritten. */
 static uint64_t cache_low(const struct store *store)
@@ -33,6 +36,37 @@ static bool cache_has_memory(struct store *store)
     return true;
 }
 
+static void populate(struct task *task)
+{
+    const struct cache *cache = CONTAINER_OF(task, struct cache, populate);
+    /* If it fails, the first copy into each page does it. */
+    (void)madvise(cache->memory + cache->populated, POPULATE_BYTES, MADV_POPULATE_WRITE);
+}
+
+static void on_populated(struct task *task)
+{
+    struct cache *cache = CONTAINER_OF(task, struct cache, populate);
+    cache->populated += POPULATE_BYTES;
+    cache->is_populating = false;
+}
+
+/* A new page costs more than decrypting what fills it, so another thread gets them in advance. */
+static void populate_ahead(struct store *store)
+{
+    struct cache *cache = &store->cache;
+    if (cache->is_populating) {
+        return;
+    }
+    cache->populated =
+        max_u64(cache->populated, (cache->next / POPULATE_BYTES + 1) * POPULATE_BYTES);
+    if (cache->populated + POPULATE_BYTES <=
+        min_u64(cache->next + POPULATE_AHEAD_BYTES, store->options.cache_bytes)) {
+        cache->is_populating = true;
+        cache->populate = (struct task){.run = populate, .done = on_populated};
+        disk_worker_submit(&store->reader, &cache->populate);
+    }
+}
+
 void log_cache_put(struct shard_log *log, struct tail_entry entry, const uint8_t *bytes)
 {
     struct store *store = log->store;
@@ -46,6 +80,7 @@ void log_cache_put(struct shard_log *log, struct tail_entry entry, const uint8_t
     store->cache.next = entry.position + entry.bytes;
     memcpy(cache_at(store, entry.position), bytes, entry.bytes);
     tail_push(&log->cached, &entry);
+    populate_ahead(store);
 }
 
 uint32_t shard_log_cached(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,

@@ -56,6 +56,9 @@ struct tail {
 struct cache {
     uint8_t *memory; /* NULL: not needed yet */
     uint64_t next;   /* position */
+    struct task populate;
+    uint64_t populated; /* bytes; constant while `is_populating` */
+    bool is_populating;
 };
 
 /* Where a batch ends, and where it lies. */
