@@ -6,7 +6,7 @@ import pathlib
 import re
 import select
 
-from .checkers import Guarantee, key_of, wrong_totals
+from .checkers import KEYS, Guarantee, key_of, wrong_totals
 from .clients import ACCOUNT
 
 AT_LEAST_ONCE, ONCE, ORDERED = Guarantee.AT_LEAST_ONCE, Guarantee.ONCE, Guarantee.ORDERED
@@ -196,7 +196,8 @@ def queue_over_stream(s):
         entries = [{"ReceiptHandle": record["ReceiptHandle"]} for record in records]
         if entries and not s.aws("kinesis").acknowledge_queue_records(QueueARN=queue, Entries=entries)["Failed"]:
             unacknowledged.difference_update(bodies)
-        return len(records) == 10
+        # A receive may be short in a backlog too: it ends where a piece of the archive does.
+        return len(records) == 10 or any(n < flow.source.sent - 2 * KEYS for n in flow.numbers(bodies))
     attributes, unacknowledged = {"VisibilityTimeoutSeconds": 5, "DeadLetterConfiguration": {"TargetType": "NONE"}}, set()
     queue = s.admin.kinesis.create_queue(QueueName="tasks", StreamConfigurationList=[{"StreamARN": arn("kinesis", "stream/archived")}],
                                          QueueAttributes=attributes)["QueueDescription"]["QueueARN"]
