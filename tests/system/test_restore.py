@@ -95,6 +95,45 @@ def wait_hours_ahead(archive, hours):
     archive.wait("the newest state has that time", lambda: round((states(archive)[0]["time_ms"] - first_ms) / 3600e3) == hours)
 
 
+# ---- queues over streams ----
+
+
+def test_a_queue_passes_the_gap_and_health_tells_why_it_waits(archive):
+    def receive():
+        found = kinesis.receive_queue_records(QueueARN=queue, WaitTimeSeconds=1)["QueueRecords"]
+        received.extend(json.loads(record["Data"])["n"] for record in found)
+        return len(received) >= records.count
+
+    def finding(code):
+        receive()
+        return archive.findings().get(code, {}).get("what", "")
+
+    cluster, records, received = archive.cluster, archive.create("orders", shards=2), []
+    kinesis = Administrator(cluster).kinesis
+    stream = kinesis.describe_stream_summary(StreamName="orders")["StreamDescriptionSummary"]["StreamARN"]
+    queue = kinesis.create_queue(QueueName="tasks", StreamConfigurationList=[{"StreamARN": stream}],
+                                 QueueAttributes={"VisibilityTimeoutSeconds": 3600})["QueueDescription"]["QueueARN"]
+    for _ in range(3):
+        records.put(7)
+        records.wait_archived()
+    wait_safe(archive)
+    lose(cluster)()
+    fetch_state(archive)
+    restore(archive)
+    records.put(20)
+
+    cluster.local("term", "archivist-1")
+    what = archive.wait("health names the queue", lambda: finding("flow_failing"))
+    assert "queue orders/tasks is failing" in what and "cannot read shardId-" in what and "archiv" in what
+    assert "flow_dropping" not in archive.findings()
+
+    cluster.local("start", "archivist-1")
+    archive.wait("all records arrive", receive)
+    archive.wait("health names the gap", lambda: "queue orders/tasks has a gap" in finding("flow_dropping"))
+    archive.wait("the failure is over", lambda: not finding("flow_failing"))
+    assert sorted(received) == list(range(records.count))
+
+
 # ---- only the controllers ----
 
 

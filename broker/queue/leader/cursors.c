@@ -1,11 +1,15 @@
 /* Which shards of its stream a part reads, and what is kept in memory for that while it is in use. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/array.h"
 #include "base/minmax.h"
 #include "broker/queue/leader/streams.h"
 
-enum { IDLE_MS = 3 * 60 * 1000 };
+enum {
+    IDLE_MS = 3 * 60 * 1000,
+    FAILURE_REPORTED_MS = 8 * 1000, /* a read that is still needed has failed again by then */
+};
 
 /* A part of a queue over a stream. */
 struct stream_part {
@@ -175,6 +179,28 @@ bool cursors_are_measured(struct leadership *l, const struct catalog_part *part,
         }
     }
     return all;
+}
+
+char *cursors_error(const struct leadership *l, uint64_t part, struct arena *arena)
+{
+    ARRAY_SEARCH(size_t, at, l->stream_part_count, l->stream_parts[at].id < part);
+    if (at == l->stream_part_count || l->stream_parts[at].id != part) {
+        return NULL;
+    }
+    for (size_t i = 0; i < l->stream_parts[at].count; i++) {
+        const struct source *source = l->stream_parts[at].sources[i];
+        if (source->reason[0] != '\0' &&
+            ledgers_now_ms(l->set) < source->failed_ms + FAILURE_REPORTED_MS) {
+            size_t size = sizeof(source->reason) + sizeof("cannot read shardId-000000000000: ");
+            char *text = arena_take(arena, size);
+            if (text != NULL) {
+                (void)snprintf(text, size, "cannot read shardId-%012u: %s", (unsigned)source->shard,
+                               source->reason);
+            }
+            return text;
+        }
+    }
+    return NULL;
 }
 
 static void tick_sources(struct leadership *l, struct stream_part *part, bool is_idle)

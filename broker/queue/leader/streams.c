@@ -2,10 +2,12 @@
  *
  * Every cursor begins at offset 0. What arrived before the queue's start, has expired or was trimmed
  * is skipped here, by one RESOLVE. At a shard's tip a READ waits for the next record. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/gaps.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "broker/queue/leader/streams.h"
 #include "proto/schema/data.pb-c.h"
 
@@ -28,8 +30,17 @@ void source_notify(struct leadership *l, struct source *source)
     }
 }
 
-static void note_failure(struct leadership *l, struct source *source, enum status status)
+static const char *reason_of(const struct leader_reply *reply, enum status status)
 {
+    bool has_text = reply->status != STATUS_OK && reply->text != NULL && reply->text[0] != '\0';
+    return has_text ? reply->text : status_text(status);
+}
+
+static void note_failure(struct leadership *l, struct source *source, enum status status,
+                         const char *reason)
+{
+    const struct bytes cut = utf8_cut(bytes_of_string(reason), sizeof(source->reason) - 1);
+    (void)snprintf(source->reason, sizeof(source->reason), "%.*s", (int)cut.size, reason);
     /* To the core, and to the front, the others would mean something else. */
     source->failure =
         status_is_of_key(status) || status == STATUS_CORRUPT ? status : STATUS_UNAVAILABLE;
@@ -87,7 +98,7 @@ static void on_resolved(struct outgoing_call *call, const struct leader_reply *r
         source->floor = max_u64(source->floor, position->offset);
         source->is_floor_stale = false;
     } else if (source->is_floor_stale) {
-        note_failure(call->leadership, source, status);
+        note_failure(call->leadership, source, status, reason_of(reply, status));
     }
     ledger_on_read(call->leadership->core);
 }
@@ -161,15 +172,16 @@ static void take_batches(struct outgoing_call *call, const struct leader_reply *
     if (status == STATUS_EXPIRED) {
         source->is_floor_stale = true;
     } else if (status != STATUS_OK) {
-        note_failure(l, source, status);
+        note_failure(l, source, status, reason_of(reply, status));
     } else {
+        source->reason[0] = '\0';
         source->commit = max_u64(source->commit, message->commit);
         source->end = message->ended ? min_u64(source->end, message->next_offset) : source->end;
         if (message->next_offset >= source->read_to) {
             source->read_to = message->next_offset;
             source->tip_ms = message->next_offset >= message->commit ? ledgers_now_ms(l->set) : 0;
         } else if (reply->piece_count == 0) {
-            note_failure(l, source, STATUS_UNAVAILABLE); /* that replica lags */
+            note_failure(l, source, STATUS_UNAVAILABLE, "a replica lags");
         }
     }
     ledger_on_read(l->core);

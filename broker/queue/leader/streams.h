@@ -22,6 +22,7 @@ struct source {
 
     enum status failure;
     uint64_t failed_ms;
+    char reason[200];   /* of the failure; empty once a read has succeeded */
     bool is_reading[2]; /* below read_to, and from there on */
     bool is_polling, is_resolving, is_measuring;
 };
