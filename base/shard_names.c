@@ -7,7 +7,7 @@
 
 #include "base/array.h"
 
-enum { NAMES_MAX = 20000 };
+enum { NAMES_MAX = 20000, FORGOTTEN_AT_ONCE = 1000 };
 
 struct stream_name {
     uint32_t stream;
@@ -39,9 +39,9 @@ void shard_names_learn(uint32_t stream, const char *name)
     size_t at = place_of(stream);
     bool is_there = at < name_count && names[at].stream == stream;
     if (!is_there && name_count == NAMES_MAX) {
-        memmove(names, names + 1, (name_count - 1) * sizeof(*names));
-        name_count--;
-        at -= at > 0 ? 1 : 0;
+        name_count -= FORGOTTEN_AT_ONCE;
+        memmove(names, names + FORGOTTEN_AT_ONCE, name_count * sizeof(*names));
+        at = place_of(stream);
     }
     if (!is_there && ARRAY_ROOM(names, name_count, name_capacity)) {
         memmove(names + at + 1, names + at, (name_count - at) * sizeof(*names));

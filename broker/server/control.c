@@ -120,6 +120,11 @@ void control_beat_now(struct server *s)
 static void apply_update(struct server_loop *l, void *context)
 {
     const struct view_update *update = context;
+    if (update->kind == VIEW_METADATA) {
+        FOR_EACH_GROUP (l) {
+            group_before_update(g, update->metadata);
+        }
+    }
     l->error.status = cluster_view_apply(&l->view, update, &l->error);
     if (l->error.status == STATUS_OK && update->kind == VIEW_METADATA) {
         loop_on_route_changed(l);

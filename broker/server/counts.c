@@ -6,6 +6,9 @@
 
 #include "base/array.h"
 #include "base/metrics.h"
+#include "broker/stream/shard/due.h"
+
+enum { RUNS_PER_TIDY = 60 };
 
 static void add(struct shard_counters *to, const struct shard_counters *more)
 {
@@ -15,8 +18,6 @@ static void add(struct shard_counters *to, const struct shard_counters *more)
     to->out_records += more->out_records;
     to->write_exceeded += more->write_exceeded;
     to->read_exceeded += more->read_exceeded;
-    to->iterator_age_ms =
-        more->iterator_age_ms > to->iterator_age_ms ? more->iterator_age_ms : to->iterator_age_ms;
 }
 
 /* NULL: too many streams, or no memory; what is counted of it is in the sum of all only. */
@@ -26,14 +27,10 @@ static struct stream_counts *counts_of(struct counts *c, uint32_t stream)
     if (low < c->count && c->streams[low].stream == stream) {
         return &c->streams[low];
     }
-    struct stream_counts *grown =
-        c->count == COUNTS_STREAMS_MAX
-            ? NULL
-            : realloc(c->streams, (c->count + (size_t)1) * sizeof(*c->streams));
-    if (grown == NULL) {
+    if (c->count == COUNTS_STREAMS_MAX || !ARRAY_ROOM(c->streams, c->count, c->capacity)) {
         return NULL;
     }
-    c->streams = grown;
+    struct stream_counts *grown = c->streams;
     memmove(grown + low + 1, grown + low, (c->count - low) * sizeof(*grown));
     c->count++;
     grown[low] = (struct stream_counts){.stream = stream};
@@ -54,18 +51,16 @@ static void tidy(struct counts *c)
 
 void counts_run(struct counts *c)
 {
-    tidy(c);
-    for (uint32_t i = 0; i < c->count; i++) {
-        c->streams[i].counters.iterator_age_ms = 0; /* a maximum of now, not of ever */
+    if (++c->runs % RUNS_PER_TIDY == 0) {
+        tidy(c);
     }
-    c->all.iterator_age_ms = 0;
-    for (struct shard *shard = shards_next(c->shards, NULL); shard != NULL;
-         shard = shards_next(c->shards, shard)) {
+    FOR_EACH_DUE (shard, c->shards, SHARD_TASK_COUNTS) {
         struct shard_counters more;
         shard_observe(shard, &more);
         shard->traffic.in_bytes += more.in_bytes;
         shard->traffic.out_bytes += more.out_bytes;
         shard->traffic.records += more.in_records + more.out_records;
+        shard_mark(shard, SHARD_TASK_TRAFFIC);
         struct stream_counts *counts = counts_of(c, (uint32_t)(shard->id >> 32));
         if (counts != NULL) {
             add(&counts->counters, &more);

@@ -21,7 +21,7 @@ struct counts {
     const struct route *route;
 
     struct stream_counts *streams; /* rising ids */
-    uint32_t count;
+    uint32_t count, capacity, runs;
     struct shard_counters all;
 };
 

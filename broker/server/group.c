@@ -7,6 +7,7 @@
 #include "broker/server/server_internal.h"
 #include "broker/server/traffic.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/due.h"
 
 enum { KEY_WANTED_MS = 50 }; /* keys that are missed within this time are fetched together */
 
@@ -156,10 +157,45 @@ void group_housekeep(struct group *g)
 
 /* ---- what the links say ---- */
 
+static void touch_shard(struct group *g, uint32_t stream, uint32_t number)
+{
+    struct shard *shard = shards_find(g->shards, (uint64_t)stream << 32 | number);
+    if (shard != NULL) {
+        shard_touch(shard);
+    }
+}
+
+static void touch_stream(struct group *g, uint32_t id)
+{
+    const struct route_stream *stream = route_stream(g->loop->view.route, id);
+    for (uint32_t i = 0; stream != NULL && i < stream->shard_count; i++) {
+        touch_shard(g, id, i);
+    }
+}
+
+void group_before_update(struct group *g, const Weir__MetadataUpdate *update)
+{
+    bool touches_all = !update->partial && (update->full || g->has_partial_update);
+    g->has_partial_update = update->partial;
+    for (enum shard_task task = 0; task < SHARD_TASKS; task++) {
+        if (touches_all || (task == SHARD_TASK_REPLICATION && update->n_brokers > 0)) {
+            shards_sweep(g->shards, task, UINT32_MAX);
+        }
+    }
+    for (size_t i = 0; i < update->n_streams; i++) {
+        touch_stream(g, update->streams[i]->id);
+    }
+    for (size_t i = 0; i < update->n_deleted_streams; i++) {
+        touch_stream(g, update->deleted_streams[i]);
+    }
+    for (size_t i = 0; i < update->n_shards; i++) {
+        touch_shard(g, update->shards[i]->stream, update->shards[i]->number);
+    }
+}
+
 static void update_shards(struct group *g)
 {
-    for (struct shard *shard = shards_next(g->shards, NULL); shard != NULL;
-         shard = shards_next(g->shards, shard)) {
+    FOR_EACH_DUE (shard, g->shards, SHARD_TASK_METADATA) {
         const struct route_shard *row = route_shard(g->loop->view.route, shard->id);
         if (row != NULL && row->open && shard->waits_for_parents) {
             shard_open_child(shard);
@@ -186,6 +222,7 @@ void group_on_registered(struct group *g)
     }
     g->orders.disk_gen = g->loop->disk_gens[g->index];
     g->orders.floor_version = g->loop->floor_version;
+    shards_sweep(g->shards, SHARD_TASK_SIZES, UINT32_MAX); /* this controller may know none */
     set_floors(g);
 }
 

@@ -6,6 +6,7 @@
 #include "base/gaps.h"
 #include "base/tick.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/due.h"
 #include "proto/schema/balance.pb-c.h"
 #include "proto/schema/control.pb-c.h"
 
@@ -59,12 +60,13 @@ enum { RECORD_WEIGHT = 128, GAP_VALUES_IN_MESSAGE = 16 * GAPS_VALUES_MAX };
 struct ranked {
     struct shard *shard;
     uint64_t rank;
+    Weir__Traffic traffic;
 };
 
 /* Keeps the greatest, in order. */
-static void rank(struct ranked *list, uint32_t *count, uint32_t max, struct shard *shard,
-                 uint64_t value)
+static void rank(struct ranked *list, uint32_t *count, uint32_t max, struct ranked one)
 {
+    uint64_t value = one.rank;
     if (value == 0 || (*count == max && list[max - 1].rank >= value)) {
         return;
     }
@@ -72,7 +74,7 @@ static void rank(struct ranked *list, uint32_t *count, uint32_t max, struct shar
     for (; at > 0 && list[at - 1].rank < value; at--) {
         list[at] = list[at - 1];
     }
-    list[at] = (struct ranked){.shard = shard, .rank = value};
+    list[at] = one;
 }
 
 struct traffic {
@@ -110,7 +112,7 @@ static void add_shard(struct traffic *t, const struct ranked *ranked)
     struct shard_lack lack;
     struct traffic_shard *out = &t->shard[t->message.n_shards];
     shard_lack(shard, &lack);
-    rate(t, shard, &out->traffic);
+    out->traffic = ranked->traffic;
     weir__loaded_shard__init(&out->shard);
     out->shard.shard = shard->id;
     out->shard.traffic = &out->traffic;
@@ -119,25 +121,55 @@ static void add_shard(struct traffic *t, const struct ranked *ranked)
     t->shards[t->message.n_shards++] = &out->shard;
 }
 
-/* A look at everything that is led here. */
-static void measure(const struct loads *l, struct traffic *t)
+static void rank_by_size(struct traffic *t, struct shard *shard)
 {
+    struct ranked one = {.shard = shard, .rank = shard_log_segment_bytes(shard->log)};
+    rate(t, shard, &one.traffic);
+    rank(t->large, &t->large_count, TRAFFIC_LARGE_MAX, one);
+}
+
+/* The more shards there are, the less often all of them are compared. */
+static void find_large(struct loads *l, struct traffic *t)
+{
+    l->credit += SHARDS_PER_SWEEP;
+    if (l->credit < shards_count(l->shards, &t->message.leaders)) {
+        for (uint32_t i = 0; i < l->large_count; i++) {
+            struct shard *shard = shards_find(l->shards, l->large[i]);
+            if (shard != NULL && shard->open) {
+                rank_by_size(t, shard);
+            }
+        }
+        return;
+    }
+    l->credit = l->led_bytes = 0;
     for (struct shard *shard = shards_next(l->shards, NULL); shard != NULL;
          shard = shards_next(l->shards, shard)) {
-        if (!shard->open) {
-            continue;
+        if (shard->open) {
+            l->led_bytes += shard_log_segment_bytes(shard->log);
+            rank_by_size(t, shard);
         }
-        uint64_t bytes = shard_log_segment_bytes(shard->log);
+    }
+    for (l->large_count = 0; l->large_count < t->large_count; l->large_count++) {
+        l->large[l->large_count] = t->large[l->large_count].shard->id;
+    }
+}
+
+/* Takes what the shards have counted since the last time. */
+static void measure(struct loads *l, struct traffic *t)
+{
+    find_large(l, t);
+    t->message.led_bytes = l->led_bytes;
+    FOR_EACH_DUE (shard, l->shards, SHARD_TASK_TRAFFIC) {
         Weir__Traffic one;
         rate(t, shard, &one);
-        t->all.in += one.in;
-        t->all.out += one.out;
-        t->all.requests += one.requests;
-        t->message.led_bytes += bytes;
-        t->message.leaders++;
-        rank(t->busy, &t->busy_count, TRAFFIC_BUSY_MAX, shard,
-             2 * one.in + one.out + RECORD_WEIGHT * one.requests);
-        rank(t->large, &t->large_count, TRAFFIC_LARGE_MAX, shard, bytes);
+        shard->traffic.in_bytes = shard->traffic.out_bytes = shard->traffic.records = 0;
+        if (shard->open) {
+            t->all.in += one.in;
+            t->all.out += one.out;
+            t->all.requests += one.requests;
+            rank(t->busy, &t->busy_count, TRAFFIC_BUSY_MAX,
+                 (struct ranked){shard, 2 * one.in + one.out + RECORD_WEIGHT * one.requests, one});
+        }
     }
     for (uint32_t i = 0; i < t->busy_count; i++) {
         add_shard(t, &t->busy[i]);
@@ -147,18 +179,11 @@ static void measure(const struct loads *l, struct traffic *t)
     }
 }
 
-static void forget(const struct loads *l)
-{
-    for (struct shard *shard = shards_next(l->shards, NULL); shard != NULL;
-         shard = shards_next(l->shards, shard)) {
-        shard->traffic.in_bytes = shard->traffic.out_bytes = shard->traffic.records = 0;
-    }
-}
-
 static void answered(struct session_request *request, const struct session_reply *reply)
 {
-    (void)reply;
-    CONTAINER_OF(request, struct loads, request)->is_asked = false;
+    struct loads *l = CONTAINER_OF(request, struct loads, request);
+    l->is_asked = false;
+    l->has_failed = reply->status != STATUS_OK;
 }
 
 /* After a restore the controllers may take a sealed shard for open. */
@@ -171,21 +196,14 @@ static void report_unknown_seal(const struct loads *l, const struct shard *shard
     }
 }
 
-/* Of the next shards that are led here; of the first ones again after the last. */
+/* Of the shards led here that have changed, and of idle ones in turn. */
 static void add_sizes(struct loads *l, struct traffic *t)
 {
-    uint32_t passed = 0, from = l->sizes_from;
-    l->sizes_from = 0;
     t->message.sizes = t->sizes;
-    for (struct shard *shard = shards_next(l->shards, NULL); shard != NULL;
-         shard = shards_next(l->shards, shard)) {
-        if (!shard->open || passed++ < from) {
+    shards_sweep(l->shards, SHARD_TASK_SIZES, l->has_failed ? UINT32_MAX : SHARDS_PER_SWEEP);
+    FOR_EACH_DUE (shard, l->shards, SHARD_TASK_SIZES) {
+        if (!shard->open) {
             continue;
-        }
-        if (t->message.n_sizes == LOADS_IN_MESSAGE ||
-            t->gap_values + GAPS_VALUES_MAX > GAP_VALUES_IN_MESSAGE) {
-            l->sizes_from = passed - 1;
-            return;
         }
         report_unknown_seal(l, shard);
         Weir__ShardSize *out = &t->size[t->message.n_sizes];
@@ -201,6 +219,10 @@ static void add_sizes(struct loads *l, struct traffic *t)
         out->bytes = shard_log_segment_bytes(shard->log);
         out->written_ms = shard->record_ms != 0 ? shard->record_ms : shard->last_ms;
         t->sizes[t->message.n_sizes++] = out;
+        if (t->message.n_sizes == LOADS_IN_MESSAGE ||
+            t->gap_values + GAPS_VALUES_MAX > GAP_VALUES_IN_MESSAGE) {
+            return;
+        }
     }
 }
 
@@ -212,20 +234,20 @@ static void send_traffic(struct loads *l, uint64_t now_ms)
         return;
     }
     t->elapsed_ms = now_ms - l->traffic_ms;
+    weir__broker_load__init(&t->message);
+    weir__traffic__init(&t->all);
+    t->message.boot = l->boot;
+    t->message.disk_gen = l->orders->disk_gen;
+    t->message.traffic = &t->all;
+    t->message.shards = t->shards;
+    measure(l, t);
     if (l->traffic_ms != 0 && session != NULL && !l->is_asked) {
-        weir__broker_load__init(&t->message);
-        weir__traffic__init(&t->all);
-        t->message.boot = l->boot;
-        t->message.disk_gen = l->orders->disk_gen;
-        t->message.traffic = &t->all;
-        t->message.shards = t->shards;
-        measure(l, t);
         add_sizes(l, t);
         l->is_asked = session_call(session, RPC_BROKER_LOAD,
                                    (struct session_payload){.body = &t->message.base},
                                    TRAFFIC_EVERY_MS, &l->request, answered) == STATUS_OK;
+        l->has_failed = !l->is_asked;
     }
-    forget(l);
     l->traffic_ms = now_ms;
 }
 

@@ -28,7 +28,11 @@ struct loads {
     uint64_t traffic_ms; /* when all shards' traffic was reported last; 0: never */
     bool is_asked;       /* ... and not answered yet */
     struct session_request request;
-    uint32_t sizes_from; /* shards that we lead whose sizes were in the reports before */
+    bool has_failed; /* the last report may be lost */
+
+    /* As of the last look at all shards, which is repeated when `credit` reaches their number. */
+    uint64_t led_bytes, large[TRAFFIC_LARGE_MAX], credit;
+    uint32_t large_count;
 };
 
 /* From housekeeping: what is due. */

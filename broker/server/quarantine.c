@@ -2,6 +2,7 @@
 
 #include "base/trace.h"
 #include "broker/cluster/repair/retention.h"
+#include "broker/stream/shard/due.h"
 
 /* 0: nobody confirms our clock now. */
 static uint64_t confirmed_wall_ms(const struct quarantine *q)
@@ -47,14 +48,13 @@ static void look_at_replicas(struct quarantine *q, uint64_t now_ms)
 {
     Weir__BrokerBeat *beat = &q->orders->beat;
     uint32_t unlisted = 0;
-    struct shard *next;
     held_clear(&q->held.disk);
-    for (struct shard *shard = shards_next(q->shards, NULL); shard != NULL; shard = next) {
-        next = shards_next(q->shards, shard);
+    FOR_EACH_DUE (shard, q->shards, SHARD_TASK_QUARANTINE) {
         if (held_is_listed(q->route, shard->id)) {
             shard->unlisted_ms = 0;
             continue;
         }
+        shard_mark(shard, SHARD_TASK_QUARANTINE);
         held_note(&q->held.disk, shard->id);
         if (shard->unlisted_ms == 0 || route_settings(q->route)->escrow_above != 0) {
             shard->unlisted_ms = now_ms;

@@ -72,6 +72,7 @@ struct group {
     struct net_timer deadline, key_timer;
     uint64_t armed_ms, retention_ms; /* what `deadline` is set to; when retention runs next */
     bool out_reported;               /* the controllers know that the disk is out */
+    bool has_partial_update;         /* whose rows come into force with its last part */
     bool floors_known;               /* every damaged replica knows the epoch of its shard */
 };
 
@@ -234,6 +235,8 @@ void group_confirm(void *context, struct api_tip *tip);
 struct session *group_controller(void *context);
 void group_serve(void *context, struct session_call *call); /* its permissions were checked */
 void group_on_registered(struct group *g);
+/* Touches the shards that the update is about to change. */
+void group_before_update(struct group *g, const Weir__MetadataUpdate *update);
 void group_on_route_changed(struct group *g);
 void group_publish_beat(struct group *g);
 void group_housekeep(struct group *g); /* once a second */

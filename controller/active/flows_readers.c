@@ -9,10 +9,19 @@
 
 enum {
     SIZE_VALID_MS = 20 * 1000,
+    TURN_MS = 3, /* more for each replica of the leader */
     APP_HOLD_MS = 10 * 1000,
     KCL_HOLD_MS = 5 * 60 * 1000,
     HOUR_MS = 3600 * 1000,
 };
+
+/* A leader reports its idle shards in turn. */
+static uint64_t valid_ms(const struct controller *c, const struct db_shard *row)
+{
+    const struct client *leader =
+        row->leader.broker == 0 ? NULL : brokers_client(c, row->leader.broker);
+    return SIZE_VALID_MS + (leader == NULL ? 0 : (uint64_t)leader->beat->replicas * TURN_MS);
+}
 
 struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
                                   const struct db_position *checkpoint)
@@ -29,7 +38,7 @@ struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
         return lane;
     }
     lane.source = stream_is_hidden(stream->name) ? NULL : stream->name;
-    lane.is_unreported = size == NULL || controller_now(c) > size->reported_ms + SIZE_VALID_MS;
+    lane.is_unreported = size == NULL || controller_now(c) > size->reported_ms + valid_ms(c, row);
     if (size == NULL || !sizes_next_offset(c, shard, checkpoint, &next)) {
         return lane;
     }

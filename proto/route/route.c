@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/hash.h"
 
 static const Weir__ClusterSettings no_settings = WEIR__CLUSTER_SETTINGS__INIT;
 
@@ -54,27 +53,15 @@ const struct route_broker *route_broker(const struct route *route, uint32_t id)
 const struct route_stream *route_stream(const struct route *route, uint32_t id)
 {
     CHECK_HOME(route->home);
-    return route_row(route->streams, route->stream_count, sizeof(*route->streams), id);
+    const struct stream_slot *slot =
+        route_row(route->streams, route->stream_count, sizeof(*route->streams), id);
+    return slot == NULL ? NULL : &slot->node->row;
 }
 
 const struct route_stream *route_stream_alive(const struct route *route, uint32_t id)
 {
     const struct route_stream *stream = route_stream(route, id);
     return stream != NULL && stream->state != WEIR__STREAM_STATE__STREAM_DELETING ? stream : NULL;
-}
-
-const struct route_stream *route_stream_by_name(const struct route *route, const char *name)
-{
-    CHECK_HOME(route->home);
-    const struct route_stream *newest = NULL; /* names are reused */
-    struct hash_search search = {.hash = hash_name(bytes_of_string(name))};
-    while (hash_index_next(&route->stream_names, &search)) {
-        const struct route_stream *stream = &route->streams[search.at];
-        if (strcmp(stream->name, name) == 0 && (newest == NULL || stream->id > newest->id)) {
-            newest = stream;
-        }
-    }
-    return newest;
 }
 
 const struct route_shard *route_shard(const struct route *route, uint64_t shard)
@@ -237,7 +224,7 @@ uint32_t route_stream_count(const struct route *route)
 const struct route_stream *route_stream_at(const struct route *route, uint32_t index)
 {
     CHECK(index < route->stream_count);
-    return &route->streams[index];
+    return &route->streams[index].node->row;
 }
 
 uint32_t route_broker_count(const struct route *route)

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/hash.h"
 #include "base/shard_names.h"
 #include "proto/route/internal.h"
 
@@ -19,7 +18,7 @@ static uint32_t id_at(const void *rows, size_t row_bytes, uint32_t index)
 }
 static_assert(offsetof(struct route_broker, id) == 0, "id_at() reads it there");
 static_assert(offsetof(struct route_controller, id) == 0, "id_at() reads it there");
-static_assert(offsetof(struct route_stream, id) == 0, "id_at() reads it there");
+static_assert(offsetof(struct stream_slot, id) == 0, "id_at() reads it there");
 
 static uint32_t index_of(const void *rows, uint32_t count, size_t row_bytes, uint32_t id)
 {
@@ -56,25 +55,28 @@ static void *row_make(void *rows, uint32_t *count, size_t row_bytes, uint32_t id
     return all + i * row_bytes;
 }
 
-static struct route_stream *stream_row(struct route *route, uint32_t id)
+static struct stream_node *find_stream(struct route *route, uint32_t id)
 {
-    uint32_t i = index_of(route->streams, route->stream_count, sizeof(*route->streams), id);
-    return i < route->stream_count && route->streams[i].id == id ? &route->streams[i] : NULL;
+    const struct stream_slot *slot =
+        route_row(route->streams, route->stream_count, sizeof(*route->streams), id);
+    return slot == NULL ? NULL : slot->node;
 }
 
-static void release_stream(struct route_stream *s)
+static void free_stream(struct stream_node *node)
 {
+    struct route_stream *s = &node->row;
     free(s->shards);
     if (s->attributes != &no_attributes) {
         Weir__StreamAttributes *own = (Weir__StreamAttributes *)(uintptr_t)s->attributes;
         weir__stream_attributes__free_unpacked(own, NULL);
     }
+    free(node);
 }
 
-void route_release_streams(struct route_stream *streams, uint32_t count)
+void route_release_streams(struct stream_slot *streams, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        release_stream(&streams[i]);
+        free_stream(streams[i].node);
     }
     free(streams);
 }
@@ -203,6 +205,30 @@ NODISCARD static enum status take_settings(struct route *route,
     return STATUS_OK;
 }
 
+/* With room in the index. NULL: out of memory. */
+static struct stream_node *add_stream(struct route *route, uint32_t id)
+{
+    struct stream_index *index = &route->index;
+    struct stream_node *node =
+        ARRAY_ROOM(index->order, index->count, index->capacity) ? malloc(sizeof(*node)) : NULL;
+    struct stream_slot *slot =
+        node == NULL ? NULL : ROW_MAKE(route->streams, route->stream_count, id);
+    if (slot == NULL) {
+        free(node);
+        return NULL;
+    }
+    *node = (struct stream_node){.row = {.id = id, .attributes = &no_attributes}};
+    slot->node = node;
+    return node;
+}
+
+static bool has_same_keys(const struct route_stream *s, const char *name,
+                          const Weir__StreamAttributes *attributes)
+{
+    return strcmp(s->name, name) == 0 &&
+           strcmp(s->attributes->stream_id, attributes == NULL ? "" : attributes->stream_id) == 0;
+}
+
 NODISCARD static enum status take_stream(struct route *route, const Weir__StreamInfo *info,
                                          struct error *error)
 {
@@ -213,24 +239,25 @@ NODISCARD static enum status take_stream(struct route *route, const Weir__Stream
         return error_set(error, STATUS_INVALID, "metadata: the row of stream %u is not well formed",
                          info->id);
     }
-    bool has_room = hash_index_reserve(&route->stream_names, route->stream_count + (size_t)1);
-    struct route_stream *s =
-        has_room ? ROW_MAKE(route->streams, route->stream_count, info->id) : NULL;
-    if (s == NULL) {
+    struct stream_node *node = find_stream(route, info->id);
+    bool is_indexed = node != NULL && has_same_keys(&node->row, name, info->attributes);
+    if (node != NULL && !is_indexed) {
+        route_index_remove(&route->index, node);
+    }
+    if (node == NULL && (node = add_stream(route, info->id)) == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "metadata: out of memory");
     }
-    bool is_new = s->attributes == NULL;
-    if (s < route->streams + route->stream_names.count && (is_new || strcmp(s->name, name) != 0)) {
-        hash_index_clear(&route->stream_names);
-    }
-    s->attributes = is_new ? &no_attributes : s->attributes;
+    struct route_stream *s = &node->row;
     memcpy(s->name, name, sizeof(name));
     s->state = info->state;
     s->retention_hours = info->retention_hours;
     s->created_ms = info->created_ms;
     shard_names_learn(info->id, info->name);
-    if (take_attributes(s, info->attributes) != STATUS_OK ||
-        stream_rows(s, info->shard_count) != STATUS_OK) {
+    enum status status = take_attributes(s, info->attributes);
+    if (!is_indexed) {
+        route_index_add(&route->index, node);
+    }
+    if (status != STATUS_OK || stream_rows(s, info->shard_count) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "metadata: out of memory");
     }
     return STATUS_OK;
@@ -258,7 +285,7 @@ void route_take_leader(const Weir__ShardInfo *info, struct route_shard *row)
 NODISCARD static enum status take_shard(struct route *route, const Weir__ShardInfo *info,
                                         struct error *error)
 {
-    struct route_stream *s = stream_row(route, info->stream);
+    const struct route_stream *s = route_stream(route, info->stream);
     bool good = s != NULL && info->number < s->shard_count &&
                 info->hash_first.len == HASH_KEY_BYTES && info->hash_last.len == HASH_KEY_BYTES;
     struct hash_range range = {{0, 0}, {0, 0}};
@@ -295,23 +322,15 @@ NODISCARD static enum status take_shard(struct route *route, const Weir__ShardIn
 
 static void drop_stream(struct route *route, uint32_t id)
 {
-    struct route_stream *s = stream_row(route, id);
-    if (s == NULL) {
+    struct stream_node *node = find_stream(route, id);
+    if (node == NULL) {
         return;
     }
-    release_stream(s);
-    uint32_t i = (uint32_t)(s - route->streams);
-    memmove(s, s + 1, (route->stream_count - i - 1) * sizeof(*s));
-    route->stream_count--;
-    hash_index_clear(&route->stream_names);
-}
-
-/* Indexes the streams that the index lacks: new ones at the end, or all after it was cleared. */
-static void index_names(struct route *route)
-{
-    for (uint32_t i = route->stream_names.count; i < route->stream_count; i++) {
-        hash_index_append(&route->stream_names, hash_name(bytes_of_string(route->streams[i].name)));
-    }
+    route_index_remove(&route->index, node);
+    free_stream(node);
+    uint32_t i = index_of(route->streams, route->stream_count--, sizeof(*route->streams), id);
+    memmove(route->streams + i, route->streams + i + 1,
+            (route->stream_count - i) * sizeof(*route->streams));
 }
 
 enum status route_take_rows(struct route *route, const Weir__MetadataUpdate *update,
@@ -336,6 +355,6 @@ enum status route_take_rows(struct route *route, const Weir__MetadataUpdate *upd
     for (size_t i = 0; i < update->n_deleted_streams && status == STATUS_OK; i++) {
         drop_stream(route, update->deleted_streams[i]);
     }
-    index_names(route);
+    route_index_sort(&route->index);
     return status;
 }

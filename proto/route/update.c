@@ -19,7 +19,7 @@ static void drop_parts(struct route *route)
 static void clear(struct route *route)
 {
     route_release_streams(route->streams, route->stream_count);
-    hash_index_release(&route->stream_names);
+    route_index_release(&route->index);
     free(route->brokers);
     free(route->controllers);
     route->streams = NULL;
@@ -115,8 +115,8 @@ static void recall_shard(struct route *route, const struct route_shard *old)
 static void recall(struct route *route)
 {
     for (uint32_t i = 0; i < route->old_count && route->version != 0; i++) {
-        for (uint32_t n = 0; n < route->old_streams[i].shard_count; n++) {
-            recall_shard(route, &route->old_streams[i].shards[n]);
+        for (uint32_t n = 0; n < route->old_streams[i].node->row.shard_count; n++) {
+            recall_shard(route, &route->old_streams[i].node->row.shards[n]);
         }
     }
     route_release_streams(route->old_streams, route->old_count);

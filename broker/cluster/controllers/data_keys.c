@@ -4,6 +4,7 @@
 
 #include "base/stream_name.h"
 #include "base/trace.h"
+#include "broker/stream/shard/due.h"
 
 static void want(void *context, uint32_t stream)
 {
@@ -69,35 +70,44 @@ static void done(struct session_request *request, const struct session_reply *re
     }
 }
 
-/* Whether we hold a replica of any of its shards: else the controllers refuse. */
-static bool is_here(const struct data_key_fetch *f, const struct route_stream *stream)
-{
-    for (uint32_t i = 0; i < stream->shard_count; i++) {
-        if (shards_find(f->shards, (uint64_t)stream->id << 32 | i) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_due(const struct data_key_fetch *f, const struct route_stream *stream,
                    uint64_t now_ms)
 {
     uint32_t newest = stream->attributes->data_key_version;
     uint64_t ring_version = route_settings(f->route)->ring_version;
     return newest != 0 && stream->state != WEIR__STREAM_STATE__STREAM_DELETING &&
-           vault_is_due(f->vault, stream->id, newest, ring_version, now_ms) && is_here(f, stream);
+           vault_is_due(f->vault, stream->id, newest, ring_version, now_ms);
 }
 
+static bool is_among(const uint32_t *streams, size_t count, uint32_t id)
+{
+    while (count > 0 && streams[count - 1] != id) {
+        count--;
+    }
+    return count > 0;
+}
+
+/* Only of streams with a replica here: the controllers refuse others. */
 static size_t gather(struct data_key_fetch *f, uint32_t streams[DATA_KEYS_STREAMS_MAX])
 {
     size_t count = 0;
-    uint64_t now_ms = net_now_ms(f->loop);
-    uint32_t all = route_stream_count(f->route);
-    for (uint32_t i = 0; i < all && count < DATA_KEYS_STREAMS_MAX; i++) {
-        const struct route_stream *stream = route_stream_at(f->route, i);
-        if (is_due(f, stream, now_ms)) {
+    uint64_t now_ms = net_now_ms(f->loop), ring_version = route_settings(f->route)->ring_version;
+    if (now_ms >= f->sweep_ms || ring_version != f->ring_version) {
+        shards_sweep(f->shards, SHARD_TASK_KEYS, UINT32_MAX);
+        f->sweep_ms = now_ms + DATA_KEYS_SWEEP_MS;
+        f->ring_version = ring_version;
+    }
+    FOR_EACH_DUE (shard, f->shards, SHARD_TASK_KEYS) {
+        const struct route_stream *stream = route_stream(f->route, (uint32_t)(shard->id >> 32));
+        if (stream == NULL || !is_due(f, stream, f->sweep_ms)) {
+            continue;
+        }
+        shard_mark(shard, SHARD_TASK_KEYS);
+        if (is_due(f, stream, now_ms) && !is_among(streams, count, stream->id)) {
             streams[count++] = stream->id;
+        }
+        if (count == DATA_KEYS_STREAMS_MAX) {
+            break;
         }
     }
     return count;

@@ -10,8 +10,9 @@
 #include "proto/route/route.h"
 
 enum {
-    DATA_KEYS_LOOK_MS = 250,   /* between looks for what is due */
-    DATA_KEYS_RETRY_MS = 1000, /* after a failure */
+    DATA_KEYS_LOOK_MS = 250,    /* between looks for what is due */
+    DATA_KEYS_SWEEP_MS = 30000, /* between looks at all shards */
+    DATA_KEYS_RETRY_MS = 1000,  /* after a failure */
     DATA_KEYS_TIMEOUT_MS = 3000,
     DATA_KEYS_STREAMS_MAX = 64, /* in one call */
 };
@@ -25,6 +26,7 @@ struct data_key_fetch {
     void (*on_wanted)(struct data_key_fetch *f); /* a key is missing: look soon. May be NULL */
     struct session_request request;
     uint64_t asked_ms, not_before_ms; /* on net_now_ms() */
+    uint64_t sweep_ms, ring_version;  /* when the next sweep is; at the last one */
     bool asking, told;
 };
 

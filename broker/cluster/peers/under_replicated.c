@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/cluster/peers/internal.h"
+#include "broker/stream/shard/due.h"
 
 enum { TOLD_MS = 1000 }; /* what a leader told longer ago is not known any more */
 
@@ -25,17 +26,20 @@ void peers_count_lacking(struct peers *peers)
     for (uint32_t i = 0; i < peers->count; i++) {
         peers->peer[i]->lacking = 0;
     }
-    for (struct shard *shard = shards_next(peers->options.shards, NULL); shard != NULL;
-         shard = shards_next(peers->options.shards, shard)) {
+    FOR_EACH_DUE (shard, peers->options.shards, SHARD_TASK_REPLICATION) {
         struct shard_lack lack;
         if (shard->role != REPLICA_LEADING) {
             continue;
         }
         shard_lack(shard, &lack);
         look_for_lost_disks(peers, &lack);
-        peers->lacking += lack.whole ? 0 : 1;
+        if (lack.whole) {
+            continue;
+        }
+        shard_mark(shard, SHARD_TASK_REPLICATION);
+        peers->lacking++;
         peers->missing = lack.missing != 0 ? lack.missing : peers->missing;
-        for (uint32_t i = 0; !lack.whole && i < lack.count; i++) {
+        for (uint32_t i = 0; i < lack.count; i++) {
             struct peer *peer = peers_find(peers, lack.voters[i]);
             if (peer != NULL) {
                 peer->lacking++;

@@ -6,6 +6,7 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/cluster/repair/serve.h"
+#include "broker/stream/shard/due.h"
 #include "proto/schema/repair.pb-c.h"
 
 enum repair_state { REPAIR_FIND, REPAIR_FETCH, REPAIR_PATCH, REPAIR_PAUSE };
@@ -430,7 +431,7 @@ static void found(struct log_check *check)
                   (unsigned long long)check->at, (unsigned long long)check->point.end);
         }
         shard_log_clear_hole(check->log, r->offset, check->point.end); /* good up to there */
-        shard_log_note_hole(check->log, check->point.end, check->hole_end);
+        shard_note_hole(check->log, check->point.end, check->hole_end);
         tell_core(r);
         choose(r);
         r->data.size = 0;
@@ -485,7 +486,7 @@ void repairs_damaged(struct repairs *set, struct shard_log *log, uint64_t offset
         return;
     }
     if (!is_hole(log, offset)) {
-        shard_log_note_hole(log, offset, offset + 1); /* how far it goes is seen later */
+        shard_note_hole(log, offset, offset + 1); /* how far it goes is seen later */
         if (r != NULL) {
             r->again = true;
         }
@@ -570,11 +571,12 @@ bool repairs_hole(const struct repairs *set, uint64_t shard_id, uint64_t offset)
 uint32_t repairs_holes(const struct repairs *set)
 {
     uint32_t count = 0;
-    struct shards *shards = set->options.shards;
-    for (struct shard *shard = shards_next(shards, NULL); shard != NULL;
-         shard = shards_next(shards, shard)) {
+    FOR_EACH_DUE (shard, set->options.shards, SHARD_TASK_HOLES) {
         uint64_t hole;
-        count += shard_log_next_hole(shard->log, 0, &hole) ? 1 : 0;
+        if (shard_log_next_hole(shard->log, 0, &hole)) {
+            shard_mark(shard, SHARD_TASK_HOLES);
+            count++;
+        }
     }
     return count;
 }

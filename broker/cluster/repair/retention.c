@@ -4,6 +4,7 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/due.h"
 #include "proto/schema/archive_rules.h"
 
 static const uint64_t HOUR_MS = UINT64_C(3600) * 1000;
@@ -124,8 +125,8 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
     if (route_version(route) != 0 && route_settings(route)->escrow_above != 0) {
         return false; /* a retention may have been raised since the restored backup */
     }
-    for (struct shard *shard = shards_next(shards, NULL); shard != NULL;
-         shard = shards_next(shards, shard)) {
+    shards_sweep(shards, SHARD_TASK_RETENTION, SHARDS_PER_SWEEP);
+    FOR_EACH_DUE (shard, shards, SHARD_TASK_RETENTION) {
         const struct route_stream *stream = route_stream(route, (uint32_t)(shard->id >> 32));
         if (stream == NULL || !shard->open) {
             continue; /* without metadata nothing is dropped (R16) */
@@ -139,14 +140,16 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
             !retention_clock_is_confirmed(shard, peers, wall_ms)) {
             continue;
         }
-        if (local_ms != 0 && wall_ms > local_ms) {
-            soon =
-                drop_unneeded(shard, wall_ms - local_ms, shard_archive_limit(shard), "archived") ||
-                soon;
-        }
-        soon = drop_trimmed(shard, stream->attributes) || soon;
+        bool has_more =
+            local_ms != 0 && wall_ms > local_ms &&
+            drop_unneeded(shard, wall_ms - local_ms, shard_archive_limit(shard), "archived");
+        has_more = drop_trimmed(shard, stream->attributes) || has_more;
         if (keep_ms != 0 && wall_ms > keep_ms) {
-            soon = expire(shard, now_ms, wall_ms - keep_ms) || soon;
+            has_more = expire(shard, now_ms, wall_ms - keep_ms) || has_more;
+        }
+        if (has_more) {
+            shard_mark(shard, SHARD_TASK_RETENTION);
+            soon = true;
         }
     }
     return soon;

@@ -20,7 +20,8 @@ enum {
 bool retention_clock_is_confirmed(const struct shard *shard, const struct peers *peers,
                                   uint64_t wall_ms);
 
-/* Proposes a higher log start to each shard that this broker leads, where one is due. True: a
- * step towards one is under way, call again in a second. */
+/* Proposes a higher log start, where one is due, to the shards that this broker leads: to those that
+ * have changed, and to idle ones in turn. True: a step towards one is under way, call again in a
+ * second. */
 bool retention_run(struct shards *shards, const struct route *route, const struct peers *peers,
                    uint64_t now_ms, uint64_t wall_ms);

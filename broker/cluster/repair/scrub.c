@@ -2,16 +2,20 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/sha256.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/cluster/repair/scrub_state.h"
+#include "broker/stream/shard/due.h"
 #include "proto/schema/repair.pb-c.h"
 
 enum { PACE_LOOK_MS = 10 * 1000, PACE_BYTES_MIN = 64 * 1024 };
 
 struct scrub {
+    uint64_t *order; /* ids of the shards that the pass has before it, the smallest last */
+    size_t order_count, order_capacity;
     struct scrub_options options;
     struct scrub_state state;
     struct scrub_state saved; /* the task's, while it is under way */
@@ -153,20 +157,36 @@ static void pass_ends(struct scrub *s)
     save(s);
 }
 
-/* The shard with the smallest id >= `from`; NULL: none. */
-static const struct shard *shard_from(const struct scrub *s, uint64_t from)
+static int compare_falling(const void *a, const void *b)
 {
-    const struct shard *best = shards_find(s->options.shards, from);
-    if (best != NULL) {
-        return best; /* as for all but the first of a shard's segments */
-    }
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+    return (left < right) - (left > right);
+}
+
+/* False: there is none. Without memory the next pass checks those that are left out. */
+static bool list_shards(struct scrub *s, uint64_t from)
+{
     for (struct shard *shard = shards_next(s->options.shards, NULL); shard != NULL;
          shard = shards_next(s->options.shards, shard)) {
-        if (shard->id >= from && (best == NULL || shard->id < best->id)) {
-            best = shard;
+        if (shard->id >= from && ARRAY_ROOM(s->order, s->order_count, s->order_capacity)) {
+            s->order[s->order_count++] = shard->id;
         }
     }
-    return best;
+    if (s->order_count > 0) {
+        qsort(s->order, s->order_count, sizeof(*s->order), compare_falling);
+    }
+    return s->order_count > 0;
+}
+
+/* The next shard of the pass with an id >= `from`; NULL: none. */
+static const struct shard *shard_from(struct scrub *s, uint64_t from)
+{
+    const struct shard *shard = shards_find(s->options.shards, from);
+    while (shard == NULL && (s->order_count > 0 || list_shards(s, from))) {
+        uint64_t id = s->order[--s->order_count];
+        shard = id >= from ? shards_find(s->options.shards, id) : NULL;
+    }
+    return shard;
 }
 
 /* Finds the next segment to check, behind the one that is done; false: none is left. */
@@ -318,7 +338,9 @@ static void tick(struct net_timer *timer)
     struct scrub *s = CONTAINER_OF(timer, struct scrub, timer);
     uint64_t passed_ms = now(s) - s->ticked_ms < 1000 ? now(s) - s->ticked_ms : 1000;
     s->ticked_ms = now(s);
-    if (s->paced_ms == 0 || now(s) - s->paced_ms >= PACE_LOOK_MS) {
+    uint32_t leading;
+    uint64_t stretch = 1 + shards_count(s->options.shards, &leading) / SHARDS_PER_SWEEP;
+    if (s->paced_ms == 0 || now(s) - s->paced_ms >= stretch * PACE_LOOK_MS) {
         look_at_pace(s);
     }
     int64_t most = (int64_t)(s->pace > SCRUB_PIECE_BYTES ? s->pace : SCRUB_PIECE_BYTES);
@@ -372,6 +394,9 @@ void scrub_close(struct scrub *s)
 
 void scrub_free(struct scrub *s)
 {
+    if (s != NULL) {
+        free(s->order);
+    }
     free(s);
 }
 

@@ -8,6 +8,7 @@
 #include "base/tick.h"
 #include "base/trace.h"
 #include "broker/queue/leader/internal.h"
+#include "broker/stream/shard/due.h"
 
 enum {
     ROUNDS_MAX = 3, /* in a turn: a send wakes a local front, whose receive shares its write */
@@ -208,10 +209,12 @@ void ledgers_turn(struct ledgers *set)
 
 static void find_hosts(struct ledgers *set)
 {
-    for (uint32_t i = 0; i < route_stream_count(set->options.route); i++) {
-        const struct route_stream *stream = route_stream_at(set->options.route, i);
-        if (stream_is_ledger(stream->name)) {
-            (void)host_find(set, (uint64_t)stream->id << 32);
+    FOR_EACH_DUE (shard, set->options.shards, SHARD_TASK_LEDGERS) {
+        const struct route_stream *stream =
+            route_stream(set->options.route, (uint32_t)(shard->id >> 32));
+        if (stream == NULL ||
+            (stream_is_ledger(stream->name) && host_find(set, shard->id) == NULL)) {
+            shard_mark(shard, SHARD_TASK_LEDGERS);
         }
     }
 }

@@ -71,9 +71,9 @@ static void on_sweep_timer(struct net_timer *timer)
             active_free(queue);
         } else {
             free_parts(queue, false);
-            poll_each_wait(queue, routed_call_check); /* this broker may be cut off */
         }
     }
+    poll_each_wait(front, routed_call_check); /* this broker may be cut off */
     sweep_later(front);
 }
 

@@ -25,6 +25,7 @@ struct front *front_new(const struct front_options *options)
         rng_init(&front->rng, options->seed);
         list_init(&front->sleepers);
         list_init(&front->active);
+        list_init(&front->part_waits);
     }
     return front;
 }
@@ -79,9 +80,7 @@ void front_on_row_changed(struct front *front, uint64_t queue)
 void front_on_route_changed(struct front *front)
 {
     check_thread(front);
-    LIST_FOR_EACH (node, &front->active) {
-        poll_each_wait(queue_of(node), routed_call_check);
-    }
+    poll_each_wait(front, routed_call_check);
 }
 
 void front_write_metrics(const struct front *front, struct metrics *m)
@@ -126,8 +125,8 @@ void front_close(struct front *front)
         job_fail(CONTAINER_OF(front->sleepers.next, struct front_job, node), STATUS_CLOSING,
                  "the broker is stopping");
     }
+    poll_each_wait(front, routed_call_cancel);
     LIST_FOR_EACH (node, &front->active) {
-        poll_each_wait(queue_of(node), routed_call_cancel);
         active_stop(queue_of(node));
     }
     net_timer_stop(front->loop, &front->sweep);

@@ -17,6 +17,7 @@ struct front {
     struct rng rng;
     struct list sleepers;   /* front_job.node: those that wait for a newer row */
     struct list active;     /* active_queue.node */
+    struct list part_waits; /* part_wait.node */
     struct idmap by_id;     /* active_queue.by_id */
     struct net_timer sweep; /* forgets queues that are no longer used */
     uint32_t polls, waits;  /* long polls of clients; LEDGER_WAIT calls */
@@ -182,7 +183,7 @@ void active_free(struct active_queue *queue); /* after that, and after its calls
 /* Serves the queue's waiters at the end of this turn of the loop. */
 void poll_schedule(struct active_queue *queue);
 void poll_on_turn(struct net_turn *turn);
-void poll_each_wait(struct active_queue *queue, void (*visit)(struct routed_call *call));
+void poll_each_wait(struct front *front, void (*visit)(struct routed_call *call));
 
 /* ---- the methods ---- */
 

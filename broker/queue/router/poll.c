@@ -12,6 +12,7 @@ enum {
 };
 
 struct part_wait {
+    struct list node;
     struct active_part *part;
     Weir__QueueTarget target;
     Weir__QueueWait request;
@@ -44,6 +45,7 @@ static void on_wait_reply(struct routed_call *call, const struct leader_reply *r
     pacer_on_wait(&part->pacer, net_now_ms(front->loop),
                   woken == NULL || woken->ready ? PACER_READY : PACER_TIMED_OUT);
     arena_release(&wait->arena);
+    list_remove(&wait->node);
     free(wait);
     part->wait = NULL;
     front->waits--;
@@ -80,6 +82,7 @@ static void start_wait(struct active_part *part)
                              .done = on_wait_reply};
     part->wait = wait;
     front->waits++;
+    list_push(&front->part_waits, &wait->node);
     routed_call_start(&wait->call, &wait->request.base, (struct bytes){0});
 }
 
@@ -133,12 +136,13 @@ void poll_on_turn(struct net_turn *turn)
     }
 }
 
-void poll_each_wait(struct active_queue *queue, void (*visit)(struct routed_call *call))
+void poll_each_wait(struct front *front, void (*visit)(struct routed_call *call))
 {
-    LIST_FOR_EACH (node, &queue->parts) {
-        struct active_part *part = CONTAINER_OF(node, struct active_part, node);
-        if (part->wait != NULL) {
-            visit(&part->wait->call);
-        }
+    struct list rest;
+    list_move(&rest, &front->part_waits);
+    while (!list_empty(&rest)) {
+        struct part_wait *wait = CONTAINER_OF(list_pop(&rest), struct part_wait, node);
+        list_push(&front->part_waits, &wait->node);
+        visit(&wait->call);
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 
 enum { AGAIN_MS = 200 }; /* after an answer that lacked the newest key */
 
@@ -22,6 +23,7 @@ struct entry {
 
 struct data_keys {
     uint64_t refresh_ms, life_ms;
+    uint64_t oldest_ms;  /* no entry was asked for earlier */
     struct entry *entry; /* by stream */
     size_t count, capacity;
 };
@@ -136,6 +138,7 @@ NODISCARD static enum status take_stream(struct data_keys *keys, const Weir__Dat
     to->key = key;
     to->count = (uint32_t)from->n_keys;
     to->asked_ms = asked_ms;
+    keys->oldest_ms = min_u64(keys->oldest_ms, asked_ms);
     to->ring_version = ring_version;
     return STATUS_OK;
 }
@@ -164,11 +167,16 @@ static bool is_over(const struct data_keys *keys, const struct entry *entry, uin
 
 bool data_keys_expire(struct data_keys *keys, uint64_t now_ms)
 {
+    if (!is_over(keys, &(struct entry){.asked_ms = keys->oldest_ms}, now_ms)) {
+        return false;
+    }
     size_t kept = 0;
+    keys->oldest_ms = now_ms;
     for (size_t i = 0; i < keys->count; i++) {
         if (is_over(keys, &keys->entry[i], now_ms)) {
             wipe(&keys->entry[i]);
         } else {
+            keys->oldest_ms = min_u64(keys->oldest_ms, keys->entry[i].asked_ms);
             keys->entry[kept++] = keys->entry[i];
         }
     }

@@ -269,16 +269,10 @@ static bool is_near_limit(const struct store *store)
 
 static bool is_due(const struct store *store)
 {
-    uint64_t surplus = 0;
-    LIST_FOR_EACH (node, &store->shards) {
-        const struct shard_log *log = CONTAINER_OF(node, struct shard_log, link);
-        uint32_t pairs = log->history_count -
-                         (uint32_t)min_u64(max_u64(log->history_saved, 1), log->history_count);
-        if (pairs >= JOURNAL_HISTORY_MAX / 2) {
-            return true;
-        }
-        surplus += journal_state_size(pairs) - journal_state_size(0);
+    if (store->long_histories > 0) {
+        return true;
     }
+    uint64_t surplus = store->surplus_bytes;
     uint64_t room = min_u64(store->options.ring_bytes, store->options.journal_file_bytes);
     return surplus > 0 && store->state_bytes > room / STATE_PART &&
            (surplus > store->state_bytes / SURPLUS_PART || is_near_limit(store));

@@ -209,7 +209,9 @@ struct store {
 
     struct idmap map;
     struct list shards;
-    uint64_t state_bytes; /* of the STATE records of all shards */
+    uint64_t state_bytes;   /* of the STATE records of all shards */
+    uint64_t surplus_bytes; /* by which they shrink when DIR/epochs is written */
+    int long_histories;     /* logs whose STATE record is half full of epochs */
 
     struct op *op; /* operations in the order of the journal */
     struct ring ops;

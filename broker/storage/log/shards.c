@@ -20,9 +20,15 @@ static uint32_t state_pairs(const struct shard_log *log)
     return pairs < JOURNAL_HISTORY_MAX ? pairs : JOURNAL_HISTORY_MAX;
 }
 
-static uint64_t state_bytes_of(const struct shard_log *log)
+/* Adds the log's history to the store's sums (1), or takes it out before it changes (-1). */
+static void count_history(const struct shard_log *log, int sign)
 {
-    return journal_state_size(state_pairs(log));
+    struct store *store = log->store;
+    uint32_t unsaved =
+        log->history_count - (uint32_t)min_u64(max_u64(log->history_saved, 1), log->history_count);
+    store->state_bytes += (uint64_t)sign * journal_state_size(state_pairs(log));
+    store->surplus_bytes += (uint64_t)sign * (journal_state_size(unsaved) - journal_state_size(0));
+    store->long_histories += unsaved >= JOURNAL_HISTORY_MAX / 2 ? sign : 0;
 }
 
 enum status shard_log_new(struct store *store, uint64_t shard, struct shard_log **out)
@@ -42,14 +48,14 @@ enum status shard_log_new(struct store *store, uint64_t shard, struct shard_log 
         return STATUS_NO_MEMORY;
     }
     list_push(&store->shards, &log->link);
-    store->state_bytes += state_bytes_of(log);
+    count_history(log, 1);
     *out = log;
     return STATUS_OK;
 }
 
 void shard_log_free(struct shard_log *log)
 {
-    log->store->state_bytes -= state_bytes_of(log);
+    count_history(log, -1);
     idmap_remove(&log->store->map, &log->by_id);
     list_remove(&log->link);
     list_remove(&log->touched_link);
@@ -77,20 +83,20 @@ void log_history_note(struct shard_log *log, uint32_t epoch, uint64_t start)
         return;
     }
     CHECK(log->history_count < log->history_capacity);
-    log->store->state_bytes -= state_bytes_of(log);
+    count_history(log, -1);
     log->history[log->history_count++] = (struct epoch_pair){.epoch = epoch, .start = start};
-    log->store->state_bytes += state_bytes_of(log);
+    count_history(log, 1);
 }
 
 void log_history_cut(struct shard_log *log, uint64_t end)
 {
-    log->store->state_bytes -= state_bytes_of(log);
+    count_history(log, -1);
     while (log->history_count > 0 && log->history[log->history_count - 1].start >= end) {
         log->history_count--;
     }
     log->history_saved = (uint32_t)min_u64(log->history_saved, log->history_count);
     log->history_saving = (uint32_t)min_u64(log->history_saving, log->history_count);
-    log->store->state_bytes += state_bytes_of(log);
+    count_history(log, 1);
 }
 
 /* How many epochs begin below `end`. */
@@ -107,12 +113,12 @@ void log_history_trim(struct shard_log *log)
         return;
     }
     uint32_t drop = below - 1;
-    log->store->state_bytes -= state_bytes_of(log);
+    count_history(log, -1);
     log->history_count -= drop;
     log->history_saved -= (uint32_t)min_u64(log->history_saved, drop);
     log->history_saving -= (uint32_t)min_u64(log->history_saving, drop);
     memmove(log->history, log->history + drop, log->history_count * sizeof(*log->history));
-    log->store->state_bytes += state_bytes_of(log);
+    count_history(log, 1);
 }
 
 enum status log_history_prepend(struct shard_log *log, const struct epoch_pair *pair,
@@ -132,20 +138,20 @@ enum status log_history_prepend(struct shard_log *log, const struct epoch_pair *
     if (kept > 0) {
         memcpy(joined + count, log->history + skip, kept * sizeof(*joined));
     }
-    log->store->state_bytes -= state_bytes_of(log);
+    count_history(log, -1);
     free(log->history);
     log->history = joined;
     log->history_count = log->history_capacity = count + kept;
-    log->store->state_bytes += state_bytes_of(log);
+    count_history(log, 1);
     return STATUS_OK;
 }
 
 void log_history_set_saved(struct shard_log *log, uint32_t count)
 {
     CHECK(count <= log->history_count);
-    log->store->state_bytes -= state_bytes_of(log);
+    count_history(log, -1);
     log->history_saved = count;
-    log->store->state_bytes += state_bytes_of(log);
+    count_history(log, 1);
 }
 
 uint32_t log_history_before(const struct shard_log *log, uint64_t end)

@@ -8,6 +8,7 @@
 #include "broker/stream/api/slots.h"
 #include "broker/stream/api/workers.h"
 #include "broker/stream/history/history.h"
+#include "broker/stream/shard/due.h"
 #include "proto/codec/codec.h"
 #include "proto/schema/data.pb-c.h"
 

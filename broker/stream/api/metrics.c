@@ -139,8 +139,9 @@ uint32_t api_loads(struct api *api, uint64_t *cursor, struct api_load *out, uint
     struct shards *set = api->options.shards;
     uint64_t now_ms = net_now_ms(api->options.loop);
     uint32_t count = 0;
-    struct shard *shard = shards_next(set, *cursor == 0 ? NULL : shards_find(set, *cursor));
-    for (; shard != NULL && count < capacity; shard = shards_next(set, shard)) {
+    struct shard *shard =
+        (*cursor == 0 ? shards_first_due : shards_next_due)(set, SHARD_TASK_SCALING);
+    for (; shard != NULL; shard = shards_next_due(set, SHARD_TASK_SCALING)) {
         const struct route_shard *row = route_shard(api->options.route, shard->id);
         if (row == NULL || !row->open || !shard->open || !is_on_demand(stream_of(api, shard->id))) {
             continue;
@@ -148,11 +149,13 @@ uint32_t api_loads(struct api *api, uint64_t *cursor, struct api_load *out, uint
         const struct api_limits limits = api_limits_of(api, shard->id);
         count += loads_take(api->loads, shard->id, row->range, now_ms, &shard->counters, &limits,
                             &out[count]);
-        *cursor = shard->id;
+        shard_mark(shard, SHARD_TASK_SCALING); /* idleness is reported too */
+        if (count == capacity) {
+            *cursor = shard->id;
+            return count;
+        }
     }
-    if (shard == NULL) {
-        *cursor = 0;
-        loads_tidy(api->loads, now_ms > FORGET_MS ? now_ms - FORGET_MS : 0);
-    }
+    *cursor = 0;
+    loads_tidy(api->loads, now_ms > FORGET_MS ? now_ms - FORGET_MS : 0);
     return count;
 }

@@ -18,6 +18,7 @@ static void put_done(struct shard_put *put)
     if (put->status == STATUS_OK && !put->duplicate && shard != NULL) {
         shard->counters.in_bytes += p->bytes;
         shard->counters.in_records += p->records;
+        shard_touch(shard);
         api_record_put(p->api, p->shard, p->bytes, p->records, p->refused_count);
     }
     if (put->status == STATUS_OK) {
@@ -125,6 +126,7 @@ NODISCARD static enum status apply_limits(struct api *api, struct shard *shard,
     refuse_from(p, taken, h.count);
     p->hold_ms = out_cost->hold_ms;
     shard->counters.write_exceeded += p->refused_count;
+    shard_touch(shard);
     if (taken == 0) {
         api_record_put(api, p->shard, 0, 0, p->refused_count);
         return STATUS_THROTTLED;

@@ -506,6 +506,7 @@ static bool may_read(struct api *api, struct session_call *call, struct shard *s
     }
     if (is_throttled) {
         shard->counters.read_exceeded++;
+        shard_touch(shard);
         api_refuse(api, call, shard->id, STATUS_THROTTLED, "the shard's limit is reached");
         return false;
     }

@@ -49,6 +49,7 @@ static void spend(struct api *api, struct shard *shard, const struct wish *wish,
     }
     shard->counters.out_bytes += taken.bytes;
     shard->counters.out_records += taken.records;
+    shard_touch(shard);
     uint64_t now_ms = net_wall_ms();
     bool at_tip = result->next_offset >= shard->commit;
     shard->counters.iterator_age_ms =

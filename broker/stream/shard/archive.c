@@ -151,6 +151,7 @@ NODISCARD static enum status note_told(struct shard *shard, const struct shard_t
         archive->since_ms = tell->since_ms;
         archive->end = tell->tip.end;
         archive->first = tell->first;
+        shard_touch(shard);
         shard_archive_refresh(shard);
     }
     return status;

@@ -303,6 +303,7 @@ enum status shard_step(struct shard *shard, const struct input_batches *batches)
         carry_out(shard, &effects->effect[i], batches);
     }
     note_view(shard);
+    shard_touch(shard);
     if (shard->observer != NULL) {
         shard->observer->on_change(shard->observer, false);
     }

@@ -4,6 +4,7 @@
  *     effects.c         stepping the core and carrying its effects out
  *     disk.c            which effects the disk holds: SYNCED
  *     deadlines.c       one heap of deadlines for all shards
+ *     due.c             which shards periodic tasks visit
  *     put.c             batches of producers
  *     receive.c         appends, answers, fences and grants
  *     resign.c          leaders that cannot go on
@@ -14,6 +15,7 @@
 #pragma once
 
 #include "base/ring.h"
+#include "broker/stream/shard/due.h"
 #include "broker/stream/shard/payload_cache.h"
 #include "broker/stream/shard/shard.h"
 #include "proto/codec/codec.h"
@@ -62,6 +64,18 @@ struct rebuild {
     uint64_t damaged_at; /* offset of the read that failed last, +1 */
 };
 
+/* How every shard is allocated. */
+struct listed_shard {
+    struct shard shard;
+    uint32_t due;                   /* a bit for each task */
+    struct list nodes[SHARD_TASKS]; /* each on one of its task's lists */
+};
+
+struct task_lists {
+    struct list due, visited;
+    uint32_t due_count, left; /* left: of the current round */
+};
+
 struct shards {
     struct store *store;
     struct shards_hooks hooks;
@@ -78,6 +92,7 @@ struct shards {
     struct list synced; /* shards with SYNCED due */
 
     struct heap deadlines; /* with room for all shards */
+    struct task_lists tasks[SHARD_TASKS];
 
     struct list finished; /* puts to answer */
     uint64_t two_copies;  /* records that were acknowledged before the last voter had them */
@@ -103,6 +118,11 @@ NODISCARD enum status shard_step(struct shard *shard, const struct input_batches
 NODISCARD enum status syncs_reserve(struct shards *set, uint32_t more);
 void syncs_push(struct shards *set, struct shard *shard, uint64_t lsn, uint64_t seq);
 void syncs_done(struct shards *set, uint64_t lsn);
+
+/* due.c */
+void due_init(struct shards *set);
+void due_add(struct shard *shard);
+void due_remove(struct shard *shard);
 
 /* deadlines.c */
 void deadline_set(struct shard *shard, uint64_t at_ms);

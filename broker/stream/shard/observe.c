@@ -26,6 +26,7 @@ void shard_observe(struct shard *shard, struct shard_counters *out)
     };
     shard->counted = *now;
     shard->commit_before = shard->commit;
+    shard_mark(shard, SHARD_TASK_REPLICATION);
 }
 
 static struct gap_source gap_source_of(const struct shard *shard)

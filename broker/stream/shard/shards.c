@@ -11,6 +11,7 @@ static void shard_release(struct shard *shard)
         shard->observer = NULL;
     }
     deadline_set(shard, UINT64_MAX);
+    due_remove(shard);
     list_remove(&shard->job);
     replica_free(shard->replica);
     producer_table_free(shard->producers);
@@ -24,11 +25,13 @@ static void shard_release(struct shard *shard)
 
 static struct shard *shard_alloc(struct shards *set, struct shard_log *log)
 {
-    struct shard *shard = calloc(1, sizeof(*shard));
-    if (shard == NULL) {
+    struct listed_shard *listed = calloc(1, sizeof(*listed));
+    if (listed == NULL) {
         return NULL;
     }
+    struct shard *shard = &listed->shard;
     shard->set = set;
+    due_add(shard);
     shard->id = shard_log_id(log);
     shard->log = log;
     shard->points = shard_log_points(log);
@@ -96,6 +99,7 @@ enum status shards_open(struct store *store, const struct shards_hooks *hooks, u
     struct store_info info;
     store_info(store, &info);
     *set = (struct shards){.store = store, .hooks = *hooks, .broker = broker, .boot = info.boot_id};
+    due_init(set);
     kept_init(&set->kept);
     list_init(&set->synced);
     list_init(&set->finished);
