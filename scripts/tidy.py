@@ -100,9 +100,10 @@ LAYERS = {
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/access lib/aws lib/iam lib/iam/rights proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
-    "controller/gateway": "controller/state/db lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
-                          "controller/gateway/kms controller/state/secret",
-    "controller/rpc": "controller/state/db lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
+    "controller/gateway": "lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
+                          "controller/gateway/kms controller/state/db controller/state/secret",
+    "controller/rpc": "controller/state/db "
+                      "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
     "client/include/weir": "",

@@ -153,7 +153,8 @@ void judge_limit(struct judge *judge, const char *where, const char *limit, doub
     if (strcmp(limit, "shard-limit") == 0) {
         (void)snprintf(
             todo, sizeof(todo),
-            "merge shards or delete streams: at the limit the Kinesis API cannot create shards");
+            "merge shards, delete streams, or raise the limit (see weirctl cluster limits): "
+            "at the limit the Kinesis API cannot create shards");
     } else {
         (void)snprintf(todo, sizeof(todo),
                        "use less of it, or raise %s (docs/reference/configuration.md)", limit);

@@ -3,6 +3,7 @@
 #include "controller/context/rights.h"
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
 #include "base/trace.h"
@@ -212,14 +213,11 @@ static bool hides_policies(const struct session_call *call)
     return call->caller.role == RPC_ROLE_USER || call->caller.role == RPC_ROLE_CONSOLE;
 }
 
+/* Their ids rise. */
 static bool is_among(Weir__StreamInfo *const *streams, size_t count, uint32_t id)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (streams[i]->id == id) {
-            return true;
-        }
-    }
-    return false;
+    ARRAY_SEARCH(size_t, at, count, streams[at]->id < id);
+    return at < count && streams[at]->id == id;
 }
 
 /* Whether the caller sees the stream of a shard. */

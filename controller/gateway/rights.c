@@ -9,6 +9,7 @@
 #include "controller/context/rights.h"
 #include "controller/gateway/requests.h"
 #include "controller/gateway/roles.h"
+#include "controller/state/db/indexes.h"
 #include "controller/state/secret/secret.h"
 #include "lib/aws/xml.h"
 
@@ -253,13 +254,34 @@ struct key_list {
 static void add_key(const struct db_key *key, void *context)
 {
     struct key_list *list = context;
-    if (list->keys != NULL && list->count < list->most) {
+    if (list->keys == NULL) {
+        list->most++;
+    } else if (list->count < list->most) {
         list->keys[list->count++] = (struct iam_access_key){
             .id = (const char *)arena_copy(list->arena, bytes_of_string(key->id)).data,
             .name = (const char *)arena_copy(list->arena, bytes_of_string(key->name)).data,
             .enabled = key->enabled,
             .created_ms = key->created_ms};
     }
+}
+
+static const char *text_of(const struct rights_ask *ask, const char *parameter)
+{
+    const uint8_t *text = arena_copy(ask->arena, form_get(ask->form, parameter)).data;
+    return text == NULL ? "" : (const char *)text;
+}
+
+/* Those that the request can be about. They are counted first. */
+static struct key_list find_keys(struct controller *c, const struct rights_ask *ask)
+{
+    const char *const users[] = {text_of(ask, "UserName"),
+                                 ask->by.caller.kind == RIGHTS_USER ? ask->by.caller.name : ""};
+    const char *id = text_of(ask, "AccessKeyId");
+    struct key_list list = {.arena = ask->arena};
+    db_key_each_of(c->db, users, id, add_key, &list);
+    list.keys = arena_take(ask->arena, (list.most + 1) * sizeof(*list.keys));
+    db_key_each_of(c->db, users, id, add_key, &list);
+    return list;
 }
 
 /* ---- policies of streams ---- */
@@ -438,9 +460,7 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
     if (is_answered_before(c, ask)) {
         return;
     }
-    struct key_list list = {.arena = ask->arena, .most = db_key_count(c->db)};
-    list.keys = arena_take(ask->arena, (list.most + 1) * sizeof(*list.keys));
-    db_key_each(c->db, add_key, &list);
+    const struct key_list list = find_keys(c, ask);
     struct iam_call call = {.arena = ask->arena,
                             .rights = rights,
                             .by = ask->by,

@@ -12,12 +12,14 @@
 
 #include "base/trace.h"
 #include "controller/rpc/internal.h"
+#include "controller/state/db/indexes.h"
 
 #define VERDICT_FILE "state-differs"
 
 enum {
     VERDICT_PATH_BYTES = 4096,
     STRETCH_BYTES = 256 * 1024,
+    RESOURCE_BYTES = 512, /* about what the rows of a shard or a user count for */
     FIRST_MS = 1000,
     RESEND_MS = 5000, /* what is sent may get lost, and a link may be down for a while */
 };
@@ -174,9 +176,13 @@ static void job_start(struct controller *c)
 
 void hashes_applied(struct controller *c, uint64_t before)
 {
+    if (db_meta(c->db)->applied_index / c->options.compare_entries ==
+        before / c->options.compare_entries) {
+        return;
+    }
     /* A digest reads all rows. Their size is the same for all who have applied this entry. */
-    uint64_t bytes =
-        db_tables_bytes(c->db) + db_queue_totals(c->db)->bytes + db_topic_totals(c->db)->bytes;
+    uint64_t bytes = db_tables_bytes(c->db) + db_queue_totals(c->db)->bytes +
+                     db_topic_totals(c->db)->bytes + db_resource_count(c->db) * RESOURCE_BYTES;
     uint64_t every = c->options.compare_entries * (1 + bytes / STRETCH_BYTES);
     if (c->node->hash_job == NULL && db_meta(c->db)->applied_index / every != before / every) {
         job_start(c);

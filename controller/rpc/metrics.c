@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "controller/rpc/internal.h"
+#include "proto/schema/cluster_limits.h"
 
 enum { READY_BEHIND_MAX = 100 /* entries */ };
 
@@ -128,18 +129,12 @@ static void write_work(const struct controller *c, struct metrics *m)
 static void write_limits(const struct controller *c, struct metrics *m)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    uint32_t most =
-        settings == NULL || settings->shard_limit == 0 ? COMMAND_SHARDS_MAX : settings->shard_limit;
-    size_t count = 0, open = 0;
-    const struct db_shard *shards = watch_shards(c->watch, &count);
-    for (size_t i = 0; i < count; i++) {
-        open += shards[i].phase != DB_SHARD_DELETED && shards[i].phase != DB_SHARD_SEALED ? 1 : 0;
-    }
+    uint32_t most = settings == NULL ? UINT32_MAX : cluster_limits(settings).shard_limit;
     const struct {
         const char *name;
         uint64_t used, most;
     } limits[] = {
-        {"shard-limit", open, most},
+        {"shard-limit", db_shards_open(c->db), most},
         {"access keys", db_key_count(c->db), COMMAND_ACCESS_KEYS_MAX},
         {"applications", db_application_count(c->db), COMMAND_APPLICATIONS_MAX},
         {"tables-bytes", db_tables_bytes(c->db), c->options.tables.bytes},

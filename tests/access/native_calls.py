@@ -199,7 +199,8 @@ def cluster():
                  "weirctl rebalance --no-wait", "POST /rebalance", "weirctl moves stop", "DELETE /rebalance", "weirctl leader balance",
                  "POST /cluster/balance-leaders", "weirctl cluster consent-failover", "POST /cluster/consent-failover", "weirctl balance off all",
                  "weirctl topic rotate-key", "weirctl topic isolate {topic}", "weirctl leader move {stream} 0 broker-1",
-                 "POST /streams/{stream}/move-leader shard=0 broker=broker-1", changes=None, lookups=DESCRIBE)
+                 "POST /streams/{stream}/move-leader shard=0 broker=broker-1", "weirctl cluster limits --open-shards 20000",
+                 changes=None, lookups=DESCRIBE)
     yield change("weir_OperateCluster", "weirctl broker drain broker-1 --no-wait", "POST /brokers/broker-1/drain", then="add a broker first")
     yield change("weir_OperateCluster", "weirctl broker replace broker-1 --no-wait", "POST /brokers/broker-1/replace", then="is alive")
 

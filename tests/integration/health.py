@@ -112,18 +112,17 @@ def lag_counts_records(cluster):
 
 
 def limits_on_shards(cluster):
-    """The numbers in the README and the manual are those of the refusals."""
+    """The numbers in the manual are those of the refusals."""
     too_many = cluster.run("weirctl", "stream", "create", "huge", "--shards", "1000000", check=False).stderr
     of_stream = int(re.search(r"1 to (\d+)", too_many)[1])
     of_cluster = call_aws(cluster, "kinesis", "Kinesis_20131202.DescribeLimits", {})["ShardLimit"]
     for shards, text in ((of_stream + 1, f"1 to {of_stream} "), (of_cluster + 1, f"the limit is {of_cluster},"), (of_cluster, "")):
         refusal = call_aws(cluster, "kinesis", "Kinesis_20131202.CreateStream", {"StreamName": "huge", "ShardCount": shards})
         expect("__type" in refusal and text in refusal["message"], f"{shards} shards: {refusal}")
-    for page in ("README.md", "docs/operating/install.md"):
-        with open(os.path.join(TREE, page), encoding="utf-8") as file:
-            text = " ".join(file.read().split())
-        expect(f"A stream has up to {of_stream:,} open shards" in text and f"up to {of_cluster:,} open shards in a cluster" in text,
-               f"{page} does not give the limits {of_stream} and {of_cluster}")
+    with open(os.path.join(TREE, "docs/reference/limits.md"), encoding="utf-8") as file:
+        text = file.read()
+    expect(f"| open shards of one stream | {of_stream:,} |" in text and f"| open shards of all streams | {of_cluster:,} |" in text,
+           f"the manual does not give the limits {of_stream} and {of_cluster}")
 
 
 def without_controllers(cluster):

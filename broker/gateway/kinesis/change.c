@@ -4,8 +4,9 @@
 #include "base/shard_metrics.h"
 #include "broker/gateway/kinesis/change.h"
 #include "lib/aws/validate.h"
+#include "proto/schema/cluster_limits.h"
 
-enum { SHARDS_DEFAULT = 4, SHARD_LIMIT = 20000, CREATION_MS = 1000 };
+enum { SHARDS_DEFAULT = 4, CREATION_MS = 1000 };
 
 static char *text_of(struct gateway_request *r, struct bytes text)
 {
@@ -104,12 +105,12 @@ static void is_creating(struct gateway_request *r, const Weir__StreamReply *repl
  * answered. */
 static bool is_over_shard_limit(struct gateway_request *r, int64_t shards)
 {
-    uint32_t limit = route_settings(r->options->route)->shard_limit;
-    limit = limit == 0 ? SHARD_LIMIT : limit;
+    uint32_t limit = cluster_limits(route_settings(r->options->route)).shard_limit;
     if (shards <= limit) {
         return false;
     }
-    gateway_reject(r, TEXT_SHARD_LIMIT, gateway_account(r->gateway), limit, 0U, (unsigned)shards);
+    gateway_reject(r, TEXT_SHARD_LIMIT " See weirctl cluster limits", gateway_account(r->gateway),
+                   limit, 0U, (unsigned)shards);
     return true;
 }
 

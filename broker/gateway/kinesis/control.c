@@ -48,9 +48,11 @@ bool request_refresh(struct gateway_request *r, struct bytes stream)
  * are. */
 bool request_refresh_all(struct gateway_request *r)
 {
+    enum { CANDIDATES = 16 };
     const struct route *route = r->options->route;
     const struct route_stream *smallest = NULL;
-    for (uint32_t i = 0; i < route_stream_count(route); i++) {
+    for (uint32_t i = 0; i < route_stream_count(route) && (smallest == NULL || i < CANDIDATES);
+         i++) {
         const struct route_stream *s = route_stream_at(route, i);
         if (s->state != WEIR__STREAM_STATE__STREAM_DELETING &&
             (smallest == NULL || s->shard_count < smallest->shard_count)) {

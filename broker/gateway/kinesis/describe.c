@@ -5,13 +5,13 @@
 #include "base/stream_name.h"
 #include "broker/gateway/kinesis/internal.h"
 #include "broker/gateway/kinesis/queues.h"
+#include "proto/route/search.h"
+#include "proto/schema/cluster_limits.h"
 
 enum {
     DESCRIBE_SHARDS_MAX = 100,
     LIST_STREAMS_MAX = 100,
-    SHARD_LIMIT = 20000,
     CHANNEL_LIMIT = 1000, /* as deliveries */
-    ON_DEMAND_LIMIT = 50,
     LIMIT_SHOWN_MAX = 1000000,
     TOKEN_LIFE_MS = 300 * 1000,
     DAY_MS = 24 * 60 * 60 * 1000,
@@ -101,12 +101,6 @@ void handle_describe_stream_summary(struct gateway_request *r)
 
 /* ---- ListStreams ---- */
 
-static int by_name(const void *a, const void *b)
-{
-    const struct route_stream *const *x = a, *const *y = b;
-    return strcmp((*x)->name, (*y)->name);
-}
-
 /* A token goes before a name: paginators send what they were given with every page. False:
  * answered. */
 static bool start_of_list(struct gateway_request *r, struct bytes *out_after)
@@ -120,27 +114,11 @@ void handle_list_streams(struct gateway_request *r)
 {
     const struct route *route = r->options->route;
     struct bytes after;
-    uint32_t count = route_stream_count(route), shown = 0;
+    uint32_t shown = 0;
     if (!start_of_list(r, &after)) {
         return;
     }
-    const struct route_stream **streams =
-        gateway_take(r, (count + 1) * sizeof(struct route_stream *));
-    if (streams == NULL) {
-        return;
-    }
     const struct access_caller caller = gateway_caller(r);
-    for (uint32_t i = 0, all = count; i < all; i++) {
-        const struct route_stream *stream = route_stream_at(route, i);
-        if (i == 0) {
-            count = 0;
-        }
-        if (!stream_is_internal(stream->name) &&
-            access_shows_stream(&caller, stream->name, stream->attributes)) {
-            streams[count++] = stream;
-        }
-    }
-    qsort(streams, count, sizeof(*streams), by_name);
     int64_t limit = value_int(r->input, "Limit", LIST_STREAMS_MAX);
     limit = limit < LIST_STREAMS_MAX ? limit : LIST_STREAMS_MAX;
     const char *after_text = (const char *)arena_copy(&r->arena, after).data;
@@ -149,9 +127,10 @@ void handle_list_streams(struct gateway_request *r)
     struct value *summaries = value_add_list(&r->arena, output, "StreamSummaries");
     const struct route_stream *last = NULL;
     bool more = false;
-    for (uint32_t i = 0; i < count && !more; i++) {
-        const struct route_stream *s = streams[i];
-        if (after_text != NULL && after.size > 0 && strcmp(s->name, after_text) <= 0) {
+    for (const struct route_stream *s =
+             route_stream_after(route, after_text == NULL ? "" : after_text);
+         s != NULL && !more; s = route_stream_after(route, s->name)) {
+        if (stream_is_internal(s->name) || !access_shows_stream(&caller, s->name, s->attributes)) {
             continue;
         }
         more = shown == limit;
@@ -218,9 +197,8 @@ bool add_token(struct gateway_request *r, struct value *to, const char *purpose,
 
 /* ---- the account ---- */
 
-static int64_t limit_shown(uint32_t limit, uint32_t otherwise)
+static int64_t limit_shown(uint32_t value)
 {
-    uint32_t value = limit == 0 ? otherwise : limit;
     return value < LIMIT_SHOWN_MAX ? value : LIMIT_SHOWN_MAX;
 }
 
@@ -241,11 +219,12 @@ static void answer_limits(struct gateway_request *r)
         }
     }
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
-    value_add_int(&r->arena, output, "ShardLimit", limit_shown(settings->shard_limit, SHARD_LIMIT));
+    value_add_int(&r->arena, output, "ShardLimit",
+                  limit_shown(cluster_limits(settings).shard_limit));
     value_add_int(&r->arena, output, "OpenShardCount", shards);
     value_add_int(&r->arena, output, "OnDemandStreamCount", on_demand);
     value_add_int(&r->arena, output, "OnDemandStreamCountLimit",
-                  limit_shown(settings->on_demand_stream_limit, ON_DEMAND_LIMIT));
+                  limit_shown(cluster_limits(settings).on_demand_stream_limit));
     value_add_int(&r->arena, output, "ChannelCount", channel_count_of(kinesis_of(r), NULL));
     value_add_int(&r->arena, output, "ChannelCountLimit", CHANNEL_LIMIT);
     answer(r, output);

@@ -80,10 +80,12 @@ static bool is_within_rate(struct gateway_request *r)
     }
     if (api_operations[r->operation].per == API_PER_STREAM) {
         gateway_reject(r, EXCEPTION_LIMIT_EXCEEDED,
-                       "Rate exceeded for stream %.*s under account %s.", PRINT_BYTES(stream),
-                       gateway_account(r->gateway));
+                       "Rate exceeded for stream %.*s under account %s. "
+                       "The brokers' limit-operations raises it.",
+                       PRINT_BYTES(stream), gateway_account(r->gateway));
     } else {
-        gateway_reject(r, EXCEPTION_LIMIT_EXCEEDED, "Rate exceeded for account %s.",
+        gateway_reject(r, EXCEPTION_LIMIT_EXCEEDED,
+                       "Rate exceeded for account %s. The brokers' limit-operations raises it.",
                        gateway_account(r->gateway));
     }
     return false;

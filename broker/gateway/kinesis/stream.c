@@ -7,6 +7,7 @@
 #include "broker/gateway/dev.h"
 #include "broker/gateway/kinesis/internal.h"
 #include "broker/gateway/messaging.h"
+#include "proto/route/search.h"
 
 /* ---- names ---- */
 
@@ -183,20 +184,11 @@ static const struct route_stream *by_name(const struct gateway_request *r, struc
 /* By either form of the id; NULL as from find(). */
 static const struct route_stream *by_id(struct gateway_request *r, struct bytes id)
 {
-    const struct route *route = r->options->route;
-    for (uint32_t i = 0; i < route_stream_count(route); i++) {
-        const struct route_stream *s = route_stream_at(route, i);
-        char shown[STREAM_ID_BYTES];
-        stream_id_text(s->attributes->stream_id, shown);
-        if (bytes_equal(id, bytes_of_string(shown)) ||
-            bytes_equal(id, bytes_of_string(s->attributes->stream_id))) {
-            return s;
-        }
-    }
-    if (!request_refresh_all(r)) {
+    const struct route_stream *s = route_stream_by_api_id(r->options->route, id);
+    if (s == NULL && !request_refresh_all(r)) {
         refuse_not_found(r, id);
     }
-    return NULL;
+    return s;
 }
 
 /* Looks it up, after asking the controllers when it is not in the image. NULL: answered, or it goes

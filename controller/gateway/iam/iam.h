@@ -36,7 +36,7 @@ struct iam_call {
     struct rights *rights;    /* all of them, with a version that is not 0 */
     struct rights_request by; /* who asks, and from where; the rest is filled in */
     const struct form *form;
-    const struct iam_access_key *keys; /* of the cluster */
+    const struct iam_access_key *keys; /* the caller's, and those that the form names */
     size_t key_count;
     const struct iam_shared *shared; /* of the cluster, for CheckPolicies */
     size_t shared_count;

@@ -1,14 +1,16 @@
 /* Users, groups and roles: made, changed, told and removed. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "controller/gateway/iam/internal.h"
 
 enum { SESSION_MIN = 3600, SESSION_MAX = 43200, GROUPS_MAX = 10 };
 
 const struct kind_facts kind_facts[] = {
-    [USER] = {"User", "user", "UserName", "UserId", "AIDA", 64, 5000, 2048},
+    [USER] = {"User", "user", "UserName", "UserId", "AIDA", 64, 100000, 2048},
     [GROUP] = {"Group", "group", "GroupName", "GroupId", "AGPA", 128, 300, 5120},
     [ROLE] = {"Role", "role", "RoleName", "RoleId", "AROA", 64, 1000, 10240},
     [POLICY] = {"Policy", "policy", "PolicyName", "PolicyId", "ANPA", 128, 1500, 0},
@@ -169,15 +171,44 @@ static bool path_is_good(struct iam_call *call, const char *path)
                              "/ and contain only alphanumeric characters and/or / characters.");
 }
 
+/* Whether a row's name begins with these bytes; with the zero among them, whether it is that name. */
+static bool has_prefix(const struct rights *rights, Weir__RightsRow__Kind of, const char *prefix,
+                       size_t size)
+{
+    size_t count = rights_count(rights, of);
+    ARRAY_SEARCH(size_t, at, count, strncmp(rights_at(rights, of, at)->name, prefix, size) < 0);
+    return at < count && strncmp(rights_at(rights, of, at)->name, prefix, size) == 0;
+}
+
+/* Tries both cases of each letter, the upper first, for as long as some name begins that way. */
+static bool has_in_any_case(const struct rights *rights, Weir__RightsRow__Kind of, const char *name)
+{
+    char tried[256];
+    size_t at = 0;
+    tried[0] = (char)toupper((uint8_t)name[0]);
+    for (;;) {
+        if (at + 1 < sizeof(tried) && has_prefix(rights, of, tried, at + 1)) {
+            if (name[at++] == '\0') {
+                return true;
+            }
+            tried[at] = (char)toupper((uint8_t)name[at]);
+            continue;
+        }
+        while (!isupper((uint8_t)tried[at])) {
+            if (at-- == 0) {
+                return false;
+            }
+        }
+        tried[at] = (char)tolower((uint8_t)tried[at]);
+    }
+}
+
 /* AWS takes names that differ only in case for the same. */
 static bool name_is_free(struct iam_call *call, Weir__RightsRow__Kind of, const char *name)
 {
-    const Weir__RightsRow *row;
-    for (size_t i = 0; (row = rights_at(call->rights, of, i)) != NULL; i++) {
-        if (strcasecmp(row->name, name) == 0) {
-            return refuse(call, 409, "EntityAlreadyExists", "%s with name %s already exists.",
-                          kind_facts[of].name, name);
-        }
+    if (has_in_any_case(call->rights, of, name)) {
+        return refuse(call, 409, "EntityAlreadyExists", "%s with name %s already exists.",
+                      kind_facts[of].name, name);
     }
     return rights_count(call->rights, of) < kind_facts[of].rows_max ||
            refuse(call, 409, "LimitExceeded", "Cannot exceed quota for %ssPerAccount: %zu",

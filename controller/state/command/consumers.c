@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "controller/state/command/stream_control.h"
+#include "proto/schema/cluster_limits.h"
 
 Weir__Consumer *control_consumer(struct control *c, const char *name)
 {
@@ -33,10 +34,7 @@ static size_t find(const Weir__StreamAttributes *a, const char *name, bool *out_
 static bool may_have_another(struct control *c)
 {
     const Weir__StreamAttributes *a = c->attributes;
-    bool committed = c->settings->commitment != WEIR__COMMITMENT__COMMITMENT_DISABLED;
-    uint32_t limit =
-        control_limit(c->settings->consumer_limit,
-                      committed ? COMMAND_CONSUMERS_COMMITTED_MAX : COMMAND_CONSUMERS_MAX);
+    uint32_t limit = cluster_limits(c->settings).consumer_limit;
     size_t creating = 0;
     for (size_t i = 0; i < a->n_consumers; i++) {
         creating += a->consumers[i]->state == WEIR__CONSUMER_STATE__CONSUMER_CREATING;
@@ -44,7 +42,7 @@ static bool may_have_another(struct control *c)
     if (limit != UINT32_MAX && a->n_consumers >= limit) {
         command_refuse(c->result, STATUS_LIMIT,
                        "Stream %s under account %s has %zu registered consumers, as many as its "
-                       "limit of %u allows.",
+                       "limit of %u allows. See weirctl cluster limits",
                        c->stream.name, settings_account(c->settings), a->n_consumers, limit);
         return false;
     }

@@ -5,6 +5,8 @@
 #include "base/stream_name.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/stream_control.h"
+#include "controller/state/db/indexes.h"
+#include "proto/schema/cluster_limits.h"
 
 bool command_name_is_good(const char *name, struct db_result *result)
 {
@@ -76,25 +78,26 @@ static bool stream_id_is_good(const char *id)
 
 static void count_creating(const struct db_stream *stream, void *context)
 {
-    *(uint32_t *)context += stream->state == DB_STREAM_CREATING && !stream_is_hidden(stream->name);
+    *(uint32_t *)context += !stream_is_hidden(stream->name);
 }
 
 /* The limits of the account, and its texts. */
 static bool account_allows(struct control *c, const Weir__CmdCreateStream *in)
 {
     const Weir__ClusterSettings *s = c->settings;
-    uint32_t creating_limit = control_limit(s->creating_stream_limit, COMMAND_STREAMS_CREATING_MAX);
-    uint32_t shard_limit = control_limit(s->shard_limit, COMMAND_SHARDS_MAX);
+    uint32_t creating_limit = cluster_limits(s).creating_stream_limit;
+    uint32_t shard_limit = cluster_limits(s).shard_limit;
     uint32_t creating = 0;
     if (db_stream_find(c->db, in->name, &c->stream)) {
         command_refuse(c->result, STATUS_IN_USE, "Stream %s under account %s already exists.",
                        in->name, settings_account(s));
         return false;
     }
-    db_stream_each(c->db, count_creating, &creating);
+    db_stream_each_in_state(c->db, DB_STREAM_CREATING, count_creating, &creating);
     if (creating_limit != UINT32_MAX && creating >= creating_limit) {
         command_refuse(c->result, STATUS_LIMIT,
-                       "Account %s has %u streams in state CREATING; the limit is %u.",
+                       "Account %s has %u streams in state CREATING; the limit is %u. "
+                       "Retry, or raise it with weirctl cluster limits --creating-streams.",
                        settings_account(s), creating, creating_limit);
         return false;
     }
@@ -103,7 +106,8 @@ static bool account_allows(struct control *c, const Weir__CmdCreateStream *in)
         command_refuse(c->result, STATUS_LIMIT,
                        "This request would exceed the shard limit for the account %s in %s. "
                        "Current shard count for the account: %llu. Limit: %u. Number of additional "
-                       "shards that would have resulted from this request: %u.",
+                       "shards that would have resulted from this request: %u. "
+                       "See weirctl cluster limits",
                        settings_account(s), settings_region(s), (unsigned long long)open,
                        shard_limit, in->shards);
         return false;

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/internal.h"
+#include "controller/state/db/indexes.h"
 
 /* Adds to the drops what a configuration's brokers hold. */
 static void drop_replicas(struct db *db, uint64_t shard, const struct db_config *config)
@@ -102,9 +103,6 @@ struct deleting {
 static void add_deleting(const struct db_stream *stream, void *context)
 {
     struct deleting *deleting = context;
-    if (stream->state != DB_STREAM_DELETING) {
-        return;
-    }
     /* Half a list would make controllers differ. */
     CHECK(ARRAY_ROOM(deleting->id, deleting->count, deleting->capacity));
     deleting->id[deleting->count++] = stream->id;
@@ -118,7 +116,7 @@ static void deleting_release(struct deleting *deleting)
 void command_finish_deletions(struct db *db)
 {
     AUTO(deleting_release) struct deleting deleting = {0};
-    db_stream_each(db, add_deleting, &deleting);
+    db_stream_each_in_state(db, DB_STREAM_DELETING, add_deleting, &deleting);
     for (size_t i = 0; i < deleting.count; i++) {
         if (!db_stream_has_drops(db, deleting.id[i])) {
             db_stream_delete(db, deleting.id[i]);

@@ -198,7 +198,7 @@ static bool has_room(struct queue_change *c, const Weir__QueueRow *row, size_t o
            db_queue_totals(c->db)->bytes + bytes - old_bytes <= c->command->bytes_max ||
            QUEUE_REJECT(c, STATUS_LIMIT,
                         "The attributes, policies and tags of all queues have reached the limit of "
-                        "%llu bytes (queues-bytes).",
+                        "%llu bytes: raise queues-bytes in the controllers' configuration.",
                         (unsigned long long)c->command->bytes_max);
 }
 
@@ -248,7 +248,8 @@ static void create(struct queue_change *c, Weir__QueueResult *out)
         out->queue = row->id;
     } else if (db_queue_totals(c->db)->count >= c->command->queues_max) {
         command_refuse(c->result, STATUS_LIMIT,
-                       "The cluster has its limit of %u queues (queues-max).",
+                       "The cluster has its limit of %u queues: "
+                       "raise queues-max in the controllers' configuration.",
                        c->command->queues_max);
     } else if ((row = queue_new_row(c, in->name)) != NULL && take_start(c, row) &&
                queue_settings_set(c, row) && change_tags(c, row) && has_room(c, row, 0) &&

@@ -9,6 +9,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/stream_control.h"
+#include "proto/schema/cluster_limits.h"
 
 struct request {
     struct db *db;
@@ -194,7 +195,7 @@ static bool count_is_good(struct request *r, const Weir__Reshard__Count *in)
 /* More open shards than the account may have. */
 static bool account_allows(struct request *r, size_t target)
 {
-    uint32_t limit = control_limit(r->settings->shard_limit, COMMAND_SHARDS_MAX);
+    uint32_t limit = cluster_limits(r->settings).shard_limit;
     if (!r->in->limited || limit == UINT32_MAX || target <= r->open.count) {
         return true;
     }
@@ -205,7 +206,7 @@ static bool account_allows(struct request *r, size_t target)
     command_refuse(r->result, STATUS_LIMIT,
                    "This request would exceed the shard limit for the account %s in %s. Current "
                    "shard count for the account: %llu. Limit: %u. Number of additional shards that "
-                   "would have resulted from this request: %llu.",
+                   "would have resulted from this request: %llu. See weirctl cluster limits",
                    settings_account(r->settings), settings_region(r->settings),
                    (unsigned long long)now, limit, (unsigned long long)more);
     return false;

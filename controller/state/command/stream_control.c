@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "controller/state/command/archive.h"
+#include "controller/state/db/indexes.h"
+#include "proto/schema/cluster_limits.h"
 
 bool control_refuse_state(struct control *c, enum db_stream_state state)
 {
@@ -94,24 +96,15 @@ static bool change_monitoring(struct control *c)
     return control_begin_update(c);
 }
 
-static void count_on_demand(const struct db_stream *stream, void *context)
-{
-    struct control *c = context;
-    Weir__StreamAttributes *attributes = db_attributes_get(c->db, stream->id);
-    c->counted += attributes != NULL && attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND;
-    attributes_free(&attributes);
-}
-
 bool control_may_be_on_demand(struct control *c)
 {
-    uint32_t limit =
-        control_limit(c->settings->on_demand_stream_limit, COMMAND_ON_DEMAND_STREAMS_MAX);
-    c->counted = 0;
-    db_stream_each(c->db, count_on_demand, c);
-    if (limit != UINT32_MAX && c->counted >= limit) {
+    uint32_t limit = cluster_limits(c->settings).on_demand_stream_limit;
+    uint32_t count = db_streams_on_demand(c->db);
+    if (limit != UINT32_MAX && count >= limit) {
         command_refuse(c->result, STATUS_LIMIT,
-                       "Account %s has %u on-demand streams, as many as its limit of %u allows.",
-                       settings_account(c->settings), c->counted, limit);
+                       "Account %s has %u on-demand streams, as many as its limit of %u allows. "
+                       "Raise it with weirctl cluster limits --on-demand-streams.",
+                       settings_account(c->settings), count, limit);
         return false;
     }
     return true;

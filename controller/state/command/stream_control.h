@@ -21,7 +21,6 @@ struct control {
     bool stream_changed;
     Weir__StreamAttributes before;  /* for the answer */
     const Weir__Consumer *consumer; /* ditto; NULL: none */
-    uint32_t counted;
 };
 
 /* Both return false. */

@@ -108,7 +108,8 @@ static bool may_add(struct queue_change *c, const Weir__SubscriptionRow *row)
     const struct db_topic_totals *totals = db_topic_totals(c->db);
     if (totals->subscriptions >= c->command->topic->subscriptions_max) {
         return QUEUE_REJECT(c, STATUS_LIMIT,
-                            "The cluster has its limit of %u subscriptions (subscriptions-max).",
+                            "The cluster has its limit of %u subscriptions: "
+                            "raise subscriptions-max in the controllers' configuration.",
                             c->command->topic->subscriptions_max);
     }
     return !row->pending || totals->pending < PENDING_MAX ||

@@ -37,11 +37,11 @@ bool topic_has_room(struct queue_change *c, const ProtobufCMessage *row, size_t 
                             ROW_BYTES_MAX);
     }
     return bytes <= old_bytes || db_topic_totals(c->db)->bytes + bytes - old_bytes <= max ||
-           QUEUE_REJECT(
-               c, STATUS_LIMIT,
-               "Topics and subscriptions have reached the limit of %llu bytes (topics-bytes). "
-               "Deleted ones count until their messages have expired.",
-               (unsigned long long)max);
+           QUEUE_REJECT(c, STATUS_LIMIT,
+                        "Topics and subscriptions have reached the limit of %llu bytes: "
+                        "raise topics-bytes in the controllers' configuration. "
+                        "Deleted ones count until their messages have expired.",
+                        (unsigned long long)max);
 }
 
 /* ---- settings ---- */
@@ -140,7 +140,8 @@ static Weir__TopicRow *new_row(struct queue_change *c, char *name)
                        NAME_MAX_BYTES);
     } else if (totals->topics >= c->command->topic->topics_max) {
         command_refuse(c->result, STATUS_LIMIT,
-                       "The cluster has its limit of %u topics (topics-max).",
+                       "The cluster has its limit of %u topics: "
+                       "raise topics-max in the controllers' configuration.",
                        c->command->topic->topics_max);
     } else if (is_fifo && totals->fifo_topics >= FIFO_TOPICS_MAX) {
         command_refuse(c->result, STATUS_LIMIT, "The cluster has its limit of %d FIFO topics.",

@@ -77,9 +77,13 @@ uint64_t db_key_count(struct db *db)
     return DB_NUMBER(db, DB_KEY_COUNT);
 }
 
-uint64_t db_shards_open(struct db *db)
+void db_key_each_of(struct db *db, const char *const users[2], const char *id,
+                    void (*visit)(const struct db_key *key, void *context), void *context)
 {
-    return DB_NUMBER(db, DB_SHARDS_OPEN);
+    sqlite3_stmt *each = DB_USE(db, DB_KEY_EACH_OF, users[0], users[1], id);
+    for (struct db_key key; read_key(db, each, &key);) {
+        visit(&key, context);
+    }
 }
 
 void db_key_each(struct db *db, void (*visit)(const struct db_key *key, void *context),

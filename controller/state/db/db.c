@@ -63,6 +63,9 @@ void db_note(struct db *db, enum db_kind kind, uint64_t id)
                          : kind == DB_KIND_SHARD  ? &db->changes.shards
                                                   : &db->changes.deleted_streams;
     db->changed = true;
+    if (kind != DB_KIND_BROKER) {
+        db_counts_before_change(db, (uint32_t)(kind == DB_KIND_SHARD ? id >> 32 : id));
+    }
     if (!db_ids_insert(ids, id)) {
         db_abort(db, STATUS_NO_MEMORY, "out of memory");
     }
@@ -314,9 +317,11 @@ static enum status prepare_tables(struct db *db, struct error *error)
     if (format > DB_FORMAT || (format != 0 && format < OLDEST_STATE)) {
         return format_refuse(error, db->path, format, DB_FORMAT, OLDEST_STATE);
     }
-    /* A format gains the tables that an older program does not need. */
+    /* A format gains the tables and indexes that an older program does not need. */
     if (format < DB_FORMAT ||
-        sqlite3_exec(db->sql, "SELECT 1 FROM broker_disks, archive_rows, archive_deleted LIMIT 0",
+        sqlite3_exec(db->sql,
+                     "SELECT 1 FROM broker_disks, archive_rows, archive_deleted, "
+                     "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0",
                      NULL, NULL, NULL) != SQLITE_OK) {
         enum status status = db_upgrade(db, error);
         if (status != STATUS_OK) {
@@ -372,6 +377,7 @@ void db_close(struct db *db)
     (void)sqlite3_close(db->sql);
     changes_release(&db->changes);
     db_tables_forget(db);
+    db_counts_forget(db);
     free(db->path);
     free(db->told);
     free(db);
@@ -386,5 +392,6 @@ void db_reload(struct db *db)
 {
     db_changes_clear(&db->changes);
     db_tables_forget(db);
+    db_counts_forget(db);
     meta_read(db);
 }

@@ -88,13 +88,3 @@ bool db_has_groups(struct db *db)
 {
     return DB_NUMBER(db, DB_DISKS_ANY) != 0;
 }
-
-void db_disk_load_each(struct db *db, void (*visit)(const struct db_disk_load *load, void *context),
-                       void *context)
-{
-    sqlite3_stmt *each = DB_USE(db, DB_DISK_LOADS, DB_SHARD_DELETED);
-    struct db_disk_load load = {0};
-    while (DB_NEXT(db, each, load.broker, load.disk_gen, load.replicas, load.preferred)) {
-        visit(&load, context);
-    }
-}

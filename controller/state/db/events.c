@@ -15,6 +15,7 @@ const char *const db_schema_events =
     "  stream  TEXT NOT NULL,\n"
     "  event   BLOB NOT NULL        -- an Event (proto/schema/event.proto) without its number\n"
     ") STRICT;\n"
+    "CREATE INDEX IF NOT EXISTS events_by_kind ON events (often);\n"
 
     "CREATE TABLE IF NOT EXISTS event_leaderless (\n"
     "  shard    INTEGER PRIMARY KEY,\n"

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/formats.h"
 #include "controller/state/db/db.h"
+#include "controller/state/db/indexes.h"
 #include "controller/state/db/values.h"
 
 #include "controller/state/db/statements.def"
@@ -41,12 +42,22 @@ extern const char *const db_schema_topics;
 extern const char *const db_schema_archive;
 extern const char *const db_statements[DB_STATEMENT_COUNT];
 
+struct db_counts {
+    bool are_known;
+    struct db_ids changed; /* streams that the sums lack */
+    uint64_t open_shards;
+    uint32_t on_demand;
+    struct db_disk_load *disks; /* by broker and disk */
+    size_t disk_count, disk_capacity;
+};
+
 struct db {
     sqlite3 *sql;
     char *path;
     sqlite3_stmt *statement[DB_STATEMENT_COUNT];
     struct db_meta meta;
     struct db_changes changes;
+    struct db_counts counts;
     struct db_queue_totals queues;
     struct db_topic_totals topics;
     struct db_archive_totals archive;
@@ -72,6 +83,7 @@ uint64_t db_mixed(uint64_t x);
 void db_fail(struct db *db, const char *what);
 
 enum db_kind { DB_KIND_BROKER, DB_KIND_STREAM, DB_KIND_SHARD, DB_KIND_DELETED_STREAM };
+/* Before the row is written, if counts.c reads what changes. */
 void db_note(struct db *db, enum db_kind kind, uint64_t id);
 /* Keeps them ascending, each once. False: out of memory. */
 bool db_ids_insert(struct db_ids *ids, uint64_t id);
@@ -82,6 +94,10 @@ void db_lineage_read(struct db *db, uint64_t shard, struct db_lineage *out);
 
 /* Brings the tables of an older file to DB_FORMAT. IO. */
 NODISCARD enum status db_upgrade(struct db *db, struct error *error);
+
+/* counts.c */
+void db_counts_before_change(struct db *db, uint32_t stream);
+void db_counts_forget(struct db *db);
 
 /* tables.c: what is kept in memory of them. */
 void db_tables_forget(struct db *db);

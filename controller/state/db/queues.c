@@ -246,11 +246,13 @@ uint32_t db_ledger_count(struct db *db)
 
 void db_ledger_put(struct db *db, const struct db_ledger *ledger)
 {
+    db_counts_before_change(db, ledger->stream);
     DB_RUN(db, DB_LEDGER_PUT, ledger->stream, ledger->keep_s, ledger->queue, ledger->unused_ms,
            ledger->parts, ledger->is_encrypted, ledger->is_restored, ledger->key);
 }
 
 void db_ledger_delete(struct db *db, uint32_t stream)
 {
+    db_counts_before_change(db, stream);
     DB_RUN(db, DB_LEDGER_DELETE, stream);
 }

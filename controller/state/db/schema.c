@@ -97,6 +97,7 @@ const char *const db_schema_account =
     "  stream     INTEGER PRIMARY KEY,\n"
     "  attributes BLOB NOT NULL        -- a StreamAttributes (proto/schema/metadata.proto)\n"
     ") STRICT;\n"
+    "CREATE INDEX IF NOT EXISTS streams_by_state ON streams (state);\n"
 
     "CREATE TABLE IF NOT EXISTS settings (\n"
     "  id       INTEGER PRIMARY KEY CHECK (id = 1),\n"
@@ -110,6 +111,7 @@ const char *const db_schema_account =
     "  created_ms INTEGER NOT NULL,\n"
     "  sealed     BLOB NOT NULL     -- the secret, encrypted under a cluster key\n"
     ") STRICT, WITHOUT ROWID;\n"
+    "CREATE INDEX IF NOT EXISTS access_keys_by_name ON access_keys (name);\n"
 
     "CREATE TABLE IF NOT EXISTS ring_keys (\n"
     "  id  TEXT PRIMARY KEY,        -- a uuid\n"
@@ -124,6 +126,8 @@ const char *const db_schema_account =
     "  row     BLOB NOT NULL,       -- the RightsRow\n"
     "  PRIMARY KEY (kind, name)\n"
     ") STRICT, WITHOUT ROWID;\n"
+    "CREATE INDEX IF NOT EXISTS rights_by_version ON rights (version);\n"
+    "CREATE INDEX IF NOT EXISTS rights_gone ON rights (gone) WHERE gone = 1;\n"
 
     "CREATE TABLE IF NOT EXISTS token_keys (\n"
     "  id     INTEGER PRIMARY KEY,  -- the highest seals, all of them open\n"

@@ -56,6 +56,16 @@ void db_stream_each(struct db *db, void (*visit)(const struct db_stream *stream,
     }
 }
 
+void db_stream_each_in_state(struct db *db, enum db_stream_state state,
+                             void (*visit)(const struct db_stream *stream, void *context),
+                             void *context)
+{
+    sqlite3_stmt *each = DB_USE(db, DB_STREAM_IN_STATE, state);
+    for (struct db_stream stream; read_stream(db, each, &stream);) {
+        visit(&stream, context);
+    }
+}
+
 /* ---- deletions that brokers owe ---- */
 
 void db_drop_put(struct db *db, struct db_replica replica, uint64_t shard)

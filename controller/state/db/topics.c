@@ -280,6 +280,7 @@ uint64_t db_topic_stream_places(struct db *db, uint32_t stream)
 uint64_t db_topic_stream_use(struct db *db, const Weir__TopicStream *row, int more)
 {
     uint64_t before = db_topic_stream_places(db, row->stream), places = before + (uint64_t)more;
+    db_counts_before_change(db, row->stream);
     if (places == 0) {
         DB_RUN(db, DB_SNS_STREAM_DELETE, row->stream);
     } else {

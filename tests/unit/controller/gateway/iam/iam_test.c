@@ -97,6 +97,10 @@ IN(a_user_is_made_told_and_removed)
                         ann);
     assert_string_equal(ask(w, "Action=GetUser&UserName=ann"), ann);
     assert_string_equal(ask(w, "Action=CreateUser&UserName=Ann"), "EntityAlreadyExists");
+    assert_string_not_equal(ask(w, "Action=CreateUser&UserName=ANn-2b"), "EntityAlreadyExists");
+    assert_string_equal(ask(w, "Action=CreateUser&UserName=ANN"), "EntityAlreadyExists");
+    assert_string_equal(ask(w, "Action=CreateUser&UserName=anN-2B"), "EntityAlreadyExists");
+    assert_string_equal(ask(w, "Action=DeleteUser&UserName=ANn-2b"), "");
     assert_string_equal(ask(w, "Action=CreateUser&UserName=a%20b"), "ValidationError");
     assert_string_equal(ask(w, "Action=DeleteUser&UserName=ann"), "DeleteConflict"); /* a key */
     assert_string_equal(ask(w, "Action=DeleteUser&UserName=bob"), "NoSuchEntity");

@@ -138,7 +138,7 @@ TEST_IN(script_set_up, script_tear_down, a_stream_has_so_many_consumers)
         text + size, sizeof(text) - (size_t)size,
         "> control s register consumer=more\n"
         "LIMIT: Stream s under account 000000000000 has 20 registered consumers, as many "
-        "as its limit of 20 allows.\n"
+        "as its limit of 20 allows. See weirctl cluster limits\n"
         "> control - commit on=1\nOK [settings]\n"
         "> control s register consumer=m1\nOK, ACTIVE at v48, m1:1020 CREATING [stream]\n"
         "> control s register consumer=m2\nOK, ACTIVE at v49, m2:1021 CREATING [stream]\n"
@@ -152,7 +152,7 @@ TEST_IN(script_set_up, script_tear_down, a_stream_has_so_many_consumers)
         "> settled 1 change=99\nOK [stream]\n"
         "> control s register consumer=m6\n"
         "LIMIT: Stream s under account 000000000000 has 25 registered consumers, as many "
-        "as its limit of 3 allows.\n");
+        "as its limit of 3 allows. See weirctl cluster limits\n");
     control_check(*state, text);
 }
 
@@ -277,7 +277,7 @@ TEST_IN(script_set_up, script_tear_down, a_mode_changes_twice_a_day)
         "> make t mode=1\nOK, CREATING at v18 [stream]\n"
         "> control s mode to=1\n"
         "LIMIT: Account 000000000000 has 1 on-demand streams, as many as its limit of 1 "
-        "allows.\n");
+        "allows. Raise it with weirctl cluster limits --on-demand-streams.\n");
 }
 
 TEST_IN(script_set_up, script_tear_down, warm_throughput_needs_on_demand_and_the_commitment)
@@ -417,9 +417,10 @@ TEST_IN(script_set_up, script_tear_down, a_new_stream_keeps_to_the_limits_of_the
         "> make u shards=3\n"
         "LIMIT: This request would exceed the shard limit for the account 000000000000 in us-east-1. "
         "Current shard count for the account: 2. Limit: 4. Number of additional shards that would have "
-        "resulted from this request: 3.\n"
+        "resulted from this request: 3. See weirctl cluster limits\n"
         "> make u shards=2\nOK, CREATING at v9 [stream]\n"
-        "> make v\nLIMIT: Account 000000000000 has 2 streams in state CREATING; the limit is 2.\n"
+        "> make v\nLIMIT: Account 000000000000 has 2 streams in state CREATING; the limit is 2. "
+        "Retry, or raise it with weirctl cluster limits --creating-streams.\n"
         "> make v free=1\nOK, CREATING at v10 [stream]\n");
 }
 

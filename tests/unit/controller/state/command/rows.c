@@ -10,6 +10,7 @@
 
 #include "controller/state/command/command.h"
 #include "tests/support/test.h"
+#include "tests/unit/controller/state/command/counts.h"
 
 struct rows rows;
 
@@ -33,6 +34,7 @@ enum status rows_apply(Weir__Command *command)
     enum status status = results.result[0].status;
     (void)snprintf(said, sizeof(said), "%s", results.result[0].text);
     command_results_release(&results);
+    check_counts(rows.db);
     db_changes_clear(db_changes(rows.db));
     free(packed);
     return status;

@@ -10,6 +10,7 @@
 #include "proto/schema/control.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
 #include "tests/support/test.h"
+#include "tests/unit/controller/state/command/counts.h"
 
 enum { WORDS_MAX = 24, LIST_MAX = 16 };
 
@@ -447,6 +448,7 @@ static void apply_entry(struct script *script, struct entry *entry)
         command_apply(script->db, ++script->index, buf_bytes(&packed), &results, &error);
     assert_string_equal(error.text, "");
     assert_int_equal(status, STATUS_OK);
+    check_counts(script->db);
     assert_int_equal(results.count, entry->count);
     for (size_t i = 0; i < entry->count; i++) {
         say_result(script, entry->line[i]->word[0], &results.result[i]);

@@ -7,6 +7,7 @@
 
 #include <sqlite3.h>
 
+#include "controller/state/db/internal.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/script.h"
 
@@ -234,4 +235,40 @@ TEST_IN(script_set_up, script_tear_down, results_are_kept_up_to_a_number)
     assert_int_equal(got.status, STATUS_EXISTS);
     assert_string_equal(got.text, "it is there");
     buf_release(&got.body);
+}
+
+/* Rows that scans of whole tables have read since the last call. */
+static int take_steps(struct db *db)
+{
+    int steps = 0;
+    for (int i = 0; i < DB_STATEMENT_COUNT; i++) {
+        steps += sqlite3_stmt_status(db->statement[i], SQLITE_STMTSTATUS_FULLSCAN_STEP, 1);
+    }
+    return steps;
+}
+
+TEST_IN(script_set_up, script_tear_down, a_stream_is_created_and_deleted_without_reading_the_others)
+{
+    struct script *script = *state;
+    char line[64];
+    (void)script_run(script, rows);
+    for (int i = 0; i < 100; i++) {
+        (void)snprintf(line, sizeof(line), "> create s%d shards=1\n", i);
+        (void)script_run(script, line);
+    }
+    (void)take_steps(script->db);
+    (void)script_run(script, "> create one shards=1\n> delete one\n");
+    assert_in_range(take_steps(script->db), 1, 20); /* the brokers */
+}
+
+TEST_IN(script_set_up, script_tear_down, an_older_file_gains_the_indexes)
+{
+    struct script *script = *state;
+    (void)script_run(script, rows);
+    assert_int_equal(sqlite3_exec(script->db->sql,
+                                  "DROP INDEX streams_by_state; DROP INDEX rights_by_version", NULL,
+                                  NULL, NULL),
+                     SQLITE_OK);
+    script_restart(script);
+    assert_int_equal(db_shards_open(script->db), 2);
 }
