@@ -15,6 +15,11 @@ TOOLS = Path(TREE, "build", "tools").resolve()
 RABBITMQ, NATS = TOOLS / f"rabbitmq-{RABBITMQ_VERSION}", TOOLS / f"nats-{NATS_VERSION}"
 
 
+def conda_install(prefix, package):
+    subprocess.run([f"{VENV}/bin/python", f"{TREE}/scripts/conda_install.py", prefix, TOOLS / "cache" / "conda", package],
+                   env=dict(os.environ, PYTHONPATH=str(TOOLS / "rattler")), check=True)
+
+
 def is_listening(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
@@ -81,8 +86,7 @@ class RabbitMq(Peer):
     @staticmethod
     def install():
         if not (RABBITMQ / "bin" / "rabbitmq-server").exists():
-            subprocess.run([f"{VENV}/bin/python", f"{TREE}/scripts/conda_install.py", RABBITMQ, TOOLS / "cache" / "conda",
-                            f"rabbitmq-server=={RABBITMQ_VERSION}"], env=dict(os.environ, PYTHONPATH=str(TOOLS / "rattler")), check=True)
+            conda_install(RABBITMQ, f"rabbitmq-server=={RABBITMQ_VERSION}")
 
     def start(self):
         self.spawn("epmd", [RABBITMQ / "bin" / "epmd", "-address", "127.0.0.1"])

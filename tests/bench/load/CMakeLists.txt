@@ -4,3 +4,6 @@ target_link_libraries(weir_bench_load PRIVATE aws proto_schema proto_wire warnin
 
 add_executable(weir_bench_reference reference_log.c)
 target_link_libraries(weir_bench_reference PRIVATE base PkgConfig::URING warnings)
+
+add_executable(weir_bench_library library.c latency.c)
+target_link_libraries(weir_bench_library PRIVATE weir_client warnings)

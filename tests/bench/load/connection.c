@@ -18,6 +18,7 @@ static struct connection **connections;
 static size_t connection_count, connection_capacity;
 static SSL_CTX *tls;
 static int epoll_fd;
+static bool may_subscribe;
 
 void connections_init(void)
 {
@@ -49,8 +50,18 @@ struct connection *connection_new(uint32_t node)
 void connection_ready(struct connection *c)
 {
     c->state = READY;
-    if (c->is_consumer) {
+    if (c->is_consumer && may_subscribe) {
         driver->subscribe(c);
+    }
+}
+
+void connections_subscribe(void)
+{
+    may_subscribe = true;
+    for (size_t i = 0; i < connection_count; i++) {
+        if (connections[i]->state == READY) {
+            connection_ready(connections[i]);
+        }
     }
 }
 

@@ -16,7 +16,7 @@ void consumer_init(void)
 void consumer_on_record(const struct connection *c, struct bytes record)
 {
     struct stamp stamp;
-    CHECK(record.size == RECORD_BYTES);
+    CHECK(record.size == options.record_bytes);
     memcpy(&stamp, record.data, sizeof(stamp));
     CHECK(stamp.shard == c->shard);
     struct buf *bits = &seen[c->shard];

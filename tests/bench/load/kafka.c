@@ -54,13 +54,13 @@ static uint64_t read_partition(struct reader *in)
 
 static void add_record(struct buf *out, const struct batch *batch, uint32_t index)
 {
-    CHECK(index < 8192); /* its varint has one or two bytes */
-    add_varint(out, RECORD_BYTES + (index < 64 ? 7 : 8));
+    CHECK(index < 8192); /* its varint has one or two bytes, that of the size two */
+    add_varint(out, options.record_bytes + (index < 64 ? 7 : 8));
     add_be(out, 2, 0); /* attributes, timestamp delta */
     add_varint(out, index);
     add_varint(out, 0); /* length of the key */
-    add_varint(out, RECORD_BYTES);
-    producer_fill(batch, index, add_space(out, RECORD_BYTES));
+    add_varint(out, options.record_bytes);
+    producer_fill(batch, index, add_space(out, options.record_bytes));
     add_varint(out, 0); /* headers */
 }
 
@@ -130,8 +130,9 @@ static bool read_batch(const struct connection *c, struct reader *batches)
     uint64_t count = read_be(&in, 4);
     for (uint64_t i = 0; i < count; i++) {
         struct bytes record = reader_take(&in, read_varint(&in));
-        CHECK(record.size > RECORD_BYTES);
-        consumer_on_record(c, bytes_of(record.data + record.size - 1 - RECORD_BYTES, RECORD_BYTES));
+        CHECK(record.size > options.record_bytes);
+        consumer_on_record(c, bytes_of(record.data + record.size - 1 - options.record_bytes,
+                                       options.record_bytes));
     }
     next_offset[c->shard] = base + count;
     return true;

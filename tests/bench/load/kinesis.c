@@ -45,12 +45,12 @@ static void send_request(struct connection *c, const char *target)
 
 static void add_record_members(const struct batch *batch, uint32_t index, const char *hash_key)
 {
-    uint8_t record[RECORD_BYTES];
+    uint8_t record[DATA_BYTES_MAX];
     producer_fill(batch, index, record);
     add_text(&body, "\"PartitionKey\":\"k%" PRIu64 "\",\"ExplicitHashKey\":\"%s\",\"Data\":\"",
              batch->first + index, hash_key);
-    base64_encode(bytes_of(record, RECORD_BYTES),
-                  add_space(&body, base64_encoded_size(RECORD_BYTES)));
+    base64_encode(bytes_of(record, options.record_bytes),
+                  add_space(&body, base64_encoded_size(options.record_bytes)));
     add_text(&body, "\"");
 }
 
@@ -90,7 +90,7 @@ static void on_read_response(struct connection *c, struct bytes response)
     struct bytes rest = response, value;
     bool has_more = take_between(&rest, "\"ShardIterator\":\"", '"', &value);
     while (take_between(&rest, "\"Data\":\"", '"', &value)) {
-        uint8_t record[RECORD_BYTES + 2];
+        uint8_t record[DATA_BYTES_MAX + 2];
         size_t size = 0;
         CHECK(base64_decoded_max(value.size) <= sizeof(record));
         CHECK(base64_decode(value, record, &size) == BASE64_OK);

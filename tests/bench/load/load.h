@@ -10,12 +10,13 @@
 #include "tests/bench/load/encode.h"
 #include "tests/bench/load/latency.h"
 
-enum { RECORD_BYTES = 1024, NODES_MAX = 64, SHARDS_MAX = 16384, WINDOW_MAX = 65536 };
+enum { DATA_BYTES_MIN = 64, DATA_BYTES_MAX = 1024 };
+enum { NODES_MAX = 64, SHARDS_MAX = 16384, WINDOW_MAX = 65536 };
 
 /* main.c explains each. */
 struct options {
     char *protocol, *ports, *stream, *leaders;
-    uint32_t shards, batch, window, connections, rate, limit, rereaders;
+    uint32_t shards, record_bytes, batch, window, connections, rate, limit, rereaders;
     uint64_t records, warm_up_ms, duration_ms, timeout_ms;
     bool produce, consume, tls;
     char *cert, *key, *cluster, *access_key, *secret_key;
@@ -93,6 +94,8 @@ struct connection *connection_new(uint32_t node);
 void connection_ready(struct connection *c);
 void connection_close(struct connection *c);
 bool connections_are_ready(void);
+/* Lets the consumers read, from now on. */
+void connections_subscribe(void);
 /* Sends what is queued, then waits for input and handles it. */
 void connections_poll(uint64_t timeout_us);
 
@@ -104,7 +107,8 @@ void producer_stop(void);
 /* Queues what is due. Returns how long the caller may wait. */
 uint64_t producer_step(void);
 bool producer_is_drained(void);
-void producer_fill(const struct batch *batch, uint32_t index, uint8_t record[RECORD_BYTES]);
+/* Writes options.record_bytes bytes. */
+void producer_fill(const struct batch *batch, uint32_t index, uint8_t *record);
 void producer_on_response(uint64_t token, enum outcome outcome);
 void producer_on_closed(const struct connection *c);
 

@@ -23,6 +23,7 @@ static const struct config_key keys[] = {
         "a character for each shard: '0' plus its node; repeats if shorter"),
     KEY("produce", BOOL, produce, "true", "write records"),
     KEY("consume", BOOL, consume, "false", "read every shard from its start"),
+    KEY("record-bytes", U32, record_bytes, "1024", "size of a record, from 64 to 1024"),
     KEY("batch", U32, batch, "1", "maximum number of records in a request"),
     KEY("window", U32, window, "1", "maximum number of requests in flight for a shard"),
     KEY("connections", U32, connections, "1", "producer connections to each node"),
@@ -120,11 +121,12 @@ static int measure(void)
     if (options.produce) {
         producer_init();
     }
+    if (!run_until(connections_are_ready, CONNECT_MS)) {
+        fprintf(stderr, "cannot connect to the ports %s\n", options.ports);
+        return 1;
+    }
+    connections_subscribe();
     if (options.produce || options.rereaders > 0) {
-        if (!run_until(connections_are_ready, CONNECT_MS)) {
-            fprintf(stderr, "cannot connect to the ports %s\n", options.ports);
-            return 1;
-        }
         if (options.produce) {
             (void)run_until(NULL, options.consume ? SUBSCRIBE_MS : 0);
             producer_start();
@@ -168,6 +170,7 @@ int main(int argc, char **argv)
         return 2;
     }
     CHECK(options.shards <= SHARDS_MAX && options.window <= WINDOW_MAX);
+    CHECK(options.record_bytes >= DATA_BYTES_MIN && options.record_bytes <= DATA_BYTES_MAX);
     signal(SIGPIPE, SIG_IGN);
     setlinebuf(stdout);
     return measure();

@@ -28,8 +28,8 @@ static void send_batch(struct connection *c, const struct batch *batch)
         if (i + 1 == batch->count) {
             add_text(&c->out, "ack.%u.%" PRIu64 " ", c->id, batch->token);
         }
-        add_text(&c->out, "%d\r\n", RECORD_BYTES);
-        producer_fill(batch, i, add_space(&c->out, RECORD_BYTES));
+        add_text(&c->out, "%u\r\n", options.record_bytes);
+        producer_fill(batch, i, add_space(&c->out, options.record_bytes));
         add_text(&c->out, "\r\n");
     }
 }

@@ -27,7 +27,7 @@ struct shard {
 
 static struct shard shards[SHARDS_MAX];
 static struct connection **connections; /* by node, then by number */
-static uint8_t filler[FILLER_BYTES + RECORD_BYTES];
+static uint8_t filler[FILLER_BYTES + DATA_BYTES_MAX];
 static uint64_t start_us, created;
 static bool is_running;
 
@@ -71,11 +71,12 @@ static uint64_t due_us(uint32_t shard, uint64_t record)
     return start_us + (record * options.shards + shard) * 1000000 / options.rate;
 }
 
-void producer_fill(const struct batch *batch, uint32_t index, uint8_t record[RECORD_BYTES])
+void producer_fill(const struct batch *batch, uint32_t index, uint8_t *record)
 {
     struct stamp stamp = {.shard = batch->shard, .number = batch->first + index};
     stamp.created_us = options.rate > 0 ? due_us(batch->shard, stamp.number) : batch->created_us;
-    memcpy(record, filler + (stamp.number * 1031 + stamp.shard * 977) % FILLER_BYTES, RECORD_BYTES);
+    memcpy(record, filler + (stamp.number * 1031 + stamp.shard * 977) % FILLER_BYTES,
+           options.record_bytes);
     memcpy(record, &stamp, sizeof(stamp));
 }
 

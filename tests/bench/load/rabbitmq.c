@@ -85,8 +85,8 @@ static void send_batch(struct connection *c, const struct batch *batch)
     add_be(&c->out, 4, batch->count);
     for (uint32_t i = 0; i < batch->count; i++) {
         add_be(&c->out, 8, i + 1 == batch->count ? batch->token + 1 : 0);
-        add_be(&c->out, 4, RECORD_BYTES);
-        producer_fill(batch, i, add_space(&c->out, RECORD_BYTES));
+        add_be(&c->out, 4, options.record_bytes);
+        producer_fill(batch, i, add_space(&c->out, options.record_bytes));
     }
     end_sized(&c->out, frame);
 }

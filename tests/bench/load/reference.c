@@ -7,11 +7,11 @@ static void send_batch(struct connection *c, const struct batch *batch)
 {
     const struct message m = {.type = APPEND,
                               .shard = batch->shard,
-                              .payload_bytes = batch->count * RECORD_BYTES,
+                              .payload_bytes = batch->count * options.record_bytes,
                               .token = batch->token};
     uint8_t *payload = message_add(&c->out, m);
     for (uint32_t i = 0; i < batch->count; i++) {
-        producer_fill(batch, i, payload + (size_t)i * RECORD_BYTES);
+        producer_fill(batch, i, payload + (size_t)i * options.record_bytes);
     }
 }
 
@@ -27,8 +27,8 @@ static size_t on_input(struct connection *c, struct bytes input)
     if (size > 0 && m.type == APPENDED) {
         producer_on_response(m.token, STORED);
     }
-    for (size_t at = sizeof(m); at < size; at += RECORD_BYTES) {
-        consumer_on_record(c, bytes_of(input.data + at, RECORD_BYTES));
+    for (size_t at = sizeof(m); at < size; at += options.record_bytes) {
+        consumer_on_record(c, bytes_of(input.data + at, options.record_bytes));
     }
     return size;
 }

@@ -240,6 +240,7 @@ int main(int argc, char **argv)
                                   .sin_port = htons((uint16_t)(first_port + node)),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int listener = socket(AF_INET, SOCK_STREAM, 0);
+    CHECK(setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0);
     CHECK(bind(listener, (struct sockaddr *)&address, sizeof(address)) == 0);
     CHECK(listen(listener, SOCKETS_MAX) == 0);
     watch(listener, EPOLL_CTL_ADD, false);

@@ -11,7 +11,6 @@ enum {
     READ_BYTES = 2 * 1024 * 1024,
     READ_WAIT_MS = 1000,
     KEY_BYTES = 4,
-    ENCODED_RECORD_BYTES = RECORD_HEADER_BYTES + KEY_BYTES + RECORD_BYTES,
 };
 
 static uint64_t next_offset[SHARDS_MAX];
@@ -54,12 +53,13 @@ static void send_batch(struct connection *c, const struct batch *batch)
 {
     Weir__Put put = WEIR__PUT__INIT;
     put.shard = shard_key(batch->shard);
-    uint32_t payload_bytes = batch->count * ENCODED_RECORD_BYTES;
+    uint32_t encoded_bytes = RECORD_HEADER_BYTES + KEY_BYTES + options.record_bytes;
+    uint32_t payload_bytes = batch->count * encoded_bytes;
     uint8_t *head =
         add_call(c, RPC_PUT, batch->token, &put.base, BATCH_HEADER_BYTES + payload_bytes);
     uint8_t *record = head + BATCH_HEADER_BYTES;
-    for (uint32_t i = 0; i < batch->count; i++, record += ENCODED_RECORD_BYTES) {
-        put_u32(record, RECORD_BYTES);
+    for (uint32_t i = 0; i < batch->count; i++, record += encoded_bytes) {
+        put_u32(record, options.record_bytes);
         put_u16(record + 4, KEY_BYTES);
         put_u16(record + 6, 0);
         put_u32(record + RECORD_HEADER_BYTES, batch->shard);

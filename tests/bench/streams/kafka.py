@@ -1,4 +1,5 @@
 """Kafka: three nodes that are broker and controller, three replicas, min.insync.replicas=2."""
+import ssl
 import struct
 import subprocess
 
@@ -11,41 +12,56 @@ from .framing import Connection, array, properties, string
 from .system import System
 
 CREATE_TOPICS, DELETE_TOPICS, TIMEOUT_MS = 19, 20, 60_000
-JAVA = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", f"{maven.FOLDER}/kafka/lib/*"]
+JDK_VERSION = "25.0.1"  # newer than that of the tests, for its faster TLS
+JDK = peers.TOOLS / f"openjdk-{JDK_VERSION}"
+JAVA = [JDK / "lib/jvm/bin/java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", f"{maven.FOLDER}/kafka/lib/*"]
 
 
 class Kafka(System, peers.Peer):
     name, protocol, port, has_jit = "Kafka", "kafka", 15300, True
     trickling = {"batch": 16, "window": 2}  # like its own producer, it batches while requests are in flight
-    topic_config = {}
+    guarantee = "in memory on 3 of 3"
+    topic_config, tls_context = {}, None
 
     @staticmethod
     def install():
         maven.fetch("kafka", f"{HERE}/java/kafka.xml")
+        if not JAVA[0].exists():
+            peers.conda_install(JDK, f"openjdk=={JDK_VERSION}")
+
+    def security(self):
+        return {"listener.security.protocol.map": "DATA:PLAINTEXT,CONTROLLER:PLAINTEXT"}
 
     def start_node(self, node):
         config = {
             "process.roles": "broker,controller",
             "node.id": node,
             "controller.quorum.voters": ",".join(f"{i}@127.0.0.1:{self.port + 10 + i}" for i in self.nodes),
-            "listeners": f"PLAINTEXT://127.0.0.1:{self.port + node},CONTROLLER://127.0.0.1:{self.port + 10 + node}",
+            "listeners": f"DATA://127.0.0.1:{self.port + node},CONTROLLER://127.0.0.1:{self.port + 10 + node}",
             "controller.listener.names": "CONTROLLER",
+            "inter.broker.listener.name": "DATA",
             "log.dirs": self.dir / str(node),
             "min.insync.replicas": 2,
             "num.network.threads": 2,
             "num.io.threads": 4,
             "log.segment.delete.delay.ms": 100,
             "log.initial.task.delay.ms": 100,
+            # The kernel sizes these, as for the other systems.
+            "socket.send.buffer.bytes": -1,
+            "socket.receive.buffer.bytes": -1,
+            "replica.socket.receive.buffer.bytes": -1,
+            **self.security(),
         }
         path = self.dir / f"{node}.properties"
         if not path.exists():
             path.write_text("".join(f"{key}={value}\n" for key, value in config.items()))
-            subprocess.run([*JAVA, "kafka.tools.StorageTool", "format", "-t", "d2Vpci1iZW5jaC1rYWZrYQ", "-c", path], check=True, capture_output=True)
+            subprocess.run([*JAVA, "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format", "-t", "d2Vpci1iZW5jaC1rYWZrYQ", "-c", path],
+                           check=True, capture_output=True)
         self.spawn(node, [*JAVA, "kafka.Kafka", path])
 
     def request(self, api, topic, body):
         """Version 2 of a request about one topic. Returns its error code."""
-        with Connection(self.port) as connection:
+        with Connection(self.port, self.tls_context) as connection:
             connection.send(struct.pack(">hhi", api, 2, 0) + string("bench") + body)
             return struct.unpack_from(">h", connection.receive(), 12 + len(string(topic)))[0]
 
@@ -54,16 +70,42 @@ class Kafka(System, peers.Peer):
         topic = string(stream) + struct.pack(">ih", -1, -1) + array(replicas) + properties(self.topic_config)
         self.wait(lambda: self.request(CREATE_TOPICS, stream, array([topic]) + struct.pack(">i?", TIMEOUT_MS, False)) == 0)
         self.wait(lambda: len(list(self.dir.glob(f"*/{stream}-*/*.log"))) == 3 * shards)
-        return {"connections": 4}  # a broker handles one request of a connection at a time
+        return {"tls": self.has_tls, "connections": 4}  # a broker handles one request of a connection at a time
 
     def delete(self, stream, shards):
         expect(self.request(DELETE_TOPICS, stream, array([string(stream)]) + struct.pack(">i", TIMEOUT_MS)) == 0, f"Kafka did not delete {stream}")
+
+
+class TlsKafka(Kafka):
+    """TLS 1.3 with Weir's cipher on all connections: of clients, between brokers, and of controllers."""
+
+    name, port, has_tls = "Kafka, TLS", 15320, True
+
+    def start(self):
+        key, certificate = self.dir / "key.pem", self.dir / "certificate.pem"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=kafka",
+                        "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost", "-keyout", key, "-out", certificate], check=True, capture_output=True)
+        (self.dir / "keystore.pem").write_text(key.read_text() + certificate.read_text())
+        self.tls_context = ssl.create_default_context(cafile=certificate)
+        super().start()
+
+    def security(self):
+        return {
+            "listener.security.protocol.map": "DATA:SSL,CONTROLLER:SSL",
+            "ssl.enabled.protocols": "TLSv1.3",
+            "ssl.cipher.suites": "TLS_AES_128_GCM_SHA256",
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": self.dir / "keystore.pem",
+            "ssl.truststore.type": "PEM",
+            "ssl.truststore.location": self.dir / "certificate.pem",
+        }
 
 
 class SyncedKafka(Kafka):
     """Topics that are flushed before each acknowledgement, on the same warm cluster."""
 
     name, topic_config, has_jit = "Kafka, synced", {"flush.messages": "1"}, False
+    guarantee = "synced on 3 of 3"
     unsupported = ("backlog", "cold", "shards", "failover")
 
     def __init__(self, cluster):

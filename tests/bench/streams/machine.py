@@ -1,11 +1,24 @@
-"""The kernel's counters for processes, and for the disk that holds the temporary directory."""
+"""The network, the page cache, and the kernel's counters for processes and for the disk that holds the temporary directory."""
 import contextlib
 import os
+import subprocess
 import tempfile
+import threading
 import time
 from pathlib import Path
 
+from cluster import alone
 from meter import cpu_seconds
+
+
+def enter_own_network():
+    """In it, all systems get the congestion control that Weir asks for: bbr, a common default, paces even loopback."""
+    network = os.readlink("/proc/self/ns/net")
+    outer = os.environ.setdefault("WEIR_BENCH_OUTER_NETWORK", network)
+    alone()
+    route = "PATH=$PATH:/usr/sbin:/sbin ip route replace local 127.0.0.1 dev lo table local congctl cubic"
+    if network == outer or subprocess.run(["sh", "-c", route], check=False).returncode != 0:
+        print("note: the other systems use this machine's default congestion control", flush=True)
 
 
 def disk_counters():
@@ -21,11 +34,11 @@ def run_queue_seconds(pid):
     return int(Path(f"/proc/{pid}/schedstat").read_text().split()[1]) / 1e9
 
 
-def sum_over(pids, measure):
+def sum_over(items, measure):
     total = 0
-    for pid in pids:
-        with contextlib.suppress(OSError):  # it was killed
-            total += measure(pid)
+    for item in items:
+        with contextlib.suppress(OSError):  # it was killed, or deleted
+            total += measure(item)
     return total
 
 
@@ -54,6 +67,28 @@ def settle(seconds):
         used = since(before)
         if used["all_cpu"] < 0.35 * used["seconds"] and used["disk_busy"] < 0.2 * used["seconds"]:
             return
+
+
+@contextlib.contextmanager
+def writing_back():
+    """Writes the page cache to disk in the background. By itself, the kernel begins only when a tenth of the memory is dirty."""
+    def write():
+        while not done.wait(1):
+            os.sync()
+
+    done, writer = threading.Event(), threading.Thread(target=write)
+    os.sync()
+    writer.start()
+    try:
+        yield
+    finally:
+        done.set()
+        writer.join()
+
+
+def stored_bytes(folder):
+    paths = (Path(parent, name) for parent, _, names in os.walk(folder) for name in names)
+    return sum_over(paths, lambda path: path.stat().st_blocks * 512)
 
 
 def evict(folder):

@@ -13,6 +13,10 @@ class Nats(System, peers.Nats):
     protocol = "nats"
 
     @property
+    def guarantee(self):
+        return "synced on 2 of 3" if self.syncs else "in memory on 2 of 3"
+
+    @property
     def unsupported(self):
         return ("backlog", "cold", "shards", "failover") if self.syncs else ()
 

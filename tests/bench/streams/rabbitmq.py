@@ -27,6 +27,7 @@ class Session(Connection):
 
 class RabbitMq(System, peers.RabbitMq):
     protocol, saturating = "rabbitmq", {"batch": 64, "window": 16}
+    guarantee = "in memory on 2 of 3"
     plugins, listeners = "rabbitmq_stream", "listeners.tcp = none\nstream.listeners.tcp.1 = 127.0.0.1:{port}"
 
     def create(self, stream, shards):

@@ -1,4 +1,4 @@
-"""Tables and charts of measurements. A measurement has "workload", "value", "system", and its figures or "error"."""
+"""Tables and charts of measurements. A measurement has "workload", "value", "system", "guarantee", "tls", and its figures or "error"."""
 import collections
 import importlib
 import statistics
@@ -8,11 +8,20 @@ import sys
 import peers
 from cluster import VENV
 
-from .workloads import WORKLOADS
+from .workloads import RECORD_BYTES, SMALL_RECORD_BYTES, WORKLOADS
 
 MATPLOTLIB_VERSION = "3.9.4"
 MATPLOTLIB = peers.TOOLS / f"matplotlib-{MATPLOTLIB_VERSION}"
 COLORS = {"Weir": "#096B7F", "Kafka": "#7A4CC2", "RabbitMQ": "#C2610C", "JetStream": "#3B66C4", "reference log": "#74858F"}
+# Each column has one or two figures: the workload, the value of its parameter, and the figure's name.
+HEADLINE = {
+    "records/s of 1 KiB": [("sustained", RECORD_BYTES, "records_per_s")],
+    "of 100 bytes": [("sustained", SMALL_RECORD_BYTES, "records_per_s")],
+    "bytes to disk per byte: 1 KiB; 100": [("sustained", size, "written_per_byte") for size in (RECORD_BYTES, SMALL_RECORD_BYTES)],
+    "CPU s per million of 1 KiB": [("sustained", RECORD_BYTES, "cpu_s_per_million")],
+    "one producer, ms: p50; p99": [("single", None, "p50_ms"), ("single", None, "p99_ms")],
+    "backlog, records/s": [("backlog", None, "records_per_s")],
+}
 
 
 def install():
@@ -36,11 +45,15 @@ def number(value):
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
+def summary(row):
+    return ", ".join(f"{figure} {number(row[figure])}" for figure in WORKLOADS[row["workload"]][1])
+
+
 def print_table(title, figures, systems):
-    print(f"\n{title:22}" + "".join(f"{figure:38}" for figure in figures).rstrip())
+    print(f"\n{title:26}" + "".join(f"{figure:38}" for figure in figures).rstrip())
     first = next(iter(systems.values()))
     for system, rows in systems.items():
-        line = f"  {system:20}"
+        line = f"  {system:24}"
         for figure in figures:
             values = sorted(row[figure] for row in rows)
             ratio = f" x{median(rows, figure) / median(first, figure):.2f}" if rows is not first and median(first, figure) else ""
@@ -53,6 +66,23 @@ def print_tables(rows):
     for workload, of_workload in grouped(rows, "workload").items():
         for value, of_value in grouped(of_workload, "value").items():
             print_table(f"{workload} {value or ''}", WORKLOADS[workload][1], grouped(of_value, "system"))
+
+
+def headline_cell(rows, figures):
+    texts = []
+    for workload, value, figure in figures:
+        turns = [row for row in rows if (row["workload"], row["value"]) == (workload, value)]
+        texts.append(number(float(f"{median(turns, figure):.3g}")) if turns else "-")
+    return "; ".join(texts)
+
+
+def print_headline(rows):
+    """The medians as a Markdown table."""
+    titles = ["an acknowledged record is", "TLS", *HEADLINE]
+    print(f"\n| | {' | '.join(titles)} |\n|---|{'---|' * len(titles)}")
+    for system, own in grouped(rows, "system").items():
+        cells = [system, own[0]["guarantee"], "yes" if own[0]["tls"] else "no", *(headline_cell(own, figures) for figures in HEADLINE.values())]
+        print(f"| {' | '.join(cells)} |")
 
 
 def draw_lines(axes, rows, x, y):

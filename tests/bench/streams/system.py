@@ -14,7 +14,17 @@ class System:
     trickling = {"batch": 1, "window": 2000}  # and those for the workload "tail"
     backlog_records = 400_000
     unsupported = ()  # names of workloads
-    has_jit = False
+    has_jit = has_tls = False
+    guarantee: str  # where a record is when it is acknowledged
+    generator, environment = "weir_bench_load", None  # the program that makes the load
+
+    def saturating_with(self, record_bytes):
+        """Requests have about as many bytes as with records of 1 KiB."""
+        return {**self.saturating, "batch": self.saturating["batch"] * (1024 // record_bytes)}
+
+    def open(self, stream, shards):
+        """Creates a stream, and returns the options with which the load generator finds it."""
+        return {"protocol": self.protocol, "ports": ",".join(map(str, self.ports())), "shards": shards, "leaders": "012", **self.create(stream, shards)}
 
     def create(self, stream, shards):
         """Returns more options for the load generator."""
@@ -26,7 +36,7 @@ class System:
 
 class Reference(System, peers.Peer):
     name, protocol, port = "reference log", "reference", 15000
-    mode = "overwrite"
+    mode, guarantee = "overwrite", "synced on 2 of 3"
     unsupported = ("backlog", "cold", "shards", "failover")
 
     def __init__(self, program):
@@ -37,21 +47,27 @@ class Reference(System, peers.Peer):
 
 
 class GrowingReference(Reference):
-    """Shows what a disk takes when each block is written for the first time. It deletes nothing before the benchmark ends."""
+    """Shows what a disk takes when each block is written for the first time."""
 
     name, port, mode = "reference log, growing", 15010, "grow"
     unsupported = (*Reference.unsupported, "ramp")
+
+    def delete(self, stream, shards):
+        for node in self.nodes:
+            self.kill(node)
+            (self.dir / str(node)).unlink()
+        self.start()
 
 
 class KinesisApi(System):
     protocol = "kinesis"
     saturating = {"batch": 500, "window": 1, "connections": 12}
-    unsupported = ("tail", "ramp", "cold", "shards", "failover")
+    unsupported = ("sustained", "tail", "ramp", "cold", "shards", "failover")
 
 
 class Kinesalite(KinesisApi, peers.Peer):
     name, port, nodes = "kinesalite", 15400, range(1)
-    backlog_records = 30_000
+    backlog_records, guarantee = 30_000, "in memory on 1 of 1"
     folder = peers.TOOLS / "kinesalite-3.3.3"
 
     def install(self):

@@ -1,4 +1,4 @@
-"""Three brokers and three controllers, by the native protocol or the Kinesis API."""
+"""Three brokers and three controllers, by the native protocol, libweir or the Kinesis API."""
 import os
 import re
 import signal
@@ -11,7 +11,7 @@ from .system import KinesisApi, System
 
 
 class Weir(System):
-    protocol = "weir"
+    protocol, guarantee, has_tls = "weir", "synced on 2 of 3", True
 
     def __init__(self, name, bin_dir, settings=(), encrypted=False):
         self.name, self.bin, self.settings, self.encrypted = name, bin_dir, [*NO_LIMITS, *settings], encrypted
@@ -56,6 +56,24 @@ class Weir(System):
 
     def delete(self, stream, shards):
         self.cluster.run("weirctl", "stream", "delete", stream)
+
+
+class WeirLibrary(Weir):
+    """libweir hashes keys, and decides on batches and connections by itself."""
+
+    generator, saturating = "weir_bench_library", {"wait": False}
+    unsupported = ("tail", "ramp", "shards", "failover")
+
+    @property
+    def environment(self):
+        return self.cluster.env
+
+    def saturating_with(self, record_bytes):
+        return self.saturating
+
+    def open(self, stream, shards):
+        self.create(stream, shards)
+        return {}
 
 
 class WeirKinesis(KinesisApi, Weir):

@@ -1,15 +1,18 @@
-"""The workloads. Each measures one system once on a new stream with records of 1 KiB, and returns its figures."""
+"""The workloads. Each measures one system once on a new stream, and returns its figures. Records have 1 KiB unless noted."""
+import argparse
 import itertools
 import json
-import statistics
+import os
+import shutil
 import subprocess
 import time
 
-from cluster import expect
+from cluster import expect, wait_until
 
 from . import machine
 
-RECORD_BYTES = 1024
+RECORD_BYTES, SMALL_RECORD_BYTES = 1024, 100
+OVERHEAD_BYTES = 50  # no system stores more beside a record
 numbers = itertools.count()
 
 
@@ -19,8 +22,7 @@ class Stream:
 
     def __enter__(self):
         began = time.monotonic()
-        self.client = {"protocol": self.system.protocol, "ports": ",".join(map(str, self.system.ports())), "stream": self.name, "shards": self.shards,
-                       "leaders": "012", "duration": f"{self.options.seconds}s", **self.system.create(self.name, self.shards)}
+        self.client = {"stream": self.name, "duration": f"{self.options.seconds}s", **self.system.open(self.name, self.shards)}
         self.create_seconds = time.monotonic() - began
         machine.settle(self.options.settle)
         return self
@@ -28,21 +30,30 @@ class Stream:
     def __exit__(self, *_):
         self.system.delete(self.name, self.shards)
 
-    def load(self, meanwhile=lambda: None, **load):
-        """Runs the load generator. With consumers, latency is from end to end."""
+    def load(self, meanwhile=lambda: None, until_synced=False, **load):
+        """Runs the load generator. With consumers, latency is from end to end. until_synced: the clock stops when the disk has all records."""
         flags = [f"--{key.replace('_', '-')}={value if isinstance(value, str) else json.dumps(value)}" for key, value in {**self.client, **load}.items()]
         servers = self.system.pids()
-        with subprocess.Popen([self.options.bin / "weir_bench_load", *flags], stdout=subprocess.PIPE, text=True) as process:
+        with subprocess.Popen([self.options.bin / self.system.generator, *flags], env=self.system.environment, stdout=subprocess.PIPE, text=True) as process:
             expect(process.stdout.readline() == "begin\n", f"the load on {self.system.name} did not start")
             before = machine.counters(servers, [process.pid])
             meanwhile()
             expect(process.stdout.readline() == "end\n", f"the load on {self.system.name} failed")
             used = machine.since(before, servers, [process.pid])
-            result = json.loads(process.stdout.read())
+            result = json.loads(process.stdout.readline())
+            if until_synced:
+                os.sync()
+                under_load, used = used, machine.since(before, servers, [process.pid])
         seen = result["received" if load.get("consume") else "acknowledged"]
         expect(result["drained"] and seen["total"] > 0, f"{self.system.name} did not finish its load: {result}")
-        payload = max(seen["records"], 1) * RECORD_BYTES
-        return {**seen, "records_per_s": seen["records"] / result["seconds"], "cpu_s_per_million": used["server_cpu"] / payload * RECORD_BYTES * 1e6,
+        if until_synced:
+            seen |= {"records": seen["total"], "taken_per_s": seen["records"] / result["seconds"],
+                     "written_under_load": under_load["written_bytes"] / max(used["written_bytes"], 1)}
+            result["seconds"] = used["seconds"]
+        records = max(seen["records"], 1)
+        payload = records * load.get("record_bytes", RECORD_BYTES)
+        return {**seen, "records_per_s": seen["records"] / result["seconds"], "cpu_s_per_million": used["server_cpu"] / records * 1e6,
+                "seconds": result["seconds"], "disk_busy": used["disk_busy"] / used["seconds"],
                 "cores": used["server_cpu"] / used["seconds"], "client_cores": used["client_cpu"] / used["seconds"],
                 "other_cores": (used["all_cpu"] - used["server_cpu"] - used["client_cpu"]) / used["seconds"], "resident_mb": machine.resident_mb(servers),
                 "main_threads_waiting": used["run_queue"] / used["seconds"],
@@ -70,6 +81,17 @@ def saturation(system, options):
         return stream.load(**system.saturating)
 
 
+def sustained(system, options, record_bytes):
+    """like saturation, but for longer, with records of 1 KiB and of 100 bytes, and until the disk has them all"""
+    stored = machine.stored_bytes(system.dir)
+    with Stream(system, options) as stream, machine.writing_back():
+        fitting = shutil.disk_usage(system.dir).free * 2 // 3 // (3 * (record_bytes + OVERHEAD_BYTES))
+        figures = stream.load(**system.saturating_with(record_bytes), record_bytes=record_bytes, records=fitting, warm_up="0s",
+                              duration=f"{options.sustain}s", until_synced=True)
+    wait_until(lambda: machine.stored_bytes(system.dir) < stored + 2**30, 120, f"{system.name} keeps the space of a deleted stream", every=0.2)
+    return figures
+
+
 def tail(system, options):
     """5,000 records per second through 12 shards to their consumers, each sent at once"""
     with Stream(system, options) as stream:
@@ -83,15 +105,16 @@ def ramp(system, options, rate):
 
 
 def backlog(system, options):
-    """reading 400,000 records from the start, just after they were written"""
+    """reading 400,000 records from the start, just after they were written; the median of five reads"""
     with Stream(system, options) as stream:
         records = stream.fill(system.backlog_records)
         machine.settle(options.settle)
-        return stream.read(records)
+        reads = [stream.read(records) for _ in range(5)]
+        return {**sorted(reads, key=lambda read: read["records_per_s"])[2], "first_read_per_s": reads[0]["records_per_s"]}
 
 
 def cold(system, options):
-    """the same from disk, after a million other records and without the page cache"""
+    """reading a backlog once from disk, after a million other records and without the page cache"""
     with Stream(system, options) as stream:
         records = stream.fill(system.backlog_records)
         with Stream(system, options) as other:
@@ -124,17 +147,20 @@ def failover(system, options):
 
 
 def warm_up(system, options):
-    """Lets a system touch its memory and files. A JVM goes on until five rounds are no faster than the five before them."""
-    saturation(system, options)
-    rates = []
-    while system.has_jit and (len(rates) < 10 or statistics.median(rates[-5:]) > 1.03 * statistics.median(rates[-10:-5])):
+    """Lets a system touch its memory and files. A JVM gets rounds of every kind of load for the time of --warm-up."""
+    deadline = time.monotonic() + options.warm_up
+    options = argparse.Namespace(**vars(options) | {"settle": 0})
+    with Stream(system, options) as stream:
+        stream.load(**system.saturating, duration="1s")
+    while system.has_jit and time.monotonic() < deadline:
         with Stream(system, options) as stream:
-            stream.load(**system.trickling, rate=5000, consume=True, duration="2s")
-        with Stream(system, options) as stream:
-            written = stream.load(**system.saturating, duration="7s")
-            stream.read(written["total"])
-        rates.append(written["records_per_s"])
-        print(f"warming up {system.name}: {rates[-1]:,.0f} records/s", flush=True)
+            written = stream.load(**system.saturating, duration="2s")
+            read = stream.read(written["total"])
+            stream.load(**system.saturating_with(SMALL_RECORD_BYTES), record_bytes=SMALL_RECORD_BYTES, warm_up="0s", duration="1s")
+        with Stream(system, options, shards=3) as stream:
+            stream.load(consume=True, duration="2s")
+            p50_ms = stream.load(shards=1, duration="2s")["p50_ms"]
+        print(f"warming up {system.name}: writes {written['records_per_s']:,.0f} records/s, reads {read['records_per_s']:,.0f}, p50 {p50_ms} ms", flush=True)
 
 
 # In the order in which they run: the workload, the figures of its table, and the values of its parameter.
@@ -142,7 +168,9 @@ WORKLOADS = {
     "single": (single, ("p50_ms", "p99_ms", "cpu_s_per_million"), ()),
     "tail": (tail, ("p50_ms", "p99_ms", "cpu_s_per_million", "main_threads_waiting"), ()),
     "saturation": (saturation, ("records_per_s", "cpu_s_per_million", "written_per_byte", "flushes_per_gib", "other_cores"), ()),
-    "backlog": (backlog, ("records_per_s", "cpu_s_per_million"), ()),
+    "backlog": (backlog, ("records_per_s", "first_read_per_s", "cpu_s_per_million", "client_cores"), ()),
+    "sustained": (sustained, ("records_per_s", "taken_per_s", "cpu_s_per_million", "written_per_byte", "written_under_load", "seconds"),
+                  (RECORD_BYTES, SMALL_RECORD_BYTES)),
     "cold": (cold, ("records_per_s", "cpu_s_per_million", "read_per_byte"), ()),
     "ramp": (ramp, ("records_per_s", "p50_ms", "p99_ms"), (2_000, 10_000, 30_000, 60_000, 120_000, 240_000)),
     "shards": (shards, ("create_s", "idle_cores", "cores", "p99_ms"), (10, 100, 1000)),
