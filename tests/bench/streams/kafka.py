@@ -19,6 +19,7 @@ JAVA = [JDK / "lib/jvm/bin/java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGC
 
 class Kafka(System, peers.Peer):
     name, protocol, port, has_jit = "Kafka", "kafka", 15300, True
+    saturating = {"batch": 500, "window": 4}  # a request costs it much; two such batches fill a follower's fetch
     trickling = {"batch": 16, "window": 2}  # like its own producer, it batches while requests are in flight
     guarantee = "in memory on 3 of 3"
     topic_config, tls_context = {}, None

@@ -42,6 +42,12 @@ def sum_over(items, measure):
     return total
 
 
+def jit_seconds(pids):
+    """CPU time of the compilers of JVMs. While it grows, they are not warm."""
+    threads = (f"{pid}/task/{thread.name}" for pid in pids for thread in Path(f"/proc/{pid}/task").glob("*"))
+    return sum_over(threads, lambda thread: cpu_seconds(thread) if "Compiler" in Path(f"/proc/{thread}/comm").read_text() else 0)
+
+
 def counters(servers=(), clients=()):
     user, nice, system, _, _, irq, softirq = map(int, Path("/proc/stat").read_text().split()[1:8])
     return {"seconds": time.monotonic(), "all_cpu": (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK"),
@@ -73,7 +79,9 @@ def settle(seconds):
 def writing_back():
     """Writes the page cache to disk in the background. By itself, the kernel begins only when a tenth of the memory is dirty."""
     def write():
-        while not done.wait(1):
+        due = 0
+        while not done.wait(due - time.monotonic()):
+            due = time.monotonic() + 0.5
             os.sync()
 
     done, writer = threading.Event(), threading.Thread(target=write)

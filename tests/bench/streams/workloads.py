@@ -34,6 +34,7 @@ class Stream:
         """Runs the load generator. With consumers, latency is from end to end. until_synced: the clock stops when the disk has all records."""
         flags = [f"--{key.replace('_', '-')}={value if isinstance(value, str) else json.dumps(value)}" for key, value in {**self.client, **load}.items()]
         servers = self.system.pids()
+        began, jit_before = time.monotonic(), machine.jit_seconds(servers)
         with subprocess.Popen([self.options.bin / self.system.generator, *flags], env=self.system.environment, stdout=subprocess.PIPE, text=True) as process:
             expect(process.stdout.readline() == "begin\n", f"the load on {self.system.name} did not start")
             before = machine.counters(servers, [process.pid])
@@ -56,6 +57,7 @@ class Stream:
                 "seconds": result["seconds"], "disk_busy": used["disk_busy"] / used["seconds"],
                 "cores": used["server_cpu"] / used["seconds"], "client_cores": used["client_cpu"] / used["seconds"],
                 "other_cores": (used["all_cpu"] - used["server_cpu"] - used["client_cpu"]) / used["seconds"], "resident_mb": machine.resident_mb(servers),
+                "jit_cores": (machine.jit_seconds(servers) - jit_before) / (time.monotonic() - began),
                 "main_threads_waiting": used["run_queue"] / used["seconds"],
                 "written_per_byte": used["written_bytes"] / payload, "read_per_byte": used["read_bytes"] / payload,
                 "writes_per_gib": used["writes"] / payload * 2**30, "flushes_per_gib": used["flushes"] / payload * 2**30}
@@ -99,7 +101,7 @@ def tail(system, options):
 
 
 def ramp(system, options, rate):
-    """the same at rising rates, with up to 64 records in a request"""
+    """the same at rising rates, in batches up to those of saturation"""
     with Stream(system, options) as stream:
         return stream.load(**system.saturating, rate=rate, consume=True)
 
@@ -165,11 +167,11 @@ def warm_up(system, options):
 
 # In the order in which they run: the workload, the figures of its table, and the values of its parameter.
 WORKLOADS = {
-    "single": (single, ("p50_ms", "p99_ms", "cpu_s_per_million"), ()),
+    "single": (single, ("p50_ms", "p99_ms", "cpu_s_per_million", "jit_cores"), ()),
     "tail": (tail, ("p50_ms", "p99_ms", "cpu_s_per_million", "main_threads_waiting"), ()),
     "saturation": (saturation, ("records_per_s", "cpu_s_per_million", "written_per_byte", "flushes_per_gib", "other_cores"), ()),
-    "backlog": (backlog, ("records_per_s", "first_read_per_s", "cpu_s_per_million", "client_cores"), ()),
-    "sustained": (sustained, ("records_per_s", "taken_per_s", "cpu_s_per_million", "written_per_byte", "written_under_load", "seconds"),
+    "backlog": (backlog, ("records_per_s", "first_read_per_s", "cpu_s_per_million", "client_cores", "jit_cores"), ()),
+    "sustained": (sustained, ("records_per_s", "taken_per_s", "cpu_s_per_million", "written_per_byte", "written_under_load", "seconds", "jit_cores"),
                   (RECORD_BYTES, SMALL_RECORD_BYTES)),
     "cold": (cold, ("records_per_s", "cpu_s_per_million", "read_per_byte"), ()),
     "ramp": (ramp, ("records_per_s", "p50_ms", "p99_ms"), (2_000, 10_000, 30_000, 60_000, 120_000, 240_000)),
