@@ -9,6 +9,7 @@
 #include "broker/storage/log/segment.h"
 
 #define DIR_PREFIX "removed-"
+#define DIR_NAME   DIR_PREFIX "%llu-%u"
 
 enum { FILES_PER_STEP = 4, FILES_PER_LISTING = 256, RMDIR_ATTEMPTS = 16 };
 
@@ -156,9 +157,10 @@ enum status removals_add_dir(struct removals *r, const char *path)
 {
     const struct disk *disk = extents_disk(r->extents);
     char to[STORE_PATH_BYTES];
-    (void)snprintf(to, sizeof(to), "%s/shards/" DIR_PREFIX "%llu-%u", r->dir,
-                   (unsigned long long)r->boot_id, atomic_fetch_add(&r->renamed, 1));
+    (void)snprintf(to, sizeof(to), "%s/shards/" DIR_NAME, r->dir, (unsigned long long)r->boot_id,
+                   atomic_fetch_add(&r->renamed, 1));
     enum status status = disk_status(disk->rename(disk->context, path, to));
+    atomic_fetch_add(&r->renames_ended, 1);
     if (status == STATUS_OK) {
         atomic_store(&r->search, true);
     }
@@ -185,6 +187,22 @@ static int on_file_name(void *arg, const char *name)
     return files->count == FILES_PER_LISTING ? 1 : names_add(files, name);
 }
 
+/* Spares a listing of all shards. A name whose rename has failed is not found later. */
+static int add_renamed(struct removals *r)
+{
+    uint32_t ended = atomic_load(&r->renames_ended), end = atomic_load(&r->renamed);
+    int result = 0;
+    for (uint32_t number = r->taken; number != end && result == 0; number++) {
+        char name[REMOVAL_NAME_BYTES];
+        (void)snprintf(name, sizeof(name), DIR_NAME, (unsigned long long)r->boot_id, number);
+        result = names_add(&r->dirs, name);
+    }
+    if (result == 0 && ended == end) { /* else one of them may not have its name yet */
+        r->taken = end;
+    }
+    return result;
+}
+
 static enum status find_dirs(struct removals *r)
 {
     const struct disk *disk = extents_disk(r->extents);
@@ -192,7 +210,9 @@ static enum status find_dirs(struct removals *r)
     log_path_join(path, r->dir, "shards");
     atomic_store(&r->pending, true);
     atomic_store(&r->search, false);
-    int listed = disk->list(disk->context, path, on_dir_name, &r->dirs);
+    int listed =
+        r->is_listed ? add_renamed(r) : disk->list(disk->context, path, on_dir_name, &r->dirs);
+    r->is_listed = listed >= 0;
     if (listed < 0) {
         atomic_store(&r->search, true);
     }
@@ -232,6 +252,9 @@ static enum status dir_step(struct removals *r)
         return status;
     }
     if (status != STATUS_EXISTS) {
+        bool is_gone =
+            status == STATUS_NOT_FOUND || (status == STATUS_OK && r->attempts < RMDIR_ATTEMPTS);
+        r->is_listed = r->is_listed && is_gone;
         r->dirs.count--;
         r->files.count = r->attempts = 0;
     }

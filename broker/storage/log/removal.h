@@ -32,6 +32,9 @@ struct removals {
     const char *dir;         /* the broker's data directory */
     uint64_t boot_id;
     atomic_uint renamed;         /* directories, in this boot */
+    atomic_uint renames_ended;   /* of those, well or not */
+    uint32_t taken;              /* of those, into `dirs` */
+    bool is_listed;              /* shards/ has no others to remove */
     atomic_bool search, pending; /* shards/ may have more than `dirs`; the rest is not empty */
     struct removal_names dirs;   /* the last one is being emptied */
     struct removal_names files;  /* some of that one */
