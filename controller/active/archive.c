@@ -229,17 +229,17 @@ static uint64_t streams_version(const struct controller *c, uint64_t now_ms)
     struct archive *a = own(c);
     if (a->streams_version == 0 || a->has_shortened) {
         size_t count = 0;
-        const struct db_stream *streams = watch_streams(c->watch, &count);
+        const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ARCHIVED, &count);
         uint64_t hash = 0;
         a->has_shortened = false;
         for (size_t i = 0; i < count; i++) {
             Weir__ArchivedStream one;
-            describe_stream(c, &streams[i], now_ms, &one);
+            describe_stream(c, streams[i], now_ms, &one);
             if (one.local_s != 0) {
                 hash = idmap_mix(hash + ((uint64_t)one.next_key << 32 | one.id));
                 hash = idmap_mix(hash + ((uint64_t)one.local_s << 32 | one.retention_hours));
                 hash = idmap_mix(hash + one.encrypted_ms);
-                a->has_shortened |= one.retention_hours != streams[i].retention_hours;
+                a->has_shortened |= one.retention_hours != streams[i]->retention_hours;
             }
         }
         a->streams_version = hash | 1;
@@ -251,11 +251,11 @@ static void add_streams(const struct controller *c, Weir__ArchiveSyncReply *repl
                         struct arena *arena)
 {
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ARCHIVED, &count);
     Weir__ArchivedStream *items = arena_take(arena, (count + 1) * sizeof(*items));
     reply->streams = arena_take(arena, (count + 1) * sizeof(Weir__ArchivedStream *));
     for (size_t i = 0; i < count && !arena->failed; i++) {
-        describe_stream(c, &streams[i], reply->time_ms, &items[i]);
+        describe_stream(c, streams[i], reply->time_ms, &items[i]);
         if (items[i].local_s != 0) {
             reply->streams[reply->n_streams++] = &items[i];
         }
@@ -447,9 +447,9 @@ static uint64_t begin(struct controller *c)
 {
     struct archive *a = own(c);
     size_t count = 0;
-    const struct db_shard *shards = watch_shards(c->watch, &count);
+    const struct db_shard *const *shards = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        note_generation(a, &shards[i]);
+        note_generation(a, shards[i]);
     }
     a->needed_index = a->applied_index = db_meta(c->db)->applied_index;
     a->gathered_ms = db_archive_totals(c->db)->rows > 0 ? controller_now(c) + GATHER_MS : 0;

@@ -76,15 +76,15 @@ static int by_name(const void *left, const void *right)
 static void add_streams(struct view *v)
 {
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(v->c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(v->c->watch, &count);
     Weir__ArchiveStatus__Stream *items = arena_take(&v->arena, (count + 1) * sizeof(*items));
     v->status.streams = arena_take(&v->arena, (count + 1) * sizeof(void *));
     if (v->arena.failed) {
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        if (archive_local_s(v->c, &streams[i]) != 0) {
-            describe_stream(v->c, &streams[i], &items[i]);
+        if (archive_local_s(v->c, streams[i]) != 0) {
+            describe_stream(v->c, streams[i], &items[i]);
             v->status.streams[v->status.n_streams++] = &items[i];
             v->status.lag_ms = max_u64(v->status.lag_ms, items[i].lag_ms);
         }
@@ -246,11 +246,11 @@ void flows_sample_archive(struct flows *all)
     whole.has_work = whole.is_unattended;
     /* A restore has its own findings. */
     if (db_archive_count(c->db, ARCHIVE_RESTORING) + db_archive_count(c->db, ARCHIVE_BEHIND) == 0) {
-        const struct db_stream *streams = watch_streams(c->watch, &count);
+        const struct db_stream *const *streams = watch_streams(c->watch, &count);
         whole.oldest_ms = archive_state_lag_ms(c, &(uint64_t){0});
         for (size_t i = 0; i < count; i++) {
-            if (archive_local_s(c, &streams[i]) != 0) {
-                whole.oldest_ms = max_u64(whole.oldest_ms, add_stream_flow(all, &streams[i]));
+            if (archive_local_s(c, streams[i]) != 0) {
+                whole.oldest_ms = max_u64(whole.oldest_ms, add_stream_flow(all, streams[i]));
             }
         }
     }

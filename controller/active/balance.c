@@ -265,9 +265,9 @@ static void fill_shards(const struct controller *c, struct balance_broker *broke
                         struct balance_shard *out, struct balance_input *in)
 {
     size_t count = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &count);
+    const struct db_shard *const *rows = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        const struct db_shard *row = &rows[i];
+        const struct db_shard *row = rows[i];
         if (row->phase == DB_SHARD_DELETED) {
             continue;
         }

@@ -246,10 +246,10 @@ static void move_leaders(struct controller *c)
 {
     struct disks *own = duty_state(c, DUTY_DISKS);
     size_t count = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &count);
-    ARRAY_SEARCH(size_t, first, count, rows[first].id <= own->asked);
+    const struct db_shard *const *rows = watch_shards(c->watch, &count);
+    ARRAY_SEARCH(size_t, first, count, rows[first]->id <= own->asked);
     for (size_t i = 0, asked = 0; i < count && asked < HANDOVERS_MAX; i++) {
-        const struct db_shard *row = &rows[(first + i) % count];
+        const struct db_shard *row = rows[(first + i) % count];
         const struct client *leader = disks_client(c, row->leader);
         if (leader != NULL && disk_set_has(&leader->unwell_disks, row->leader.disk_gen) &&
             elections_is_open(c, row->id) && moves_send_handover(c, row, fitness_heir_of(c, row))) {

@@ -2,13 +2,16 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "base/shard_names.h"
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/active/archive.h"
 #include "controller/active/duty.h"
 #include "controller/active/voters.h"
+#include "controller/core/election/backlog.h"
 #include "controller/state/row.h"
 
 static_assert((int)ELECTION_ELECTING == DB_SHARD_ELECTING &&
@@ -19,13 +22,30 @@ static_assert((int)ELECTION_ELECTING == DB_SHARD_ELECTING &&
               "a row's phase is the core's");
 
 enum {
-    PROPOSAL_SHARDS_MAX = 1000,   /* in one command */
+    FEED_ROWS = 4000,
+    FEED_EVERY_MS = 25,
+    PROPOSAL_SHARDS_MAX = 1000,                                           /* in one command */
+    PROPOSED_MAX = 2 * PIPELINE_ENTRY_WEIGHT_MAX / PIPELINE_SHARD_WEIGHT, /* two entries */
     GRANT_POINTS_BYTES = 1 << 20, /* a GRANT ends once its resume points have so much */
 };
 
 struct elections {
     struct election *core;
+    uint64_t unfed, feed_ms; /* the next row for the core, and when; UINT64_MAX: it has all */
     struct election_effects effects;
+    struct election_backlog backlog;
+    uint64_t effects_ms;   /* none of these two was made earlier */
+    struct list proposals; /* oldest first */
+    uint32_t proposed;     /* shards in them */
+};
+
+/* A command in the pipeline. */
+struct proposal {
+    struct pipeline_request request;
+    struct list node;
+    struct controller *controller;
+    uint64_t made_ms;
+    uint32_t shards;
 };
 
 static struct elections *own(const struct controller *c)
@@ -37,10 +57,13 @@ static struct elections *own(const struct controller *c)
 
 void elections_feed(struct controller *c, const struct election_input *input)
 {
+    if (own(c)->effects.count == 0 && own(c)->backlog.by_shard.count == 0) {
+        own(c)->effects_ms = controller_now(c);
+    }
     enum status status = election_step(own(c)->core, controller_now(c), input, &own(c)->effects);
     if (status == STATUS_NO_MEMORY) {
         trace(TRACE_ERROR, "elections", "out of memory");
-    } else if (status != STATUS_OK) {
+    } else if (status != STATUS_OK && trace_get_level() == TRACE_DEBUG) {
         trace(TRACE_DEBUG, "elections", "shard %s: input %d is %s", SHARD_NAME(input->shard),
               (int)input->type, status_name(status));
     }
@@ -71,13 +94,25 @@ static void gone(struct controller *c, uint64_t shard)
     elections_feed(c, &(struct election_input){.type = ELECTION_ROW, .shard = shard, .row = &row});
 }
 
-void elections_all_rows(struct controller *c)
+/* Each row leads to a grant and its reply. All at once, they would keep a new active controller
+ * from its Raft heartbeats. */
+static void feed_more_rows(struct controller *c)
 {
     size_t count = 0;
-    const struct db_shard *shards = watch_shards(c->watch, &count);
-    for (size_t i = 0; i < count; i++) {
-        feed_row(c, &shards[i]);
+    const struct db_shard *const *shards = watch_shards(c->watch, &count);
+    ARRAY_SEARCH(size_t, at, count, shards[at]->id < own(c)->unfed);
+    for (size_t end = min_u64(count, at + FEED_ROWS); at < end; at++) {
+        feed_row(c, shards[at]);
+        own(c)->unfed = shards[at]->id + 1;
     }
+    own(c)->feed_ms = at < count ? controller_now(c) + FEED_EVERY_MS : UINT64_MAX;
+    controller_wake(c);
+}
+
+void elections_all_rows(struct controller *c)
+{
+    own(c)->unfed = 0;
+    feed_more_rows(c);
     replicas_look_again(c);
 }
 
@@ -92,6 +127,7 @@ static void end(struct controller *c)
 {
     elections_feed(c, &(struct election_input){.type = ELECTION_DEACTIVATED});
     election_effects_clear(&own(c)->effects);
+    election_backlog_release(&own(c)->backlog);
 }
 
 static void applied(struct controller *c, const struct db_changes *changes)
@@ -130,7 +166,7 @@ void elections_broker_down(struct controller *c, uint32_t broker)
  * a backup (docs/internals/moves.md). */
 static void learn_generation(struct controller *c, uint64_t id, uint32_t epoch, uint32_t generation)
 {
-    const struct db_shard *row = watch_shard(c->watch, id);
+    const struct db_shard *row = generation == 0 ? NULL : watch_shard(c->watch, id);
     if (row == NULL || row->epoch != epoch || row->generation >= generation) {
         return;
     }
@@ -347,6 +383,35 @@ static void fill(const struct controller *c, struct item *item,
 
 /* ---- out: sending ---- */
 
+static void proposal_done(struct pipeline_request *request, const struct db_result *result)
+{
+    (void)result;
+    struct proposal *proposal = CONTAINER_OF(request, struct proposal, request);
+    struct controller *c = proposal->controller;
+    own(c)->proposed -= proposal->shards;
+    list_remove(&proposal->node);
+    free(proposal);
+    if (c->active) {
+        controller_wake(c);
+    }
+}
+
+static void submit(struct controller *c, Weir__Command *command, uint32_t shards)
+{
+    struct proposal *proposal = calloc(1, sizeof(*proposal));
+    command_sign(c, command);
+    if (proposal == NULL || command_submit(c, command, shards * PIPELINE_SHARD_WEIGHT,
+                                           &proposal->request, proposal_done) != STATUS_OK) {
+        free(proposal); /* the core proposes it again */
+        return;
+    }
+    own(c)->proposed += shards;
+    proposal->controller = c;
+    proposal->shards = shards;
+    proposal->made_ms = own(c)->effects_ms;
+    list_push(&own(c)->proposals, &proposal->node);
+}
+
 static void propose(struct controller *c, enum election_effect_type type, struct batch *batch)
 {
     Weir__Command command;
@@ -366,7 +431,7 @@ static void propose(struct controller *c, enum election_effect_type type, struct
         stable.shards = (Weir__CmdStable__Shard **)batch->pointer;
         command = COMMAND(STABLE, stable, &stable);
     }
-    command_of_ours(c, &command, (uint32_t)batch->count);
+    submit(c, &command, (uint32_t)batch->count);
 }
 
 static void send(struct controller *c, enum election_effect_type type, struct client *client,
@@ -422,13 +487,22 @@ static void carry_out(struct controller *c, size_t first, size_t count)
 
 static uint64_t tick(struct controller *c)
 {
-    elections_feed(c, &(struct election_input){.type = ELECTION_TICK});
+    const struct list *queued = &own(c)->proposals;
+    uint64_t backlog_ms = own(c)->backlog.by_shard.count > 0 ? own(c)->effects_ms : 0;
+    uint64_t queued_ms = list_empty(queued)
+                             ? backlog_ms
+                             : CONTAINER_OF(queued->next, struct proposal, node)->made_ms;
+    elections_feed(c, &(struct election_input){.type = ELECTION_TICK, .queued_ms = queued_ms});
+    if (controller_now(c) >= own(c)->feed_ms) {
+        feed_more_rows(c);
+    }
     return 0; /* flush() says when */
 }
 
 static void flush(struct controller *c)
 {
     struct election_effects *effects = &own(c)->effects;
+    election_backlog_exchange(&own(c)->backlog, effects, PROPOSED_MAX - own(c)->proposed);
     election_effects_group(effects);
     size_t first = 0;
     while (first < effects->count) {
@@ -447,11 +521,16 @@ static void flush(struct controller *c)
         first = end;
     }
     election_effects_clear(effects);
-    duty_at(c, DUTY_ELECTIONS, election_deadline(own(c)->core));
+    if (own(c)->proposed == 0) { /* the pipeline takes none: the core proposes them again */
+        election_backlog_release(&own(c)->backlog);
+    }
+    duty_at(c, DUTY_ELECTIONS, min_u64(own(c)->feed_ms, election_deadline(own(c)->core)));
 }
 
 static bool make(struct controller *c)
 {
+    own(c)->feed_ms = UINT64_MAX;
+    list_init(&own(c)->proposals);
     own(c)->core = election_new();
     return own(c)->core != NULL;
 }

@@ -16,11 +16,14 @@
 
 enum { POLL_MS = 10000, CHANGES_MAX = 100000 };
 
-/* One of them is set. */
+/* One of the first three is set. */
 struct change {
     uint64_t shard;
     uint32_t stream;
     char key[DB_RING_ID_BYTES];
+
+    struct bytes row; /* of a stream, if the list had `row_count` changes then and still has */
+    size_t row_count;
 };
 
 struct poll {
@@ -38,6 +41,7 @@ struct escrow_feed {
     uint64_t id; /* of the list; 0: it has to be made */
     struct change *changes;
     size_t count, capacity, first_count;
+    struct arena rows;               /* of the changes */
     struct db_ids keys, former_keys; /* sorted hashes: of each key's row, and of its ID */
     size_t staying_keys;             /* of the former ones */
     struct poll *polls;
@@ -55,6 +59,7 @@ static struct escrow_feed *own(const struct controller *c)
 
 static void note(struct escrow_feed *feed, struct change change)
 {
+    arena_release(&feed->rows);
     if (ARRAY_ROOM(feed->changes, feed->count, feed->capacity)) {
         feed->changes[feed->count++] = change;
     } else {
@@ -134,16 +139,16 @@ static void make_list(const struct controller *c)
 {
     struct escrow_feed *feed = own(c);
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     feed->id = random_u64() | 1;
     feed->count = feed->keys.count = 0;
     note_keys(c);
     for (size_t i = 0; i < count; i++) {
-        note(feed, (struct change){.stream = streams[i].id});
+        note(feed, (struct change){.stream = streams[i]->id});
     }
-    const struct db_shard *shards = watch_shards(c->watch, &count);
+    const struct db_shard *const *shards = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        note_if_resharded(c, &shards[i]);
+        note_if_resharded(c, shards[i]);
     }
     feed->first_count = feed->count;
 }
@@ -228,6 +233,25 @@ static Weir__EscrowHead current_head(const struct controller *c)
     return head;
 }
 
+/* Reads the database once for all brokers. The rows of hidden streams also change with their queues
+ * and topics, which the list does not show. */
+static void add_stream(const struct controller *c, struct change *change, struct escrow_rows *rows)
+{
+    struct escrow_feed *feed = own(c);
+    if (change->row_count == feed->count) {
+        rows->packed[rows->count++] =
+            (ProtobufCBinaryData){change->row.size, (uint8_t *)(uintptr_t)change->row.data};
+        rows->bytes += change->row.size;
+        return;
+    }
+    escrow_add_stream(rows, c, change->stream);
+    if (!rows->arena.failed && !is_of_hidden_stream(c, db_shard_id(change->stream, 0))) {
+        const ProtobufCBinaryData *row = &rows->packed[rows->count - 1];
+        change->row = arena_copy(&feed->rows, bytes_of(row->data, row->len));
+        change->row_count = feed->rows.failed ? 0 : feed->count;
+    }
+}
+
 static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
                       struct escrow_rows *rows)
 {
@@ -244,11 +268,11 @@ static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
         at->first_revision = totals->version;
     }
     for (; at->change < feed->count && escrow_has_room(rows); at->change++) {
-        const struct change *change = &feed->changes[at->change];
+        struct change *change = &feed->changes[at->change];
         if (change->shard != 0) {
             escrow_add_shard(rows, c, change->shard);
         } else if (change->stream != 0) {
-            escrow_add_stream(rows, c, change->stream);
+            add_stream(c, change, rows);
         } else {
             escrow_add_key(rows, c->db, change->key);
         }
@@ -286,11 +310,16 @@ static void serve(struct controller *c)
 {
     struct escrow_feed *feed = own(c);
     size_t kept = 0;
+    uint64_t until_us = net_clock_us() + CONTROLLER_SLICE_US;
     for (size_t i = 0; i < feed->poll_count; i++) {
         const struct poll *poll = &feed->polls[i];
+        bool is_due = c->active && (!poll->position.is_complete || !has_all(c, &poll->position));
         if (!c->active) {
             reply_not_active(c, poll->call);
-        } else if (!poll->position.is_complete || !has_all(c, &poll->position)) {
+        } else if (is_due && net_clock_us() > until_us) {
+            feed->polls[kept++] = *poll;
+            duty_at(c, DUTY_ESCROW_FEED, controller_now(c) + 1);
+        } else if (is_due) {
             reply_page(c, poll->call, poll->position);
         } else if (controller_now(c) >= poll->until_ms) {
             reply_empty(poll->call);
@@ -341,6 +370,7 @@ static void end(struct controller *c)
 {
     struct escrow_feed *feed = own(c);
     serve(c);
+    arena_release(&feed->rows);
     free(feed->changes);
     free(feed->keys.id);
     free(feed->polls);

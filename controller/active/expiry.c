@@ -36,10 +36,10 @@ static void expire(struct controller *c)
 {
     uint64_t shards[AT_ONCE_MAX], wall_ms = controller_clock_ms(c);
     size_t count = 0, total = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &total);
+    const struct db_shard *const *rows = watch_shards_in(c->watch, WATCH_NOT_OPEN, &total);
     for (size_t i = 0; i < total && count < AT_ONCE_MAX; i++) {
-        if (has_expired(c, &rows[i], wall_ms)) {
-            shards[count++] = rows[i].id;
+        if (has_expired(c, rows[i], wall_ms)) {
+            shards[count++] = rows[i]->id;
         }
     }
     if (count == 0 || !expiry_clock_is_confirmed(c, wall_ms)) {

@@ -201,18 +201,18 @@ static bool may_move(const struct controller *c, const struct db_shard *row, uin
 static void move_away(struct controller *c, struct fitness_broker *broker)
 {
     size_t count = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &count);
+    const struct db_shard *const *rows = watch_shards(c->watch, &count);
     uint32_t leading = 0, asked = 0;
     for (size_t i = 0; i < count; i++) {
-        leading += may_move(c, &rows[i], broker->id) ? 1 : 0;
+        leading += may_move(c, rows[i], broker->id) ? 1 : 0;
     }
     uint32_t share = fitness_share(own(c), controller_now(c), broker->id, leading);
     size_t first = 0;
-    while (first < count && rows[first].id <= broker->asked) {
+    while (first < count && rows[first]->id <= broker->asked) {
         first++;
     }
     for (size_t i = 0; i < count && asked < share; i++) {
-        const struct db_shard *row = &rows[(first + i) % count];
+        const struct db_shard *row = rows[(first + i) % count];
         uint32_t heir = may_move(c, row, broker->id) ? fitness_heir_of(c, row) : 0;
         if (heir != 0 && moves_send_handover(c, row, heir)) {
             broker->asked = row->id;

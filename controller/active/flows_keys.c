@@ -28,11 +28,11 @@ static struct key_user next_stream(struct controller *c, uint64_t after, struct 
 {
     (void)arena;
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     if (after >= count) {
         return (struct key_user){0};
     }
-    const struct db_stream *row = &streams[after];
+    const struct db_stream *row = streams[after];
     const Weir__StreamAttributes *a = watch_attributes(c->watch, row->id);
     /* A hidden stream keeps its key after its queues and topics have changed to another. */
     bool is_skipped = a == NULL || row->state == DB_STREAM_DELETING || stream_is_hidden(row->name);

@@ -84,18 +84,18 @@ static bool is_astray(const struct controller *c, const struct db_shard *row)
 static void step_all(struct controller *c, struct leader_call *l)
 {
     size_t count = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &count);
+    const struct db_shard *const *rows = watch_shards(c->watch, &count);
     uint64_t now_ms = controller_now(c);
     bool ask = now_ms >= l->asked_ms + ASK_MS;
     uint32_t astray = 0, asked = 0, elections = 0;
     for (size_t i = 0; i < count; i++) {
-        elections += rows[i].phase == DB_SHARD_ELECTING ? 1 : 0;
-        if (!is_astray(c, &rows[i])) {
+        elections += rows[i]->phase == DB_SHARD_ELECTING ? 1 : 0;
+        if (!is_astray(c, rows[i])) {
             continue;
         }
         astray++;
-        if (ask && asked < AT_ONCE && elections_is_open(c, rows[i].id)) {
-            asked += moves_send_handover(c, &rows[i], rows[i].preferred) ? 1 : 0;
+        if (ask && asked < AT_ONCE && elections_is_open(c, rows[i]->id)) {
+            asked += moves_send_handover(c, rows[i], rows[i]->preferred) ? 1 : 0;
         }
     }
     l->asked_ms = ask ? now_ms : l->asked_ms;

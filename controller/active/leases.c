@@ -174,9 +174,9 @@ static uint64_t begin(struct controller *c)
 {
     feed(c, &(struct lease_input){.type = LEASE_ACTIVATED});
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        feed_stream(c, streams[i].id);
+        feed_stream(c, streams[i]->id);
     }
     db_application_each(c->db, load_application, c);
     db_application_each(c->db, load_streams, c);

@@ -16,6 +16,7 @@
 
 enum {
     EVERY_MS = 200,
+    PLAN_SHARDS_PER_MS = 50, /* a plan reads all shards, so a large cluster makes fewer */
     WAIT_TEXT_BYTES = 160,
     SETTLE_MS =
         10 * 1000, /* until a copy has left the journal, and heartbeats show its space as used */
@@ -29,7 +30,8 @@ struct arrival {
 };
 
 struct moves {
-    uint64_t from_ms; /* when the first plan is made */
+    uint64_t from_ms; /* no plan is made before, ... */
+    size_t under_way; /* ... unless fewer moves than these are left */
     uint32_t missing; /* replicas that should move and do not yet */
     char waits_for[WAIT_TEXT_BYTES];
     struct arrival *arrivals;
@@ -337,9 +339,9 @@ static bool fill_shards(const struct controller *c, struct plan_input *in,
 {
     size_t count = 0, used = 0;
     bool has_sizes = true;
-    const struct db_shard *rows = watch_shards(c->watch, &count);
+    const struct db_shard *const *rows = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        const struct db_shard *row = &rows[i];
+        const struct db_shard *row = rows[i];
         if (row->phase == DB_SHARD_DELETED) {
             continue;
         }
@@ -380,6 +382,19 @@ static bool fill_shards(const struct controller *c, struct plan_input *in,
     return has_sizes;
 }
 
+/* Whether any replica should move, without reading the shards. */
+static bool has_work(const struct controller *c, const struct plan_input *in)
+{
+    size_t few = 0, count = 0;
+    const struct watch_disk *disks = watch_disks(c->watch, &count);
+    (void)watch_shards_in(c->watch, WATCH_FEW_VOTERS, &few);
+    bool has = in->rebalance || few > 0;
+    for (size_t i = 0; i < count && !has; i++) {
+        has = disks[i].voters > 0 && plan_vacates(in, disks[i].id);
+    }
+    return has;
+}
+
 static void make_plan(struct controller *c)
 {
     size_t brokers = 0, shards = 0;
@@ -387,19 +402,29 @@ static void make_plan(struct controller *c)
     (void)watch_shards(c->watch, &shards);
     uint32_t at_once = c->options.moves_at_once;
     AUTO(free_pointer) struct plan_broker *broker = calloc(brokers + 1, sizeof(*broker));
-    AUTO(free_pointer) struct plan_shard *shard = calloc(shards + 1, sizeof(*shard));
-    AUTO(free_pointer) struct plan_move *moves = calloc(at_once, sizeof(*moves));
-    if (broker == NULL || shard == NULL || moves == NULL) {
+    if (broker == NULL) {
         return;
     }
     struct plan_input in = {.brokers = broker,
                             .replace_after_ms = c->options.replace_after_ms,
                             .rebalance = db_rebalancing(c->db),
                             .at_once = at_once};
-    struct plan_output out = {.moves = moves};
     fill_brokers(c, &in);
+    if (!has_work(c, &in)) {
+        own(c)->missing = 0;
+        own(c)->waits_for[0] = '\0';
+        return;
+    }
+    AUTO(free_pointer) struct plan_shard *shard = calloc(shards + 1, sizeof(*shard));
+    AUTO(free_pointer) struct plan_move *moves = calloc(at_once, sizeof(*moves));
+    if (shard == NULL || moves == NULL) {
+        return;
+    }
+    struct plan_output out = {.moves = moves};
     bool has_sizes = fill_shards(c, &in, shard);
     plan_moves(&in, &out);
+    own(c)->from_ms = controller_now(c) + shards / PLAN_SHARDS_PER_MS;
+    own(c)->under_way = in.under_way + out.count;
     own(c)->missing = out.missing;
     (void)snprintf(own(c)->waits_for, sizeof(own(c)->waits_for), "%s", out.waits_for);
     if (out.count > 0) {
@@ -414,22 +439,22 @@ static void make_plan(struct controller *c)
 static uint64_t tick(struct controller *c)
 {
     size_t count = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &count);
+    const struct db_shard *const *rows = watch_shards_in(c->watch, WATCH_MOVING, &count);
     for (size_t i = 0; i < count; i++) {
-        if (rows[i].move.state != 0) {
-            note_arrival(c, rows[i].id, rows[i].move.to);
-            feed_one(c, &rows[i]);
-        }
+        note_arrival(c, rows[i]->id, rows[i]->move.to);
+        feed_one(c, rows[i]);
     }
-    /* A controller that has just become active lets the brokers come first. */
-    if (controller_now(c) >= own(c)->from_ms) {
+    if (controller_now(c) >= own(c)->from_ms || count < own(c)->under_way) {
+        own(c)->under_way = 0;
         make_plan(c);
     }
     return controller_now(c) + EVERY_MS;
 }
 
+/* A controller that has just become active lets the brokers come first. */
 static uint64_t begin(struct controller *c)
 {
+    own(c)->under_way = 0;
     own(c)->from_ms = controller_now(c) + DUTY_PATIENCE_MS;
     return tick(c);
 }

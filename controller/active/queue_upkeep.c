@@ -170,13 +170,13 @@ static bool drop_expired(struct controller *c)
 static uint64_t tick(struct controller *c)
 {
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_HIDDEN, &count);
     if (!watch_settings(c->watch)->has_queues) {
         return 0;
     }
     for (size_t i = 0; i < count; i++) {
-        if (stream_is_hidden(streams[i].name) && lacks_data_key(c, streams[i].id)) {
-            ring_first_data_key(c, streams[i].id);
+        if (lacks_data_key(c, streams[i]->id)) {
+            ring_first_data_key(c, streams[i]->id);
         }
     }
     bool has_more = false;

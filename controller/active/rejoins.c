@@ -32,11 +32,11 @@ static bool is_closed(const struct controller *c, const struct db_shard *shard)
 bool rejoins_miss(const struct controller *c, uint32_t broker)
 {
     size_t count = 0;
-    const struct db_shard *shard = watch_shards(c->watch, &count);
+    const struct db_shard *const *shard = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
         bool has_replica =
-            db_config_has(&shard[i].cfg, broker) || db_config_has(&shard[i].prev_cfg, broker);
-        if (has_replica && shard[i].phase != DB_SHARD_DELETED && is_closed(c, &shard[i])) {
+            db_config_has(&shard[i]->cfg, broker) || db_config_has(&shard[i]->prev_cfg, broker);
+        if (has_replica && shard[i]->phase != DB_SHARD_DELETED && is_closed(c, shard[i])) {
             return true;
         }
     }

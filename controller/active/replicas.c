@@ -110,12 +110,12 @@ static void lacking_release(struct lacking *lacking)
 static bool find_lacking(struct controller *c, struct lacking *out)
 {
     size_t shard_count = 0, first = 0;
-    const struct db_shard *shards = watch_shards(c->watch, &shard_count);
-    while (first < shard_count && shards[first].id <= own(c)->asked) {
+    const struct db_shard *const *shards = watch_shards_in(c->watch, WATCH_UNMADE, &shard_count);
+    while (first < shard_count && shards[first]->id <= own(c)->asked) {
         first++;
     }
     for (size_t i = 0; i < shard_count && out->count < ELECTION_FRAME_SHARDS_MAX; i++) {
-        const struct db_shard *shard = &shards[(first + i) % shard_count];
+        const struct db_shard *shard = shards[(first + i) % shard_count];
         if (!lacks_any(c, shard)) {
             continue;
         }

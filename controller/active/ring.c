@@ -408,10 +408,10 @@ static void roll_streams(struct controller *c)
     AUTO(ring_key_free) Weir__RingKey *key = NULL;
     const Weir__StreamAttributes *last = NULL;
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        const Weir__StreamAttributes *a = watch_attributes(c->watch, streams[i].id);
-        if (a == NULL || !a->encrypted || streams[i].state == DB_STREAM_DELETING) {
+        const Weir__StreamAttributes *a = watch_attributes(c->watch, streams[i]->id);
+        if (a == NULL || !a->encrypted || streams[i]->state == DB_STREAM_DELETING) {
             continue;
         }
         if (last == NULL || strcmp(last->ring_key, a->ring_key) != 0 ||
@@ -420,7 +420,7 @@ static void roll_streams(struct controller *c)
             key = ring_follow_alias(c->db, a->ring_key, a->key_id);
             last = a;
         }
-        roll_stream(c, streams[i].id, key);
+        roll_stream(c, streams[i]->id, key);
     }
 }
 

@@ -150,15 +150,15 @@ void ring_uses(struct controller *c, const char *id, struct arena *arena, Weir__
 {
     const struct search s = {.c = c, .id = id, .arena = arena, .out = out};
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     bool has_messages = false;
     out->has_uses = true;
     out->uses = arena_take(arena, USES_MAX * sizeof(Weir__RingUse *));
     for (size_t i = 0; i < count; i++) {
-        if (stream_is_hidden(streams[i].name)) {
-            has_messages = has_messages || writes_under(&s, streams[i].id);
+        if (stream_is_hidden(streams[i]->name)) {
+            has_messages = has_messages || writes_under(&s, streams[i]->id);
         } else {
-            add_stream(&s, &streams[i]);
+            add_stream(&s, streams[i]);
         }
     }
     add_deleted_streams(&s);

@@ -76,10 +76,10 @@ static void submit(struct controller *c, const struct db_stream *stream,
 }
 
 /* Where the stream's shards begin among all of them, which are ascending by id. */
-static size_t first_shard(const struct db_shard *rows, size_t total, uint32_t stream)
+static size_t first_shard(const struct db_shard *const *rows, size_t total, uint32_t stream)
 {
     uint64_t id = db_shard_id(stream, 0);
-    ARRAY_SEARCH(size_t, low, total, rows[low].id < id);
+    ARRAY_SEARCH(size_t, low, total, rows[low]->id < id);
     return low;
 }
 
@@ -87,16 +87,16 @@ static size_t first_shard(const struct db_shard *rows, size_t total, uint32_t st
 static struct reshard_shard *open_of(const struct controller *c, uint32_t stream, size_t *out_count)
 {
     size_t total = 0, count = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &total);
+    const struct db_shard *const *rows = watch_shards(c->watch, &total);
     size_t first = first_shard(rows, total, stream), end = first;
-    while (end < total && rows[end].id >> 32 == stream) {
+    while (end < total && rows[end]->id >> 32 == stream) {
         end++;
     }
     struct reshard_shard *open = calloc(end - first + 1, sizeof(*open));
     for (size_t i = first; open != NULL && i < end; i++) {
-        if (rows[i].lineage.state == DB_SHARD_OPEN && rows[i].phase != DB_SHARD_DELETED) {
+        if (rows[i]->lineage.state == DB_SHARD_OPEN && rows[i]->phase != DB_SHARD_DELETED) {
             open[count++] =
-                (struct reshard_shard){.number = (uint32_t)rows[i].id, .range = rows[i].range};
+                (struct reshard_shard){.number = (uint32_t)rows[i]->id, .range = rows[i]->range};
         }
     }
     *out_count = count;
@@ -128,12 +128,9 @@ static uint64_t tick(struct controller *c)
 {
     uint64_t every_ms = c->options.scaling.window_ms / 4;
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ON_DEMAND, &count);
     for (size_t i = 0; i < count && c->options.scaling.shards_max > 0; i++) {
-        const Weir__StreamAttributes *a = watch_attributes(c->watch, streams[i].id);
-        if (a != NULL && a->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND) {
-            look(c, &streams[i], a);
-        }
+        look(c, streams[i], watch_attributes(c->watch, streams[i]->id));
     }
     scaling_tidy(core(c), controller_now(c));
     return controller_now(c) + (every_ms < LOOK_MS_MAX ? every_ms : LOOK_MS_MAX);

@@ -69,12 +69,12 @@ static bool ask_all(struct controller *c)
 {
     uint64_t shards[AT_ONCE_MAX];
     size_t count = 0, total = 0, first = 0;
-    const struct db_shard *rows = watch_shards(c->watch, &total);
-    while (first < total && rows[first].id <= own(c)->asked) {
+    const struct db_shard *const *rows = watch_shards_in(c->watch, WATCH_NOT_OPEN, &total);
+    while (first < total && rows[first]->id <= own(c)->asked) {
         first++;
     }
     for (size_t i = 0; i < total && count < AT_ONCE_MAX; i++) {
-        const struct db_shard *row = &rows[(first + i) % total];
+        const struct db_shard *row = rows[(first + i) % total];
         if (is_to_close(c, row)) {
             own(c)->asked = shards[count++] = row->id;
         }

@@ -16,18 +16,6 @@ static struct settle *own(const struct controller *c)
     return duty_state(c, DUTY_SETTLE);
 }
 
-static bool is_waiting(const Weir__StreamAttributes *a)
-{
-    if (a == NULL) {
-        return false;
-    }
-    bool waiting = a->updating != 0;
-    for (size_t i = 0; i < a->n_consumers && !waiting; i++) {
-        waiting = a->consumers[i]->state != WEIR__CONSUMER_STATE__CONSUMER_ACTIVE;
-    }
-    return waiting;
-}
-
 static void propose(struct controller *c, uint32_t stream, uint64_t change)
 {
     Weir__CmdStreamSettled settled = WEIR__CMD_STREAM_SETTLED__INIT;
@@ -41,17 +29,11 @@ static uint64_t tick(struct controller *c)
 {
     uint64_t now = controller_now(c);
     bool sent = watchers_have_all(c) || now >= own(c)->until_ms;
-    bool any = false;
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
-    for (size_t i = 0; i < count; i++) {
-        const Weir__StreamAttributes *a = watch_attributes(c->watch, streams[i].id);
-        if (streams[i].state != DB_STREAM_DELETING && is_waiting(a)) {
-            any = true;
-            if (sent) {
-                propose(c, streams[i].id, a->change);
-            }
-        }
+    const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_UNSETTLED, &count);
+    bool any = count > 0;
+    for (size_t i = 0; sent && i < count; i++) {
+        propose(c, streams[i]->id, watch_attributes(c->watch, streams[i]->id)->change);
     }
     own(c)->until_ms = !any ? 0 : sent ? now + PATIENCE_MS : own(c)->until_ms;
     return any ? now + LOOK_MS : 0;
@@ -65,11 +47,10 @@ static uint64_t begin(struct controller *c)
 
 static void applied(struct controller *c, const struct db_changes *changes)
 {
-    for (size_t i = 0; i < changes->streams.count; i++) {
-        uint32_t stream = (uint32_t)changes->streams.id[i];
-        if (own(c)->until_ms == 0 && is_waiting(watch_attributes(c->watch, stream))) {
-            duty_at(c, DUTY_SETTLE, begin(c));
-        }
+    size_t count = 0;
+    (void)watch_streams_in(c->watch, WATCH_UNSETTLED, &count);
+    if (changes->streams.count > 0 && count > 0 && own(c)->until_ms == 0) {
+        duty_at(c, DUTY_SETTLE, begin(c));
     }
 }
 

@@ -136,17 +136,17 @@ static void write_streams(const struct controller *c, struct metrics *m)
         {"weir_stream_retention_seconds", "For how long it keeps its records."},
     };
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     for (size_t f = 0; f < 4; f++) {
         metrics_family(m, families[f].name, METRIC_GAUGE, families[f].help);
         for (size_t i = 0; c->active && i < count; i++) {
-            struct stream_size size = size_of(c, &streams[i]);
+            struct stream_size size = size_of(c, streams[i]);
             double value = f == 0   ? (double)size.bytes
                            : f == 1 ? (double)size.records
                            : f == 2 ? (double)size.written_ms / 1000
-                                    : (double)streams[i].retention_hours * 3600;
-            if ((f == 3 || !size.is_unknown) && !stream_is_hidden(streams[i].name)) {
-                metrics_put(m, value, "stream", streams[i].name, NULL);
+                                    : (double)streams[i]->retention_hours * 3600;
+            if ((f == 3 || !size.is_unknown) && !stream_is_hidden(streams[i]->name)) {
+                metrics_put(m, value, "stream", streams[i]->name, NULL);
             }
         }
     }
@@ -388,7 +388,7 @@ void handle_sizes(struct controller *c, struct session_call *call, Weir__Empty *
     AUTO(lags_release) struct lags lags = {.c = c};
     Weir__Sizes reply = WEIR__SIZES__INIT;
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     Weir__Sizes__Stream *rows = arena_take(&lags.arena, (count + 1) * sizeof(*rows));
     reply.streams = arena_take(&lags.arena, (count + 1) * sizeof(Weir__Sizes__Stream *));
     lags_gather(&lags);
@@ -397,10 +397,10 @@ void handle_sizes(struct controller *c, struct session_call *call, Weir__Empty *
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        if (shows_stream(c, call, streams[i].id)) {
-            const struct stream_size size = size_of(c, &streams[i]);
+        if (shows_stream(c, call, streams[i]->id)) {
+            const struct stream_size size = size_of(c, streams[i]);
             weir__sizes__stream__init(&rows[i]);
-            rows[i].stream = streams[i].id;
+            rows[i].stream = streams[i]->id;
             rows[i].known = !size.is_unknown;
             rows[i].bytes = size.bytes;
             rows[i].records = size.records;
@@ -549,6 +549,21 @@ static void release(struct controller *c)
     sweep_trends(trends_of(c));
 }
 
+/* The deletion of an archived stream can be undone, and then its sizes tell what is lost. */
+static void applied(struct controller *c, const struct db_changes *changes)
+{
+    for (size_t i = 0; i < changes->shards.count; i++) {
+        const struct db_shard *row = watch_shard(c->watch, changes->shards.id[i]);
+        const Weir__StreamAttributes *a =
+            row != NULL && row->phase == DB_SHARD_DELETED
+                ? watch_attributes(c->watch, (uint32_t)(row->id >> 32))
+                : NULL;
+        if (a != NULL && a->archive_local_s == 0) {
+            lag_forget(lag_of(c), row->id);
+        }
+    }
+}
+
 static void end(struct controller *c)
 {
     lag_clear(lag_of(c));
@@ -559,4 +574,5 @@ const struct duty sizes_duty = {.state_bytes = sizeof(struct sizes),
                                 .release = release,
                                 .begin = next_sample,
                                 .tick = sample,
+                                .applied = applied,
                                 .end = end};

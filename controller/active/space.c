@@ -61,7 +61,7 @@ static uint64_t tick(struct controller *c)
 {
     struct peak *peaks = duty_state(c, DUTY_SPACE);
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_HIDDEN, &count);
     for (struct peak *peak = peaks; peak < peaks + PEAKS_MAX; peak++) {
         if (peak->bytes > 0 && is_freed(c, peak)) {
             *peak = (struct peak){0};
@@ -69,12 +69,12 @@ static uint64_t tick(struct controller *c)
     }
     for (size_t i = 0; i < count; i++) {
         const Weir__QueueLoads__Ledger *report =
-            stream_is_ledger(streams[i].name)
-                ? ledgers_last_report(c, db_shard_id(streams[i].id, 0))
+            stream_is_ledger(streams[i]->name)
+                ? ledgers_last_report(c, db_shard_id(streams[i]->id, 0))
                 : NULL;
         for (size_t k = 0; report != NULL && k < report->n_parts; k++) {
             if (report->parts[k]->bytes >= PEAK_MIN_BYTES) {
-                note_backlog(c, streams[i].id, report->parts[k]);
+                note_backlog(c, streams[i]->id, report->parts[k]);
             }
         }
     }
@@ -159,12 +159,12 @@ static void add_logs(struct page *page, const struct session_call *call)
 {
     struct controller *c = page->c;
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
     Weir__Space__Log *logs = arena_take(&page->arena, (count + 1) * sizeof(*logs));
     bool shows_queues = may_list(page, call, ACCESS_sqs_ListQueues);
     page->reply.logs = arena_take(&page->arena, (count + 1) * sizeof(Weir__Space__Log *));
     for (size_t i = 0; i < count && !page->arena.failed; i++) {
-        const struct db_stream *stream = &streams[i];
+        const struct db_stream *stream = streams[i];
         if (!stream_is_hidden(stream->name) &&
             !rights_see(c, call, stream->name, watch_attributes(c->watch, stream->id))) {
             continue;

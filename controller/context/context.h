@@ -63,6 +63,9 @@ struct controller {
     struct node *node;     /* controller/rpc's */
 };
 
+/* Work for many brokers or clients pauses after this time, so that Raft and heartbeats go on. */
+enum { CONTROLLER_SLICE_US = 20 * 1000 };
+
 uint64_t controller_now(const struct controller *c);
 /* At the end of this turn: proposals, fences, grants, updates. */
 void controller_wake(struct controller *c);

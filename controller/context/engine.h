@@ -24,7 +24,7 @@ struct engine {
     struct client nobody;         /* of sessions that are not open yet */
 
     struct list watchers;
-    struct net_timer ahead_timer; /* watchers.c */
+    struct net_timer watch_timer; /* watchers.c */
     bool image_changed;           /* watchers have something to hear */
     struct net_turn turn;         /* flushes what the turn has gathered */
 

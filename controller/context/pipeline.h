@@ -20,6 +20,7 @@ enum {
     PIPELINE_WAITING_MAX = 16384,          /* commands; then BUSY */
     PIPELINE_WAITING_BYTES_MAX = 64 << 20, /* ditto */
     PIPELINE_ENTRY_WEIGHT_MAX = 10000,     /* rows that one entry may make: bounds its time */
+    PIPELINE_SHARD_WEIGHT = 5, /* a shard has so many, with its replicas and its event */
 };
 
 /* A command under way; embedded in what waits for it, the pipeline's until `done`. */

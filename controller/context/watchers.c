@@ -1,36 +1,50 @@
 /* WATCH: the image of the metadata and its changes, to whoever asks. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "controller/context/calls.h"
 #include "controller/context/engine.h"
 
 enum { AHEAD_MS = 2000 /* one that knows more than we do waits so long for us to catch up */ };
+
+/* An update, packed once for all watchers that have the same version and see the same. */
+struct packed_update {
+    size_t users;
+    uint64_t version;
+    uint32_t active;
+    struct buf *parts;
+    size_t count, capacity;
+};
 
 /* A WATCH call that stays. */
 struct watcher {
     struct list node;
     struct controller *controller;
     struct session_call *call;
-    uint64_t version;  /* what it has */
-    uint64_t since_ms; /* when it came */
-    uint32_t active;   /* the active controller that it was sent */
-    uint64_t rights;   /* by which it was decided what it sees */
-    bool begun;        /* it has got something from us */
+    uint64_t version;           /* what it has */
+    uint64_t since_ms;          /* when it came */
+    uint32_t active;            /* the active controller that it was sent */
+    uint64_t rights;            /* by which it was decided what it sees */
+    bool begun;                 /* it has got something from us */
+    struct packed_update *next; /* what it is sent next; may be NULL */
 };
 
-static enum status send_more(void *context, const Weir__MetadataUpdate *update)
+static void drop_next(struct watcher *watcher)
 {
-    return session_reply_more(context, (struct session_payload){.body = &update->base});
-}
-
-static enum status emit_more(void *context, const Weir__MetadataUpdate *update)
-{
-    struct watcher *watcher = context;
-    return rights_emit(watcher->controller, watcher->call, false, update, send_more);
+    struct packed_update *update = watcher->next;
+    watcher->next = NULL;
+    if (update != NULL && --update->users == 0) {
+        for (size_t i = 0; i < update->count; i++) {
+            buf_release(&update->parts[i]);
+        }
+        free(update->parts);
+        free(update);
+    }
 }
 
 static void watcher_free(struct watcher *watcher)
 {
+    drop_next(watcher);
     list_remove(&watcher->node);
     free(watcher);
 }
@@ -46,11 +60,20 @@ static void watch_cancelled(struct session_call *call)
     watcher_end(call->data, STATUS_CANCELLED, "the watch was cancelled");
 }
 
-static void ahead_fired(struct net_timer *timer)
+static void on_timer(struct net_timer *timer)
 {
-    struct controller *c = CONTAINER_OF(timer, struct engine, ahead_timer)->controller;
+    struct controller *c = CONTAINER_OF(timer, struct engine, watch_timer)->controller;
     c->engine->image_changed = true;
     controller_wake(c);
+}
+
+static void flush_by(struct controller *c, uint64_t at_ms)
+{
+    struct net_timer *timer = &c->engine->watch_timer;
+    if (!net_timer_is_set(timer) || timer->at.at > at_ms) {
+        status_ignore(net_timer_start(c->options.loop, timer, at_ms, on_timer),
+                      "the next change tells it");
+    }
 }
 
 /* A watcher that has been told more by another controller than we have applied waits for us, so
@@ -65,45 +88,115 @@ static bool must_wait(struct controller *c, const struct watcher *watcher)
     if (controller_now(c) >= until) {
         return false;
     }
-    if (!net_timer_is_set(&c->engine->ahead_timer) || c->engine->ahead_timer.at.at > until) {
-        status_ignore(net_timer_start(c->options.loop, &c->engine->ahead_timer, until, ahead_fired),
-                      "the next change tells it");
-    }
+    flush_by(c, until);
     return true;
 }
 
-static void watcher_update(struct controller *c, struct watcher *watcher)
+static uint32_t active_id(const struct controller *c)
 {
-    uint64_t version = watch_version(c->watch);
-    uint32_t active = c->active ? c->options.id : c->engine->leader;
+    return c->active ? c->options.id : c->engine->leader;
+}
+
+static bool is_due(struct controller *c, const struct watcher *watcher)
+{
+    return !must_wait(c, watcher) &&
+           (!watcher->begun || watcher->version != watch_version(c->watch) ||
+            watcher->active != active_id(c));
+}
+
+static bool see_the_same(const struct watcher *a, const struct watcher *b)
+{
+    enum rpc_role role = a->call->caller.role;
+    return role == b->call->caller.role && role != RPC_ROLE_USER;
+}
+
+static enum status pack_part(void *context, const Weir__MetadataUpdate *message)
+{
+    const struct session_call *call = context;
+    const struct watcher *watcher = call->data;
+    struct packed_update *update = watcher->next;
+    if (!ARRAY_ROOM(update->parts, update->count, update->capacity)) {
+        return STATUS_NO_MEMORY;
+    }
+    update->parts[update->count] = (struct buf){0};
+    return watch_pack(watcher->controller->watch, message, &update->parts[update->count++]);
+}
+
+static enum status filter_part(void *context, const Weir__MetadataUpdate *message)
+{
+    struct watcher *watcher = context;
+    return rights_emit(watcher->controller, watcher->call, false, message, pack_part);
+}
+
+static enum status pack_next(struct controller *c, struct watcher *watcher)
+{
+    struct watch_request request = {
+        .from_version = watcher->version, .time_ms = net_wall_ms(), .names_shards = true};
+    struct packed_update *update = watcher->next = malloc(sizeof(*update));
+    if (update == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    *update = (struct packed_update){
+        .users = 1, .version = watch_version(c->watch), .active = active_id(c)};
+    enum status status = watch_emit(c->watch, &request, filter_part, watcher);
+    LIST_FOR_EACH (node, &c->engine->watchers) {
+        struct watcher *other = CONTAINER_OF(node, struct watcher, node);
+        if (status == STATUS_OK && other->next == NULL && other->version == watcher->version &&
+            see_the_same(watcher, other) && is_due(c, other)) {
+            other->next = update;
+            update->users++;
+        }
+    }
+    return status;
+}
+
+static enum status watcher_update(struct controller *c, struct watcher *watcher)
+{
     uint64_t rights = watch_settings(c->watch)->rights_version;
     if (watcher->begun && watcher->rights != rights &&
         watcher->call->caller.role == RPC_ROLE_USER) {
         watcher->version = 0; /* it may see other streams now */
     }
-    if (must_wait(c, watcher) ||
-        (watcher->begun && watcher->version == version && watcher->active == active)) {
-        return;
+    enum status status =
+        watcher->next == NULL && is_due(c, watcher) ? pack_next(c, watcher) : STATUS_OK;
+    const struct packed_update *update = watcher->next;
+    if (update == NULL) {
+        return status;
     }
-    struct watch_request request = {.from_version = watcher->version, .time_ms = net_wall_ms()};
-    enum status status = watch_emit(c->watch, &request, emit_more, watcher);
-    if (status != STATUS_OK) {
-        watcher_end(watcher, status,
-                    status == STATUS_BUSY ? "the watcher does not read: watch again"
-                                          : status_text(status));
-        return;
+    for (size_t i = 0; i < update->count && status == STATUS_OK; i++) {
+        status = session_reply_more(
+            watcher->call, (struct session_payload){.packed = buf_bytes(&update->parts[i])});
     }
-    watcher->version = version;
+    watcher->version = update->version;
     watcher->rights = rights;
-    watcher->active = active;
+    watcher->active = update->active;
     watcher->begun = true;
+    drop_next(watcher);
+    if (is_due(c, watcher)) {
+        flush_by(c, controller_now(c) + 1);
+    }
+    return status;
 }
 
 void watchers_flush(struct controller *c)
 {
+    struct list *all = &c->engine->watchers;
+    uint64_t until_us = net_clock_us() + CONTROLLER_SLICE_US;
     c->engine->image_changed = false;
-    LIST_FOR_EACH_SAFE (node, &c->engine->watchers) {
-        watcher_update(c, CONTAINER_OF(node, struct watcher, node));
+    LIST_FOR_EACH_SAFE (node, all) {
+        struct watcher *watcher = CONTAINER_OF(node, struct watcher, node);
+        if (net_clock_us() > until_us) { /* the next flush begins with this one */
+            list_remove(all);
+            list_push(node, all);
+            flush_by(c, controller_now(c) + 1);
+            return;
+        }
+        enum status status = watcher_update(c, watcher);
+        if (status != STATUS_OK) {
+            watcher_end(watcher, status,
+                        status == STATUS_BUSY ? "the watcher does not read: watch again"
+                                              : status_text(status));
+        }
     }
 }
 
@@ -121,7 +214,7 @@ bool watchers_have_all(const struct controller *c)
 
 void watchers_close(struct controller *c)
 {
-    net_timer_stop(c->options.loop, &c->engine->ahead_timer);
+    net_timer_stop(c->options.loop, &c->engine->watch_timer);
     LIST_FOR_EACH_SAFE (node, &c->engine->watchers) {
         watcher_end(CONTAINER_OF(node, struct watcher, node), STATUS_CLOSING,
                     "the controller is closing");

@@ -9,7 +9,7 @@
 
 enum {
     APPLY_BATCH = 512,           /* entries handled before the loop gets its turn */
-    APPLY_BATCH_BYTES = 1 << 20, /* or bytes */
+    APPLY_BATCH_BYTES = 1 << 16, /* or bytes */
 };
 
 /* libraft defines these without parentheses. */

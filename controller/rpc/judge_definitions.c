@@ -281,10 +281,10 @@ static bool allows_declared(const struct asking *a, const struct node *body)
 static bool allows_undeclared(const struct asking *a)
 {
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(a->j->c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(a->j->c->watch, &count);
     bool is_allowed = true;
     for (size_t i = 0; is_allowed && i <= count; i++) {
-        const char *name = i == 0 ? "*" : streams[i - 1].name;
+        const char *name = i == 0 ? "*" : streams[i - 1]->name;
         is_allowed = stream_is_hidden(name) || strcmp(name, RIGHTS_SQL_SLOTS) == 0 ||
                      rights_stream_is_reserved(name) ||
                      (judge_resource(a->j, ACCESS_SOURCE, rights_stream(a->j->c, name)) &&

@@ -149,11 +149,11 @@ static bool allows_affecting(struct judgment *j, const char *stream)
 static bool allows_affecting_all(struct judgment *j)
 {
     size_t count = 0;
-    const struct db_stream *streams = watch_streams(j->c->watch, &count);
+    const struct db_stream *const *streams = watch_streams(j->c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        const Weir__StreamAttributes *attributes = watch_attributes(j->c->watch, streams[i].id);
+        const Weir__StreamAttributes *attributes = watch_attributes(j->c->watch, streams[i]->id);
         if (attributes != NULL && attributes->archive_local_s != 0 &&
-            !allows_affecting(j, streams[i].name)) {
+            !allows_affecting(j, streams[i]->name)) {
             return false;
         }
     }

@@ -77,13 +77,13 @@ static bool may_commit(const struct controller *c, const struct reach *reach,
     return false;
 }
 
-uint32_t lost_shards(const struct controller *c, const struct db_shard *shard, size_t count)
+uint32_t lost_shards(const struct controller *c, const struct db_shard *const *shard, size_t count)
 {
     struct reach reach;
     uint32_t lost = 0;
     bool is_known = reach_init(&reach, c);
     for (size_t i = 0; is_known && i < count; i++) {
-        lost += shard[i].phase != DB_SHARD_DELETED && !may_commit(c, &reach, &shard[i]);
+        lost += shard[i]->phase != DB_SHARD_DELETED && !may_commit(c, &reach, shard[i]);
     }
     free(reach.id);
     free(reach.reaches);

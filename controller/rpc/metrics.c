@@ -69,10 +69,10 @@ static void write_shards(const struct controller *c, struct metrics *m)
     enum { PHASES = sizeof(phases) / sizeof(phases[0]) };
     uint32_t count[PHASES] = {0}, leaderless = 0;
     size_t shards = 0, streams = watch_stream_count(c->watch);
-    const struct db_shard *shard = watch_shards(c->watch, &shards);
+    const struct db_shard *const *shard = watch_shards(c->watch, &shards);
     for (size_t i = 0; i < shards; i++) {
-        count[(size_t)shard[i].phase < PHASES ? (size_t)shard[i].phase : 0]++;
-        leaderless += shard[i].phase != DB_SHARD_DELETED && shard[i].leader.broker == 0 ? 1 : 0;
+        count[(size_t)shard[i]->phase < PHASES ? (size_t)shard[i]->phase : 0]++;
+        leaderless += shard[i]->phase != DB_SHARD_DELETED && shard[i]->leader.broker == 0 ? 1 : 0;
     }
     metrics_one(m, "weir_streams", METRIC_GAUGE, "Streams.", (double)streams);
     metrics_one(m, "weir_queues", METRIC_GAUGE, "Queues.", (double)db_queue_totals(c->db)->count);

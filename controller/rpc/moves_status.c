@@ -81,10 +81,10 @@ static enum status fill(const struct controller *c, struct moves_message *m)
 {
     size_t brokers = 0, shards = 0;
     const struct db_broker *broker = watch_brokers(c->watch, &brokers);
-    const struct db_shard *rows = watch_shards(c->watch, &shards);
+    const struct db_shard *const *rows = watch_shards(c->watch, &shards);
     size_t moving = 0;
     for (size_t i = 0; i < shards; i++) {
-        moving += rows[i].move.state != 0 ? 1 : 0;
+        moving += rows[i]->move.state != 0 ? 1 : 0;
     }
     m->plan = calloc(brokers + 1, sizeof(*m->plan));
     m->plans = calloc(brokers + 1, sizeof(*m->plans));
@@ -105,8 +105,8 @@ static enum status fill(const struct controller *c, struct moves_message *m)
     m->status.brokers = m->plans;
     m->status.moves = m->moves;
     for (size_t i = 0; i < shards; i++) {
-        if (rows[i].phase != DB_SHARD_DELETED) {
-            add_shard(c, m, &rows[i]);
+        if (rows[i]->phase != DB_SHARD_DELETED) {
+            add_shard(c, m, rows[i]);
         }
     }
     return STATUS_OK;

@@ -187,14 +187,14 @@ static void count_replicas(const struct controller *c, const struct db_shard *sh
 static void count_shards(const struct controller *c, Weir__ClusterStatus *out)
 {
     size_t streams = watch_stream_count(c->watch), shards = 0;
-    const struct db_shard *shard = watch_shards(c->watch, &shards);
+    const struct db_shard *const *shard = watch_shards(c->watch, &shards);
     out->streams = (uint32_t)streams;
     for (size_t i = 0; i < shards; i++) {
-        bool wanted = shard[i].phase != DB_SHARD_DELETED;
+        bool wanted = shard[i]->phase != DB_SHARD_DELETED;
         out->shards += wanted ? 1 : 0;
-        out->shards_without_leader += wanted && shard[i].leader.broker == 0 ? 1 : 0;
+        out->shards_without_leader += wanted && shard[i]->leader.broker == 0 ? 1 : 0;
         if (wanted) {
-            count_replicas(c, &shard[i], out);
+            count_replicas(c, shard[i], out);
         }
     }
     out->has_assignments = true;

@@ -60,14 +60,14 @@ void handle_create_stream(struct controller *c, struct session_call *call, Weir_
     create.stream_id = stream_id;
     Weir__Command command = COMMAND(CREATE_STREAM, create_stream, &create);
     command.request = in->request;
-    command_for_call(c, call, &command, in->shards, answer_stream);
+    command_for_call(c, call, &command, in->shards * PIPELINE_SHARD_WEIGHT, answer_stream);
 }
 
 /* How many rows a command on this stream touches. */
 static uint32_t weight_of(const struct controller *c, const char *name)
 {
     const struct db_stream *stream = watch_stream_find(c->watch, name);
-    return stream == NULL ? 1 : stream->shard_count;
+    return stream == NULL ? 1 : stream->shard_count * PIPELINE_SHARD_WEIGHT;
 }
 
 /* Unused ledgers go by themselves, except after a restore. */

@@ -6,4 +6,4 @@ set(ELECTION_SOURCES
     ${CMAKE_CURRENT_SOURCE_DIR}/table.c)
 set(ELECTION_SOURCES ${ELECTION_SOURCES} CACHE INTERNAL "")
 
-weir_library(controller_core_election SOURCES ${ELECTION_SOURCES} LINK base)
+weir_library(controller_core_election SOURCES ${ELECTION_SOURCES} backlog.c LINK base)

@@ -28,9 +28,9 @@ static void wait_for(struct election *e, struct shard *s, enum waiting what, uin
     if (what == WAITING_NOTHING) {
         return; /* the next tick drops it from the list */
     }
-    if (!s->pending) {
-        s->pending = true;
+    if (s->pending == 0) {
         e->pending[e->pending_count++] = s;
+        s->pending = e->pending_count;
     }
     if (due_ms < e->deadline_ms) {
         e->deadline_ms = due_ms;
@@ -68,6 +68,7 @@ static void count_leader(const struct election *e, struct shard *s, uint32_t id)
 static enum status propose(struct election *e, struct shard *s, uint64_t now_ms,
                            const struct election_effect *proposal, struct election_effects *out)
 {
+    s->proposed_ms = now_ms;
     wait_for(e, s, WAITING_COMMIT, now_ms + ELECTION_PROPOSE_MS);
     return emit(out, proposal);
 }
@@ -299,6 +300,7 @@ static enum status on_row(struct election *e, uint64_t now_ms, const struct elec
         s->opened = false;
         slots_reset(s);
     }
+    table_note_brokers(e, s);
     if (fresh || stable) { /* what was proposed has been decided */
         s->waiting = WAITING_NOTHING;
     }
@@ -334,6 +336,9 @@ static enum status pursue_all(struct election *e, uint64_t now_ms, uint32_t brok
 {
     enum status status = STATUS_OK;
     for (size_t i = 0; i < e->shard_count; i++) {
+        if ((e->involved[i] & broker_bit(broker)) == 0) {
+            continue;
+        }
         struct shard *s = e->shard[i];
         drop_reply(s, broker);
         if (concerns(s, broker)) {
@@ -489,22 +494,26 @@ static enum status on_resigned(struct election *e, uint64_t now_ms, const struct
     return pursue(e, s, now_ms, out);
 }
 
-static enum status on_tick(struct election *e, uint64_t now_ms, struct election_effects *out)
+static enum status on_tick(struct election *e, uint64_t now_ms, uint64_t queued_ms,
+                           struct election_effects *out)
 {
     enum status status = STATUS_OK;
     size_t count = e->pending_count, kept = 0;
     e->deadline_ms = UINT64_MAX;
     for (size_t i = 0; i < count; i++) {
         struct shard *s = e->pending[i];
-        if (s->waiting != WAITING_NOTHING && s->due_ms <= now_ms) {
+        if (s->waiting == WAITING_COMMIT && queued_ms != 0 && s->proposed_ms >= queued_ms) {
+            s->due_ms = now_ms + ELECTION_PROPOSE_MS;
+        } else if (s->waiting != WAITING_NOTHING && s->due_ms <= now_ms) {
             enum status one = pursue(e, s, now_ms, out);
             status = status == STATUS_OK ? one : status;
         }
         if (s->waiting == WAITING_NOTHING) {
-            s->pending = false;
+            s->pending = 0;
             continue;
         }
         e->pending[kept++] = s;
+        s->pending = kept;
         e->deadline_ms = s->due_ms < e->deadline_ms ? s->due_ms : e->deadline_ms;
     }
     e->pending_count = kept;
@@ -547,7 +556,7 @@ enum status election_step(struct election *e, uint64_t now_ms, const struct elec
     case ELECTION_DISKS_FIT:
         return on_broker_fit(e, in);
     case ELECTION_TICK:
-        return on_tick(e, now_ms, out);
+        return on_tick(e, now_ms, in->queued_ms, out);
     }
     UNREACHABLE();
 }
@@ -555,23 +564,6 @@ enum status election_step(struct election *e, uint64_t now_ms, const struct elec
 uint64_t election_deadline(const struct election *e)
 {
     return e->deadline_ms;
-}
-
-struct election *election_new(void)
-{
-    struct election *e = calloc(1, sizeof *e);
-    if (e != NULL) {
-        e->deadline_ms = UINT64_MAX;
-    }
-    return e;
-}
-
-void election_free(struct election *e)
-{
-    if (e != NULL) {
-        table_release(e);
-        free(e);
-    }
 }
 
 enum status election_view(const struct election *e, uint64_t shard, struct election_view *out)

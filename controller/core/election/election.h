@@ -101,14 +101,15 @@ enum election_input_type {
                              which has all of the log, 0: it does not */
     ELECTION_BROKER_FIT,  /* .broker should lead nothing if others can (.unfit), or may again */
     ELECTION_DISKS_FIT,   /* of the disks of .broker, just .disks should lead nothing */
-    ELECTION_TICK,        /* election_deadline() has passed */
+    ELECTION_TICK,        /* election_deadline() has passed. Unless .queued_ms is 0, proposals from
+                             that time on still wait for their turn, and are not made again */
 };
 
 struct election_input {
     enum election_input_type type;
     uint32_t broker;
     uint64_t boot;
-    uint64_t shard;
+    uint64_t shard, queued_ms;
     uint32_t epoch, promised, heir;
     bool stalled, unfit;
     const struct election_row *row; /* borrowed for the step */

@@ -23,6 +23,11 @@ static bool grow(struct election *e)
         return false;
     }
     e->pending = pending;
+    uint64_t *involved = realloc(e->involved, capacity * sizeof(*involved));
+    if (involved == NULL) {
+        return false;
+    }
+    e->involved = involved;
     e->shard_capacity = capacity;
     return true;
 }
@@ -46,18 +51,26 @@ struct shard *table_add(struct election *e, uint64_t key)
 
 void table_remove(struct election *e, struct shard *s)
 {
-    for (size_t i = 0; s->pending && i < e->pending_count; i++) {
-        if (e->pending[i] == s) {
-            e->pending[i] = e->pending[--e->pending_count];
-            break;
-        }
+    if (s->pending != 0) {
+        struct shard *moved = e->pending[--e->pending_count];
+        moved->pending = s->pending;
+        e->pending[s->pending - 1] = moved;
     }
     CHECK(e->shard[s->position] == s);
     struct shard *last = e->shard[--e->shard_count];
     last->position = s->position;
     e->shard[s->position] = last;
+    e->involved[s->position] = e->involved[e->shard_count];
     idmap_remove(&e->by_key, &s->node);
     free(s);
+}
+
+void table_note_brokers(struct election *e, const struct shard *s)
+{
+    e->involved[s->position] = broker_bit(s->row.leader.broker);
+    for (uint32_t i = 0; i < s->slot_count; i++) {
+        e->involved[s->position] |= broker_bit(s->slot[i].id.broker);
+    }
 }
 
 void table_clear(struct election *e)
@@ -66,22 +79,31 @@ void table_clear(struct election *e)
     e->shard_count = e->pending_count = e->broker_count = 0;
 }
 
-void table_release(struct election *e)
+struct election *election_new(void)
 {
-    table_clear(e);
-    free(e->shard);
-    free(e->pending);
-    free(e->broker);
+    struct election *e = calloc(1, sizeof *e);
+    if (e != NULL) {
+        e->deadline_ms = UINT64_MAX;
+    }
+    return e;
+}
+
+void election_free(struct election *e)
+{
+    if (e != NULL) {
+        table_clear(e);
+        free(e->shard);
+        free(e->involved);
+        free(e->pending);
+        free(e->broker);
+        free(e);
+    }
 }
 
 struct broker *table_broker(const struct election *e, uint32_t id)
 {
-    for (size_t i = 0; i < e->broker_count; i++) {
-        if (e->broker[i].id == id) {
-            return &e->broker[i];
-        }
-    }
-    return NULL;
+    ARRAY_SEARCH(size_t, at, e->broker_count, e->broker[at].id < id);
+    return at < e->broker_count && e->broker[at].id == id ? &e->broker[at] : NULL;
 }
 
 struct broker *table_broker_add(struct election *e, uint32_t id)
@@ -93,6 +115,8 @@ struct broker *table_broker_add(struct election *e, uint32_t id)
     if (!ARRAY_ROOM(e->broker, e->broker_count, e->broker_capacity)) {
         return NULL;
     }
-    e->broker[e->broker_count] = (struct broker){.id = id};
-    return &e->broker[e->broker_count++];
+    ARRAY_SEARCH(size_t, at, e->broker_count, e->broker[at].id < id);
+    memmove(e->broker + at + 1, e->broker + at, (e->broker_count++ - at) * sizeof(*e->broker));
+    e->broker[at] = (struct broker){.id = id};
+    return &e->broker[at];
 }

@@ -32,9 +32,10 @@ struct shard {
     struct election_row row;
     uint32_t want_epoch; /* > row.epoch: an election of that number is wanted */
     bool opened;         /* ACTIVE_OK of row.epoch has come */
-    bool pending;        /* is in election.pending */
+    size_t pending;      /* its position in election.pending + 1; 0: it is not there */
     enum waiting waiting;
     uint64_t due_ms; /* when what we wait for is asked for again */
+    uint64_t proposed_ms;
     uint32_t resends;
     uint32_t leader; /* the broker that is counted as leading it, chosen or committed; 0: none */
     uint32_t avoid;  /* the broker that resigned: should not win this election; 0: none */
@@ -59,11 +60,12 @@ struct election {
     bool active;
     uint64_t deadline_ms;
     struct shard **shard; /* dense; a deleted one is replaced by the last */
+    uint64_t *involved;   /* for each of them: broker_bit() of its leader and its slots */
     size_t shard_count, shard_capacity;
     struct idmap by_key;
     struct shard **pending; /* those that wait for something, at most shard_capacity */
     size_t pending_count;
-    struct broker *broker;
+    struct broker *broker; /* ascending by id */
     size_t broker_count, broker_capacity;
 };
 
@@ -71,12 +73,19 @@ struct shard *table_find(const struct election *e, uint64_t key);
 /* NULL: out of memory. */
 struct shard *table_add(struct election *e, uint64_t key);
 void table_remove(struct election *e, struct shard *s);
+/* After its row or its slots have changed. */
+void table_note_brokers(struct election *e, const struct shard *s);
 /* Forgets all shards and brokers; keeps the memory of the tables. */
 void table_clear(struct election *e);
-void table_release(struct election *e);
 
 struct broker *table_broker(const struct election *e, uint32_t id); /* NULL: never heard of */
 struct broker *table_broker_add(struct election *e, uint32_t id);   /* NULL: out of memory */
+
+/* Brokers may share one. */
+static inline uint64_t broker_bit(uint32_t id)
+{
+    return UINT64_C(1) << id % 64;
+}
 
 static inline bool same_replica(struct replica_id a, struct replica_id b)
 {

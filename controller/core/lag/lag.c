@@ -3,10 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "base/gaps.h"
+#include "base/idmap.h"
 
 struct row {
+    struct idmap_node node;
     struct lag_shard shard;
     uint64_t *gaps; /* what shard.gaps points to */
     size_t count;
@@ -16,8 +17,7 @@ struct row {
 };
 
 struct lag {
-    struct row **row; /* ascending by shard */
-    size_t count, capacity;
+    struct idmap rows;
 };
 
 struct lag *lag_new(void)
@@ -25,57 +25,43 @@ struct lag *lag_new(void)
     return calloc(1, sizeof(struct lag));
 }
 
+static struct row *find(const struct lag *lag, uint64_t shard)
+{
+    return (struct row *)idmap_find(&lag->rows, shard);
+}
+
+void lag_forget(struct lag *lag, uint64_t shard)
+{
+    struct row *row = find(lag, shard);
+    if (row != NULL) {
+        idmap_remove(&lag->rows, &row->node);
+        free(row->gaps);
+        free(row);
+    }
+}
+
 void lag_clear(struct lag *lag)
 {
-    for (size_t i = 0; i < lag->count; i++) {
-        free(lag->row[i]->gaps);
-        free(lag->row[i]);
+    IDMAP_FOR_EACH (node, &lag->rows) {
+        free(((struct row *)node)->gaps);
     }
-    lag->count = 0;
+    idmap_free_nodes(&lag->rows);
 }
 
 void lag_free(struct lag *lag)
 {
     if (lag != NULL) {
         lag_clear(lag);
-        free((void *)lag->row);
         free(lag);
     }
 }
 
-/* Where the shard is, or belongs. */
-static size_t place_of(const struct lag *lag, uint64_t shard)
-{
-    size_t low = 0, high = lag->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (lag->row[middle]->shard.shard < shard) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
-}
-
-static struct row *find(const struct lag *lag, uint64_t shard)
-{
-    size_t at = place_of(lag, shard);
-    return at < lag->count && lag->row[at]->shard.shard == shard ? lag->row[at] : NULL;
-}
-
 static struct row *add(struct lag *lag, uint64_t shard)
 {
-    size_t at = place_of(lag, shard);
-    if (!ARRAY_ROOM(lag->row, lag->count, lag->capacity)) {
-        return NULL;
-    }
     struct row *row = calloc(1, sizeof(*row));
     if (row != NULL) {
-        memmove((void *)(lag->row + at + 1), (void *)(lag->row + at),
-                (lag->count - at) * sizeof(struct row *));
-        lag->row[at] = row;
-        lag->count++;
+        row->node.key = shard;
+        idmap_insert(&lag->rows, &row->node);
     }
     return row;
 }

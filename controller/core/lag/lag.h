@@ -28,6 +28,7 @@ struct lag;
 struct lag *lag_new(void); /* NULL: out of memory */
 void lag_free(struct lag *lag);
 void lag_clear(struct lag *lag);
+void lag_forget(struct lag *lag, uint64_t shard);
 
 /* What a leader says now. NO_MEMORY. */
 NODISCARD enum status lag_report(struct lag *lag, const struct lag_shard *shard);

@@ -9,6 +9,8 @@
 #include "base/check.h"
 #include "base/limits.h"
 
+enum { EVENING_SHARDS = 10000 /* are searched for the best move; the others for any */ };
+
 uint32_t plan_zones(const char *const *zones, uint32_t count)
 {
     uint32_t different = 0;
@@ -38,17 +40,43 @@ static bool is_voter(const struct plan_shard *shard, uint32_t broker)
     return false;
 }
 
-/* The replicas are in no fewer zones with `to` in the place of voter `at`. */
-static bool keeps_zones(const struct plan_input *in, const struct plan_shard *shard, uint32_t at,
-                        const struct plan_broker *to)
+/* From 1, the same for the brokers of one zone. */
+static void number_zones(const struct plan_input *in)
 {
-    const char *now[REPLICA_VOTERS_MAX], *then[REPLICA_VOTERS_MAX];
+    for (size_t i = 0; i < in->broker_count; i++) {
+        uint32_t first = 0;
+        while (strcmp(in->brokers[first].zone, in->brokers[i].zone) != 0) {
+            first++;
+        }
+        in->brokers[i].zone_number = first + 1;
+    }
+}
+
+struct zones {
+    uint32_t count, number[REPLICA_VOTERS_MAX];
+};
+
+static bool zones_have(const struct zones *zones, uint32_t number)
+{
+    for (uint32_t i = 0; i < zones->count; i++) {
+        if (zones->number[i] == number) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Where voter `at` must not go, because the replicas would be in fewer zones. */
+static struct zones barred_zones(const struct plan_input *in, const struct plan_shard *shard,
+                                 uint32_t at)
+{
+    struct zones others = {0};
+    uint32_t own = 0;
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
         const struct plan_broker *b = find_broker(in, shard->cfg.voter[v].broker);
-        now[v] = b == NULL ? "" : b->zone;
-        then[v] = v == at ? to->zone : now[v];
+        *(v == at ? &own : &others.number[others.count++]) = b == NULL ? 0 : b->zone_number;
     }
-    return plan_zones(then, shard->cfg.voter_count) >= plan_zones(now, shard->cfg.voter_count);
+    return zones_have(&others, own) ? (struct zones){0} : others;
 }
 
 static bool is_new_zone(const struct plan_input *in, const struct plan_shard *shard,
@@ -117,6 +145,11 @@ static enum urgency urgency_of(const struct plan_input *in, struct replica_id vo
     return !b->alive ? STAYS : b->leaves ? LEAVES : disk->is_draining ? DISK_LEAVES : STAYS;
 }
 
+bool plan_vacates(const struct plan_input *in, struct replica_id disk)
+{
+    return urgency_of(in, disk) != STAYS;
+}
+
 static const char *const reasons[] = {
     [STAYS] = "to even out",
     [DISK_LEAVES] = "its disk is drained",
@@ -142,12 +175,13 @@ static struct plan_broker *choose_target(const struct plan_input *in,
         out->is_busy = own->learners >= PLAN_LEARNERS_MAX;
         return out->is_busy ? NULL : own;
     }
+    const struct zones barred = barred_zones(in, shard, at);
     for (size_t i = 0; i < in->broker_count; i++) {
         struct plan_broker *b = &in->brokers[i];
         /* Another disk there is the natural place. */
         bool here = (why == DISK_LOST || why == DISK_LEAVES) && b == own;
-        if (!b->alive || !b->takes || (!here && is_voter(shard, b->id)) ||
-            !keeps_zones(in, shard, at, b)) {
+        if (!b->alive || !b->takes || zones_have(&barred, b->zone_number) ||
+            (!here && is_voter(shard, b->id))) {
             continue;
         }
         if (!fits(b, shard)) {
@@ -260,66 +294,71 @@ static void plan_urgent(const struct plan_input *in, enum urgency urgency, struc
     }
 }
 
-/* A shard whose replica on `from` may go to `to`. */
-static bool move_one(const struct plan_input *in, struct plan_output *out, uint32_t from,
-                     struct plan_broker *to)
+/* How many more replicas `from` has; 0 if a move between them would not help. */
+static uint32_t gap_of(const struct plan_broker *from, const struct plan_broker *to)
 {
-    for (size_t s = 0; s < in->shard_count; s++) {
-        const struct plan_shard *shard = &in->shards[s];
-        for (uint32_t at = 0; at < shard->cfg.voter_count; at++) {
-            if (shard->cfg.voter[at].broker == from && shard->free && !is_voter(shard, to->id) &&
-                !is_planned(out, shard->shard) && keeps_zones(in, shard, at, to) &&
-                fits(to, shard)) {
-                add(in, out, shard, at, to, reasons[STAYS]);
-                return true;
-            }
+    return from->replicas >= to->replicas + 2 && from->alive && from->takes && to->alive &&
+                   to->takes
+               ? from->replicas - to->replicas
+               : 0;
+}
+
+struct evening {
+    const struct plan_shard *shard;
+    struct plan_broker *to;
+    uint32_t at, gap;
+};
+
+/* Replaces *best if voter `at` can move across a wider gap. No target has fewer than `least`. */
+static void find_wider(const struct plan_input *in, const struct plan_shard *shard, uint32_t at,
+                       uint32_t least, struct evening *best)
+{
+    const struct plan_broker *from = find_broker(in, shard->cfg.voter[at].broker);
+    if (from == NULL || from->replicas <= least + best->gap) {
+        return;
+    }
+    const struct zones barred = barred_zones(in, shard, at);
+    for (struct plan_broker *to = in->brokers; to < in->brokers + in->broker_count; to++) {
+        if (gap_of(from, to) > best->gap && to->learners < PLAN_LEARNERS_MAX &&
+            !zones_have(&barred, to->zone_number) && !is_voter(shard, to->id) && fits(to, shard)) {
+            *best = (struct evening){shard, to, at, gap_of(from, to)};
         }
     }
-    return false;
 }
 
 /* From whoever has most to whoever has least, as far as zones allow. */
 static bool even_out(const struct plan_input *in, struct plan_output *out)
 {
-    struct plan_broker *best_to = NULL;
-    uint32_t best_gap = 1;
-    const struct plan_broker *best_from = NULL;
+    struct evening best = {.gap = 1};
+    uint32_t widest = 0, least = 0;
     bool blocked = false;
     for (size_t i = 0; i < in->broker_count; i++) {
         for (size_t j = 0; j < in->broker_count; j++) {
-            const struct plan_broker *from = &in->brokers[i];
-            struct plan_broker *to = &in->brokers[j];
-            if (!from->alive || !from->takes || !to->alive || !to->takes ||
-                from->replicas < to->replicas + 2 || from->replicas - to->replicas <= best_gap) {
-                continue;
-            }
-            if (to->learners >= PLAN_LEARNERS_MAX) {
-                blocked = true;
-                continue;
-            }
-            /* Whether any shard fits is known when one is moved: pairs that none fits are tried
-             * last, by the plain loop below. */
-            best_gap = from->replicas - to->replicas;
-            best_from = from;
-            best_to = to;
-        }
-    }
-    if (best_to != NULL && move_one(in, out, best_from->id, best_to)) {
-        return true;
-    }
-    for (size_t i = 0; i < in->broker_count && best_to != NULL; i++) {
-        for (size_t j = 0; j < in->broker_count; j++) {
-            const struct plan_broker *from = &in->brokers[i];
-            struct plan_broker *to = &in->brokers[j];
-            if (from->alive && from->takes && to->alive && to->takes &&
-                from->replicas >= to->replicas + 2 && to->learners < PLAN_LEARNERS_MAX &&
-                move_one(in, out, from->id, to)) {
-                return true;
+            uint32_t gap = gap_of(&in->brokers[i], &in->brokers[j]);
+            if (in->brokers[j].learners >= PLAN_LEARNERS_MAX) {
+                blocked = blocked || gap > 0;
+            } else if (gap > widest) {
+                widest = gap;
+                least = in->brokers[j].replicas;
             }
         }
     }
-    out->even = !blocked;
-    return false;
+    /* Zones may bar the widest gap for every shard. */
+    for (size_t s = 0;
+         s < in->shard_count && best.gap < widest && (best.shard == NULL || s < EVENING_SHARDS);
+         s++) {
+        const struct plan_shard *shard = &in->shards[s];
+        bool is_free = shard->free && !is_planned(out, shard->shard);
+        for (uint32_t at = 0; is_free && at < shard->cfg.voter_count; at++) {
+            find_wider(in, shard, at, least, &best);
+        }
+    }
+    if (best.shard == NULL) {
+        out->even = !blocked;
+        return false;
+    }
+    add(in, out, best.shard, best.at, best.to, reasons[STAYS]);
+    return true;
 }
 
 /* ---- between the disks of a broker ---- */
@@ -429,6 +468,7 @@ void plan_moves(const struct plan_input *in, struct plan_output *out)
     out->missing = 0;
     out->even = false;
     out->waits_for[0] = '\0';
+    number_zones(in);
     plan_missing(in, out);
     for (int urgency = DISK_LOST; urgency >= DISK_LEAVES; urgency--) {
         plan_urgent(in, (enum urgency)urgency, out);

@@ -23,7 +23,8 @@ enum {
 
 struct plan_broker {
     uint32_t id;
-    const char *zone; /* borrowed */
+    const char *zone;     /* borrowed */
+    uint32_t zone_number; /* private */
     bool alive;
     bool takes;        /* replicas: it stays, and one of its disks takes them */
     bool leaves;       /* its replicas are to go, now */
@@ -67,6 +68,9 @@ struct plan_output {
 
 /* Adds 1 or -1 to the replicas of its broker and its disk, as far as those are in the input. */
 void plan_count(const struct plan_input *in, struct replica_id replica, int change);
+
+/* Whether the replicas on this disk have to move. It reads only the brokers of the input. */
+bool plan_vacates(const struct plan_input *in, struct replica_id disk);
 
 /* out->moves is set by the caller. */
 void plan_moves(const struct plan_input *input, struct plan_output *out);

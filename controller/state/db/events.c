@@ -26,6 +26,7 @@ const char *const db_schema_events =
 enum {
     EVENTS_MAX = 5000, /* of each kind ... */
     TRIM_EVERY = 32,   /* ... and up to so many more */
+    KINDS = 3,
     TEXT_BYTES = 400,
     SHARDS_MAX = 1000,
 };
@@ -40,6 +41,7 @@ struct db_told {
     uint32_t shard[SHARDS_MAX];
     size_t shard_count;
     uint64_t without_leader_ms;
+    uint32_t kept[KINDS]; /* by the trim that is due; 0: none is */
 };
 
 struct db_told *db_told_new(void)
@@ -63,7 +65,7 @@ void db_events_begin(struct db *db, const char *by)
     db->told->is_open = false;
 }
 
-void db_events_end(struct db *db)
+static void store_open_event(struct db *db)
 {
     struct db_told *told = db->told;
     if (!told->is_open) {
@@ -84,8 +86,22 @@ void db_events_end(struct db *db)
                     : told->topic == DB_TOPIC_LEADER || told->topic == DB_TOPIC_MOVE;
     DB_RUN(db, DB_EVENT_PUT, often, event.time_ms, told->stream, &event.base);
     if (sqlite3_last_insert_rowid(db->sql) % TRIM_EVERY == 0) {
-        uint64_t oldest_ms = event.time_ms > EVENTS_AGE_MS ? event.time_ms - EVENTS_AGE_MS : 0;
-        DB_RUN(db, DB_EVENTS_TRIM, often, oldest_ms, EVENTS_MAX);
+        told->kept[often] = EVENTS_MAX;
+    } else if (told->kept[often] != 0) {
+        told->kept[often]++;
+    }
+}
+
+/* Of the trims that a command's events call for, the last one does the work of all. */
+void db_events_end(struct db *db)
+{
+    uint64_t oldest_ms = db->meta.time_ms > EVENTS_AGE_MS ? db->meta.time_ms - EVENTS_AGE_MS : 0;
+    store_open_event(db);
+    for (int often = 0; often < KINDS; often++) {
+        if (db->told->kept[often] != 0) {
+            DB_RUN(db, DB_EVENTS_TRIM, often, oldest_ms, db->told->kept[often]);
+            db->told->kept[often] = 0;
+        }
     }
 }
 
@@ -96,7 +112,7 @@ static void tell(struct db *db, enum db_topic topic, const char *stream, const c
         strcmp(told->text, text) == 0 && told->shard_count > 0 && told->shard_count < SHARDS_MAX) {
         return; /* another shard of the same */
     }
-    db_events_end(db);
+    store_open_event(db);
     told->is_open = true;
     told->topic = topic;
     told->shard_count = 0;
@@ -112,7 +128,7 @@ void db_event(struct db *db, enum db_topic topic, const char *stream, const char
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    db_events_end(db); /* nothing that was told for all is joined */
+    store_open_event(db); /* nothing that was told for all is joined */
     tell(db, topic, stream, text);
 }
 

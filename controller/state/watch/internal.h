@@ -1,32 +1,39 @@
 /* Private to controller/state/watch. */
 #pragma once
 
+#include "base/idmap.h"
 #include "base/ring.h"
 #include "controller/state/watch/watch.h"
 
-/* Rows of one kind in an array, ascending by id. */
+/* Pointers to rows, ascending by id. It does not own them. A zeroed struct is empty. */
 struct rows {
-    void *row;
-    size_t size; /* of a row */
+    uint64_t *id;
+    void **row;
     size_t count, capacity;
-    uint64_t (*id)(const void *row);
 };
 
-void *rows_at(const struct rows *rows, size_t index);
 /* The first whose id is not below `id`; count when there is none. */
 size_t rows_lower(const struct rows *rows, uint64_t id);
 void *rows_get(const struct rows *rows, uint64_t id); /* NULL */
-NODISCARD enum status rows_put(struct rows *rows, const void *row);
+/* Adds or replaces it; NULL removes it. False: out of memory, and nothing has changed. */
+NODISCARD bool rows_set(struct rows *rows, uint64_t id, void *row);
 /* Takes over all of `more`, none of which is there yet, and empties it: what lies behind them moves
- * once, not for each. On NO_MEMORY nothing has changed. */
-NODISCARD enum status rows_merge(struct rows *rows, struct rows *more);
+ * once, not for each. False as above. */
+NODISCARD bool rows_merge(struct rows *rows, struct rows *more);
 /* Removes those in [first, end). */
 void rows_delete(struct rows *rows, uint64_t first, uint64_t end);
+void rows_release(struct rows *rows);
 
-/* A stream's attributes, beside its row. */
-struct attributes_row {
-    uint32_t stream;
+struct stream_row {
+    struct db_stream row;
+    struct idmap_node by_name;
     Weir__StreamAttributes *attributes; /* ours; without the keys that encrypt its records */
+};
+
+struct shard_row {
+    struct db_shard row;
+    uint8_t packed_size; /* 0: not packed since it changed, or too long */
+    uint8_t packed[127]; /* its ShardInfo */
 };
 
 enum change_kind {
@@ -63,15 +70,30 @@ struct watch {
     uint64_t version;
     bool has_cluster;
     uint8_t cluster[CLUSTER_ID_BYTES];
-    struct rows brokers, streams, shards;
-    struct rows made;       /* shards that the entry at hand has made: not among the others yet */
-    struct rows attributes; /* of struct attributes_row: one for each stream */
+    struct db_broker *brokers;
+    size_t broker_count, broker_capacity;
+    struct rows streams, shards; /* ours: of struct stream_row and struct shard_row */
+    struct rows made; /* shards that the entry at hand has made: not among the others yet */
+    struct rows stream_sets[WATCH_STREAM_SETS], shard_sets[WATCH_SHARD_SETS];
+    struct idmap names;
+    struct watch_disk *disks;
+    size_t disk_count, disk_capacity;
     Weir__ClusterSettings *settings; /* NULL before the first load */
     struct history history;
     struct watch_controller controller[WATCH_CONTROLLERS_MAX];
     size_t controller_count;
     uint32_t active;
 };
+
+/* index.c: rows are copied. False: out of memory, and the image is unusable. */
+NODISCARD bool watch_put_broker(struct watch *watch, const struct db_broker *broker);
+/* Takes the attributes over, also if it fails. */
+NODISCARD bool watch_put_stream(struct watch *watch, const struct db_stream *stream,
+                                Weir__StreamAttributes *attributes);
+/* A new one goes to watch->made. */
+NODISCARD bool watch_put_shard(struct watch *watch, const struct db_shard *shard);
+void watch_delete_stream(struct watch *watch, uint32_t id); /* with its shards */
+void watch_clear(struct watch *watch);
 
 /* keys.c: replaces the data keys with ring_key and former_keys. False when out of memory. */
 NODISCARD bool watch_describe_keys(struct db *db, const struct db_stream *stream,

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
+#include "base/varint.h"
 #include "controller/core/moves/move.h"
 #include "controller/state/watch/internal.h"
 
@@ -32,7 +34,7 @@ static enum status select_range(const struct rows *rows, uint64_t first, uint64_
         return STATUS_NO_MEMORY;
     }
     for (size_t i = from; i < to; i++) {
-        ids[i - from] = rows->id(rows_at(rows, i));
+        ids[i - from] = rows->id[i];
     }
     *out_ids = ids;
     *out_count = to - from;
@@ -51,11 +53,15 @@ static enum status select_image(const struct watch *watch, const char *name, str
         first = stream->id;
         end = first + 1;
     }
-    enum status status =
-        select_range(&watch->brokers, 0, UINT64_MAX, &out->broker, &out->broker_count);
-    if (status == STATUS_OK) {
-        status = select_range(&watch->streams, first, end, &out->stream, &out->stream_count);
+    out->broker = calloc(watch->broker_count + 1, sizeof(*out->broker));
+    if (out->broker == NULL) {
+        return STATUS_NO_MEMORY;
     }
+    for (size_t i = 0; i < watch->broker_count; i++) {
+        out->broker[out->broker_count++] = watch->brokers[i].id;
+    }
+    enum status status =
+        select_range(&watch->streams, first, end, &out->stream, &out->stream_count);
     if (status == STATUS_OK) {
         status =
             select_range(&watch->shards, first << 32, end << 32, &out->shard, &out->shard_count);
@@ -109,7 +115,6 @@ static enum status select_changes(const struct watch *watch, uint64_t from, stru
         out->settings = settings_count > 0;
     }
     if (status == STATUS_OK) {
-        keep_existing(&watch->brokers, out->broker, &out->broker_count);
         keep_existing(&watch->streams, out->stream, &out->stream_count);
         keep_existing(&watch->shards, out->shard, &out->shard_count);
         keep_deleted(&watch->streams, out->deleted, &out->deleted_count);
@@ -267,6 +272,7 @@ static void fill_broker(struct broker_message *message, const struct db_broker *
 struct part {
     Weir__MetadataUpdate update;
     struct shard_message *shard;
+    Weir__ShardInfo *named; /* in their place */
     struct stream_message *stream;
     size_t stream_bytes; /* packed */
     struct broker_message *broker;
@@ -284,6 +290,7 @@ struct part {
 static void part_release(struct part *part)
 {
     free(part->shard);
+    free(part->named);
     free(part->stream);
     free(part->broker);
     free(part->deleted);
@@ -331,14 +338,16 @@ static enum status fill_few(const struct watch *watch, const struct selection *s
         return STATUS_NO_MEMORY;
     }
     for (size_t i = 0; i < selection->broker_count; i++) {
-        fill_broker(&part->broker[i], rows_get(&watch->brokers, selection->broker[i]));
-        part->brokers[i] = &part->broker[i].info;
+        const struct db_broker *row = watch_broker(watch, (uint32_t)selection->broker[i]);
+        if (row != NULL) {
+            fill_broker(&part->broker[i], row);
+            part->brokers[part->update.n_brokers++] = &part->broker[i].info;
+        }
     }
     for (size_t i = 0; i < selection->deleted_count; i++) {
         part->deleted[i] = (uint32_t)selection->deleted[i];
     }
     part->update.brokers = part->brokers;
-    part->update.n_brokers = selection->broker_count;
     part->update.deleted_streams = part->deleted;
     part->update.n_deleted_streams = selection->deleted_count;
     part->update.settings = selection->settings ? watch->settings : NULL;
@@ -383,6 +392,23 @@ static enum status fill_shards(const struct watch *watch, const struct selection
     return STATUS_OK;
 }
 
+static enum status name_shards(const uint64_t *ids, size_t count, struct part *part)
+{
+    part->named = calloc(count + 1, sizeof(*part->named));
+    part->shards = calloc(count + 1, sizeof(*part->shards));
+    if (part->named == NULL || part->shards == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    for (size_t i = 0; i < count; i++) {
+        part->named[i].stream = (uint32_t)(ids[i] >> 32);
+        part->named[i].number = (uint32_t)ids[i];
+        part->shards[i] = &part->named[i];
+    }
+    part->update.shards = part->shards;
+    part->update.n_shards = count;
+    return STATUS_OK;
+}
+
 enum status watch_emit(const struct watch *watch, const struct watch_request *request,
                        enum status (*emit)(void *context, const Weir__MetadataUpdate *update),
                        void *context)
@@ -415,7 +441,8 @@ enum status watch_emit(const struct watch *watch, const struct watch_request *re
         size_t most = part.stream_bytes > WATCH_PART_BYTES / 32 ? 0 : WATCH_PART_ROWS;
         count = count > most ? most : count;
         if (status == STATUS_OK) {
-            status = fill_shards(watch, &selection, first, count, &part);
+            status = request->names_shards ? name_shards(selection.shard + first, count, &part)
+                                           : fill_shards(watch, &selection, first, count, &part);
         }
         first += count;
         partial = first < selection.shard_count || first_stream < selection.stream_count;
@@ -425,5 +452,49 @@ enum status watch_emit(const struct watch *watch, const struct watch_request *re
         }
         begun = true;
     } while (status == STATUS_OK && partial);
+    return status;
+}
+
+/* ---- packing ---- */
+
+static enum status pack_shard(struct shard_row *row, struct buf *out)
+{
+    enum { SHARDS_TAG = 8 << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED };
+    struct shard_message message;
+    const Weir__ShardInfo *info = &message.info;
+    size_t size = row->packed_size;
+    if (size == 0) {
+        fill_shard(&message, &row->row);
+        size = weir__shard_info__get_packed_size(info);
+    }
+    if (buf_reserve(out, 1 + VARINT_BYTES_MAX + size) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    out->data[out->size++] = SHARDS_TAG;
+    buf_put_varint(out, size);
+    if (size > sizeof(row->packed)) {
+        out->size += weir__shard_info__pack(info, out->data + out->size);
+        return STATUS_OK;
+    }
+    if (row->packed_size == 0) {
+        row->packed_size = (uint8_t)weir__shard_info__pack(info, row->packed);
+    }
+    return buf_append(out, row->packed, size);
+}
+
+enum status watch_pack(struct watch *watch, const Weir__MetadataUpdate *update, struct buf *out)
+{
+    Weir__MetadataUpdate rest = *update;
+    rest.n_shards = 0;
+    enum status status = buf_reserve(out, weir__metadata_update__get_packed_size(&rest));
+    if (status == STATUS_OK) {
+        out->size += weir__metadata_update__pack(&rest, out->data + out->size);
+    }
+    for (size_t i = 0; i < update->n_shards && status == STATUS_OK; i++) {
+        const Weir__ShardInfo *info = update->shards[i];
+        struct shard_row *row = rows_get(&watch->shards, db_shard_id(info->stream, info->number));
+        CHECK(row != NULL);
+        status = pack_shard(row, out);
+    }
     return status;
 }

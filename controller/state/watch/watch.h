@@ -61,10 +61,37 @@ const Weir__ClusterSettings *watch_settings(const struct watch *watch); /* NULL:
 const struct db_shard *watch_shard(const struct watch *watch, uint64_t id);
 /* All of a kind, ascending by id. */
 const struct db_broker *watch_brokers(const struct watch *watch, size_t *out_count);
-const struct db_stream *watch_streams(const struct watch *watch, size_t *out_count);
-const struct db_shard *watch_shards(const struct watch *watch, size_t *out_count);
+const struct db_stream *const *watch_streams(const struct watch *watch, size_t *out_count);
+const struct db_shard *const *watch_shards(const struct watch *watch, size_t *out_count);
 /* Without the ledgers of queues. */
 size_t watch_stream_count(const struct watch *watch);
+
+/* The few rows that a duty has work with, so that it need not read all. Ascending by id. */
+enum watch_stream_set {
+    WATCH_HIDDEN, /* stream_is_hidden() */
+    WATCH_ON_DEMAND,
+    WATCH_UNSETTLED, /* a change of it or of a consumer waits to reach the brokers */
+    WATCH_ARCHIVED,
+    WATCH_STREAM_SETS
+};
+enum watch_shard_set {
+    WATCH_MOVING,
+    WATCH_FEW_VOTERS,
+    WATCH_UNMADE,   /* it is led, and a voter has never reported */
+    WATCH_NOT_OPEN, /* waiting, sealing or closed, and not deleted */
+    WATCH_SHARD_SETS
+};
+const struct db_stream *const *watch_streams_in(const struct watch *watch,
+                                                enum watch_stream_set set, size_t *out_count);
+const struct db_shard *const *watch_shards_in(const struct watch *watch, enum watch_shard_set set,
+                                              size_t *out_count);
+
+/* Every disk that a current configuration names, also if it is out of service. */
+struct watch_disk {
+    struct replica_id id;
+    uint32_t voters; /* may be 0 */
+};
+const struct watch_disk *watch_disks(const struct watch *watch, size_t *out_count);
 
 /* ---- updates ---- */
 
@@ -72,6 +99,7 @@ struct watch_request {
     uint64_t from_version; /* 0: an image */
     const char *stream;    /* only this stream's rows (and all brokers); NULL: everything */
     uint64_t time_ms;
+    bool names_shards; /* they have only `stream` and `number`: enough for watch_pack() */
 };
 
 /* Calls `emit` with the update, or with each of its parts (partial is set in all but the last); its
@@ -83,3 +111,8 @@ NODISCARD enum status watch_emit(const struct watch *watch, const struct watch_r
                                  enum status (*emit)(void *context,
                                                      const Weir__MetadataUpdate *update),
                                  void *context);
+
+/* Appends the encoding of what `emit` was given, from within that call; rows may have been left out.
+ * Shards come from the image, which packs each only once after a change. NO_MEMORY. */
+NODISCARD enum status watch_pack(struct watch *watch, const Weir__MetadataUpdate *update,
+                                 struct buf *out);

@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "controller/core/election/backlog.h"
 #include "tests/support/test.h"
 
 /* Shard 1 is ELECTING epoch 5 and all three have been fenced. */
@@ -45,6 +46,32 @@ TEST_IN(start, stop, nothing_is_fenced_before_its_epoch_is_committed)
     EXPECT(STATUS_OK, (down(2)), "");
     now_ms += ELECTION_PROPOSE_MS;
     EXPECT(STATUS_OK, (tick()), "electing shard 1 epoch 5\n");
+}
+
+TEST_IN(start, stop, a_shard_in_the_place_of_a_deleted_one_keeps_its_brokers_and_its_timer)
+{
+    all_up();
+    struct election_row far = active_row(2, 4, 9, 90);
+    far.cfg.voter[0].broker = 9;
+    assert_int_equal(feed(ROW(active_row(1, 4, 1, 10))), STATUS_OK);
+    assert_int_equal(feed(row_input(&far)), STATUS_OK);
+    EXPECT(STATUS_OK, (ROW(new_row(1, ELECTION_DELETED, 4))), "");
+    EXPECT(STATUS_OK, (down(9 + 64)), "");
+    EXPECT(STATUS_OK, (down(9)), "electing shard 2 epoch 5\n");
+    now_ms += ELECTION_PROPOSE_MS;
+    EXPECT(STATUS_OK, (tick()), "electing shard 2 epoch 5\n");
+}
+
+TEST_IN(start, stop, a_proposal_is_repeated_only_when_it_has_left_the_queue)
+{
+    all_up();
+    EXPECT(STATUS_OK, (ROW(new_row(1, ELECTION_IDLE, 0))), "electing shard 1 epoch 1\n");
+    const struct election_input busy = {.type = ELECTION_TICK, .queued_ms = ++now_ms};
+    EXPECT(STATUS_OK, (ROW(new_row(2, ELECTION_IDLE, 0))), "electing shard 2 epoch 1\n");
+    now_ms += ELECTION_PROPOSE_MS;
+    EXPECT(STATUS_OK, (busy), "electing shard 1 epoch 1\n");
+    now_ms = election_deadline(e);
+    EXPECT(STATUS_OK, (tick()), "electing shard 1 epoch 1\nelecting shard 2 epoch 1\n");
 }
 
 TEST_IN(start, stop, the_greatest_last_epoch_wins_over_the_longest_log)
@@ -432,4 +459,23 @@ TEST_IN(start, stop, a_view_tells_how_far_an_election_is)
     assert_int_equal(view.replied, 1);
     assert_int_equal(view.certain, 0);
     assert_false(view.opened);
+}
+
+TEST_IN(start, stop, the_backlog_gives_out_the_lowest_shards_and_holds_no_message)
+{
+    struct election_backlog backlog = {0};
+    struct election_effect list[] = {{.type = ELECTION_PROPOSE_ELECTING, .shard = 7},
+                                     {.type = ELECTION_GRANT, .shard = 9},
+                                     {.type = ELECTION_PROPOSE_STABLE, .shard = 8},
+                                     {.type = ELECTION_PROPOSE_ACTIVE, .shard = 3}};
+    struct election_effects some = {list, 4, 4};
+    election_backlog_exchange(&backlog, &some, 1);
+    assert_int_equal(some.count, 2);
+    assert_int_equal(list[0].shard, 9);
+    assert_int_equal(list[1].shard, 3);
+    election_effects_clear(&some);
+    election_backlog_exchange(&backlog, &some, 1);
+    assert_int_equal(some.count, 1);
+    assert_int_equal(list[0].shard, 7);
+    election_backlog_release(&backlog);
 }

@@ -116,6 +116,21 @@ TEST_IN(script_set_up, script_tear_down, events_are_bounded_in_number_and_age)
     assert_in_range(count, 1, 32);
 }
 
+/* Earlier releases trim at every 32nd event, and all controllers must keep the same rows. */
+TEST_IN(script_set_up, script_tear_down, many_events_of_one_command_are_trimmed_as_if_one_by_one)
+{
+    struct script *script = *state;
+    struct error error;
+    db_begin(script->db);
+    db_events_begin(script->db, "");
+    for (int i = 0; i < 160 * 32 + 7; i++) {
+        db_event(script->db, DB_TOPIC_LEADER, "", "something");
+    }
+    db_events_end(script->db);
+    assert_int_equal(db_commit(script->db, 1, 0, &error), STATUS_OK);
+    assert_int_equal(look(script->db, (struct db_events_query){.stream = ""}).count, 5007);
+}
+
 static void count_leaderless(uint64_t shard, uint32_t broker, uint64_t since_ms, void *context)
 {
     (void)shard;

@@ -58,10 +58,27 @@ static void say(struct fixture *f, const char *format, ...)
     f->used += (size_t)size;
 }
 
+static void expect_packed_alike(struct fixture *f, const Weir__MetadataUpdate *u)
+{
+    struct buf ours = {0};
+    assert_int_equal(watch_pack(f->watch, u, &ours), STATUS_OK);
+    assert_int_equal(ours.size, weir__metadata_update__get_packed_size(u));
+    Weir__MetadataUpdate *read = weir__metadata_update__unpack(NULL, ours.size, ours.data);
+    uint8_t *plain = malloc(ours.size);
+    assert_non_null(read);
+    assert_int_equal(weir__metadata_update__pack(read, ours.data),
+                     weir__metadata_update__pack(u, plain));
+    assert_memory_equal(ours.data, plain, ours.size);
+    weir__metadata_update__free_unpacked(read, NULL);
+    free(plain);
+    buf_release(&ours);
+}
+
 /* "full 0->4 brokers 1 2 streams 1=s shards 1/0@1" */
 static enum status print(void *context, const Weir__MetadataUpdate *u)
 {
     struct fixture *f = context;
+    expect_packed_alike(f, u);
     f->parts++;
     f->shards += u->n_shards;
     say(f, "%s %llu->%llu", u->full ? "full" : "delta", (unsigned long long)u->from_version,
@@ -153,17 +170,61 @@ TEST_IN(open_fixture, close_fixture, a_loaded_image_equals_the_one_that_grew)
     struct watch *loaded = watch_new();
     assert_int_equal(watch_load(loaded, f->script.db), STATUS_OK);
     size_t count = 0, loaded_count = 0;
-    const struct db_shard *a = watch_shards(f->watch, &count);
-    const struct db_shard *b = watch_shards(loaded, &loaded_count);
+    const struct db_shard *const *a = watch_shards(f->watch, &count);
+    const struct db_shard *const *b = watch_shards(loaded, &loaded_count);
     assert_int_equal(count, 11);
     assert_int_equal(loaded_count, 11);
     for (size_t i = 0; i < count; i++) {
-        assert_int_equal(a[i].id, b[i].id);
-        assert_int_equal(a[i].phase, b[i].phase);
-        assert_int_equal(a[i].cfg.voter[0].broker, b[i].cfg.voter[0].broker);
+        assert_int_equal(a[i]->id, b[i]->id);
+        assert_int_equal(a[i]->phase, b[i]->phase);
+        assert_int_equal(a[i]->cfg.voter[0].broker, b[i]->cfg.voter[0].broker);
     }
     assert_int_equal(watch_version(loaded), watch_version(f->watch));
     watch_free(loaded);
+}
+
+static size_t count_in(const struct fixture *f, enum watch_shard_set set)
+{
+    size_t count = 0;
+    const struct db_shard *const *rows = watch_shards_in(f->watch, set, &count);
+    for (size_t i = 0; i < count; i++) {
+        assert_ptr_equal(rows[i], watch_shard(f->watch, rows[i]->id));
+        assert_true(i == 0 || rows[i - 1]->id < rows[i]->id);
+    }
+    return count;
+}
+
+static void expect_voters(const struct fixture *f, uint32_t on_each_disk)
+{
+    size_t count = 0;
+    const struct watch_disk *disks = watch_disks(f->watch, &count);
+    assert_int_equal(count, 3);
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(disks[i].id.broker, i + 1);
+        assert_int_equal(disks[i].voters, on_each_disk);
+    }
+}
+
+TEST_IN(open_fixture, close_fixture, indexes_follow_the_rows)
+{
+    struct fixture *f = *state;
+    (void)script_run(&f->script, start);
+    (void)script_run(&f->script, "> create t\n> active 1/1 cfg=1:2.1,3.1,1.1\n> active 1/0\n");
+    for (int loads = 0; loads < 2; loads++) {
+        assert_int_equal(count_in(f, WATCH_UNMADE), 2);
+        assert_int_equal(count_in(f, WATCH_FEW_VOTERS), 0);
+        assert_int_equal(watch_stream_find(f->watch, "s")->id, 1);
+        expect_voters(f, 3);
+        assert_int_equal(watch_load(f->watch, f->script.db), STATUS_OK);
+    }
+    (void)script_run(&f->script, "> delete s\n");
+    assert_int_equal(count_in(f, WATCH_UNMADE), 0);
+    expect_voters(f, 1);
+    (void)script_run(&f->script, "> dropped 1 1/0 1/1\n> dropped 2 1/0 1/1\n"
+                                 ">> dropped 3 1/0 1/1\n> create s\n");
+    assert_int_equal(watch_stream_find(f->watch, "s")->id, 3);
+    assert_int_equal(watch_stream_count(f->watch), 2);
+    expect_voters(f, 2);
 }
 
 /* Overwrites the first page of a table. */
@@ -269,10 +330,10 @@ TEST_IN(open_fixture, close_fixture, new_shards_cost_as_much_in_the_middle_as_at
                                  "> create v shards=10000\n");
     clock_t at_the_end = grow(f, 4), in_the_middle = grow(f, 2);
     size_t count = 0;
-    const struct db_shard *shards = watch_shards(f->watch, &count);
+    const struct db_shard *const *shards = watch_shards(f->watch, &count);
     assert_int_equal(count, 2 + 3 * OLD + 2 * NEW);
     for (size_t i = 1; i < count; i++) {
-        assert_true(shards[i - 1].id < shards[i].id);
+        assert_true(shards[i - 1]->id < shards[i]->id);
     }
     for (uint32_t stream = 2; stream <= 4; stream += 2) {
         assert_int_equal(watch_shard(f->watch, db_shard_id(stream, 1))->epoch, 77);
