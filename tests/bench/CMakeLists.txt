@@ -1,4 +1,5 @@
 add_subdirectory(load)
+add_subdirectory(stand_in)
 
 add_executable(weir_bench_leases EXCLUDE_FROM_ALL leases.c
     ${CMAKE_SOURCE_DIR}/tests/unit/controller/rpc/rig.c

@@ -1,0 +1,3 @@
+add_executable(weir_bench_stand_in main.c image.c replicas.c)
+target_link_libraries(weir_bench_stand_in PRIVATE broker_cluster_controllers warnings)
+target_link_options(weir_bench_stand_in PRIVATE LINKER:--wrap=weir__metadata_update__unpack)
