@@ -102,6 +102,7 @@ static void on_disk(struct net_watch *watch, void *data)
     struct group *g = data;
     shards_poll(g->shards);
     peers_drain(g->peers);
+    api_resume_puts(g->api);
     report_when_out(g);
 }
 

@@ -156,6 +156,11 @@ static void write_api(const struct measured *of, struct metrics *m)
     struct api_stats stats;
     api_stats(of->api, &stats);
     measured_write_commits(of->api, m);
+    metrics_one(m, "weir_put_received_bytes_total", METRIC_COUNTER,
+                "Bytes of batches in puts, including rejected and repeated ones.",
+                (double)stats.put_bytes);
+    metrics_one(m, "weir_puts_delayed_total", METRIC_COUNTER,
+                "Puts that had to wait for room in the journal.", (double)stats.puts_delayed);
     metrics_one(m, "weir_segment_reads", METRIC_GAUGE, "Segment reads in progress.", stats.reading);
     metrics_one(m, "weir_segment_reads_queued", METRIC_GAUGE, "Segment reads waiting to start.",
                 stats.reads_queued);

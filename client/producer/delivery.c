@@ -210,7 +210,7 @@ static uint32_t window_now(const struct delivery *delivery)
 
 bool delivery_has_room(const struct delivery *delivery)
 {
-    return delivery->route != 0 && !delivery->sealed && !delivery->settling &&
+    return delivery->route != 0 && !delivery->sealed && !delivery->settling && !delivery->held &&
            delivery->retry_ms == 0 && delivery->pace_ms == 0 &&
            delivery->on_its_way < window_now(delivery);
 }
@@ -222,6 +222,9 @@ static bool send_next(struct delivery *delivery, uint64_t now_ms, struct deliver
         return false;
     }
     delivery->retry_ms = 0;
+    if (delivery->held) {
+        return false;
+    }
     LIST_FOR_EACH (node, &delivery->queue) {
         struct delivery_batch *batch = CONTAINER_OF(node, struct delivery_batch, node);
         if (batch->state == DELIVERY_WAITING && delivery->sealed && !batch->maybe) {

@@ -65,6 +65,7 @@ struct delivery {
     bool strict;            /* set after delivery_init() */
     bool broken;            /* strict, and a batch has failed: so does all that follows */
     bool sealed;            /* the shard is closed for good: what it does not have goes elsewhere */
+    bool held;              /* set by the owner: nothing may be sent for now */
     uint64_t retry_ms;      /* not before */
     uint64_t pace_ms;       /* not before, either: the leader asked for it; 0: it did not */
     uint32_t failures;      /* rounds in a row without an acknowledgement */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "client/producer/producer.h"
 
 struct producer_batch *producer_batch_new(struct lane *lane)
@@ -39,6 +40,16 @@ uint64_t producer_cost(const struct record *record)
            sizeof(struct batcher_token);
 }
 
+/* A batch is usually as large as the one before. Growing it step by step would copy every record once
+ * more, into twice the memory. */
+static void reserve_like_last(const struct lane *lane, struct producer_batch *fresh)
+{
+    struct buf *buf = &fresh->gathered.builder.buf;
+    size_t bytes = min_u64(lane->last_bytes, lane->batcher.limits.batch_bytes) / 8 * 9;
+    buf->data = bytes > 0 ? malloc(bytes) : NULL;
+    buf->capacity = buf->data != NULL ? bytes : 0;
+}
+
 enum status producer_gather(struct lane *lane, const struct record *record,
                             struct batcher_token token, uint64_t now, struct producer_batch *before,
                             bool *out_news)
@@ -50,6 +61,7 @@ enum status producer_gather(struct lane *lane, const struct record *record,
         if (fresh == NULL) {
             return STATUS_NO_MEMORY;
         }
+        reserve_like_last(lane, fresh);
     }
     enum status status = batcher_add(&lane->batcher, record, token, now,
                                      fresh != NULL ? &fresh->gathered : NULL, out_news);
@@ -71,6 +83,7 @@ enum status producer_gather(struct lane *lane, const struct record *record,
     /* The record is in the open batch now, which is `fresh` if there was need for one. */
     struct producer_batch *batch =
         CONTAINER_OF(lane->batcher.open, struct producer_batch, gathered);
+    lane->last_bytes = batch_builder_size(&batch->gathered.builder);
     batch->bytes += producer_cost(record);
     uint64_t until_ms = token.timeout_ms == 0 ? UINT64_MAX : producer_until(&token);
     batch->early_ms = until_ms < batch->early_ms ? until_ms : batch->early_ms;

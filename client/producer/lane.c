@@ -23,6 +23,7 @@ void lane_init(struct lane *lane, struct weir_producer *producer, uint32_t shard
                                     .gather_ms = producer->options.gather_ms};
     batcher_init(&lane->batcher, &limits);
     list_init(&lane->dirty);
+    list_init(&lane->turn);
     delivery_init(&lane->delivery, producer->options.in_flight,
                   cluster_rng(producer->client->cluster));
     lane->delivery.strict = producer->has_identity;
@@ -35,12 +36,24 @@ bool lane_is_quiet(const struct lane *lane)
 
 /* ---- where to ---- */
 
+static const struct route_shard *row_of(const struct lane *lane)
+{
+    return route_shard(cluster_metadata(lane->producer->client->cluster),
+                       (uint64_t)lane->producer->stream << 32 | lane->shard);
+}
+
 static struct session *session_with(const struct lane *lane, uint32_t broker, uint32_t *out_serial)
 {
-    struct cluster *cluster = lane->producer->client->cluster;
-    uint64_t shard = (uint64_t)lane->producer->stream << 32 | lane->shard;
-    return cluster_replica(cluster, route_shard(cluster_metadata(cluster), shard), broker,
-                           out_serial);
+    return cluster_replica(lane->producer->client->cluster, row_of(lane), broker, out_serial);
+}
+
+static void choose_window(struct lane *lane)
+{
+    struct put_window *window = put_window_of(&lane->producer->windows, row_of(lane), lane->leader);
+    if (window != lane->window) {
+        list_remove(&lane->turn);
+        lane->window = window;
+    }
 }
 
 void lane_route(struct lane *lane)
@@ -67,6 +80,7 @@ void lane_route(struct lane *lane)
     }
     uint64_t route = session != NULL ? (uint64_t)lane->serial << 32 | lane->epoch : 0;
     delivery_route(&lane->delivery, route);
+    choose_window(lane);
 }
 
 static void take_hint(struct lane *lane, const char *hint)
@@ -174,6 +188,29 @@ static void pace(struct lane *lane, enum status status, uint32_t ms, uint64_t no
     (void)pthread_mutex_unlock(&producer->lock);
 }
 
+/* Holds the lane back while its leader's window is full. */
+static void check_window(struct lane *lane, uint64_t now_ms)
+{
+    lane->delivery.held = lane->window != NULL && !put_window_is_open(lane->window, now_ms);
+    if (lane->delivery.held && list_empty(&lane->turn)) {
+        list_push(&lane->window->waiting, &lane->turn);
+    }
+}
+
+/* The room that a reply makes goes to the lanes that have waited longest. */
+static void leave_window(struct put_flight *flight, enum status status, uint32_t pace_ms,
+                         uint64_t now_ms)
+{
+    struct put_window *window = flight->window;
+    if (window == NULL) {
+        return;
+    }
+    put_window_reply(flight, status, pace_ms, now_ms);
+    while (!list_empty(&window->waiting) && put_window_is_open(window, now_ms)) {
+        lane_pump(CONTAINER_OF(list_pop(&window->waiting), struct lane, turn));
+    }
+}
+
 static void note_attempt(struct producer_batch *batch, enum status status, uint64_t now_ms)
 {
     uint32_t kept = batch->attempts < WEIR_ATTEMPTS_KEPT ? batch->attempts : WEIR_ATTEMPTS_KEPT;
@@ -218,6 +255,7 @@ static void put_done(struct session_request *request, const struct session_reply
         }
         break;
     }
+    leave_window(&batch->flight, status, pace_ms, now_ms);
     lane_pump(lane);
     producer_tell(producer);
 }
@@ -254,6 +292,9 @@ static void send_batch(struct lane *lane, struct producer_batch *batch)
         status = session_call(session, RPC_PUT, payload, ATTEMPT_MS, &batch->request, put_done);
     }
     if (status == STATUS_OK) {
+        if (lane->window != NULL) {
+            batch->flight = put_window_send(lane->window, piece.size, batch->delivery.sent_ms);
+        }
         (void)pthread_mutex_lock(&producer->lock);
         producer->stats.batches_sent++;
         producer->stats.batches_resent += batch->delivery.attempts > 1;
@@ -280,6 +321,7 @@ static void run_effects(struct lane *lane, uint64_t now)
         switch (effect.type) {
         case DELIVERY_DO_SEND:
             send_batch(lane, batch);
+            check_window(lane, now);
             break;
         case DELIVERY_DO_CANCEL:
             session_cancel(&batch->request);
@@ -352,7 +394,9 @@ static uint64_t watch_for_stall(struct lane *lane, uint64_t now)
     }
     const struct delivery_batch *head =
         CONTAINER_OF(lane->delivery.queue.next, struct delivery_batch, node);
-    uint64_t since = head->state == DELIVERY_ON_ITS_WAY ? head->sent_ms : 0;
+    uint64_t since = head->state == DELIVERY_ON_ITS_WAY ? head->sent_ms
+                     : lane->delivery.held              ? lane->window->sent_ms
+                                                        : 0;
     if (now - since >= STALL_MS) {
         cluster_doubt(lane->producer->client->cluster, lane->producer->stream);
         return now + STALL_MS;
@@ -366,6 +410,7 @@ void lane_pump(struct lane *lane)
     if (lane->moved) {
         return;
     }
+    check_window(lane, now);
     uint64_t early_at = lane_expire(lane, now);
     uint64_t more_at;
     bool was_idle;

@@ -98,6 +98,7 @@ void producer_free(struct weir_producer *producer)
     (void)pthread_cond_destroy(&producer->room);
     (void)pthread_mutex_destroy(&producer->lock);
     encoder_release(&producer->encoder);
+    idmap_free_nodes(&producer->windows);
     free(producer->lanes);
     free(producer->routes);
     free(producer->marks);

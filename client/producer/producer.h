@@ -13,6 +13,7 @@
 #include "client/producer/batcher.h"
 #include "client/producer/delivery.h"
 #include "client/producer/encode.h"
+#include "proto/route/window.h"
 #include "proto/schema/data.pb-c.h"
 
 enum {
@@ -27,6 +28,7 @@ struct producer_batch {
     struct encoded encoded; /* since the loop took it */
     struct delivery_batch delivery;
     struct session_request request;
+    struct put_flight flight;
     struct list outstanding; /* on producer.outstanding; under the lock */
     struct list done;        /* on producer.done */
     uint64_t number;         /* rises with the order of creation */
@@ -56,6 +58,7 @@ struct lane {
 
     /* Under the producer's lock. */
     struct batcher batcher;
+    size_t last_bytes; /* of its newest batch */
     struct list dirty; /* on producer.dirty: the loop should look */
 
     /* The loop's. */
@@ -65,6 +68,8 @@ struct lane {
     struct net_timer timer;
     uint32_t leader, epoch;    /* where batches go */
     uint32_t serial;           /* of the session with it */
+    struct put_window *window; /* of that leader; or NULL */
+    struct list turn;          /* on window->waiting */
     char refusal[144];         /* why the last batch was not taken, "" when one was since */
     bool moved;                /* its shard is closed, its records are its children's */
     uint32_t hint, hint_epoch; /* NOT_LEADER told us: this broker, while that epoch is the newest
@@ -122,6 +127,7 @@ struct weir_producer {
     struct net_mail wake;
     struct net_mail close;
     struct cluster_watcher watcher;
+    struct idmap windows; /* of put_window */
     struct encoding encoding;
     struct encoder encoder;
     struct list done;      /* batches whose records are to be told, in order */

@@ -7,8 +7,30 @@
 #include "apps/cli/data/bench.h"
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum { SLACK_US = 1000 /* a thread sleeps no shorter */ };
+enum { SHARD_BUFFER_BYTES = 1024 * 1024, BUFFER_BYTES_MAX = 64 * 1024 * 1024 };
+
+/* At full speed the buffer is always full, so the latency is its size divided by the rate. More than
+ * can be in flight would add nothing else. */
+static enum weir_status open_producer(struct bench_producer *p, struct weir_error *error)
+{
+    const struct bench *bench = p->bench;
+    struct weir_producer_options options = bench->options.producer;
+    struct weir_stream *stream;
+    enum weir_status status = weir_stream_describe(p->client, bench->stream, false,
+                                                   bench->program->timeout_ms, &stream, NULL);
+    if (status == WEIR_OK) {
+        uint64_t bytes = stream->shard_count *
+                         max_u64(SHARD_BUFFER_BYTES, UINT64_C(8) * bench->options.record_bytes);
+        bool is_plain = options.gather_ms == 0 && bench->options.rate == 0;
+        options.buffer_bytes = is_plain ? min_u64(bytes, BUFFER_BYTES_MAX) : 0;
+        weir_stream_free(stream);
+    }
+    return weir_producer_open(p->client, bench->stream, &options, bench->program->timeout_ms,
+                              &p->producer, error);
+}
 
 int bench_producers_open(struct bench *bench)
 {
@@ -17,8 +39,7 @@ int bench_producers_open(struct bench *bench)
         struct bench_producer *p = &bench->producers[i];
         p->bench = bench;
         if (program_connect(bench->program, &p->client, &error) != WEIR_OK ||
-            weir_producer_open(p->client, bench->stream, &bench->options.producer,
-                               bench->program->timeout_ms, &p->producer, &error) != WEIR_OK) {
+            open_producer(p, &error) != WEIR_OK) {
             return program_error(bench->program, &error);
         }
     }

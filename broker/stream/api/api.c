@@ -13,6 +13,7 @@ struct api *api_new(const struct api_options *options)
         return NULL;
     }
     api->options = *options;
+    list_init(&api->admission.queue);
     list_init(&api->reads_queued);
     list_init(&api->reads_paced);
     list_init(&api->subscriptions);
@@ -30,6 +31,7 @@ struct api *api_new(const struct api_options *options)
 void api_close(struct api *api)
 {
     api->closing = true;
+    api_resume_puts(api); /* they are rejected */
     api_end_subscriptions(api);
     api_refuse_queued(api);
     workers_close(&api->workers);

@@ -20,8 +20,9 @@ enum {
     API_READ_BYTES = 1024 * 1024, /* of a READ that names no size */
     /* Of one reply, unless one batch alone is larger. It fills a response of GetRecords. */
     API_READ_BYTES_MAX = 10 * 1024 * 1024,
-    API_WAIT_MS_MAX = 60 * 1000,   /* a longer wait is cut to this */
-    API_STATUS_SHARDS_MAX = 16384, /* in one SHARD_STATUS */
+    API_QUEUED_BYTES_MAX = 64 * 1024 * 1024, /* of puts that wait for the journal; then BUSY */
+    API_WAIT_MS_MAX = 60 * 1000,             /* a longer wait is cut to this */
+    API_STATUS_SHARDS_MAX = 16384,           /* in one SHARD_STATUS */
 };
 
 /* Of each shard, a second; 0: no limit. They hold for calls that ask for it
@@ -73,6 +74,9 @@ void api_close(struct api *api);
 /* After the store and the loop's sessions are closed. NULL is fine. */
 void api_free(struct api *api);
 
+/* The journal may have room again for puts that wait. */
+void api_resume_puts(struct api *api);
+
 /* Rights have changed: ends the subscriptions of whoever may not read any more. */
 void api_rights_changed(struct api *api);
 
@@ -86,6 +90,8 @@ struct history *api_history(const struct api *api);
 
 struct api_stats {
     struct histogram committed; /* puts, from their coming to their commit */
+    uint64_t put_bytes;         /* of all batches that came, stored or not */
+    uint64_t puts_delayed;      /* that had to wait for room in the journal */
     uint32_t reading;           /* reads from segments under way */
     uint32_t reads_queued, subscriptions;
     uint32_t archive_workers;                 /* attached */

@@ -14,6 +14,21 @@
 
 enum { API_TAIL_BATCHES = 1024 };
 
+/* A PUT without its batch. */
+struct put_request {
+    uint64_t shard, after; /* these five as in the message */
+    bool limited, encrypt, keeps;
+    uint64_t came_us;
+    uint32_t pace_ms; /* api_pace_ms() when it came */
+};
+
+struct api_admission {
+    struct list queue;
+    uint64_t bytes;                   /* of memory that it takes */
+    struct net_timer timer;           /* runs while it is not empty */
+    uint64_t received_bytes, delayed; /* for api_stats */
+};
+
 struct pending_put {
     struct shard_put put;
     struct session_call *call;
@@ -21,6 +36,7 @@ struct pending_put {
     uint64_t shard;
     uint64_t bytes, records; /* that will count */
     uint64_t came_us;
+    uint32_t pace_ms;
     uint32_t refused_count; /* of a limited put */
     uint32_t hold_ms;       /* ditto */
     uint8_t refused[LIMITS_RECORDS_MAX / 8];
@@ -34,6 +50,7 @@ struct api {
     bool closing;
     uint64_t rights_changes; /* calls of api_rights_changed() */
 
+    struct api_admission admission;
     struct pending_put *free_puts; /* used again: no allocation per put */
     struct pending_read *free_reads;
 
@@ -89,6 +106,12 @@ void api_confirm(struct api *api, struct session_call *call, const struct shard 
                  uint64_t offset,
                  void (*answer)(struct api *api, struct session_call *call, struct shard *shard,
                                 uint64_t offset, bool leads));
+
+/* admission.c: calls api_append(), now or when the journal has room, or answers BUSY. */
+void api_admit(struct api *api, struct session_call *call, const struct put_request *request);
+/* How long producers should pause because of the puts that wait. */
+uint32_t api_pace_ms(const struct api *api);
+void api_append(struct api *api, struct session_call *call, const struct put_request *request);
 
 void api_put(struct api *api, struct session_call *call);
 void api_read(struct api *api, struct session_call *call);

@@ -107,6 +107,8 @@ void api_get_hot_keys(struct api *api, struct session_call *call)
 void api_stats(const struct api *api, struct api_stats *out)
 {
     *out = (struct api_stats){.committed = api->committed,
+                              .put_bytes = api->admission.received_bytes,
+                              .puts_delayed = api->admission.delayed,
                               .reading = api->reading,
                               .subscriptions = api->subscription_count,
                               .archive_workers = api->workers.attached_count,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "broker/stream/api/internal.h"
 
 static void recycle(struct pending_put *p)
@@ -28,7 +29,7 @@ static void put_done(struct shard_put *put)
         reply.append_ms = put->append_ms;
         reply.generation = put->generation;
         reply.duplicate = put->duplicate;
-        reply.pace_ms = put->pace_ms;
+        reply.pace_ms = (uint32_t)max_u64(put->pace_ms, max_u64(p->pace_ms, api_pace_ms(p->api)));
         reply.hold_ms = p->hold_ms;
         if (p->refused_count > 0) {
             reply.refused = (ProtobufCBinaryData){.len = sizeof(p->refused), .data = p->refused};
@@ -138,23 +139,14 @@ NODISCARD static enum status apply_limits(struct api *api, struct shard *shard,
     return keep_first(api, &h, payload, taken, batch);
 }
 
-void api_put(struct api *api, struct session_call *call)
+void api_append(struct api *api, struct session_call *call, const struct put_request *request)
 {
-    Weir__Put *request = weir__put__unpack(NULL, call->body.size, call->body.data);
-    if (request == NULL) {
-        session_reply_error(call, STATUS_INVALID, NULL, "PUT: the message cannot be decoded");
-        return;
-    }
     uint64_t id = request->shard;
-    uint64_t after = request->after;
-    bool limited = request->limited, encrypt = request->encrypt;
-    bool keeps = request->keeps && call->local == NULL && call->caller.role == RPC_ROLE_BROKER;
-    weir__put__free_unpacked(request, NULL);
     struct shard *shard = api_shard(api, call, id);
     if (shard == NULL) {
         return;
     }
-    if (shard->open && after != 0 && after >= shard->end) {
+    if (shard->open && request->after != 0 && request->after >= shard->end) {
         api_refuse(api, call, id, STATUS_INVALID,
                    "the record would come before the one it follows");
         return;
@@ -168,9 +160,10 @@ void api_put(struct api *api, struct session_call *call)
     p->api = api;
     p->call = call;
     p->shard = id;
-    p->came_us = net_clock_us();
+    p->came_us = request->came_us;
+    p->pace_ms = request->pace_ms;
     p->put.done = put_done;
-    p->put.encrypt = encrypt;
+    p->put.encrypt = request->encrypt;
     p->put.checked = false;
     p->put.third_ms = api_third_copy_ms(api, id);
     p->refused_count = p->hold_ms = 0;
@@ -178,9 +171,10 @@ void api_put(struct api *api, struct session_call *call)
     const struct api_limits rates = api_limits_of(api, id);
     struct bytes batch = call->attachment;
     struct error error = {.text = "the shard's limit is reached, or the batch cannot be judged"};
-    enum status status =
-        limited && shard->open ? apply_limits(api, shard, &rates, p, &batch, &cost) : STATUS_OK;
-    p->put.keeper = keeps && batch.data == call->attachment.data ? call->caller.id : 0;
+    enum status status = request->limited && shard->open
+                             ? apply_limits(api, shard, &rates, p, &batch, &cost)
+                             : STATUS_OK;
+    p->put.keeper = request->keeps && batch.data == call->attachment.data ? call->caller.id : 0;
     status = status == STATUS_OK ? shard_put(shard, batch, &p->put, &error) : status;
     if (status == STATUS_OK) {
         api_measure(api, p);
@@ -189,4 +183,22 @@ void api_put(struct api *api, struct session_call *call)
         recycle(p);
         api_refuse(api, call, id, status, error.text);
     }
+}
+
+void api_put(struct api *api, struct session_call *call)
+{
+    Weir__Put *message = weir__put__unpack(NULL, call->body.size, call->body.data);
+    if (message == NULL) {
+        session_reply_error(call, STATUS_INVALID, NULL, "PUT: the message cannot be decoded");
+        return;
+    }
+    const struct put_request request = {.shard = message->shard,
+                                        .after = message->after,
+                                        .limited = message->limited,
+                                        .encrypt = message->encrypt,
+                                        .keeps = message->keeps && call->local == NULL &&
+                                                 call->caller.role == RPC_ROLE_BROKER,
+                                        .came_us = net_clock_us()};
+    weir__put__free_unpacked(message, NULL);
+    api_admit(api, call, &request);
 }

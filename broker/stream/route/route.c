@@ -6,14 +6,18 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "broker/stream/route/hop.h"
+#include "proto/schema/data.pb-c.h"
 #include "proto/schema/in_arena.h"
 
 enum { RETRY_MS_MIN = 5, RETRY_MS_MAX = 200 };
+enum { SMALL_PUT_BYTES = 4096 }; /* smaller ones do not wait behind bulk traffic */
 
 static const char cut_off_text[] =
     "this broker hears no other one, and so cannot serve the shard: ask another broker";
 
 static void send_attempt(struct routed_call *call);
+static void stop_waiting(struct routed_call *call);
+static void leave_window(struct routed_call *call, const struct leader_reply *reply);
 
 static struct net_loop *loop_of(const struct routed_call *call)
 {
@@ -47,6 +51,8 @@ static bool is_gone(const struct routed_call *call)
 static void finish(struct routed_call *call, const struct leader_reply *reply)
 {
     net_timer_stop(loop_of(call), &call->timer);
+    stop_waiting(call);
+    leave_window(call, reply);
     call->done(call, reply);
 }
 
@@ -67,6 +73,17 @@ static void on_retry_timer(struct net_timer *timer)
     struct routed_call *call = CONTAINER_OF(timer, struct routed_call, timer);
     end_pause(call);
     send_attempt(call);
+}
+
+static void pause_for(struct routed_call *call, uint64_t ms)
+{
+    struct net_loop *loop = loop_of(call);
+    if (net_timer_start(loop, &call->timer, net_now_ms(loop) + ms, on_retry_timer) != STATUS_OK) {
+        fail(call, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
+        return;
+    }
+    call->is_pausing = true;
+    list_push(&call->router->pausing, &call->node);
 }
 
 /* ---- looking at what is under way ---- */
@@ -156,6 +173,7 @@ static void on_check_timer(struct net_timer *timer)
 static void retry_or_fail(struct routed_call *call, enum status status, const char *text,
                           const char *hint)
 {
+    leave_window(call, &(struct leader_reply){.status = status});
     uint32_t leader = number_behind(hint, "broker-");
     if (status == STATUS_NOT_FOUND && (call->must_exist || !is_gone(call))) {
         /* That broker has just come and knows nothing yet. Consumers that hear of no shard take it
@@ -176,13 +194,84 @@ static void retry_or_fail(struct routed_call *call, enum status status, const ch
         fail(call, status, text);
     } else if (attempt_is_vain(&attempt)) {
         fail(call, STATUS_UNAVAILABLE, cut_off_text);
-    } else if (net_timer_start(loop_of(call), &call->timer, now_ms + wait_ms, on_retry_timer) !=
-               STATUS_OK) {
-        fail(call, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY));
     } else {
-        call->is_pausing = true;
-        list_push(&call->router->pausing, &call->node);
+        pause_for(call, wait_ms);
     }
+}
+
+/* ---- the windows of puts ---- */
+
+static void wake_next(struct net_loop *loop, struct put_window *window)
+{
+    if (!list_empty(&window->waiting) && put_window_is_open(window, net_now_ms(loop))) {
+        struct routed_call *next = CONTAINER_OF(window->waiting.next, struct routed_call, turn);
+        status_ignore(net_timer_start(loop, &next->timer, net_now_ms(loop), on_retry_timer),
+                      "a timer that is set has its room");
+    }
+}
+
+static void stop_waiting(struct routed_call *call)
+{
+    if (call->awaited != NULL) {
+        list_remove(&call->turn);
+        wake_next(loop_of(call), call->awaited);
+        call->awaited = NULL;
+    }
+}
+
+/* A put that is sent just before its deadline would be stored, and reported as failed. */
+static void wait_for_window(struct routed_call *call, struct put_window *window)
+{
+    const struct attempt attempt = attempt_of(call);
+    if (call->awaited != window) {
+        stop_waiting(call);
+        call->awaited = window;
+        list_push(&window->waiting, &call->turn);
+    }
+    if (attempt_is_vain(&attempt)) {
+        fail(call, STATUS_UNAVAILABLE, cut_off_text);
+    } else if (call->began_ms + attempt.since_ms * 3 / 2 >= call->deadline_ms) {
+        fail(call, call->attempts == 0 ? STATUS_THROTTLED : STATUS_BUSY,
+             "the shard's leader does not keep up with its puts");
+    } else {
+        pause_for(call, ATTEMPT_LOOK_MS);
+    }
+}
+
+/* False: the call pauses, or has failed. */
+static bool enter_window(struct routed_call *call, const struct route_shard *shard, uint32_t leader)
+{
+    uint64_t now_ms = net_now_ms(loop_of(call));
+    bool counts = call->method == RPC_PUT && call->attachment.size >= SMALL_PUT_BYTES &&
+                  leader != 0 && !call->router->closing;
+    struct put_window *window =
+        counts ? put_window_of(&call->router->windows, shard, leader) : NULL;
+    if (window != NULL) {
+        bool is_next = list_empty(&window->waiting) || window->waiting.next == &call->turn;
+        if (!is_next || !put_window_is_open(window, now_ms)) {
+            wait_for_window(call, window);
+            return false;
+        }
+        call->flight = put_window_send(window, call->attachment.size, now_ms);
+    }
+    stop_waiting(call);
+    return true;
+}
+
+/* An attempt has ended. */
+static void leave_window(struct routed_call *call, const struct leader_reply *reply)
+{
+    struct put_window *window = call->flight.window;
+    if (window == NULL || call->router->closing) {
+        return;
+    }
+    const Weir__PutReply *put =
+        reply->status == STATUS_OK
+            ? leader_reply_unpack(reply, &weir__put_reply__descriptor, call->arena)
+            : NULL;
+    put_window_reply(&call->flight, reply->status, put != NULL ? put->pace_ms : 0,
+                     net_now_ms(loop_of(call)));
+    wake_next(loop_of(call), window);
 }
 
 /* ---- at another broker ---- */
@@ -196,6 +285,7 @@ static void on_reply(void *context, const struct session_reply *reply)
     call->next = ATTEMPT_WAIT;
     net_timer_stop(loop_of(call), &call->timer);
     if (next == ATTEMPT_AGAIN && reply->status != STATUS_OK) {
+        leave_window(call, &(struct leader_reply){.status = reply->status});
         call->leader = 0; /* the image knows better than an older hint */
         send_attempt(call);
         return;
@@ -222,7 +312,10 @@ static uint32_t remote_timeout_ms(const struct routed_call *call)
 {
     uint64_t now_ms = net_now_ms(loop_of(call));
     uint64_t left_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 0;
-    return attempt_timeout_ms(left_ms, call->patience_ms, call->any_replica);
+    /* Another copy of a put would only queue behind the first. But a hint may have been wrong. */
+    bool waits = call->method == RPC_PUT && call->leader == 0;
+    return attempt_timeout_ms(left_ms, waits ? (uint32_t)left_ms : call->patience_ms,
+                              call->any_replica);
 }
 
 static void send_remote(struct routed_call *call, const struct route_exit *exit)
@@ -363,6 +456,9 @@ static void send_attempt(struct routed_call *call)
     const struct router_options *options = &call->router->options;
     const struct route_shard *shard = route_shard(options->route, call->shard);
     uint32_t leader = choose(call, shard);
+    if (!enter_window(call, shard, leader)) {
+        return;
+    }
     call->attempts++;
     note_asked(call, leader, shard);
     if (leader == 0) {
@@ -417,6 +513,7 @@ void router_close(struct router *router)
         end_pause(call);
         fail(call, STATUS_CLOSING, status_text(STATUS_CLOSING));
     }
+    idmap_free_nodes(&router->windows);
 }
 
 /* ---- large replies ---- */

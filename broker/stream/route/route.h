@@ -3,14 +3,17 @@
  * A call is repeated, with a growing pause, until a leader replies or the deadline passes. It
  * follows hints of who leads, and moves on as soon as the metadata name another leader. It fails
  * early when this broker is cut off from all others, so that the client can try another one
- * (attempt.h). Whatever is sent this way must therefore be safe to repeat. */
+ * (attempt.h). Whatever is sent this way must therefore be safe to repeat.
+ *
+ * Large puts wait for their turn in the leader's window (proto/route/window.h). One that has waited
+ * for two thirds of its time fails, with THROTTLED if it was never sent. */
 #pragma once
 
 #include "base/arena.h"
 #include "broker/stream/route/attempt.h"
 #include "broker/stream/shard/payload_cache.h"
 #include "proto/net/net.h"
-#include "proto/route/route.h"
+#include "proto/route/window.h"
 
 #define ROUTE_UNREACHABLE "the shard's leader cannot be reached"
 
@@ -42,7 +45,8 @@ struct router_options {
 /* Embedded in its owner. */
 struct router {
     struct router_options options;
-    struct list pausing; /* routed_call.node: those between two attempts */
+    struct list pausing;  /* routed_call.node: those between two attempts */
+    struct idmap windows; /* of put_window */
     bool closing;
 };
 
@@ -93,8 +97,11 @@ struct routed_call {
     struct session_request remote;
     struct hop *hop; /* the attempt is made by another loop */
     struct net_timer timer;
-    struct list node; /* while it pauses */
-    uint32_t leader;  /* from a hint; 0: as the metadata say */
+    struct list node;           /* while it pauses */
+    struct put_window *awaited; /* it pauses until this has room; or NULL */
+    struct list turn;           /* on awaited->waiting */
+    struct put_flight flight;
+    uint32_t leader; /* from a hint; 0: as the metadata say */
     uint32_t attempts;
     uint32_t asked, asked_epoch; /* as struct attempt has them */
     uint64_t began_ms, asked_ms; /* the first attempt, and the latest */

@@ -1,0 +1,147 @@
+/* Puts that wait for room in the journal, in the order of their arrival. Rejecting one would make its
+ * producer send it again, with all that it has sent since. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/minmax.h"
+#include "broker/stream/api/internal.h"
+
+enum {
+    CALM_BYTES = API_QUEUED_BYTES_MAX / 8, /* above this, senders are asked for less */
+    CHECK_MS = 100,
+    WAIT_MS_MAX = 10000,
+};
+
+struct queued_put {
+    struct list node;
+    struct api *api;
+    struct session_call *call;
+    struct put_request request;
+    uint64_t until_ms;
+    uint8_t batch[];
+};
+
+static uint64_t memory_for(const struct session_call *call)
+{
+    return sizeof(struct queued_put) + sizeof(*call) + call->attachment.size;
+}
+
+/* NULL: a put is rejected, whether there is room or not. */
+static struct shard *led_shard(const struct api *api, uint64_t id)
+{
+    struct shard *shard = api->closing ? NULL : shards_find(api->options.shards, id);
+    return shard != NULL && shard->open && !shard->is_alone ? shard : NULL;
+}
+
+static bool lacks_room(struct shard *shard, const struct session_call *call)
+{
+    return shard != NULL &&
+           shard_log_admit(shard->log, call->attachment.size + BATCH_SEAL_BYTES) == STATUS_BUSY;
+}
+
+static void reject(struct api *api, struct session_call *call, uint64_t shard)
+{
+    api_refuse(api, call, shard, STATUS_BUSY, "the leader's disk does not keep up with its puts");
+}
+
+static void dequeue(struct queued_put *put, bool is_served)
+{
+    struct api *api = put->api;
+    list_remove(&put->node);
+    api->admission.bytes -= memory_for(put->call);
+    put->call->cancelled = NULL;
+    if (list_empty(&api->admission.queue)) {
+        net_timer_stop(api->options.loop, &api->admission.timer);
+    }
+    if (is_served) {
+        api_append(api, put->call, &put->request);
+    } else {
+        reject(api, put->call, put->request.shard);
+    }
+    free(put);
+}
+
+static void on_cancelled(struct session_call *call)
+{
+    dequeue(call->data, false);
+}
+
+void api_resume_puts(struct api *api)
+{
+    while (!list_empty(&api->admission.queue)) {
+        struct queued_put *put = CONTAINER_OF(api->admission.queue.next, struct queued_put, node);
+        if (lacks_room(led_shard(api, put->request.shard), put->call)) {
+            return;
+        }
+        dequeue(CONTAINER_OF(list_pop(&api->admission.queue), struct queued_put, node), true);
+    }
+}
+
+static void on_timer(struct net_timer *timer);
+
+NODISCARD static enum status check_later(struct api *api)
+{
+    return net_timer_start(api->options.loop, &api->admission.timer,
+                           net_now_ms(api->options.loop) + CHECK_MS, on_timer);
+}
+
+/* A put is rejected just before its sender would give up, who then knows that it is not stored. */
+static void on_timer(struct net_timer *timer)
+{
+    struct api *api = CONTAINER_OF(timer, struct api, admission.timer);
+    uint64_t soon_ms = net_now_ms(api->options.loop) + 2 * (uint64_t)CHECK_MS;
+    status_ignore(check_later(api), "a timer that has just fired has its room");
+    struct list over; /* a reply may cancel other calls */
+    list_init(&over);
+    LIST_FOR_EACH_SAFE (node, &api->admission.queue) {
+        const struct queued_put *put = CONTAINER_OF(node, struct queued_put, node);
+        if (put->until_ms <= soon_ms || led_shard(api, put->request.shard) == NULL) {
+            list_remove(node);
+            list_push(&over, node);
+        }
+    }
+    while (!list_empty(&over)) {
+        struct queued_put *put = CONTAINER_OF(list_pop(&over), struct queued_put, node);
+        dequeue(put, led_shard(api, put->request.shard) == NULL);
+    }
+    api_resume_puts(api);
+}
+
+uint32_t api_pace_ms(const struct api *api)
+{
+    uint64_t bytes = api->admission.bytes;
+    return bytes > CALM_BYTES ? (uint32_t)(bytes * SHARD_PACE_MS_MAX / API_QUEUED_BYTES_MAX) : 0;
+}
+
+void api_admit(struct api *api, struct session_call *call, const struct put_request *request)
+{
+    struct api_admission *admission = &api->admission;
+    struct shard *shard = led_shard(api, request->shard);
+    bool is_first = list_empty(&admission->queue);
+    admission->received_bytes += call->attachment.size;
+    if (shard == NULL || (is_first && !lacks_room(shard, call))) {
+        api_append(api, call, request);
+        return;
+    }
+    bool fits = admission->bytes + memory_for(call) <= API_QUEUED_BYTES_MAX;
+    struct queued_put *put = fits ? malloc(sizeof(*put) + call->attachment.size) : NULL;
+    if (put == NULL || (is_first && check_later(api) != STATUS_OK)) {
+        free(put);
+        reject(api, call, request->shard);
+        return;
+    }
+    *put = (struct queued_put){
+        .api = api,
+        .call = call,
+        .request = *request,
+        .until_ms = min_u64(call->deadline_ms, net_now_ms(api->options.loop) + WAIT_MS_MAX)};
+    put->request.pace_ms = api_pace_ms(api);
+    if (call->attachment.size > 0) {
+        call->attachment.data = memcpy(put->batch, call->attachment.data, call->attachment.size);
+    }
+    call->data = put;
+    call->cancelled = on_cancelled;
+    list_push(&admission->queue, &put->node);
+    admission->bytes += memory_for(call);
+    admission->delayed++;
+}
