@@ -202,6 +202,7 @@ static bool start_thread(struct weir_client *client)
 static void release(struct weir_client *client)
 {
     client->closing = true;
+    fetchers_close(client);
     if (client->mailbox != NULL) {
         net_mailbox_close(client->mailbox);
     }

@@ -23,6 +23,8 @@ struct weir_client {
     uint64_t next_producer, producers_left; /* of the block that the controllers gave us */
     uint32_t queue_fronts[QUEUE_FRONTS];    /* the broker to call, by the hash of a queue's name */
     struct list idle_lines;                 /* connections kept by admin/process.c */
+    struct fetchers *fetchers;              /* reader/fetch.h; or NULL */
+    uint64_t backlog_bytes;                 /* that readers got while they were behind */
     bool closing; /* its last callbacks are running, and the mailbox takes no more mail */
 };
 
@@ -35,6 +37,8 @@ void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t 
 
 /* admin/process.c: ends the connections of client->idle_lines. */
 void process_lines_close(struct weir_client *client);
+/* reader/fetch.c: ends the threads. Their last replies are in the handle's mailbox afterwards. */
+void fetchers_close(struct weir_client *client);
 
 /* Whether this thread may wait for the loop. INVALID with a sentence when not. */
 NODISCARD enum weir_status handle_check_blocking(const struct weir_client *client,

@@ -203,7 +203,7 @@ enum status decode_batches(struct bytes bytes, const struct decode_source *sourc
     if (status != STATUS_OK) {
         return status;
     }
-    decoded.records = survey.records > 0 ? calloc(survey.records, sizeof(*decoded.records)) : NULL;
+    decoded.records = survey.records > 0 ? malloc(survey.records * sizeof(*decoded.records)) : NULL;
     decoded.capacity = survey.records;
     decoded.plain = survey.plain > 0 ? malloc(survey.plain) : NULL;
     if ((survey.records > 0 && decoded.records == NULL) ||

@@ -67,6 +67,19 @@ void reader_back_off(struct weir_reader *reader)
     handle_timer(reader->client, &reader->retry, clock_steady_ms() + ms, on_retry);
 }
 
+static struct decode_source source_of(struct weir_reader *reader)
+{
+    const struct route_shard *row = shard_row(reader);
+    return (struct decode_source){.shard = (uint64_t)reader->stream << 32 | reader->shard,
+                                  .created_s = reader->created_s,
+                                  .offset = reader->offset,
+                                  .coder = &reader->coder,
+                                  .plain_max = (size_t)reader->read_bytes * OPENED_TIMES,
+                                  .deaggregate = reader->deaggregate,
+                                  .range = row != NULL && row->shard != 0 ? row->range
+                                                                          : hash_range_of(0, 1)};
+}
+
 static void ask(struct weir_reader *reader, enum reader_question question, enum rpc_method method,
                 const ProtobufCMessage *body, uint32_t timeout_ms)
 {
@@ -111,6 +124,48 @@ static void ask_tip(struct weir_reader *reader)
     ask(reader, ASK_TIP, RPC_RESOLVE, &resolve.base, ANSWER_MS);
 }
 
+static void on_fetched(void *context, const struct session_reply *reply,
+                       struct records_block *block);
+
+/* False: the handle has to read by itself. */
+static bool ask_fetcher(struct weir_reader *reader, const Weir__Read *read)
+{
+    struct weir_client *client = reader->client;
+    if (!reader->is_behind || client->backlog_bytes < BACKLOG_BYTES) {
+        return false;
+    }
+    const struct session *session = reader_choose(reader);
+    const struct route_broker *broker =
+        route_broker(cluster_metadata(client->cluster), reader->target);
+    if (session == NULL || broker == NULL) {
+        return false;
+    }
+    struct fetch_request request = {.broker = broker->id,
+                                    .disk_gen = session_disk_gen(session),
+                                    .endpoint.port = broker->port,
+                                    .read = *read,
+                                    .timeout_ms = ANSWER_MS + read->wait_ms,
+                                    .source = source_of(reader),
+                                    .done = on_fetched,
+                                    .context = reader};
+    memcpy(request.endpoint.host, broker->host, sizeof(request.endpoint.host));
+    reader->fetch = fetch_start(client, &reader->seat, &request);
+    reader->asked = reader->fetch != NULL ? ASK_READ : ASK_NOTHING;
+    return reader->fetch != NULL;
+}
+
+/* A fetch is over at once. Any other question still gets its reply. */
+static void withdraw(struct weir_reader *reader)
+{
+    if (reader->fetch != NULL) {
+        fetch_abandon(reader->fetch);
+        reader->fetch = NULL;
+        reader->asked = ASK_NOTHING;
+    } else if (reader->asked != ASK_NOTHING) {
+        session_cancel(&reader->request);
+    }
+}
+
 static void ask_read(struct weir_reader *reader)
 {
     Weir__Read read = WEIR__READ__INIT;
@@ -120,7 +175,9 @@ static void ask_read(struct weir_reader *reader)
     read.uncounted = reader->uncounted;
     reader->is_long_poll = reader->caught_up && reader->polling;
     read.wait_ms = reader->is_long_poll ? LONG_POLL_MS : reader->confirm_after_ms;
-    ask(reader, ASK_READ, RPC_READ, &read.base, ANSWER_MS + read.wait_ms);
+    if (reader->is_long_poll || !ask_fetcher(reader, &read)) {
+        ask(reader, ASK_READ, RPC_READ, &read.base, ANSWER_MS + read.wait_ms);
+    }
 }
 
 void reader_look(struct weir_reader *reader)
@@ -181,7 +238,9 @@ void reader_changed(struct cluster_watcher *watcher)
         row != NULL && row->leader_broker != 0 && row->leader_broker != reader->target &&
         cluster_replica(reader->client->cluster, row, row->leader_broker, &serial) != NULL;
     if (reader->asked != ASK_NOTHING && (better || is_deleted(reader))) {
-        session_cancel(&reader->request);
+        withdraw(reader);
+        reader_look(reader);
+        reader_end_if_over(reader);
     } else if (reader->asked == ASK_NOTHING && net_timer_is_set(&reader->retry)) {
         net_timer_stop(reader->client->loop, &reader->retry); /* no reason to wait longer */
         reader_look(reader);
@@ -195,9 +254,7 @@ void reader_stop(struct weir_reader *reader)
     net_timer_stop(reader->client->loop, &reader->retry);
     net_timer_stop(reader->client->loop, &reader->patience);
     reader_push_stop(reader);
-    if (reader->asked != ASK_NOTHING) {
-        session_cancel(&reader->request);
-    }
+    withdraw(reader);
 }
 
 /* ---- answers ---- */
@@ -253,25 +310,16 @@ static void nothing_there(struct weir_reader *reader, uint64_t behind_ms)
     }
 }
 
-NODISCARD static enum status take_read(struct weir_reader *reader, struct bytes body,
-                                       struct bytes attachment)
+static void take_read(struct weir_reader *reader, struct records_block *block)
 {
-    Weir__ReadReply *reply = weir__read_reply__unpack(NULL, body.size, body.data);
-    if (reply == NULL) {
-        return STATUS_CORRUPT;
-    }
-    uint64_t behind_ms = reply->behind_ms;
-    uint64_t behind_bytes = reply->behind_bytes;
-    uint64_t behind_gaps = reply->behind_gaps;
-    uint64_t commit = reply->commit;
-    bool ended = reply->ended;
-    weir__read_reply__free_unpacked(reply, NULL);
-    uint64_t next = reader->offset;
-    bool cut = false;
-    enum status status = reader_keep(reader, attachment, &next, &cut);
-    if (status != STATUS_OK) {
-        return status;
-    }
+    uint64_t behind_ms = block->behind_ms;
+    uint64_t behind_bytes = block->behind_bytes;
+    uint64_t behind_gaps = block->behind_gaps;
+    uint64_t commit = block->commit;
+    uint64_t next = block->decoded.next_offset;
+    size_t size = block->size;
+    bool ended = block->ended, cut = block->decoded.cut;
+    reader_keep(reader, block);
     if ((cut || reader->until.reached) && reader->asked == ASK_PUSH) {
         reader_push_end(reader, STATUS_OK); /* what it sends next does not follow */
     }
@@ -279,7 +327,9 @@ NODISCARD static enum status take_read(struct weir_reader *reader, struct bytes 
     uint64_t offsets = commit > next ? commit - next : 0;
     reader->records_behind = offsets > behind_gaps ? offsets - behind_gaps : 0;
     behind_ms += cut && behind_ms == 0;
-    reader->bytes_behind = behind_bytes + (cut ? attachment.size : 0);
+    reader->bytes_behind = behind_bytes + (cut ? size : 0);
+    reader->is_behind = size >= BACKLOG_READ_BYTES && reader->bytes_behind >= size;
+    reader->client->backlog_bytes += reader->is_behind ? size : 0;
     bool moved = next > reader->offset;
     reader->offset = next;
     reader->corrupt = 0;
@@ -307,7 +357,6 @@ NODISCARD static enum status take_read(struct weir_reader *reader, struct bytes 
             nothing_there(reader, behind_ms);
         }
     }
-    return STATUS_OK;
 }
 
 /* No repetition and no other replica can help. */
@@ -342,14 +391,16 @@ static void take_failure(struct weir_reader *reader, enum reader_question asked,
     }
 }
 
-void reader_on_reply(struct session_request *request, const struct session_reply *reply)
+/* `block` is what a fetcher has made of the reply, or NULL. */
+static void take_reply(struct weir_reader *reader, const struct session_reply *reply,
+                       struct records_block *block)
 {
-    struct weir_reader *reader = CONTAINER_OF(request, struct weir_reader, request);
     enum reader_question asked = reader->asked;
     enum status status = reply->status;
     if (asked == ASK_PUSH && !reader_push_reply(reader, reply->more, &status)) {
         return;
     }
+    reader->is_behind = false;
     reader->asked = reply->more ? asked : ASK_NOTHING;
     if (status != STATUS_OK && reply->hint != NULL &&
         strcmp(reply->hint, SESSION_HINT_ARCHIVE) == 0) {
@@ -363,8 +414,12 @@ void reader_on_reply(struct session_request *request, const struct session_reply
             status = take_start(reader, reply->body);
         } else if (asked == ASK_TIP) {
             status = take_tip(reader, reply->body);
-        } else {
-            status = take_read(reader, reply->body, reply->attachment);
+        } else if (block == NULL) {
+            const struct decode_source source = source_of(reader);
+            status = records_block_new(reader->request.session, reply, &source, &block);
+        }
+        if (block != NULL) {
+            take_read(reader, block);
         }
     }
     if (status != STATUS_OK && reader->asked == ASK_PUSH) {
@@ -375,4 +430,18 @@ void reader_on_reply(struct session_request *request, const struct session_reply
     }
     reader_look(reader);
     reader_end_if_over(reader);
+}
+
+void reader_on_reply(struct session_request *request, const struct session_reply *reply)
+{
+    take_reply(CONTAINER_OF(request, struct weir_reader, request), reply, NULL);
+}
+
+static void on_fetched(void *context, const struct session_reply *reply,
+                       struct records_block *block)
+{
+    struct weir_reader *reader = context;
+    CHECK(!reader->closing);
+    reader->fetch = NULL;
+    take_reply(reader, reply, block);
 }

@@ -11,40 +11,6 @@
 
 /* ---- records ---- */
 
-/* The records of one read and the bytes that they point to. */
-struct records_block {
-    struct list node; /* on reader.push.queue */
-    size_t size;      /* of bytes[] */
-    struct weir_records records;
-    struct weir_read_record *rows;
-    struct weir_child *children;
-    uint8_t *plain; /* what was compressed */
-    uint8_t bytes[];
-};
-
-void weir_records_free(struct weir_records *records)
-{
-    if (records != NULL) {
-        struct records_block *block = CONTAINER_OF(records, struct records_block, records);
-        free(block->rows);
-        free(block->children);
-        free(block->plain);
-        free(block);
-    }
-}
-
-/* Of all hash keys while the shard is not known. */
-static struct hash_range range_of(const struct weir_reader *reader)
-{
-    const struct route_stream *stream =
-        route_stream(cluster_metadata(reader->client->cluster), reader->stream);
-    if (stream == NULL || reader->shard >= stream->shard_count ||
-        stream->shards[reader->shard].shard == 0) {
-        return hash_range_of(0, 1);
-    }
-    return stream->shards[reader->shard].range;
-}
-
 /* Leaves out what lies behind the end that the options name. */
 static void cut_at_end(struct reader_until *until, struct decoded *decoded)
 {
@@ -57,50 +23,23 @@ static void cut_at_end(struct reader_until *until, struct decoded *decoded)
     decoded->count = count;
 }
 
-enum status reader_keep(struct weir_reader *reader, struct bytes attachment, uint64_t *out_next,
-                        bool *out_cut)
+void reader_keep(struct weir_reader *reader, struct records_block *block)
 {
-    struct records_block *block = malloc(sizeof(*block) + attachment.size);
-    if (block == NULL) {
-        return STATUS_NO_MEMORY;
-    }
-    memset(block, 0, sizeof(*block));
-    if (attachment.size > 0) {
-        memcpy(block->bytes, attachment.data, attachment.size);
-    }
+    struct decoded *decoded = &block->decoded;
     reader->kept = NULL;
-    struct decode_source source = {.shard = (uint64_t)reader->stream << 32 | reader->shard,
-                                   .created_s = reader->created_s,
-                                   .offset = reader->offset,
-                                   .coder = &reader->coder,
-                                   .plain_max = (size_t)reader->read_bytes * OPENED_TIMES,
-                                   .deaggregate = reader->deaggregate,
-                                   .range = range_of(reader)};
-    struct decoded decoded = {0};
-    enum status status = decode_batches(bytes_of(block->bytes, attachment.size), &source, &decoded);
-    if (status != STATUS_OK) {
-        free(block);
-        return status;
+    cut_at_end(&reader->until, decoded);
+    reader->skipped |= decoded->skipped;
+    reader->lost |= decoded->lost;
+    if (decoded->count == 0) {
+        reader_push_taken(reader, block->size);
+        weir_records_free(&block->records);
+        return;
     }
-    cut_at_end(&reader->until, &decoded);
-    block->size = attachment.size;
-    *out_next = decoded.next_offset;
-    *out_cut = decoded.cut;
-    reader->skipped |= decoded.skipped;
-    reader->lost |= decoded.lost;
-    if (decoded.count == 0) {
-        decoded_release(&decoded);
-        free(block);
-        reader_push_taken(reader, attachment.size);
-        return STATUS_OK;
-    }
-    block->rows = decoded.records;
-    block->plain = decoded.plain;
-    block->records = (struct weir_records){.count = decoded.count,
-                                           .records = decoded.records,
+    block->records = (struct weir_records){.count = decoded->count,
+                                           .records = decoded->records,
                                            .skipped = reader->skipped,
                                            .lost = reader->lost,
-                                           .data_key = decoded.data_key};
+                                           .data_key = decoded->data_key};
     reader->skipped = reader->lost = false;
     reader->kept = &block->records;
     if (reader->ready == NULL) {
@@ -108,7 +47,6 @@ enum status reader_keep(struct weir_reader *reader, struct bytes attachment, uin
     } else {
         list_push(&reader->push.queue, &block->node);
     }
-    return STATUS_OK;
 }
 
 /* ---- gets ---- */
@@ -164,7 +102,7 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
         records->next_offset = reader->offset;
         records->promised_ms = reader->promised_ms;
         if (length > 0) {
-            records->archive_error = memcpy(block->bytes, reader->archive_error, length + 1);
+            records->archive_error = memcpy(block->text, reader->archive_error, length + 1);
         }
     }
     give(reader, records, &ok);
@@ -237,13 +175,22 @@ static void on_patience(struct net_timer *timer)
     reader_end_if_over(reader);
 }
 
+static void cancel_get(struct weir_reader *reader)
+{
+    struct weir_error error;
+    (void)handle_error(&error, STATUS_CANCELLED, "the reader was closed");
+    give(reader, NULL, &error);
+}
+
 static void on_get(struct net_mail *mail)
 {
     struct weir_reader *reader = CONTAINER_OF(mail, struct weir_reader, get_mail);
     reader->get = reader->wanted;
     reader->get.waiting = true;
     reader->polling = reader->get.wait_ms > 0 && !reader->confirm_tip;
-    if (reader->fault.status != WEIR_OK) {
+    if (reader->closing) { /* a callback asked while another thread closed it */
+        cancel_get(reader);
+    } else if (reader->fault.status != WEIR_OK) {
         give(reader, NULL, &reader->fault);
     } else if (reader->ready != NULL) {
         reader_answer(reader, false, 0);
@@ -309,9 +256,18 @@ enum weir_status weir_reader_get(struct weir_reader *reader, uint32_t wait_ms,
 
 /* ---- the end ---- */
 
+static bool is_busy(struct weir_reader *reader)
+{
+    (void)pthread_mutex_lock(&reader->lock);
+    bool busy = reader->busy;
+    (void)pthread_mutex_unlock(&reader->lock);
+    return busy;
+}
+
 void reader_end_if_over(struct weir_reader *reader)
 {
-    if (!reader->closing || reader->asked != ASK_NOTHING || reader->push.granting) {
+    if (!reader->closing || reader->asked != ASK_NOTHING || reader->push.granting ||
+        is_busy(reader)) {
         return;
     }
     struct waiter *closer = reader->closer;
@@ -334,9 +290,7 @@ static void on_close(struct net_mail *mail)
     struct weir_reader *reader = CONTAINER_OF(mail, struct weir_reader, close_mail);
     reader_stop(reader);
     if (reader->get.waiting) {
-        struct weir_error error;
-        (void)handle_error(&error, STATUS_CANCELLED, "the reader was closed");
-        give(reader, NULL, &error);
+        cancel_get(reader);
     }
     reader->closing = true;
     reader_end_if_over(reader);

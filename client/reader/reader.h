@@ -13,7 +13,7 @@
 
 #include <weir/reader.h>
 
-#include "client/handle/handle.h"
+#include "client/reader/fetch.h"
 #include "proto/codec/codec.h"
 #include "proto/schema/data.pb-c.h"
 
@@ -25,7 +25,9 @@ enum {
     ANSWER_MS = 2000, /* a broker that takes longer is asked again, or another is */
     READ_BACKOFF_MIN_MS = 10,
     READ_BACKOFF_MAX_MS = 500,
-    CORRUPT_MAX = 10, /* in a row, from any replica */
+    BACKLOG_READ_BYTES = 32 * 1024,  /* a smaller read is not worth a change of threads */
+    BACKLOG_BYTES = 8 * 1024 * 1024, /* nor is less than this worth threads and connections */
+    CORRUPT_MAX = 10,                /* in a row, from any replica */
 };
 
 enum reader_question { ASK_NOTHING, ASK_START, ASK_READ, ASK_TIP, ASK_PUSH };
@@ -104,6 +106,9 @@ struct weir_reader {
     uint32_t failures, corrupt;
     char archive_error[WEIR_ERROR_TEXT_BYTES]; /* the newest since the last success, or empty */
     struct session_request request;
+    struct fetch *fetch; /* in place of `request`; or NULL */
+    uint32_t seat;       /* for fetch_start() */
+    bool is_behind;      /* the last read was large, and the next will be */
     struct net_timer retry, patience;
     struct cluster_watcher watcher;
     struct weir_error fault; /* status not OK: every get fails with it */
@@ -150,6 +155,5 @@ void reader_fail(struct weir_reader *reader, enum status status, const char *tex
 /* Frees it when it was closed and no question is under way: the last thing that any callback of the
  * loop does. */
 void reader_end_if_over(struct weir_reader *reader);
-/* A copy of the batches, taken apart. *out_cut: not all of them, the next read begins within. */
-NODISCARD enum status reader_keep(struct weir_reader *reader, struct bytes attachment,
-                                  uint64_t *out_next, bool *out_cut);
+/* Takes the block, and keeps it for a get if it has records. */
+void reader_keep(struct weir_reader *reader, struct records_block *block);

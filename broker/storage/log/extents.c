@@ -143,22 +143,27 @@ static int x_close(void *context, int fd)
     return x->under->close(x->under->context, fd);
 }
 
-/* Other shards' batches lie between those of one, so the kernel does not see what comes next. */
-static void read_ahead(struct view *view, uint32_t index)
+/* Other shards' batches lie between those of one, so the kernel does not see what comes next. This
+ * goes on into the next bulk files: while one read waits for the disk, all others wait behind it. */
+static void read_ahead(struct extents *x, struct view *view, uint32_t index)
 {
-    if (view->bulk_fd < 0 || index + EXTENTS_AHEAD / 2 < view->ahead) {
+    if (!x->under->is_os || index + EXTENTS_AHEAD / 2 < view->ahead) {
         return;
     }
-    uint32_t from = view->ahead > index ? view->ahead : index + 1;
-    uint32_t to = index + EXTENTS_AHEAD;
-    for (; from < to && from < view->count; from++) {
-        const struct extent *extent = &view->item[from].extent;
-        if (extent->serial != view->bulk_serial) {
-            break;
+    uint32_t at = view->ahead > index ? view->ahead : index + 1;
+    view->ahead = index + EXTENTS_AHEAD < view->count ? index + EXTENTS_AHEAD : view->count;
+    while (at < view->ahead) {
+        uint64_t serial = view->item[at].extent.serial;
+        int fd = bulk_open(x, serial, O_RDONLY);
+        if (fd < 0) {
+            return;
         }
-        (void)posix_fadvise(view->bulk_fd, extent->offset, extent->bytes, POSIX_FADV_WILLNEED);
+        for (; at < view->ahead && view->item[at].extent.serial == serial; at++) {
+            const struct extent *extent = &view->item[at].extent;
+            (void)posix_fadvise(fd, extent->offset, extent->bytes, POSIX_FADV_WILLNEED);
+        }
+        (void)x->under->close(x->under->context, fd);
     }
-    view->ahead = from;
 }
 
 /* What lies in a file that is gone reads as zeros, which no checksum accepts. */
@@ -202,7 +207,7 @@ static ssize_t x_read(void *context, int fd, void *to, size_t size, uint64_t at)
             ssize_t got = read_extent(x, view, extent, to, rest < size ? (size_t)rest : size,
                                       at - extent->at);
             if (size > SCAN_HEADER_CHUNK_BYTES) { /* else only a header is wanted */
-                read_ahead(view, index);
+                read_ahead(x, view, index);
             }
             /* Compaction may have copied the extent meanwhile, and freed what was read. */
             return atomic_load(&view->stale) ? -EINTR : got;
