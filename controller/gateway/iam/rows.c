@@ -180,18 +180,23 @@ static bool has_prefix(const struct rights *rights, Weir__RightsRow__Kind of, co
     return at < count && strncmp(rights_at(rights, of, at)->name, prefix, size) == 0;
 }
 
+static char to_upper(char c)
+{
+    return (char)toupper((uint8_t)c);
+}
+
 /* Tries both cases of each letter, the upper first, for as long as some name begins that way. */
 static bool has_in_any_case(const struct rights *rights, Weir__RightsRow__Kind of, const char *name)
 {
     char tried[256];
     size_t at = 0;
-    tried[0] = (char)toupper((uint8_t)name[0]);
+    tried[0] = to_upper(name[0]);
     for (;;) {
         if (at + 1 < sizeof(tried) && has_prefix(rights, of, tried, at + 1)) {
             if (name[at++] == '\0') {
                 return true;
             }
-            tried[at] = (char)toupper((uint8_t)name[at]);
+            tried[at] = to_upper(name[at]);
             continue;
         }
         while (!isupper((uint8_t)tried[at])) {
@@ -199,7 +204,7 @@ static bool has_in_any_case(const struct rights *rights, Weir__RightsRow__Kind o
                 return false;
             }
         }
-        tried[at] = (char)tolower((uint8_t)tried[at]);
+        tried[at] = (char)(tried[at] - 'A' + 'a');
     }
 }
 
