@@ -28,13 +28,8 @@ enum {
     COMMAND_KEY_ID_MAX = 2048,
 
     /* Limits that the account's settings can change. */
-    COMMAND_SHARDS_MAX = 20000,
-    COMMAND_ON_DEMAND_STREAMS_MAX = 50,
-    COMMAND_STREAMS_CREATING_MAX = 5,
-    COMMAND_CONSUMERS_MAX = 20,
-    COMMAND_CONSUMERS_COMMITTED_MAX = 50, /* with the billing commitment */
-    COMMAND_MODE_CHANGES_MAX = 2,         /* of a stream in 24 h */
-    COMMAND_ENCRYPTION_CHANGES_MAX = 25,  /* ditto */
+    COMMAND_MODE_CHANGES_MAX = 2,        /* of a stream in 24 h */
+    COMMAND_ENCRYPTION_CHANGES_MAX = 25, /* ditto */
 
     COMMAND_ACCESS_KEYS_MAX = 1000,
 
