@@ -266,6 +266,7 @@ uint8_t *conn_reserve(struct conn *conn, size_t size)
 
 static void sent(struct conn *conn)
 {
+    conn->has_turn = false;
     net_turn_schedule(conn->loop, &conn->flush);
     if (conn->out_bytes > EARLY_WRITE_BYTES && conn->writing_bytes == 0) {
         write_out(conn);
@@ -451,6 +452,7 @@ void conn_init(struct conn *conn, struct net_loop *loop, struct net_tls *tls,
     };
     list_init(&conn->out);
     list_init(&conn->handshake);
+    net_turn_init(&conn->turn, NULL);
     net_turn_init(&conn->flush, on_turn_end);
     loop->objects++;
 }
@@ -496,6 +498,7 @@ void conn_close(struct conn *conn)
     }
     conn->is_closing = true;
     handshakes_forget(conn);
+    net_turn_cancel(&conn->turn);
     net_turn_cancel(&conn->flush);
     if (conn->is_resolving) {
         (void)uv_cancel((uv_req_t *)&conn->resolve); /* its callback comes in any case */

@@ -71,6 +71,9 @@ struct conn {
     struct chunk *rx;
     size_t rx_wanted;
     uint8_t full_reads, doublings; /* of the current burst (conn_read.c) */
+    bool is_paced;                 /* a large request needs a turn with room */
+    bool has_turn;                 /* it got one, and nothing was sent since */
+    struct net_turn turn;
 
     struct chunk *tx;
     struct list out; /* chunks of ciphertext */

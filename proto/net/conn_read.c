@@ -2,15 +2,26 @@
  *
  * Journal writes, replication and responses begin at the end of a turn. If a burst were read whole,
  * the disk and the followers would wait for all of it to be decrypted. So a burst's first turn is
- * short. Each further one may read twice as much, which keeps a busy loop from starving it. */
+ * short. Each further one may read twice as much, which keeps a busy loop from starving it.
+ *
+ * HTTP clients have no window, and a hundred large requests in one turn would hold up heartbeats and
+ * commits. So they wait in their sockets for a turn with room (pace.h), and are then read whole. */
+#include <sys/ioctl.h>
+
 #include "proto/net/conn.h"
 #include "proto/net/handshakes.h"
+#include "proto/net/pace.h"
 #include "proto/net/pool_member.h"
 
 enum { FIRST_TURN_READS = 2, DOUBLINGS_MAX = 3 }; /* 256 KiB to 2 MiB */
+enum { LARGE_BYTES = 32 * 1024, REQUESTS_PER_TURN = 4 };
 
 static void count_read(struct conn *conn, ssize_t size)
 {
+    if (conn->is_paced && size >= LARGE_BYTES) {
+        conn->has_turn = true;
+        pace_spend(conn->loop, (size_t)size);
+    }
     if (size == READ_BYTES) {
         conn->full_reads++;
         return;
@@ -23,12 +34,39 @@ static void count_read(struct conn *conn, ssize_t size)
     }
 }
 
+static void on_turn(struct net_turn *turn)
+{
+    struct conn *conn = CONTAINER_OF(turn, struct conn, turn);
+    conn->has_turn = true;
+    pace_spend(conn->loop, PACE_TURN_BYTES / REQUESTS_PER_TURN);
+}
+
+static bool has_much_to_read(const struct conn *conn)
+{
+    uv_os_fd_t fd;
+    int bytes = 0;
+    return uv_fileno((const uv_handle_t *)&conn->tcp, &fd) == 0 &&
+           ioctl(fd, FIONREAD, &bytes) == 0 && bytes >= LARGE_BYTES;
+}
+
+/* False: it waits for one. */
+static bool take_turn(struct conn *conn)
+{
+    if (list_empty(&conn->turn.node) && !conn->has_turn && !pace_has_room(conn->loop) &&
+        has_much_to_read(conn)) {
+        net_turn_init(&conn->turn, on_turn);
+        pace_wait(conn->loop, &conn->turn);
+    }
+    return list_empty(&conn->turn.node);
+}
+
 /* An empty buffer makes libuv report UV_ENOBUFS, and read on in the next turn. */
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct conn *conn = CONTAINER_OF(handle, struct conn, tcp);
     (void)suggested;
-    bool may_read = conn->full_reads < FIRST_TURN_READS << conn->doublings;
+    bool may_read =
+        conn->is_paced ? take_turn(conn) : conn->full_reads < FIRST_TURN_READS << conn->doublings;
     *buf = uv_buf_init((char *)conn->loop->read_buffer, may_read ? READ_BYTES : 0);
 }
 

@@ -322,6 +322,7 @@ void stream_adopt(struct stream_listener *listener, int fd)
     net_turn_init(&stream->again, on_again);
     list_init(&stream->relayed);
     conn_accept(&stream->conn, options->loop, options->tls, &events, fd);
+    stream->conn.is_paced = true;
     if (!stream->is_ending && options->relays != NULL &&
         networks_have(options->relays, stream->conn.source)) {
         wait_for_header(stream, listener);
