@@ -179,7 +179,7 @@ static struct plan_broker *choose_target(const struct plan_input *in,
     for (size_t i = 0; i < in->broker_count; i++) {
         struct plan_broker *b = &in->brokers[i];
         /* Another disk there is the natural place. */
-        bool here = (why == DISK_LOST || why == DISK_LEAVES) && b == own;
+        bool here = (why == DISK_LOST || why == DISK_LEAVES) && own != NULL && b == own;
         if (!b->alive || !b->takes || zones_have(&barred, b->zone_number) ||
             (!here && is_voter(shard, b->id))) {
             continue;

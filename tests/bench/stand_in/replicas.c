@@ -149,6 +149,7 @@ static void report(const struct stand_in *s, struct call *call, enum rpc_method 
                                          &call->request, on_answered) == STATUS_OK;
 }
 
+/* With the sizes of all shards, as a broker sends them when all are being written. */
 void replicas_report_load(struct stand_in *s)
 {
     static Weir__ShardSize size[LOADS_IN_MESSAGE], *sizes[LOADS_IN_MESSAGE];
