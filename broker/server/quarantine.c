@@ -39,6 +39,7 @@ static void move(struct quarantine *q, struct shard *shard, uint64_t now_ms)
           (unsigned)id, (unsigned)(id >> 32), (unsigned long long)id, q->data_dir,
           status_text(status));
     if (status == STATUS_OK) {
+        held_note(&q->held.quarantine, id); /* a report before the next look must have it */
         uint64_t soon_ms = now_ms + QUARANTINE_SOON_MS; /* its time is to be stamped */
         q->next_ms = q->next_ms < soon_ms ? q->next_ms : soon_ms;
     }
