@@ -13,16 +13,22 @@ struct part {
     Weir__RightsRows message;
     Weir__RightsRow *row[PART_ROWS];
     size_t bytes;
+    enum status status; /* not OK: a row is missing, which may be one that denies */
 };
 
 static void send_part(struct part *part, bool is_last)
 {
     struct session_payload payload = {.body = &part->message.base};
     part->message.partial = !is_last;
-    if (is_last) {
+    if (!is_last) {
+        part->status = session_reply_more(part->call, payload);
+    } else if (part->status == STATUS_OK) {
         session_reply(part->call, payload);
     } else {
-        status_ignore(session_reply_more(part->call, payload), "the broker asks again");
+        session_reply_error(part->call, part->status, NULL, "%s",
+                            part->status == STATUS_BUSY
+                                ? "they exceed the 64 MiB that a connection buffers"
+                                : status_text(part->status));
     }
     part->message.n_rows = 0;
     part->message.full = false;
@@ -45,12 +51,12 @@ static void add_to_part(const Weir__RightsRow *row, void *context)
 {
     struct part *part = context;
     size_t bytes = 0;
-    if (row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
+    if (part->status != STATUS_OK || row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
         return;
     }
     Weir__RightsRow *copy = copy_for_brokers(row, &bytes);
     if (copy == NULL) {
-        part->message.version = 0; /* it asks again */
+        part->status = STATUS_NO_MEMORY;
         return;
     }
     if (part->bytes + bytes > PART_BYTES || part->message.n_rows == PART_ROWS) {

@@ -10,7 +10,7 @@
 enum { SESSION_MIN = 3600, SESSION_MAX = 43200, GROUPS_MAX = 10 };
 
 const struct kind_facts kind_facts[] = {
-    [USER] = {"User", "user", "UserName", "UserId", "AIDA", 64, 100000, 2048},
+    [USER] = {"User", "user", "UserName", "UserId", "AIDA", 64, 20000, 2048},
     [GROUP] = {"Group", "group", "GroupName", "GroupId", "AGPA", 128, 300, 5120},
     [ROLE] = {"Role", "role", "RoleName", "RoleId", "AROA", 64, 1000, 10240},
     [POLICY] = {"Policy", "policy", "PolicyName", "PolicyId", "ANPA", 128, 1500, 0},

@@ -4,7 +4,9 @@
 void db_rights_each(struct db *db, uint64_t version,
                     void (*visit)(const Weir__RightsRow *row, void *context), void *context)
 {
-    sqlite3_stmt *each = DB_USE(db, DB_RIGHTS_EACH, version);
+    /* Rows from the index are sorted, and sorting all could need a temporary file. */
+    sqlite3_stmt *each =
+        version == 0 ? DB_USE(db, DB_RIGHTS_ALL) : DB_USE(db, DB_RIGHTS_EACH, version);
     for (struct bytes packed = {0}; DB_NEXT(db, each, packed);) {
         Weir__RightsRow *row = db_unpack(db, &weir__rights_row__descriptor, packed);
         if (row != NULL) {
