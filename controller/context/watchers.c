@@ -104,12 +104,6 @@ static bool is_due(struct controller *c, const struct watcher *watcher)
             watcher->active != active_id(c));
 }
 
-static bool see_the_same(const struct watcher *a, const struct watcher *b)
-{
-    enum rpc_role role = a->call->caller.role;
-    return role == b->call->caller.role && role != RPC_ROLE_USER;
-}
-
 static enum status pack_part(void *context, const Weir__MetadataUpdate *message)
 {
     const struct session_call *call = context;
@@ -139,10 +133,14 @@ static enum status pack_next(struct controller *c, struct watcher *watcher)
     *update = (struct packed_update){
         .users = 1, .version = watch_version(c->watch), .active = active_id(c)};
     enum status status = watch_emit(c->watch, &request, filter_part, watcher);
+    enum rpc_role role = watcher->call->caller.role;
+    if (status != STATUS_OK || role == RPC_ROLE_USER) {
+        return status; /* what a user sees depends on more than the role */
+    }
     LIST_FOR_EACH (node, &c->engine->watchers) {
         struct watcher *other = CONTAINER_OF(node, struct watcher, node);
-        if (status == STATUS_OK && other->next == NULL && other->version == watcher->version &&
-            see_the_same(watcher, other) && is_due(c, other)) {
+        if (other->next == NULL && other->version == watcher->version &&
+            other->call->caller.role == role && is_due(c, other)) {
             other->next = update;
             update->users++;
         }
