@@ -253,7 +253,7 @@ static void advance(struct raft_core *core)
         struct raft_entry_view entry;
         if (i == APPLY_BATCH || bytes > APPLY_BATCH_BYTES) {
             core->poll = true;
-            return;
+            break;
         }
         if (!raft_core_entry(core, core->cursor + 1, &entry, &scratch)) {
             return;
