@@ -82,7 +82,7 @@ static bool may_add(const struct raft_node_status *raft, const Weir__ControllerC
 static bool may_remove(const struct raft_node_status *raft, const Weir__ControllerControl *in,
                        struct session_call *call)
 {
-    uint32_t before = 0, after = 0, there = 0;
+    uint32_t before = 0, after = 0, there = 0, unheard = 0;
     bool votes = false;
     for (uint32_t i = 0; i < raft->server_count; i++) {
         const struct raft_node_server_status *server = &raft->servers[i];
@@ -95,16 +95,23 @@ static bool may_remove(const struct raft_node_status *raft, const Weir__Controll
             continue;
         }
         after++;
-        there += server->server.id == raft->id ||
-                         (server->connected && server->match + MEMBER_LAG_MAX >= raft->last)
-                     ? 1
-                     : 0;
+        if (server->server.id == raft->id ||
+            (server->connected && server->match + MEMBER_LAG_MAX >= raft->last)) {
+            there++;
+        } else if (server->connected && server->match == 0) {
+            unheard++; /* in this term, which may have begun a moment ago */
+        }
     }
     if (!votes) {
         return true; /* one that only learns, or is none */
     }
     if (after == 0) {
         session_reply_error(call, STATUS_IN_USE, NULL, "controller-%u is the only one", in->id);
+        return false;
+    }
+    if (there * 2 <= after && (there + unheard) * 2 > after) {
+        session_reply_error(call, STATUS_BUSY, NULL,
+                            "%u controllers have not yet responded to the new active one", unheard);
         return false;
     }
     if (there * 2 <= after) {
