@@ -103,6 +103,7 @@ class Cut:
             if kind == CREATE and os.path.exists(names[0]):
                 os.unlink(names[0])
             elif kind == RENAME and os.path.exists(names[1]) and not os.path.exists(names[0]):
+                os.makedirs(os.path.dirname(names[0]), exist_ok=True)  # its later removal is lost too
                 os.rename(names[1], names[0])
                 if names[2:] and names[2] and os.path.exists(names[2]):
                     os.link(names[2], names[1])
