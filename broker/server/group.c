@@ -101,6 +101,7 @@ static void on_disk(struct net_watch *watch, void *data)
     (void)watch;
     struct group *g = data;
     shards_poll(g->shards);
+    ledgers_resume(g->ledgers); /* first: under overload the others leave no room */
     peers_drain(g->peers);
     api_resume_puts(g->api);
     report_when_out(g);

@@ -39,6 +39,7 @@ enum {
 struct ledgers {
     struct ledgers_options options;
     bool closing;
+    bool is_blocked;      /* an outbox has met BUSY since ledgers_resume() */
     struct list hosts;    /* ledger_host.node */
     struct list due;      /* ledger_host.due: something has happened */
     struct list replies;  /* served_call.node */

@@ -207,6 +207,21 @@ void ledgers_turn(struct ledgers *set)
     cache_evict(&set->cache, set->options.cache_bytes, ledgers_now_ms(set), CACHE_IDLE_MS);
 }
 
+void ledgers_resume(struct ledgers *set)
+{
+    if (!set->is_blocked) {
+        return;
+    }
+    set->is_blocked = false;
+    LIST_FOR_EACH (node, &set->hosts) {
+        struct ledger_host *host = CONTAINER_OF(node, struct ledger_host, node);
+        if (host->leadership != NULL && host->leadership->outbox.blocked == STATUS_BUSY) {
+            outbox_flush(host->leadership);
+            host_wake(host);
+        }
+    }
+}
+
 static void find_hosts(struct ledgers *set)
 {
     FOR_EACH_DUE (shard, set->options.shards, SHARD_TASK_LEDGERS) {

@@ -62,6 +62,8 @@ bool ledgers_called(struct ledgers *set, struct session_call *call);
 
 /* Before shards_turn(), which writes what this has appended. */
 void ledgers_turn(struct ledgers *set);
+/* The journal may have room again: appends what has waited for it. */
+void ledgers_resume(struct ledgers *set);
 void ledgers_on_route_changed(struct ledgers *set);
 
 void ledgers_write_metrics(struct ledgers *set, struct metrics *m);

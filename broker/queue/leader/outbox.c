@@ -95,6 +95,7 @@ static void put_sealed(struct leadership *l)
         status = put(l, CONTAINER_OF(outbox->sealed.next, struct outgoing_batch, node), &error);
     }
     outbox->blocked = status;
+    l->set->is_blocked |= status == STATUS_BUSY;
     if (status != STATUS_OK && status != STATUS_BUSY && status != STATUS_NO_QUORUM &&
         status != STATUS_DISK_FULL) {
         leadership_fail(l, status, error.text);
