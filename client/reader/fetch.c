@@ -1,6 +1,7 @@
 #include "client/reader/fetch.h"
 
 #include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -182,7 +183,10 @@ static struct fetcher *fetcher_new(struct weir_client *client)
         return NULL;
     }
     fetcher->client = client;
+    struct sigaction on_pipe; /* the program may have set it since it opened the handle */
+    (void)sigaction(SIGPIPE, NULL, &on_pipe);
     fetcher->loop = net_loop_new(NULL);
+    (void)sigaction(SIGPIPE, &on_pipe, NULL);
     fetcher->mailbox = fetcher->loop != NULL ? net_mailbox_open(fetcher->loop) : NULL;
     if (fetcher->mailbox == NULL ||
         pthread_create(&fetcher->thread, NULL, run, fetcher->loop) != 0) {
