@@ -39,6 +39,14 @@ static bool lacks_room(struct shard *shard, const struct session_call *call)
            shard_log_admit(shard->log, call->attachment.size + BATCH_SEAL_BYTES) == STATUS_BUSY;
 }
 
+/* A repetition needs no room, and its sender must learn that the batch is stored. */
+static bool is_stored(const struct shard *shard, const struct session_call *call)
+{
+    struct batch_header header;
+    return batch_header_decode(call->attachment, &header) == STATUS_OK &&
+           shard_has(shard, &header) > 0;
+}
+
 static void reject(struct api *api, struct session_call *call, uint64_t shard)
 {
     api_refuse(api, call, shard, STATUS_BUSY, "the leader's disk does not keep up with its puts");
@@ -119,7 +127,7 @@ void api_admit(struct api *api, struct session_call *call, const struct put_requ
     struct shard *shard = led_shard(api, request->shard);
     bool is_first = list_empty(&admission->queue);
     admission->received_bytes += call->attachment.size;
-    if (shard == NULL || (is_first && !lacks_room(shard, call))) {
+    if (shard == NULL || (is_first && !lacks_room(shard, call)) || is_stored(shard, call)) {
         api_append(api, call, request);
         return;
     }

@@ -220,9 +220,18 @@ static void stop_waiting(struct routed_call *call)
 }
 
 /* A put that is sent just before its deadline would be stored, and reported as failed. */
+static bool has_waited_enough(const struct routed_call *call)
+{
+    uint64_t since_ms = net_now_ms(loop_of(call)) - call->began_ms;
+    return call->began_ms + since_ms * 3 / 2 >= call->deadline_ms;
+}
+
 static void wait_for_window(struct routed_call *call, struct put_window *window)
 {
     const struct attempt attempt = attempt_of(call);
+    if (attempt_judge(&attempt) == ATTEMPT_AGAIN) {
+        call->leader = 0; /* the image is newer than the hint */
+    }
     if (call->awaited != window) {
         stop_waiting(call);
         call->awaited = window;
@@ -230,7 +239,7 @@ static void wait_for_window(struct routed_call *call, struct put_window *window)
     }
     if (attempt_is_vain(&attempt)) {
         fail(call, STATUS_UNAVAILABLE, cut_off_text);
-    } else if (call->began_ms + attempt.since_ms * 3 / 2 >= call->deadline_ms) {
+    } else if (has_waited_enough(call)) {
         fail(call, call->attempts == 0 ? STATUS_THROTTLED : STATUS_BUSY,
              "the shard's leader does not keep up with its puts");
     } else {
@@ -248,7 +257,8 @@ static bool enter_window(struct routed_call *call, const struct route_shard *sha
         counts ? put_window_of(&call->router->windows, shard, leader) : NULL;
     if (window != NULL) {
         bool is_next = list_empty(&window->waiting) || window->waiting.next == &call->turn;
-        if (!is_next || !put_window_is_open(window, now_ms)) {
+        bool must_ask = call->is_retry && call->attempts == 0 && has_waited_enough(call);
+        if (!must_ask && (!is_next || !put_window_is_open(window, now_ms))) {
             wait_for_window(call, window);
             return false;
         }

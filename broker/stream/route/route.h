@@ -84,6 +84,8 @@ struct routed_call {
     /* A long wait, which is not checked for a new leader ten times a second: the caller uses
      * routed_call_check() when the metadata change. */
     bool is_idle;
+    /* An earlier call may have stored this put. Only the leader knows, so it is sent at least once. */
+    bool is_retry;
     /* Comes exactly once, perhaps before routed_call_start() returns. */
     void (*done)(struct routed_call *call, const struct leader_reply *reply);
     /* May be NULL. This broker leads the shard and is cut off, so the reply may take long: the

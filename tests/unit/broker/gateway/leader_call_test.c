@@ -1,6 +1,9 @@
 /* Reads, and puts of Kinesis and of Firehose, take the same way to a shard's leader. */
 #include "broker/gateway/leader_call.h"
 
+#include <stdio.h>
+
+#include "broker/gateway/private.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/gateway/rig.h"
 
@@ -148,5 +151,32 @@ TEST_IN(rig_setup, rig_teardown, a_put_that_meets_a_sealed_shard_is_routed_again
         assert_int_equal(rig.status, 0);
         rig_advance(250);
         acknowledge();
+    }
+}
+
+/* The rig does not number its attempts, so each may be a retry if retries are deduplicated. */
+TEST_IN(rig_setup, rig_teardown, a_full_window_does_not_throttle_a_put_that_may_be_stored)
+{
+    char body[9000];
+    (void)snprintf(body, sizeof(body),
+                   "{\"StreamName\": \"s\", \"PartitionKey\": \"k\", \"Data\": \"%08000d\"}", 0);
+    for (int is_retry = 0; is_retry <= 1; is_retry++) {
+        rig.options.deduplicate = is_retry;
+        rig_reopen();
+        struct put_window *window = put_window_of(
+            &rig.gateway->router.windows, &route_stream_by_name(rig.route, "s")->shards[0], 2);
+        window->round_trip_ms = GATEWAY_REQUEST_MS;
+        (void)put_window_send(window, PUT_WINDOW_MAX_BYTES, gateway_now_ms(rig.gateway));
+        struct rig_request request = puts_of[0];
+        request.body = body;
+        rig_send(&request);
+        rig_advance(GATEWAY_REQUEST_MS / 4);
+        assert_null(rig.call);
+        rig_advance(GATEWAY_REQUEST_MS / 4);
+        if (is_retry) {
+            acknowledge();
+        } else {
+            assert_non_null(strstr(rig.body, "ProvisionedThroughputExceededException"));
+        }
     }
 }

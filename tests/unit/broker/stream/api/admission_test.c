@@ -5,25 +5,31 @@
 #include "tests/unit/broker/stream/api/bench.h"
 #include "tests/unit/broker/stream/api/fake_net.h"
 
-enum { DATA_BYTES = 256 * 1024, CALLS = 1024 };
+enum { DATA_BYTES = 256 * 1024, CALLS = 1024, PRODUCER = 5 };
 
 static struct bench bench;
 static struct fake_call calls[CALLS];
 static uint32_t count;
+
+static struct fake_call *put_batch(struct bytes batch, uint64_t deadline_ms)
+{
+    Weir__Put message = WEIR__PUT__INIT;
+    message.shard = SHARD_ID;
+    assert_true(count < CALLS);
+    struct fake_call *call = &calls[count++];
+    fake_call_init(call, RPC_PUT, &message.base, batch);
+    call->call.deadline_ms = deadline_ms;
+    assert_true(api_called(bench.api[1], &call->call));
+    return call;
+}
 
 static struct fake_call *put(size_t bytes, uint64_t deadline_ms)
 {
     static const uint8_t data[DATA_BYTES];
     struct batch_builder builder = {0};
     const struct record record = {.key = bytes_of_string("key"), .data = bytes_of(data, bytes)};
-    Weir__Put message = WEIR__PUT__INIT;
-    message.shard = SHARD_ID;
-    assert_true(count < CALLS);
     assert_int_equal(batch_builder_add(&builder, &record), STATUS_OK);
-    struct fake_call *call = &calls[count++];
-    fake_call_init(call, RPC_PUT, &message.base, batch_builder_finish(&builder, 0, 0, 0));
-    call->call.deadline_ms = deadline_ms;
-    assert_true(api_called(bench.api[1], &call->call));
+    struct fake_call *call = put_batch(batch_builder_finish(&builder, 0, 0, 0), deadline_ms);
     batch_builder_release(&builder); /* it was only borrowed */
     return call;
 }
@@ -32,6 +38,8 @@ static void fill_journal(void)
 {
     bench_open(&bench);
     count = 0;
+    (void)put_batch(world_batch(1, PRODUCER, 0, 0), UINT64_MAX);
+    world_settle(&bench.world);
     for (struct api_stats stats = {0}; stats.puts_delayed == 0; api_stats(bench.api[1], &stats)) {
         assert_false(put(DATA_BYTES, UINT64_MAX)->over);
     }
@@ -81,4 +89,16 @@ TEST(a_put_is_rejected_when_cancelled_late_or_beyond_the_bound)
     assert_int_equal(world_shard(&bench.world, 1)->end, end_before);
     end();
     assert_int_equal(calls[count - 2].status, STATUS_CLOSING);
+}
+
+TEST(a_batch_that_is_stored_already_does_not_wait)
+{
+    fill_journal();
+    const struct fake_call *again = put_batch(world_batch(1, PRODUCER, 0, 0), UINT64_MAX);
+    const struct fake_call *next = put_batch(world_batch(1, PRODUCER, 0, 1), UINT64_MAX);
+    world_turn(&bench.world, 1);
+    assert_true(again->over);
+    assert_int_equal(again->status, STATUS_OK);
+    assert_false(next->over);
+    end();
 }
