@@ -17,8 +17,9 @@ from harness import unique
 from harness.clients import administrator, endpoint
 from harness.queue_load import metric
 
-# A ring this small fills even on a fast disk.
-pytestmark = pytest.mark.cluster(controllers=1, settings=("ring-bytes=4MiB", "limit-write-bytes=0", "limit-write-records=0"))
+# A ring this small fills even on a fast disk. Puts are rightly sent again after an election, so a busy machine must cause none.
+pytestmark = pytest.mark.cluster(controllers=1, controller_settings=("broker-timeout=10s",),
+                                 settings=("ring-bytes=4MiB", "limit-write-bytes=0", "limit-write-records=0"))
 RECORD_BYTES = 32768  # all headers add less than 0.5 %
 
 
