@@ -90,7 +90,8 @@ void definitions_poll(void *context)
         write_reports(server);
     }
     (void)pthread_mutex_unlock(&server->lock);
-    if (!worker_poll(&server->watch) || !server->watch.is_current) {
+    server->is_cut_off = !worker_poll(&server->watch);
+    if (server->is_cut_off || !server->watch.is_current) {
         return;
     }
     confirm_term(server, term);

@@ -7,7 +7,9 @@
 enum {
     READ_MS = 25,
     RETRY_MS = 200,
-    STARTS_MAX = 32,                     /* in one round */
+    STARTS_MAX = 32, /* in one round */
+    CUT_OFF_MS =
+        15000, /* by then all workers have noticed that the controllers are down, or back */
     ISOLATED_MS = 2 * SCHEDULE_LEASE_MS, /* without the log for so long, tasks are stopped */
 };
 
@@ -18,6 +20,7 @@ struct keeper {
     size_t leases;
     uint64_t terms;
     uint64_t heartbeat_ms, appended_ms, warned_ms; /* the latest ones, by the steady clock */
+    uint64_t no_worse_ms; /* when it last reached the controllers, or no other worker did */
     uint64_t seen_bytes, seen_wakes;
     uint32_t seen_number;
     bool has_joined;
@@ -223,7 +226,7 @@ static void report(struct keeper *k, bool is_heartbeat)
     if (is_heartbeat) {
         struct entry entry = {.type = k->has_joined ? ENTRY_HEARTBEAT : ENTRY_JOIN,
                               .worker = server->self};
-        entry.worker.is_leaving = k->is_leaving;
+        entry.worker.is_leaving = k->is_leaving || server->is_cut_off;
         entries_add(&server->outbox, &entry);
         k->heartbeat_ms = clock_steady_ms();
     }
@@ -269,6 +272,22 @@ static bool has_running_tasks(const struct keeper *k)
     return false;
 }
 
+/* Tasks stall without controllers. A worker that lacks them takes no new ones, but keeps its own
+ * unless another worker is better off. With the server's lock. */
+static bool is_cut_off_alone(struct keeper *k)
+{
+    const struct schedule *schedule = &k->server->log.schedule;
+    bool has_successor = false;
+    for (size_t i = 0; i < schedule->worker_count; i++) {
+        const struct scheduled_worker *worker = &schedule->workers[i];
+        has_successor |= worker->id != k->server->self.id && !worker->is_leaving;
+    }
+    if (!k->server->is_cut_off || !has_successor) {
+        k->no_worse_ms = clock_steady_ms();
+    }
+    return clock_steady_ms() - k->no_worse_ms >= CUT_OFF_MS;
+}
+
 /* Returns the record to append, which is the caller's. */
 static struct encoder decide(struct keeper *k, bool is_last)
 {
@@ -279,7 +298,8 @@ static struct encoder decide(struct keeper *k, bool is_last)
     (void)pthread_mutex_lock(&server->lock);
     const struct scheduled_worker *self = schedule_worker(&server->log.schedule, server->self.id);
     k->has_joined |= self != NULL;
-    is_heartbeat |= self && self->is_leaving != k->is_leaving;
+    k->is_leaving |= is_cut_off_alone(k);
+    is_heartbeat |= self && self->is_leaving != (k->is_leaving || server->is_cut_off);
     if (is_heartbeat || k->seen_bytes != server->log.bytes || k->seen_wakes != server->wakes) {
         k->seen_bytes = server->log.bytes;
         k->seen_wakes = server->wakes;

@@ -90,6 +90,7 @@ struct server {
     atomic_ullong lost_snapshots;
 
     struct worker_watch watch; /* of definitions.c */
+    atomic_bool is_cut_off;    /* its last poll of the controllers has failed */
     uint64_t renew_at_ms;      /* of renewal.c */
 
     /* Of tenancy.c: */

@@ -3,6 +3,7 @@ import contextlib
 import os
 import shutil
 import signal
+import time
 
 from ..base import FAKETIME, expect, not_installed, wait_for
 from ..site import WORKER_KINDS
@@ -92,7 +93,9 @@ def partition_workers_from_controllers(s):
     """They lose their leases, and can still write to brokers and destinations."""
     for names in _workers(s):
         s.site.network.split(names, s.site.names_of("controller"))
-        s.goes_on()
+        until = time.monotonic() + 25  # a task of SQL misses them only at its next snapshot
+        while time.monotonic() < until:
+            s.goes_on()
         s.site.network.heal()
 
 
