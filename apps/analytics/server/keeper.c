@@ -7,9 +7,8 @@
 enum {
     READ_MS = 25,
     RETRY_MS = 200,
-    STARTS_MAX = 32, /* in one round */
-    CUT_OFF_MS =
-        15000, /* by then all workers have noticed that the controllers are down, or back */
+    STARTS_MAX = 32,                     /* in one round */
+    CUT_OFF_MS = 15000,                  /* for all workers to notice an outage, or its end */
     ISOLATED_MS = 2 * SCHEDULE_LEASE_MS, /* without the log for so long, tasks are stopped */
 };
 

@@ -151,6 +151,9 @@ static void note_outcome(const struct worker_read *read, enum status status)
     struct worker *worker = find_worker(read->workers, read->worker_hash);
     if (worker != NULL && (status == STATUS_TIMEOUT || status == STATUS_CLOSING)) {
         worker->avoided_until_ms = net_now_ms(read->workers->loop) + WORKERS_AVOID_MS;
+    } else if (worker != NULL && status == STATUS_UNAVAILABLE) {
+        /* Perhaps only it lacks the store or the controllers. It still beats one that is silent. */
+        worker->avoided_until_ms = net_now_ms(read->workers->loop) + WORKERS_AVOID_MS / 2;
     } else if (worker != NULL && status == STATUS_OK) {
         worker->avoided_until_ms = 0;
     }

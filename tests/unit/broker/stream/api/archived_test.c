@@ -285,7 +285,7 @@ static const void *who_is_asked(struct bench *b, enum status status)
     return session;
 }
 
-TEST(the_shards_worker_is_asked_unless_it_is_frozen)
+TEST(the_shards_worker_is_asked_unless_it_fails_or_is_frozen)
 {
     struct bench b;
     bench_open(&b);
@@ -297,7 +297,9 @@ TEST(the_shards_worker_is_asked_unless_it_is_frozen)
                     archive_worker_weight(archive_worker_hash("archivist-2"), SHARD_ID);
     const void *own = is_first ? &again : &second, *other = is_first ? &second : &again;
     assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), own);
+    assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), other);
     assert_ptr_equal(who_is_asked(&b, STATUS_TIMEOUT), own);
+    assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), other);
     assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), other);
     fake_timers_fire(net_now_ms(NULL) + WORKERS_AVOID_MS);
     assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), own);
