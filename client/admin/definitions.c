@@ -26,7 +26,9 @@ static void drop(void *result)
     for (size_t i = 0; holder->from != NULL && i < holder->from->n_definitions; i++) {
         const Weir__Definition *row = holder->from->definitions[i];
         for (size_t s = 0; s < row->n_secrets; s++) {
-            explicit_bzero(row->secrets[s]->value.data, row->secrets[s]->value.len);
+            if (row->secrets[s]->value.len > 0) {
+                explicit_bzero(row->secrets[s]->value.data, row->secrets[s]->value.len);
+            }
         }
     }
     weir__definition_reply__free_unpacked(holder->from, NULL);
