@@ -104,7 +104,7 @@ int run_cluster_limits(struct program *program, const char *const *words)
         return code;
     }
     struct weir_error error;
-    if ((changes ? set : get)(program, &limits, &error) != WEIR_OK) {
+    if ((changes ? set(program, &limits, &error) : get(program, &limits, &error)) != WEIR_OK) {
         return program_error(program, &error);
     }
     return program->json ? print_json(program, rows) : print_text(rows);
