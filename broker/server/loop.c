@@ -131,7 +131,9 @@ NODISCARD static enum status open_parts(struct server_loop *l, struct error *err
                         on_housekeeping) != STATUS_OK) {
         status = error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    l->closing = status != STATUS_OK; /* it runs until it is closed */
+    if (status != STATUS_OK) {
+        loop_close(l); /* now: the loop goes on, and no event may reach parts that are half open */
+    }
     return status;
 }
 
@@ -145,7 +147,10 @@ enum status loop_open(struct server_loop *l, struct error *error)
 
 void loop_close(struct server_loop *l)
 {
-    l->closing = true;
+    if (l->is_closed) {
+        return;
+    }
+    l->closing = l->is_closed = true;
     relays_close(l->relays);
     front_close(l->front);
     router_close(&l->router);

@@ -123,6 +123,7 @@ struct server_loop {
     struct error error; /* of a visit */
     bool image_known;   /* the image is as new as our first registration, or newer */
     bool closing;
+    bool is_closed; /* loop_close() has run */
 };
 
 /* An address of the AWS APIs. */
