@@ -102,7 +102,11 @@ static void on_disk(struct net_watch *watch, void *data)
     struct group *g = data;
     shards_poll(g->shards);
     ledgers_resume(g->ledgers); /* first: under overload the others leave no room */
-    peers_drain(g->peers);
+    if (api_resume_overtaken_puts(g->api)) {
+        size_t waiting = peers_backlog_bytes(g->peers);
+        peers_drain(g->peers);
+        api_note_overtaking(g->api, waiting - peers_backlog_bytes(g->peers));
+    }
     api_resume_puts(g->api);
     report_when_out(g);
 }

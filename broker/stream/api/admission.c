@@ -10,6 +10,9 @@ enum {
     CALM_BYTES = API_QUEUED_BYTES_MAX / 8, /* above this, senders are asked for less */
     CHECK_MS = 100,
     WAIT_MS_MAX = 10000,
+    /* Bytes of replication that may overtake for each byte of puts. A put causes twice its size
+     * elsewhere, so with 2 or less the followers would never catch up. */
+    OVERTAKING_RATIO = 4,
 };
 
 struct queued_put {
@@ -60,6 +63,7 @@ static void dequeue(struct queued_put *put, bool is_served)
     put->call->cancelled = NULL;
     if (list_empty(&api->admission.queue)) {
         net_timer_stop(api->options.loop, &api->admission.timer);
+        api->admission.overtaken = 0;
     }
     if (is_served) {
         api_append(api, put->call, &put->request);
@@ -74,15 +78,38 @@ static void on_cancelled(struct session_call *call)
     dequeue(call->data, false);
 }
 
+/* False: the next put that is due finds no room. */
+static bool resume(struct api *api, bool only_overtaken)
+{
+    struct api_admission *admission = &api->admission;
+    while (!list_empty(&admission->queue)) {
+        struct queued_put *put = CONTAINER_OF(admission->queue.next, struct queued_put, node);
+        uint64_t due = OVERTAKING_RATIO * (uint64_t)put->call->attachment.size;
+        if (only_overtaken && admission->overtaken < due) {
+            break;
+        }
+        if (lacks_room(led_shard(api, put->request.shard), put->call)) {
+            return false;
+        }
+        admission->overtaken -= min_u64(admission->overtaken, due);
+        dequeue(CONTAINER_OF(list_pop(&admission->queue), struct queued_put, node), true);
+    }
+    return true;
+}
+
 void api_resume_puts(struct api *api)
 {
-    while (!list_empty(&api->admission.queue)) {
-        struct queued_put *put = CONTAINER_OF(api->admission.queue.next, struct queued_put, node);
-        if (lacks_room(led_shard(api, put->request.shard), put->call)) {
-            return;
-        }
-        dequeue(CONTAINER_OF(list_pop(&api->admission.queue), struct queued_put, node), true);
-    }
+    (void)resume(api, false);
+}
+
+bool api_resume_overtaken_puts(struct api *api)
+{
+    return resume(api, true);
+}
+
+void api_note_overtaking(struct api *api, uint64_t bytes)
+{
+    api->admission.overtaken += list_empty(&api->admission.queue) ? 0 : bytes;
 }
 
 static void on_timer(struct net_timer *timer);

@@ -76,6 +76,10 @@ void api_free(struct api *api);
 
 /* The journal may have room again for puts that wait. */
 void api_resume_puts(struct api *api);
+/* Replication gets room before them, but not all of it. This resumes only their share of the bytes
+ * that were noted. False: one of those still lacks room, and replication must leave it some. */
+bool api_resume_overtaken_puts(struct api *api);
+void api_note_overtaking(struct api *api, uint64_t bytes);
 
 /* Rights have changed: ends the subscriptions of whoever may not read any more. */
 void api_rights_changed(struct api *api);

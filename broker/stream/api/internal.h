@@ -25,6 +25,7 @@ struct put_request {
 struct api_admission {
     struct list queue;
     uint64_t bytes;                   /* of memory that it takes */
+    uint64_t overtaken;               /* bytes of replication, not yet made up for */
     struct net_timer timer;           /* runs while it is not empty */
     uint64_t received_bytes, delayed; /* for api_stats */
 };

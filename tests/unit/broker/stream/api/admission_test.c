@@ -69,6 +69,23 @@ TEST(a_small_put_does_not_overtake_one_that_waits)
     end();
 }
 
+TEST(puts_get_a_fifth_of_the_room_that_replication_wants_too)
+{
+    fill_journal();
+    struct api *api = bench.api[1];
+    const struct shard *shard = world_shard(&bench.world, 1);
+    uint64_t end_before = shard->end;
+    assert_false(put(DATA_BYTES, UINT64_MAX)->over);
+    api_note_overtaking(api, 3 * (uint64_t)DATA_BYTES);
+    assert_true(api_resume_overtaken_puts(api));
+    api_note_overtaking(api, 2 * (uint64_t)DATA_BYTES);
+    assert_false(api_resume_overtaken_puts(api));
+    assert_int_equal(store_sync(bench.world.broker[1].store, true), STATUS_OK);
+    assert_true(api_resume_overtaken_puts(api));
+    assert_int_equal(shard->end, end_before + 1);
+    end();
+}
+
 TEST(a_put_is_rejected_when_cancelled_late_or_beyond_the_bound)
 {
     fill_journal();
