@@ -6,15 +6,16 @@ import json
 import os
 import ssl
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
+import bad_days
 import pytest
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from harness import unique
-from harness.clients import administrator, endpoint
+from harness import Cluster, unique
+from harness.clients import administrator, client, endpoint
 from harness.queue_load import metric
 
 # A ring this small fills even on a fast disk. Puts are rightly sent again after an election, so a busy machine must cause none.
@@ -36,13 +37,16 @@ def total(cluster, family):
     return sum(metric(cluster, family))
 
 
-@pytest.mark.main
+def bench(cluster, stream, producers, duration):
+    """Returns the bytes sent, and the bytes stored."""
+    put = cluster.json("weir", "bench", stream, "--producers", str(producers), "--consumers", "0", "--duration", duration,
+                       "--record-bytes", str(RECORD_BYTES))["put"]
+    assert put["failed"] == 0
+    return put["bytes_sent"], put["records"] * RECORD_BYTES
+
+
 def test_native_producers_send_each_byte_once(cluster, stream):
-    sent = stored = 0
-    while stored < 32 << 20:
-        put = cluster.json("weir", "bench", stream, "--producers", "6", "--consumers", "0", "--duration", "500ms",
-                           "--record-bytes", str(RECORD_BYTES))["put"]
-        sent, stored = sent + put["bytes_sent"], stored + put["records"] * RECORD_BYTES
+    sent, stored = bench(cluster, stream, 6, "3s")
     assert 1 <= sent / stored < 1.01
 
 
@@ -62,11 +66,34 @@ def flood(cluster, stream, broker):
     return stored
 
 
-def test_brokers_forward_each_byte_once(cluster, stream):
+def expect_forwarded_once(cluster, stream):
     received = total(cluster, "weir_put_received_bytes_total")
     with ThreadPoolExecutor(30) as pool:
         stored = sum(pool.map(lambda i: flood(cluster, stream, i % 3), range(30)))
     assert 1 <= (total(cluster, "weir_put_received_bytes_total") - received) / (stored * RECORD_BYTES) < 1.01
+
+
+def test_brokers_forward_each_byte_once(cluster, stream):
+    expect_forwarded_once(cluster, stream)
+
+
+@pytest.mark.parametrize("slow", ["1", "123"], ids=["one", "all"])
+def test_slow_disks_starve_neither_puts_nor_queues(bin_dir, tmp_path, monkeypatch, slow):
+    monkeypatch.setattr(bad_days, "SLOW_MS", 100)
+    bad_days.wrap_programs(tmp_path / "bin", bin_dir, tmp_path)
+    with Cluster(str(tmp_path / "bin"), deliveries=0, analysts=0, archivists=0, **pytestmark.kwargs) as cluster, ThreadPoolExecutor() as pool:
+        cluster.create("flood", 18)
+        sqs = client(cluster, "sqs", attempts=1)
+        url = sqs.create_queue(QueueName="beside")["QueueUrl"]
+        sqs.send_message(QueueUrl=url, MessageBody="first")
+        for broker in slow:
+            (tmp_path / f"broker-{broker}/slow").touch()
+        load = pool.submit(bench, cluster, "flood", 8, "12s")
+        while wait([load], 0.5).not_done:
+            sqs.send_message(QueueUrl=url, MessageBody="more")
+        sent, stored = load.result()
+        assert 1 <= sent / stored < 1.01
+        expect_forwarded_once(cluster, "flood")
 
 
 def test_fetchers_read_a_backlog_in_order_while_a_leader_dies(cluster):
