@@ -161,6 +161,8 @@ def ci_adds_both_halves(sample, script):
         sample.write("tests/run", f'#!/bin/sh\nif [ "$1" != --ci ]; then {first}; else {second}; fi\n')
         (sample.root / "tests/run").chmod(0o755)
         sample.expect(script, status, f" s:\n{last}\n")
+    sample.write("tests/run", '#!/bin/sh\n[ "$1" = --ci ] || printf "failed: a step\\n    its cause\\n\\nin 1 s\\n"\n')
+    sample.expect(script, 1, "failed: a step\n    its cause\n\ntests/run and")
 
 
 # The first case needs an empty cache.
