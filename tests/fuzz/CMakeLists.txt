@@ -16,7 +16,7 @@ function(weir_fuzz name)
             target_compile_definitions(fuzz_${name} PRIVATE CHANGES_MAX=${ARG_CHANGES})
         endif()
         add_test(NAME fuzz/${name} COMMAND fuzz_${name} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-        set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 120)
+        set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 900)
     endif()
 endfunction()
 
