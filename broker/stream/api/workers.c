@@ -8,9 +8,9 @@
 struct worker {
     struct list node; /* on workers->attached */
     struct workers *workers;
-    struct session_call *call; /* its ARCHIVE_ATTACH */
-    uint64_t hash;             /* of its name */
-    uint64_t avoided_until_ms;
+    struct session_call *call;                  /* its ARCHIVE_ATTACH */
+    uint64_t hash;                              /* of its name */
+    uint64_t silent_until_ms, failing_until_ms; /* it is avoided for so long */
 };
 
 void workers_init(struct workers *workers, struct net_loop *loop)
@@ -83,7 +83,14 @@ void workers_attach(struct workers *workers, struct session_call *call)
     weir__archive_attach__free_unpacked(request, NULL);
 }
 
-/* The shard's own worker, which has its objects cached. If all are avoided, the one whose timeout
+/* Lower is better: one that fails quickly beats any that is silent. */
+static uint64_t avoided_until_ms(const struct worker *worker, uint64_t now_ms)
+{
+    return worker->silent_until_ms > now_ms ? worker->silent_until_ms + WORKERS_AVOID_MS
+                                            : max_u64(worker->failing_until_ms, now_ms);
+}
+
+/* The shard's own worker, which has its objects cached. If all are avoided, the one whose failure
  * is longest ago. NULL: none is attached. */
 static struct worker *choose_worker(struct workers *workers, uint64_t shard)
 {
@@ -91,7 +98,7 @@ static struct worker *choose_worker(struct workers *workers, uint64_t shard)
     struct worker *best = NULL;
     LIST_FOR_EACH (node, &workers->attached) {
         struct worker *worker = CONTAINER_OF(node, struct worker, node);
-        uint64_t from_ms = max_u64(worker->avoided_until_ms, now_ms);
+        uint64_t from_ms = avoided_until_ms(worker, now_ms);
         uint64_t weight = archive_worker_weight(worker->hash, shard);
         if (best == NULL || from_ms < best_ms || (from_ms == best_ms && weight > best_weight)) {
             best = worker;
@@ -150,12 +157,12 @@ static void note_outcome(const struct worker_read *read, enum status status)
 {
     struct worker *worker = find_worker(read->workers, read->worker_hash);
     if (worker != NULL && (status == STATUS_TIMEOUT || status == STATUS_CLOSING)) {
-        worker->avoided_until_ms = net_now_ms(read->workers->loop) + WORKERS_AVOID_MS;
+        worker->silent_until_ms = net_now_ms(read->workers->loop) + WORKERS_AVOID_MS;
     } else if (worker != NULL && status == STATUS_UNAVAILABLE) {
-        /* Perhaps only it lacks the store or the controllers. It still beats one that is silent. */
-        worker->avoided_until_ms = net_now_ms(read->workers->loop) + WORKERS_AVOID_MS / 2;
+        /* Perhaps only it lacks the store or the controllers. */
+        worker->failing_until_ms = net_now_ms(read->workers->loop) + WORKERS_AVOID_MS / 2;
     } else if (worker != NULL && status == STATUS_OK) {
-        worker->avoided_until_ms = 0;
+        worker->silent_until_ms = worker->failing_until_ms = 0;
     }
 }
 

@@ -299,6 +299,7 @@ TEST(the_shards_worker_is_asked_unless_it_fails_or_is_frozen)
     assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), own);
     assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), other);
     assert_ptr_equal(who_is_asked(&b, STATUS_TIMEOUT), own);
+    fake_timers_fire(net_now_ms(NULL) + WORKERS_AVOID_MS - 1);
     assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), other);
     assert_ptr_equal(who_is_asked(&b, STATUS_UNAVAILABLE), other);
     fake_timers_fire(net_now_ms(NULL) + WORKERS_AVOID_MS);
