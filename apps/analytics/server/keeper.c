@@ -297,7 +297,8 @@ static struct encoder decide(struct keeper *k, bool is_last)
     (void)pthread_mutex_lock(&server->lock);
     const struct scheduled_worker *self = schedule_worker(&server->log.schedule, server->self.id);
     k->has_joined |= self != NULL;
-    k->is_leaving |= is_cut_off_alone(k);
+    bool is_alone = is_cut_off_alone(k);
+    k->is_leaving |= is_alone;
     is_heartbeat |= self && self->is_leaving != (k->is_leaving || server->is_cut_off);
     if (is_heartbeat || k->seen_bytes != server->log.bytes || k->seen_wakes != server->wakes) {
         k->seen_bytes = server->log.bytes;
@@ -307,7 +308,8 @@ static struct encoder decide(struct keeper *k, bool is_last)
         lead(k);
     }
     report(k, is_heartbeat);
-    if (is_last) {
+    /* A coordinator needs the controllers. With its next heartbeat it is the most junior worker. */
+    if (is_last || (is_alone && server->term != 0 && !has_running_tasks(k))) {
         entries_add(&server->outbox, &(struct entry){.type = ENTRY_LEAVE});
     }
     const struct encoder record = server->outbox.record;

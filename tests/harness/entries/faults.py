@@ -96,6 +96,7 @@ def partition_workers_from_controllers(s):
         until = time.monotonic() + 25  # a task of SQL misses them only at its next snapshot
         while time.monotonic() < until:
             s.goes_on()
+        wait_for("a coordinator that reports", 60, lambda: not s.is_named("sql", s.health()))
         s.site.network.heal()
 
 
