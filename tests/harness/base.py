@@ -9,6 +9,7 @@ import sysconfig
 import time
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+# For LD_PRELOAD. The program `faketime` fails if a killed process with the same ID has left its semaphore in /dev/shm.
 FAKETIME = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/faketime/libfaketime.so.1"
 LOCAL = os.path.join(TREE, "deploy", "local", "weir-local")
 VENV = os.path.join(TREE, "build", "venv")

@@ -5,6 +5,7 @@ import shutil
 import subprocess
 
 import pytest
+from harness.base import FAKETIME
 from markdown import section
 
 HOSTS = [f"10.0.0.{i}" for i in (1, 2, 3, 4)]
@@ -23,7 +24,7 @@ class Office:
         return self.folder / f"root@{host}:/etc/weir"
 
     def run(self, commands, day=0, fails=False):
-        result = subprocess.run(["faketime", "-f", f"+{day}d", "bash", "-ec", 'scp() { cp "$@"; }\n' + commands],
+        result = subprocess.run(["env", f"LD_PRELOAD={FAKETIME}", f"FAKETIME=+{day}d", "bash", "-ec", 'scp() { cp "$@"; }\n' + commands],
                                 cwd=self.folder, env=self.env, capture_output=True, text=True)
         assert (result.returncode != 0) == fails, result.stderr
         return result.stdout + result.stderr

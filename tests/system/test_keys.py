@@ -8,6 +8,7 @@ import urllib.request
 import pytest
 from botocore.exceptions import ClientError
 from harness import ACCOUNT, error_of, policy, unique, wait_for
+from harness.base import FAKETIME
 from harness.clients import Caller
 
 pytestmark = pytest.mark.cluster(deliveries=1)
@@ -413,7 +414,7 @@ def has_waiters(cluster, *prefixes):
 
 def expiring_session(user):
     """It has ten of its 900 seconds left."""
-    session = user.json("faketime", "-f", "-890", "weirctl", "key", "session", "--duration", "15m")
+    session = user.json("env", f"LD_PRELOAD={FAKETIME}", "FAKETIME=-890", "weirctl", "key", "session", "--duration", "15m")
     return Caller(user.cluster, user.name, tuple(session[name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")))
 
 
