@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "controller/gateway/iam/internal.h"
+#include "lib/iam/rights/size.h"
 
 static const struct operation {
     const char *name;
@@ -152,6 +153,17 @@ static bool may(struct iam_call *call, const struct operation *operation)
     return false;
 }
 
+static bool has_room(const struct iam_call *call)
+{
+    size_t added = 0, removed = 0;
+    for (size_t i = 0; i < call->row_count; i++) {
+        const Weir__RightsRow *row = call->rows[i];
+        added += rights_row_bytes(row);
+        removed += rights_row_bytes(rights_find(call->rights, row->kind, row->name));
+    }
+    return rights_have_room(call->rights, added, removed);
+}
+
 void iam_operate(struct iam_call *call, struct bytes name)
 {
     const struct operation *operation = find(name);
@@ -170,6 +182,8 @@ void iam_operate(struct iam_call *call, struct bytes name)
     }
     if (call->arena->failed || call->answer.failed || call->answer.json.failed) {
         (void)refuse(call, 500, "ServiceFailure", "The controller is out of memory.");
+    } else if (call->http == 0 && !has_room(call)) {
+        (void)refuse(call, 409, "LimitExceeded", RIGHTS_FULL);
     }
 }
 

@@ -1,11 +1,13 @@
 /* Which operation a request is, whether its caller may ask for it, and the command that it becomes. */
 #include "base/cleanup.h"
 #include "controller/gateway/kms/private.h"
+#include "controller/state/grant.h"
 #include "lib/access/access.h"
 #include "lib/access/lockout.h"
 #include "lib/aws/api_error.h"
 #include "lib/aws/tree.h"
 #include "lib/iam/rights/accounts.h"
+#include "lib/iam/rights/size.h"
 
 enum { ROTATION_DAYS = 365 };
 _Static_assert((int)RING_ALIASES_MAX <= (int)RIGHTS_KEY_ALIASES_MAX, "policies see all aliases");
@@ -394,6 +396,22 @@ static bool check_policy(struct kms_call *call, const struct value *input, const
                                  "BypassPolicyLockoutSafetyCheck.");
 }
 
+/* Brokers get a key's policy, grants, tags and aliases with all other permissions. */
+static bool check_room(struct kms_call *call, const Weir__RingKey *key)
+{
+    const Weir__CmdRing *command = &call->command;
+    const Weir__CmdRing__Change *change = command->change;
+    const char *grant = change->grant != NULL ? grant_policy(call->arena, change->grant) : NULL;
+    size_t added = strlen(change->policy) + (grant != NULL ? strlen(grant) : 0) +
+                   (change->alias_is_new ? strlen(command->alias) : 0);
+    for (size_t i = 0; i < change->n_tags; i++) {
+        added += weir__tag__get_packed_size(change->tags[i]);
+    }
+    bool replaces = change->sets_policy && key != NULL && command->action != ACTION(CREATE);
+    return rights_have_room(call->rights, added, replaces ? strlen(key->policy) : 0) ||
+           kms_refuse(call, kms_code_of(STATUS_LIMIT), RIGHTS_FULL);
+}
+
 static void complete(struct kms_call *call, const struct operation *op, const struct value *input,
                      const Weir__RingKey *key)
 {
@@ -403,8 +421,10 @@ static void complete(struct kms_call *call, const struct operation *op, const st
     if (op->complete != NULL) {
         op->complete(call, input, key);
     }
-    call->has_command = call->code == NULL && (op->rule != ACCESS_kms_ReplicateKey ||
-                                               is_allowed(call, ACCESS_kms_CreateKey, "*"));
+    call->has_command =
+        call->code == NULL && !call->arena->failed &&
+        (op->rule != ACCESS_kms_ReplicateKey || is_allowed(call, ACCESS_kms_CreateKey, "*")) &&
+        check_room(call, key);
 }
 
 static void operate(struct kms_call *call, const struct operation *op, const struct value *input)

@@ -29,6 +29,7 @@ struct holder {
 struct holders {
     struct holder **holder; /* by name */
     size_t count, capacity;
+    size_t bytes; /* the sum of rights_row_bytes() */
 };
 
 struct remembered {

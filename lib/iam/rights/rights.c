@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/private.h"
+#include "lib/iam/rights/size.h"
 
 /* ---- holders ---- */
 
@@ -164,6 +165,7 @@ enum status rights_take(struct rights *rights, const Weir__RightsRow *row)
     }
     rights->changes++;
     if (is_there) {
+        holders->bytes -= rights_row_bytes(holders->holder[at]->row);
         holder_free(holders->holder[at]);
     } else if (made != NULL) {
         memmove(holders->holder + at + 1, holders->holder + at,
@@ -172,6 +174,7 @@ enum status rights_take(struct rights *rights, const Weir__RightsRow *row)
     }
     if (made != NULL) {
         holders->holder[at] = made;
+        holders->bytes += rights_row_bytes(made->row);
     } else if (is_there) {
         holders->count--;
         memmove(holders->holder + at, holders->holder + at + 1,
@@ -224,6 +227,30 @@ const char *rights_policy_name(const char *arn)
                            ? strchr(arn + sizeof(before) - 1, ':')
                            : NULL;
     return kind != NULL && strncmp(kind, ":policy/", 8) == 0 ? strrchr(kind, '/') + 1 : NULL;
+}
+
+/* ---- their size ---- */
+
+size_t rights_row_bytes(const Weir__RightsRow *row)
+{
+    if (row == NULL || row->gone || row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
+        return 0;
+    }
+    Weir__RightsRow sent = *row;
+    sent.version = sent.updated_ms = sent.revoked_ms = UINT64_MAX;
+    if (row->kind == WEIR__RIGHTS_ROW__KIND__POLICY && row->n_documents > 1) {
+        sent.n_documents = 1;
+    }
+    return weir__rights_row__get_packed_size(&sent);
+}
+
+bool rights_have_room(const struct rights *rights, size_t added, size_t removed)
+{
+    size_t bytes = added;
+    for (size_t kind = 0; kind < KINDS; kind++) {
+        bytes += rights->of[kind].bytes;
+    }
+    return added <= removed || bytes - removed <= RIGHTS_BYTES_MAX;
 }
 
 /* ---- what a caller goes by ---- */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "lib/iam/rights/size.h"
 #include "tests/support/test.h"
 
 #define ORDERS "arn:aws:kinesis:us-east-1:111122223333:stream/orders"
@@ -536,6 +537,40 @@ IN(conditions_see_the_tags_of_users)
     assert_string_equal(ask_ann(w, "Action=UntagUser&UserName=bob&TagKeys.member.1=other"), "");
     assert_string_equal(ask_ann(w, "Action=UntagUser&UserName=bob&TagKeys.member.1=team"),
                         "AccessDenied");
+}
+
+/* Adds or replaces a key whose policy has this size. */
+static void set_key_bytes(struct world *w, size_t bytes)
+{
+    Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
+    row.kind = WEIR__RIGHTS_ROW__KIND__KEY;
+    row.trust = memset(test_calloc(bytes + 1, 1), ' ', bytes);
+    assert_int_equal(rights_take(w->rights, &row), STATUS_OK);
+    test_free(row.trust);
+}
+
+IN(permissions_do_not_outgrow_what_a_broker_can_load)
+{
+    struct world *w = *state;
+#define ADD(name) "Action=PutUserPolicy&UserName=ann&PolicyName=" name "&PolicyDocument=" DOCUMENT
+    (void)ask(w, "Action=CreateUser&UserName=ann");
+    (void)ask(w, "Action=CreateRole&RoleName=reader" CHAIN("\"sts:*\""));
+    size_t used = rights_row_bytes(rights_at(w->rights, WEIR__RIGHTS_ROW__KIND__USER, 0)) +
+                  rights_row_bytes(rights_at(w->rights, WEIR__RIGHTS_ROW__KIND__ROLE, 0));
+    set_key_bytes(w, RIGHTS_BYTES_MAX - used - 150); /* room for one policy */
+    assert_string_equal(ask(w, ADD("a")), "");
+    assert_string_equal(ask(w, ADD("b")), "LimitExceeded");
+    assert_string_equal(ask(w, "Action=CreateUser&UserName=bob"), "LimitExceeded");
+    assert_string_equal(ask(w, "Action=DeleteUserPolicy&UserName=ann&PolicyName=a"), "");
+    assert_string_equal(ask(w, ADD("b")), "");
+
+    set_key_bytes(w, RIGHTS_BYTES_MAX); /* as an older release allowed */
+    assert_string_equal(ask(w, ADD("b")), "");
+    assert_string_equal(ask(w, "Action=UpdateRole&RoleName=reader&RevokeSessions=true"), "");
+    assert_string_equal(ask(w, "Action=DeleteUserPolicy&UserName=ann&PolicyName=b"), "");
+    assert_string_equal(ask(w, ADD("b")), "LimitExceeded");
+    rights_clear_keys(w->rights);
+    assert_string_equal(ask(w, ADD("b")), "");
 }
 
 IN(policies_of_another_account_are_found)
