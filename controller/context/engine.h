@@ -20,6 +20,7 @@ struct engine {
 
     struct rights *rights;        /* users and policies: rights_now() */
     uint64_t rights_ring_version; /* of the keys among them */
+    uint64_t rights_keys_since;   /* rights_keys_since() */
     struct key_pair *key_pairs;   /* controller/gateway/key_pairs.h */
     struct client nobody;         /* of sessions that are not open yet */
 

@@ -81,9 +81,15 @@ struct rights *rights_now(struct controller *c)
     if (known == 0 || c->engine->rights_ring_version != ring_version) {
         rights_clear_keys(c->engine->rights);
         db_ring_each(c->db, take_key, c);
+        c->engine->rights_keys_since = version;
     }
     c->engine->rights_ring_version = ring_version;
     return c->engine->rights;
+}
+
+uint64_t rights_keys_since(const struct controller *c)
+{
+    return c->engine->rights_keys_since;
 }
 
 /* ---- callers ---- */

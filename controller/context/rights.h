@@ -5,6 +5,10 @@
 #include "lib/access/access.h"
 #include "proto/net/act_as.h"
 
+/* A version of the rights since which no key's policy or grants have changed, as of the last
+ * rights_now(). */
+uint64_t rights_keys_since(const struct controller *c);
+
 /* Who calls and from where. It borrows `source`. The cluster's settings must be loaded. */
 struct access_caller rights_caller_of(struct controller *c, const struct session_call *call,
                                       char source[NET_SOURCE_BYTES]);

@@ -5,8 +5,10 @@
 #include "controller/context/rights.h"
 #include "controller/gateway/requests.h"
 #include "controller/gateway/rights.h"
+#include "lib/iam/rights/size.h"
 
 enum { PART_BYTES = 1024 * 1024, PART_ROWS = 4096 };
+_Static_assert((int)RIGHTS_BYTES_MAX < (int)SESSION_QUEUE_MAX, "all parts are queued at once");
 
 struct part {
     struct session_call *call;
@@ -86,9 +88,10 @@ void handle_get_rights(struct controller *c, struct session_call *call, Weir__Ge
     part->message.version = settings->rights_version;
     part->message.full = is_full || in->version == 0;
     part->message.rows = part->row;
-    /* A broker that starts over loses its keys too, even if it did not expect to. */
-    bool with_keys =
-        in->with_keys || (part->message.full && ring_broker_enforces_policies(call->session));
+    /* A broker that starts over loses its keys too, even if it did not expect to. And it will
+     * confirm our version, which may include a change of a key that it has not heard of. */
+    bool lacks_keys = part->message.full || in->version < rights_keys_since(c);
+    bool with_keys = in->with_keys || (lacks_keys && ring_broker_enforces_policies(call->session));
     db_rights_each(c->db, is_full ? 0 : in->version, add_to_part, part);
     for (size_t i = 0; with_keys && i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY); i++) {
         add_to_part(rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i), part);

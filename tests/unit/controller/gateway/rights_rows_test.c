@@ -4,7 +4,7 @@
 #include "controller/gateway/rights.h"
 #include "tests/support/test.h"
 
-enum { USERS = 20000 };
+enum { USERS = 20000, KEYS_SINCE = 5 };
 
 static struct scene {
     struct rights *rights;
@@ -14,7 +14,7 @@ static struct scene {
 
 const Weir__ClusterSettings *watch_settings(const struct watch *watch)
 {
-    static const Weir__ClusterSettings settings = {.rights_version = 1};
+    static const Weir__ClusterSettings settings = {.rights_version = KEYS_SINCE + 1};
     (void)watch;
     return &settings;
 }
@@ -28,7 +28,13 @@ struct rights *rights_now(struct controller *c)
 bool ring_broker_enforces_policies(struct session *session)
 {
     (void)session;
-    return false;
+    return true;
+}
+
+uint64_t rights_keys_since(const struct controller *c)
+{
+    (void)c;
+    return KEYS_SINCE;
 }
 
 void db_rights_each(struct db *db, uint64_t version,
@@ -70,12 +76,16 @@ void reply_no_memory(struct session_call *call)
     scene.end = STATUS_NO_MEMORY;
 }
 
-static enum status fetch(size_t failing_part)
+static enum status fetch(uint64_t version, size_t failing_part)
 {
     static struct controller controller;
     Weir__GetRights request = WEIR__GET_RIGHTS__INIT;
+    Weir__RightsRow key = WEIR__RIGHTS_ROW__INIT;
+    key.kind = WEIR__RIGHTS_ROW__KIND__KEY;
+    request.version = version;
     scene = (struct scene){
         .rights = rights_new(), .failing_part = failing_part, .end = STATUS_UNCERTAIN};
+    assert_int_equal(rights_take(scene.rights, &key), STATUS_OK);
     handle_get_rights(&controller, &(struct session_call){0}, &request);
     rights_free(scene.rights);
     return scene.end;
@@ -83,7 +93,15 @@ static enum status fetch(size_t failing_part)
 
 TEST(a_reply_has_all_rows_or_ends_with_an_error)
 {
-    assert_int_equal(fetch(0), STATUS_OK);
+    assert_int_equal(fetch(0, 0), STATUS_OK);
+    assert_int_equal(scene.rows, USERS + 1);
+    assert_int_equal(fetch(0, 2), STATUS_BUSY);
+}
+
+TEST(changed_keys_are_sent_although_the_broker_has_not_asked_for_them)
+{
+    assert_int_equal(fetch(KEYS_SINCE - 1, 0), STATUS_OK);
+    assert_int_equal(scene.rows, USERS + 1);
+    assert_int_equal(fetch(KEYS_SINCE, 0), STATUS_OK);
     assert_int_equal(scene.rows, USERS);
-    assert_int_equal(fetch(2), STATUS_BUSY);
 }
