@@ -1,5 +1,7 @@
 /* Brokers that start together are let in one after another, unless they are missed
  * (controller/core/rejoin.h). */
+#include "base/array.h"
+#include "base/cleanup.h"
 #include "base/trace.h"
 #include "controller/active/duty.h"
 #include "controller/core/rejoin.h"
@@ -29,14 +31,18 @@ static bool is_closed(const struct controller *c, const struct db_shard *shard)
            (shard->prev_cfg.voter_count > 0 && !has_majority(c, &shard->prev_cfg));
 }
 
+static bool has_replica(const struct db_shard *shard, uint32_t broker)
+{
+    return shard->phase != DB_SHARD_DELETED &&
+           (db_config_has(&shard->cfg, broker) || db_config_has(&shard->prev_cfg, broker));
+}
+
 bool rejoins_miss(const struct controller *c, uint32_t broker)
 {
     size_t count = 0;
     const struct db_shard *const *shard = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        bool has_replica =
-            db_config_has(&shard[i]->cfg, broker) || db_config_has(&shard[i]->prev_cfg, broker);
-        if (has_replica && shard[i]->phase != DB_SHARD_DELETED && is_closed(c, shard[i])) {
+        if (has_replica(shard[i], broker) && is_closed(c, shard[i])) {
             return true;
         }
     }
@@ -65,27 +71,45 @@ uint64_t rejoins_wait_ms(struct controller *c, uint32_t broker, uint64_t boot)
     return wait_ms;
 }
 
-/* Whoever waits and is missed by now is asked to register: with an empty FENCE, as when a controller
- * becomes active. */
-void rejoins_look(struct controller *c)
+/* Asks it to register: with an empty FENCE, as when a controller becomes active. */
+static void call_in(struct controller *c, struct session *session)
 {
-    uint64_t now_ms = controller_now(c);
+    uint32_t broker = session_peer(session)->id;
     Weir__Fence fence = WEIR__FENCE__INIT;
     fence.controller = c->options.id;
+    trace(TRACE_INFO, "brokers", "broker-%u is needed for a quorum: rejoining now", broker);
+    rejoin_call(own(c), controller_now(c), broker);
+    status_ignore(session_send(session, RPC_FENCE, (struct session_payload){.body = &fence.base}),
+                  "it asks again by itself");
+}
+
+/* Calls in whoever waits and is missed by now. A whole zone may wait, so the shards are read once
+ * for all. */
+void rejoins_look(struct controller *c)
+{
+    AUTO(free_pointer) struct session **waiting = NULL;
+    size_t count = 0, capacity = 0, shard_count = 0;
     if (own(c)->count == 0) {
         return;
     }
     LIST_FOR_EACH (node, &c->clients) {
         struct session *session = CONTAINER_OF(node, struct client, node)->session;
         const struct rpc_identity *peer = session_peer(session);
-        if (peer->role == RPC_ROLE_BROKER && rejoin_wait_ms(own(c), now_ms, peer->id) > 0 &&
-            rejoins_miss(c, peer->id)) {
-            trace(TRACE_INFO, "brokers", "broker-%u is needed for a quorum: rejoining now",
-                  peer->id);
-            rejoin_call(own(c), now_ms, peer->id);
-            status_ignore(
-                session_send(session, RPC_FENCE, (struct session_payload){.body = &fence.base}),
-                "it asks again by itself");
+        if (peer->role == RPC_ROLE_BROKER && rejoins_left_ms(c, peer->id) > 0 &&
+            ARRAY_ROOM(waiting, count, capacity)) {
+            waiting[count++] = session;
+        }
+    }
+    const struct db_shard *const *shards = watch_shards(c->watch, &shard_count);
+    for (size_t i = 0; i < shard_count && count > 0; i++) {
+        if (!is_closed(c, shards[i])) {
+            continue;
+        }
+        for (size_t k = count; k-- > 0;) {
+            if (has_replica(shards[i], session_peer(waiting[k])->id)) {
+                call_in(c, waiting[k]);
+                waiting[k] = waiting[--count];
+            }
         }
     }
 }
