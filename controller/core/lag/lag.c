@@ -88,10 +88,13 @@ static void thin(struct row *row)
 enum status lag_report(struct lag *lag, const struct lag_shard *shard)
 {
     size_t values = shard->gap_values < GAPS_VALUES_MAX ? shard->gap_values : GAPS_VALUES_MAX;
-    uint64_t *gaps = malloc((values + 1) * sizeof(*gaps));
+    uint64_t *gaps = values == 0 ? NULL : malloc(values * sizeof(*gaps));
+    if (values > 0 && gaps == NULL) {
+        return STATUS_NO_MEMORY;
+    }
     struct row *row = find(lag, shard->shard);
-    row = row != NULL || gaps == NULL ? row : add(lag, shard->shard);
-    if (row == NULL || gaps == NULL) {
+    row = row != NULL ? row : add(lag, shard->shard);
+    if (row == NULL) {
         free(gaps);
         return STATUS_NO_MEMORY;
     }
