@@ -19,6 +19,10 @@ target_compile_options(warnings INTERFACE
     # Clang would also find the casts inside the macros that protobuf-c generates.
     $<$<C_COMPILER_ID:GNU>:-Wcast-qual -Wlogical-op -Wduplicated-cond -Wduplicated-branches>
     $<$<C_COMPILER_ID:Clang>:-Wcomma -Wunreachable-code-aggressive>)
+# Constants are enumerators here, and in C those are ints.
+if(CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+    target_compile_options(warnings INTERFACE -Wno-enum-float-conversion)
+endif()
 
 # Hardening, and what libuv's casts expect.
 add_compile_options(-fno-strict-aliasing -fstack-protector-strong -fstack-clash-protection)
