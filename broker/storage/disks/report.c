@@ -132,15 +132,27 @@ static void add_counts(Weir__BrokerBeat *sum, const Weir__BrokerBeat *group)
     sum->stall_us = (uint32_t)max_u64(sum->stall_us, group->stall_us);
 }
 
+static int rank_of(const Weir__DiskStatus *disk)
+{
+    int state = strcmp(disk->state, "ok") == 0 ? 2 : strcmp(disk->state, "out") != 0;
+    return 2 * state + !disk->slow;
+}
+
 /* A broker is as well as its best disk: the controllers deal with the others one by one. A slow loop
  * or a wrong clock concerns all of it. */
-static void add_health(Weir__BrokerBeat *sum, const struct group_disk *disk)
+static void fill_health(const struct disks *disks, Weir__BrokerBeat *sum)
 {
-    if (strcmp(sum->disk_state, "out") == 0 || strcmp(disk->status.state, "ok") == 0) {
-        sum->disk_state = disk->status.state;
+    const struct group_disk *best = &disks->disk[0];
+    for (uint32_t i = 1; i < disks->count; i++) {
+        best = rank_of(&disks->disk[i].status) > rank_of(&best->status) ? &disks->disk[i] : best;
     }
-    if (sum->unfit <= UNFIT_SLOW_DISK && disk->beat.unfit != UNFIT_SLOW_DISK) {
-        sum->unfit = disk->beat.unfit;
+    sum->disk_state = best->status.state;
+    sum->unfit = best->beat.unfit;
+    for (uint32_t i = 0; i < disks->count; i++) {
+        if (disks->disk[i].beat.unfit > UNFIT_SLOW_DISK) {
+            sum->unfit = disks->disk[i].beat.unfit;
+            break;
+        }
     }
 }
 
@@ -152,13 +164,12 @@ void disks_fill_beat(struct disks *disks, Weir__BrokerBeat *beat)
     }
     *beat = disks->disk[0].beat;
     beat->boot = disks->boot;
-    beat->disk_state = disks->disk[0].status.state;
+    fill_health(disks, beat);
     beat->disks = disks->statuses;
     beat->n_disks = disks->total;
     for (uint32_t i = 1; i < disks->count; i++) {
         const Weir__BrokerBeat *group = &disks->disk[i].beat;
         add_counts(beat, group);
-        add_health(beat, &disks->disk[i]);
         if (first_on_filesystem(disks, i) == i) {
             beat->disk_bytes += group->disk_bytes;
             beat->disk_free_bytes += group->disk_free_bytes;

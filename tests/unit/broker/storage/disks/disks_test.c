@@ -148,7 +148,7 @@ TEST_IN(set_up, tear_down, a_group_is_created_only_if_its_journal_leaves_the_res
 
 TEST_IN(set_up, tear_down, a_broker_is_as_well_as_its_best_disk)
 {
-    static char ok[] = "ok", full[] = "full";
+    static char ok[] = "ok", full[] = "full", out[] = "out";
     Weir__BrokerBeat group = WEIR__BROKER_BEAT__INIT, sum;
     expect_start("a,b", 2, 1);
     group.disk_state = full;
@@ -168,6 +168,14 @@ TEST_IN(set_up, tear_down, a_broker_is_as_well_as_its_best_disk)
     assert_string_equal(sum.disk_state, "ok");
     assert_int_equal(sum.unfit, 0);
     assert_true(sum.disks[0]->slow);
+    group.disk_state = out;
+    disks_note_beat(disks, 0, &group);
+    group.disk_state = ok;
+    group.unfit = 1;
+    disks_note_beat(disks, 1, &group);
+    disks_fill_beat(disks, &sum);
+    assert_string_equal(sum.disk_state, "ok");
+    assert_int_equal(sum.unfit, 1); /* so the slow disk takes the replicas of the failed one */
 }
 
 TEST_IN(set_up, tear_down, a_list_in_quotes_creates_no_directory)
