@@ -133,7 +133,9 @@ static void check_space(struct group *g)
     struct statvfs fs;
     store_check_space(g->store);
     if (statvfs(g->path, &fs) == 0) {
-        g->orders.beat.disk_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
+        /* As for the percentage of df: what is reserved for others is neither used nor free. */
+        g->orders.beat.disk_bytes =
+            (uint64_t)(fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize;
     } else if (errno == ENOENT) { /* writes to its open files would still succeed */
         shards_fail(g->shards, STATUS_NOT_FOUND, g->path);
     }
