@@ -6,6 +6,18 @@
 
 #include "controller/context/context.h"
 
+/* A call that would change the rights while another change is on its way into the log. It is
+ * dispatched anew when its turn comes, so it is authorized and checked by the rights of that time. */
+struct deferred_call {
+    struct list node;
+    struct session_call *call;
+    uint64_t until_ms; /* later, it gets BUSY */
+    size_t size;
+    uint8_t body[];
+};
+
+#define RIGHTS_BUSY_TEXT "too many changes of permissions at a time: try again"
+
 struct engine {
     struct controller *controller;
     char *state_path;
@@ -23,6 +35,10 @@ struct engine {
     uint64_t rights_keys_since;   /* rights_keys_since() */
     struct key_pair *key_pairs;   /* controller/gateway/key_pairs.h */
     struct client nobody;         /* of sessions that are not open yet */
+
+    bool is_changing_rights;
+    struct list deferred; /* oldest first */
+    size_t deferred_count;
 
     struct list watchers;
     struct net_timer watch_timer; /* watchers.c */

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/random.h"
+#include "controller/context/engine.h"
 #include "controller/context/rights.h"
 #include "controller/gateway/requests.h"
 #include "controller/gateway/roles.h"
@@ -25,7 +26,7 @@ struct under_way {
     struct session_call *call;
     struct buf body;
     char operation[64], id[40];
-    bool is_json, makes_key;
+    bool is_json, makes_key, changes_rows;
 };
 
 static void reply_body(struct session_call *call, uint16_t status, struct bytes body)
@@ -145,6 +146,10 @@ static void committed(struct pipeline_request *request, const struct db_result *
 {
     struct under_way *u = CONTAINER_OF(request, struct under_way, request);
     const char *id = u->is_json ? NULL : u->id;
+    if (u->changes_rows) {
+        u->c->engine->is_changing_rights = false;
+        controller_wake(u->c);
+    }
     if (result->status == STATUS_OK) {
         bool is_good = u->makes_key
                            ? tell_key(u, buf_bytes(&result->body))
@@ -238,7 +243,27 @@ static void submit(struct controller *c, const struct rights_ask *ask, struct ia
     if (status != STATUS_OK) {
         refuse(ask->call, ask->id, 503, "ServiceUnavailable", status_text(status));
         under_way_free(u);
+    } else if (call->key_change == IAM_KEY_NONE) {
+        c->engine->is_changing_rights = u->changes_rows = true;
     }
+}
+
+/* A change of rows holds for one version of the rights: of two under way, the second would fail. */
+static void defer(struct controller *c, struct session_call *call)
+{
+    enum { DEFERRED_MAX = 1024, WAIT_MS = 2000 /* less than a broker waits for an attempt */ };
+    struct deferred_call *deferred = c->engine->deferred_count < DEFERRED_MAX
+                                         ? malloc(sizeof(*deferred) + call->body.size)
+                                         : NULL;
+    if (deferred == NULL) {
+        session_reply_error(call, STATUS_BUSY, NULL, RIGHTS_BUSY_TEXT);
+        return;
+    }
+    *deferred = (struct deferred_call){
+        .call = call, .until_ms = controller_now(c) + WAIT_MS, .size = call->body.size};
+    memcpy(deferred->body, call->body.data, call->body.size);
+    list_push(&c->engine->deferred, &deferred->node);
+    c->engine->deferred_count++;
 }
 
 /* ---- operations ---- */
@@ -389,6 +414,10 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
     iam_operate(call, ask->operation);
     if (call->http != 0) {
         refuse(ask->call, ask->id, call->http, call->code, call->text);
+        return;
+    }
+    if (call->row_count > 0 && c->engine->is_changing_rights) {
+        defer(c, ask->call);
         return;
     }
     if (call->answer.is_json) {

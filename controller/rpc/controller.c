@@ -17,6 +17,7 @@
 static void turn_fired(struct net_turn *turn)
 {
     struct controller *c = CONTAINER_OF(turn, struct engine, turn)->controller;
+    dispatch_deferred(c);
     duties_flush(c);
     if (c->active) {
         pipeline_flush(&c->engine->pipeline);
@@ -287,6 +288,7 @@ struct controller *controller_new(const struct controller_options *options)
     c->engine->nobody.controller = c;
     (void)snprintf(c->engine->name, sizeof(c->engine->name), "controller-%u", options->id);
     list_init(&c->clients);
+    list_init(&c->engine->deferred);
     list_init(&c->engine->watchers);
     net_turn_init(&c->engine->turn, turn_fired);
     members_gate_init(c);
@@ -423,6 +425,7 @@ void controller_close(struct controller *c)
     key_pairs_release(c);
     backup_release(c);
     pipeline_release(&c->engine->pipeline);
+    dispatch_deferred(c);
     net_listener_close(c->node->listener);
     gather_close(c);
     db_close(c->db);

@@ -121,6 +121,24 @@ void dispatch_call(struct session *session, struct session_call *call)
                         rpc_method_name(call->method));
 }
 
+void dispatch_deferred(struct controller *c)
+{
+    struct engine *engine = c->engine;
+    while (!engine->is_changing_rights && !list_empty(&engine->deferred)) {
+        struct deferred_call *deferred =
+            CONTAINER_OF(list_pop(&engine->deferred), struct deferred_call, node);
+        struct session_call *call = deferred->call;
+        engine->deferred_count--;
+        if (call->gone || call->session == NULL || controller_now(c) > deferred->until_ms) {
+            session_reply_error(call, STATUS_BUSY, NULL, RIGHTS_BUSY_TEXT);
+        } else {
+            call->body = bytes_of(deferred->body, deferred->size);
+            dispatch_call(call->session, call);
+        }
+        free(deferred);
+    }
+}
+
 static enum status take(struct client *client, enum rpc_method method, struct bytes body)
 {
     for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++) {

@@ -46,6 +46,7 @@ struct node {
 
 /* dispatch.c: what a session says, by calls.def. */
 void dispatch_call(struct session *session, struct session_call *call);
+void dispatch_deferred(struct controller *c); /* those whose turn has come */
 void dispatch_message(struct session *session, enum rpc_method method, struct bytes body,
                       struct bytes attachment);
 
