@@ -1,5 +1,7 @@
 #include "broker/gateway/controller_call.h"
 
+#include <stdio.h>
+
 #include "base/check.h"
 #include "base/random.h"
 #include "broker/gateway/private.h"
@@ -33,9 +35,14 @@ static void finish(struct controller_call *call, enum status status, const char 
     }
 }
 
-static void give_up(struct controller_call *call)
+/* `status` and `text` are those of the last attempt. */
+static void give_up(struct controller_call *call, enum status status, const char *text)
 {
-    finish(call, STATUS_UNAVAILABLE, "The controllers cannot be reached.", (struct bytes){0});
+    char cause[ERROR_TEXT_BYTES] = "The controllers cannot be reached.";
+    if (status == STATUS_BUSY) {
+        (void)snprintf(cause, sizeof(cause), "The controllers are busy: %.220s", text);
+    }
+    finish(call, STATUS_UNAVAILABLE, cause, (struct bytes){0});
 }
 
 static void on_retry_timer(struct net_timer *timer)
@@ -54,7 +61,7 @@ static void retry_or_fail(struct controller_call *call, enum status status, cons
     } else if (g->closing || next_ms >= call->deadline_ms ||
                net_timer_start(g->options.loop, &call->timer, next_ms, on_retry_timer) !=
                    STATUS_OK) {
-        give_up(call);
+        give_up(call, status, text);
     } else {
         list_push(&g->controller_calls, &call->node);
     }
@@ -154,7 +161,7 @@ void controller_calls_close(struct gateway *g)
         struct controller_call *call =
             CONTAINER_OF(list_pop(&g->controller_calls), struct controller_call, node);
         net_timer_stop(g->options.loop, &call->timer);
-        give_up(call);
+        give_up(call, STATUS_CLOSING, "");
     }
 }
 

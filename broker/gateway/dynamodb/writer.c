@@ -93,7 +93,7 @@ static void waited(struct net_timer *timer)
 
 /* After a call that reached no controller before the deadline of its oldest write. The writes whose
  * time is over are rejected; the others go before those that came since, in their order. */
-static void put_back(struct tables *t, struct list *flown)
+static void put_back(struct tables *t, struct list *flown, const char *cause)
 {
     uint64_t next_ms = gateway_now_ms(t->gateway) + CONTROLLER_RETRY_MS;
     struct list later;
@@ -101,7 +101,7 @@ static void put_back(struct tables *t, struct list *flown)
     while (!list_empty(flown)) {
         struct pending_write *p = CONTAINER_OF(flown->next, struct pending_write, node);
         if (next_ms >= p->c->r->deadline_ms) {
-            answer(p, STATUS_UNAVAILABLE, "The controllers cannot be reached: try again.", NULL);
+            answer(p, STATUS_UNAVAILABLE, cause, NULL);
         } else {
             list_push(&t->waiting, list_pop(flown));
             t->waiting_count++;
@@ -127,7 +127,7 @@ static void on_writes_reply(struct controller_call *call, enum status status, co
     if (status == STATUS_OK) {
         take_answers(&flown, body);
     } else if (status == STATUS_UNAVAILABLE) {
-        put_back(t, &flown);
+        put_back(t, &flown, text);
         return;
     } else {
         answer_all(&flown, status, text);

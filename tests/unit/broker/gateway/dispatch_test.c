@@ -187,6 +187,18 @@ TEST_IN(rig_setup, rig_teardown, a_call_to_the_controllers_is_repeated_until_one
     assert_int_equal(rig.status, 200);
 }
 
+TEST_IN(rig_setup, rig_teardown, busy_controllers_are_not_called_unreachable)
+{
+    struct rig_request request = iam;
+    rig_send(&request);
+    while (rig.status == 0) {
+        rig_reply(STATUS_BUSY, "", NULL);
+        rig_advance(100);
+    }
+    assert_int_equal(rig.status, 503);
+    assert_body_has("The controllers are busy");
+}
+
 TEST_IN(rig_setup, rig_teardown, without_controllers_the_error_is_one_that_sdks_retry)
 {
     struct rig_request request = sts;
