@@ -93,3 +93,13 @@ def test_json_of_sql_files(cluster):
     code, result = sql("check", "SELECT missing FROM t")
     assert code == 1 and [(message["severity"], message["line"]) for message in result["messages"]] == [("error", 2)]
     assert sql("explain", "SELECT n, COUNT(*) FROM t GROUP BY n")[1]["plan"]
+
+
+def test_the_rate_of_bench_is_for_all_producers(cluster, stream):
+    result = cluster.json("weir", "bench", stream, "--rate", "1", "--producers", "8", "--duration", "2s")
+    assert 1 <= result["put"]["records"] <= 2
+
+
+def test_bench_prepares_large_records_before_its_time_runs(cluster, stream):
+    result = cluster.json("weir", "bench", stream, "--record-bytes", "1MiB", "--rate", "1", "--producers", "8", "--duration", "1s")
+    assert result["put"]["records"] == 1

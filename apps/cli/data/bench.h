@@ -55,6 +55,7 @@ struct bench {
     struct bench_options options;
     uint64_t run; /* marks the records of this run */
     uint64_t begin_us;
+    uint8_t *pool; /* text from which all producers cut their records */
     struct bench_producer producers[BENCH_SIDES_MAX];
     struct bench_consumer consumers[BENCH_SIDES_MAX];
 };

@@ -10,6 +10,7 @@
 #include "base/minmax.h"
 
 enum { SLACK_US = 1000 /* a thread sleeps no shorter */ };
+enum { POOL_RECORDS = 64 };
 enum { SHARD_BUFFER_BYTES = 1024 * 1024, BUFFER_BYTES_MAX = 64 * 1024 * 1024 };
 
 /* At full speed the buffer is always full, so the latency is its size divided by the rate. More than
@@ -30,20 +31,6 @@ static enum weir_status open_producer(struct bench_producer *p, struct weir_erro
     }
     return weir_producer_open(p->client, bench->stream, &options, bench->program->timeout_ms,
                               &p->producer, error);
-}
-
-int bench_producers_open(struct bench *bench)
-{
-    struct weir_error error;
-    for (uint32_t i = 0; i < bench->options.producers; i++) {
-        struct bench_producer *p = &bench->producers[i];
-        p->bench = bench;
-        if (program_connect(bench->program, &p->client, &error) != WEIR_OK ||
-            open_producer(p, &error) != WEIR_OK) {
-            return program_error(bench->program, &error);
-        }
-    }
-    return EXIT_CODE_OK;
 }
 
 /* ---- made-up records ---- */
@@ -74,16 +61,27 @@ static void fill(uint8_t *at, size_t size, uint64_t *random)
     }
 }
 
+static bool make_pool(struct bench *bench)
+{
+    size_t size = (size_t)bench->options.record_bytes * (POOL_RECORDS + 1);
+    uint64_t random = bench->run;
+    bench->pool = malloc(size);
+    if (bench->pool != NULL) {
+        fill(bench->pool, size, &random);
+    }
+    return bench->pool != NULL;
+}
+
 /* ---- a producer's thread ---- */
 
-/* How many of its records are due. */
+/* How many records of all producers are due. They take turns. */
 static uint64_t due(const struct bench *bench, uint64_t now_us)
 {
     if (bench->options.rate == 0) {
         return UINT64_MAX;
     }
     double seconds = (double)(now_us - bench->begin_us) / 1e6;
-    return (uint64_t)(seconds * (double)bench->options.rate / bench->options.producers) + 1;
+    return (uint64_t)(seconds * (double)bench->options.rate) + 1;
 }
 
 static void *put_records(void *data)
@@ -92,25 +90,24 @@ static void *put_records(void *data)
     const struct bench *bench = p->bench;
     const struct bench_options *o = &bench->options;
     uint64_t random = bench->run ^ (uint64_t)(uintptr_t)p, sent = 0;
-    size_t pool_bytes = (size_t)o->record_bytes * 64;
-    uint8_t *pool = malloc(pool_bytes + o->record_bytes);
+    size_t pool_bytes = (size_t)o->record_bytes * POOL_RECORDS;
+    uint64_t turn = (uint64_t)(p - bench->producers);
     uint8_t *record = malloc(o->record_bytes);
-    if (pool == NULL || record == NULL) {
+    if (record == NULL) {
         p->status = WEIR_NO_MEMORY;
-    } else {
-        fill(pool, pool_bytes + o->record_bytes, &random);
+        return NULL;
     }
     uint64_t end_us = bench->begin_us + o->duration_ms * UINT64_C(1000);
     uint64_t now_us;
     while (p->status == WEIR_OK && (now_us = clock_steady_us()) < end_us) {
-        if (sent >= due(bench, now_us)) {
+        if (sent * o->producers + turn >= due(bench, now_us)) {
             (void)nanosleep(&(struct timespec){.tv_nsec = SLACK_US * 1000}, NULL);
             continue;
         }
         uint64_t z = next_random(&random);
         char key[32];
         int key_size = snprintf(key, sizeof(key), "key-%" PRIu64, z % o->keys);
-        memcpy(record, pool + (z >> 20) % pool_bytes, o->record_bytes);
+        memcpy(record, bench->pool + (z >> 20) % pool_bytes, o->record_bytes);
         put_u64(record, bench->run);
         put_u64(record + 8, now_us);
         put_u64(record + 16, sent);
@@ -119,9 +116,25 @@ static void *put_records(void *data)
         p->status = weir_put(p->producer, &one, NULL);
         sent++;
     }
-    free(pool);
     free(record);
     return NULL;
+}
+
+int bench_producers_open(struct bench *bench)
+{
+    struct weir_error error;
+    if (bench->options.producers > 0 && !make_pool(bench)) {
+        return program_fail(bench->program, WEIR_NO_MEMORY, "out of memory");
+    }
+    for (uint32_t i = 0; i < bench->options.producers; i++) {
+        struct bench_producer *p = &bench->producers[i];
+        p->bench = bench;
+        if (program_connect(bench->program, &p->client, &error) != WEIR_OK ||
+            open_producer(p, &error) != WEIR_OK) {
+            return program_error(bench->program, &error);
+        }
+    }
+    return EXIT_CODE_OK;
 }
 
 int bench_producers_start(struct bench *bench)
@@ -164,4 +177,5 @@ void bench_producers_close(struct bench *bench)
         weir_producer_close(bench->producers[i].producer);
         weir_client_close(bench->producers[i].client);
     }
+    free(bench->pool);
 }
