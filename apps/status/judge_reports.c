@@ -153,7 +153,7 @@ void judge_limit(struct judge *judge, const char *where, const char *limit, doub
     if (strcmp(limit, "shard-limit") == 0) {
         (void)snprintf(
             todo, sizeof(todo),
-            "merge shards, delete streams, or raise the limit (see weirctl cluster limits): "
+            "merge shards, delete streams, or raise --open-shards (see weirctl cluster limits): "
             "at the limit the Kinesis API cannot create shards");
     } else {
         (void)snprintf(todo, sizeof(todo),

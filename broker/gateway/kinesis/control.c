@@ -16,11 +16,18 @@ static void on_change_visible(struct gateway_request *r)
     control->done(r, control->reply);
 }
 
-static void on_reply(struct gateway_request *r, const void *reply)
+static void on_result(struct gateway_request *r, enum status status, const char *text,
+                      const void *reply)
 {
     struct control *control = r->state;
     control->reply = reply;
-    if (route_version(r->options->route) >= control->reply->version) {
+    if (status == STATUS_LIMIT && strstr(text, "UpdateShardCount cannot scale") != NULL) {
+        /* Added here: the controllers' text is part of their replicated state. */
+        gateway_reject(r, exception_of_status(status),
+                       "%s. Scale in several steps, or use weirctl stream reshard", text);
+    } else if (status != STATUS_OK) {
+        gateway_fail(r, status, text);
+    } else if (route_version(r->options->route) >= control->reply->version) {
         on_change_visible(r);
     } else {
         gateway_wait(r, control->reply->version, METADATA_WAIT_MS, on_change_visible);
@@ -35,7 +42,7 @@ void control_change(struct gateway_request *r, enum rpc_method method,
     if (control != NULL) {
         *control = (struct control){.done = done, .state = r->state};
         r->state = control;
-        gateway_ask_controller(r, method, message, on_reply);
+        gateway_try_controller(r, method, message, on_result);
     }
 }
 

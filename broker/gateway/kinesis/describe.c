@@ -212,11 +212,8 @@ static void answer_limits(struct gateway_request *r)
         if (s->state == WEIR__STREAM_STATE__STREAM_DELETING || stream_is_hidden(s->name)) {
             continue;
         }
-        if (s->attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND) {
-            on_demand++;
-        } else {
-            shards += open_shards(s);
-        }
+        on_demand += s->attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND;
+        shards += open_shards(s); /* the limit is for both modes */
     }
     struct value *output = value_new(&r->arena, VALUE_STRUCT);
     value_add_int(&r->arena, output, "ShardLimit",

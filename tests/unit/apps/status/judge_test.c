@@ -127,6 +127,7 @@ TEST(limits_that_are_near_are_told)
     judge_limit(&judge, "controller-1", "shard-limit", 0.95);
     judge_limit(&judge, "broker-2", "connections-max", 1);
     assert_string_equal(judge.finding[0].what, "controller-1: 95 percent of shard-limit are used");
+    assert_non_null(strstr(judge.finding[0].todo, "--open-shards"));
     assert_false(judge.finding[0].stops);
     assert_true(judge.finding[1].stops);
     judge_limit(&judge, "controller-1", "shard-limit", 1);
