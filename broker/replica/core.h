@@ -143,7 +143,7 @@ struct replica {
     uint32_t asked_count;
     uint64_t epoch_base; /* records from here on are of our epoch (R8) */
     uint64_t archived;   /* the archive has what lies below this boundary; 0: none is known */
-    uint64_t progress_ms, flush_ms, start_retry_ms;
+    uint64_t progress_ms, neighbours_ms, flush_ms, start_retry_ms;
     uint32_t voter_count, member_count;
     struct member member[REPLICA_MEMBERS_MAX];
     struct replica_id heir; /* who is to lead next, broker 0: nobody is */

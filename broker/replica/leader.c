@@ -308,6 +308,14 @@ static bool may_stall(const struct replica *r)
     return !r->stalled && (waits || r->filling);
 }
 
+/* While its neighbours commit, it most likely waits in line behind them. Giving up would make
+ * producers send all again, and the line longer. */
+static uint64_t stalls_at_ms(const struct replica *r)
+{
+    return min_u64(max_u64(r->progress_ms, r->neighbours_ms) + REPLICA_STALL_MS,
+                   r->progress_ms + REPLICA_OVERLOAD_MS);
+}
+
 static bool must_start_epoch(const struct replica *r)
 {
     return r->last.end == r->epoch_base && !r->filling;
@@ -330,7 +338,7 @@ void leader_on_tick(struct replica *r, uint64_t now_ms, struct replica_effects *
         }
     }
     r->flush_ms = flush ? REPLICA_NEVER : r->flush_ms;
-    if (may_stall(r) && now_ms >= r->progress_ms + REPLICA_STALL_MS) {
+    if (may_stall(r) && now_ms >= stalls_at_ms(r)) {
         r->stalled = true;
     }
     if (r->heir.broker != 0 && now_ms >= r->handover_ms) {
@@ -352,7 +360,7 @@ uint64_t leader_deadline(const struct replica *r)
         }
     }
     if (may_stall(r)) {
-        deadline = min_u64(deadline, r->progress_ms + REPLICA_STALL_MS);
+        deadline = min_u64(deadline, stalls_at_ms(r));
     }
     if (r->heir.broker != 0) {
         deadline = min_u64(deadline, r->handover_ms);

@@ -225,6 +225,7 @@ static enum status dispatch(struct replica *r, const struct replica_input *in,
     case REPLICA_ABSENT:
         return holes_on_absent(r, in, out);
     case REPLICA_TICK:
+        r->neighbours_ms = in->neighbours_ms;
         leader_on_tick(r, in->now_ms, out);
         return STATUS_OK;
     }

@@ -32,6 +32,7 @@ enum {
     REPLICA_RESEND_MS = 500,    /* unanswered appends are sent again from `match` after this */
     REPLICA_COMMIT_IDLE_MS = 5, /* a commit that no append carries is told after this */
     REPLICA_STALL_MS = 2000,    /* a leader that cannot commit for this long refuses proposals */
+    REPLICA_OVERLOAD_MS = 8000, /* the same while the leaders beside it do commit */
     REPLICA_WINDOW_BYTES = 8 << 20, /* sent to one follower and not yet acknowledged */
     REPLICA_NEAR_BYTES = 1 << 20,   /* who lags less, and less than … */
     REPLICA_NEAR_MS = 1000,         /* … this, may become a voter, or the leader */
@@ -172,8 +173,9 @@ struct replica_input {
     struct replica_config config, previous;
     struct log_point resume;
     struct replica_batch batch;
-    uint32_t third_ms; /* PROPOSED, of data: producers are told of commits when all voters have
+    uint32_t third_ms;      /* PROPOSED, of data: producers are told of commits when all voters have
                         * them, or after so long */
+    uint64_t neighbours_ms; /* TICK: when a leader on the same disk last committed; 0: never */
     struct replica_append append;
     struct replica_answer answer;
 };

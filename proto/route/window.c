@@ -4,6 +4,8 @@
 
 #include "base/minmax.h"
 
+enum { DOUBLINGS_MAX = 3 };
+
 struct put_window *put_window_of(struct idmap *windows, const struct route_shard *shard,
                                  uint32_t broker)
 {
@@ -22,14 +24,20 @@ struct put_window *put_window_of(struct idmap *windows, const struct route_shard
     return window;
 }
 
+static bool is_full(const struct put_window *window)
+{
+    return window->sent - window->answered >= window->limit;
+}
+
 bool put_window_is_open(const struct put_window *window, uint64_t now_ms)
 {
-    return window->sent - window->answered < window->limit ||
-           now_ms >= window->sent_ms + 2 * window->round_trip_ms + PUT_WINDOW_SILENCE_MS;
+    uint64_t silence_ms = (uint64_t)PUT_WINDOW_SILENCE_MS << min_u64(window->probes, DOUBLINGS_MAX);
+    return !is_full(window) || now_ms >= window->sent_ms + 2 * window->round_trip_ms + silence_ms;
 }
 
 struct put_flight put_window_send(struct put_window *window, uint64_t bytes, uint64_t now_ms)
 {
+    window->probes += is_full(window);
     window->sent += bytes;
     window->sent_ms = now_ms;
     return (struct put_flight){
@@ -47,9 +55,14 @@ void put_window_reply(struct put_flight *flight, enum status status, uint32_t pa
     } else if (status == STATUS_OK && is_used) {
         window->limit = min_u64(window->limit + flight->bytes / 4, PUT_WINDOW_MAX_BYTES);
     }
+    if (flight->end > window->stored) {
+        window->answered = min_u64(window->answered + flight->bytes, window->sent);
+    }
     if (status == STATUS_OK) {
         window->round_trip_ms = took_ms;
+        window->probes = 0;
+        window->stored = max_u64(window->stored, flight->end);
+        window->answered = max_u64(window->answered, flight->end);
     }
-    window->answered = max_u64(window->answered, flight->end);
     flight->window = NULL;
 }

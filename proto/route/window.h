@@ -4,8 +4,9 @@
  * So what a cluster cannot take waits at its senders, where it is neither rejected nor timed out
  * (docs/decisions/0068-overload-and-backlogs.md).
  *
- * A shard that commits nothing must not block the others. A reply therefore frees all that was sent
- * before it, and a full window lets one more put pass after a silence.
+ * A shard that commits nothing must not block the others. An acknowledgement therefore frees all that
+ * was sent before it, and a full window lets one more put pass after a silence. A rejection overtakes
+ * the puts that wait, so it frees only its own bytes.
  *
  * Pure, one thread at a time. Times are monotonic milliseconds. */
 #pragma once
@@ -16,10 +17,10 @@
 
 enum {
     PUT_WINDOW_MIN_BYTES = 128 * 1024,
-    PUT_WINDOW_FIRST_BYTES = 1024 * 1024,
+    PUT_WINDOW_FIRST_BYTES = 256 * 1024,
     PUT_WINDOW_MAX_BYTES = 16 * 1024 * 1024,
     PUT_WINDOW_SLOW_MS = 1000,
-    PUT_WINDOW_SILENCE_MS = 250, /* besides two round trips */
+    PUT_WINDOW_SILENCE_MS = 250, /* besides two round trips; it doubles while it lasts */
 };
 
 struct put_window {
@@ -27,6 +28,8 @@ struct put_window {
     struct list waiting; /* the owner's: who sends next, in order */
     uint64_t limit;
     uint64_t sent, answered; /* bytes since the beginning */
+    uint64_t stored;         /* the end of the newest flight that was acknowledged */
+    uint64_t probes;         /* puts that have passed the full window since then */
     uint64_t sent_ms, round_trip_ms;
 };
 

@@ -50,6 +50,13 @@ def test_native_producers_send_each_byte_once(cluster, stream):
     assert 1 <= sent / stored < 1.01
 
 
+@pytest.mark.cluster(controllers=1, controller_settings=("broker-timeout=10s",))
+def test_many_producers_flood_a_new_wide_stream(own_cluster):
+    own_cluster.create("wide", 400)
+    put = own_cluster.json("weir", "bench", "wide", "--producers", "16", "--consumers", "0", "--duration", "2s")["put"]
+    assert 1 <= put["records_sent"] / put["records"] < 1.01
+
+
 def flood(cluster, stream, broker):
     """Repeats one signed PutRecords, because boto3 is too slow to overload anything. Returns how many records were stored."""
     data = base64.b64encode(bytes(RECORD_BYTES)).decode()

@@ -8,6 +8,7 @@
 
 enum {
     CALM_BYTES = API_QUEUED_BYTES_MAX / 8, /* above this, senders are asked for less */
+    SLOW_COMMIT_US = 250000,
     CHECK_MS = 100,
     WAIT_MS_MAX = 10000,
     /* Bytes of replication that may overtake for each byte of puts. A put causes twice its size
@@ -146,6 +147,11 @@ uint32_t api_pace_ms(const struct api *api)
 {
     uint64_t bytes = api->admission.bytes;
     return bytes > CALM_BYTES ? (uint32_t)(bytes * SHARD_PACE_MS_MAX / API_QUEUED_BYTES_MAX) : 0;
+}
+
+bool api_is_congested(const struct api *api, uint64_t commit_us)
+{
+    return commit_us >= SLOW_COMMIT_US && api->admission.uncommitted > CALM_BYTES;
 }
 
 void api_admit(struct api *api, struct session_call *call, const struct put_request *request)

@@ -24,14 +24,16 @@ struct put_request {
 
 struct api_admission {
     struct list queue;
-    uint64_t bytes;                   /* of memory that it takes */
-    uint64_t overtaken;               /* bytes of replication, not yet made up for */
-    struct net_timer timer;           /* runs while it is not empty */
+    uint64_t bytes;         /* of memory that it takes */
+    uint64_t uncommitted;   /* bytes of the puts that have left it and await their reply */
+    uint64_t overtaken;     /* bytes of replication, not yet made up for */
+    struct net_timer timer; /* runs while it is not empty */
     uint64_t received_bytes, delayed; /* for api_stats */
 };
 
 struct pending_put {
     struct shard_put put;
+    size_t batch_bytes;
     struct session_call *call;
     struct api *api;
     uint64_t shard;
@@ -112,6 +114,9 @@ void api_confirm(struct api *api, struct session_call *call, const struct shard 
 void api_admit(struct api *api, struct session_call *call, const struct put_request *request);
 /* How long producers should pause because of the puts that wait. */
 uint32_t api_pace_ms(const struct api *api);
+/* Whether a put took this long because of the many others. The ring hides that from api_pace_ms(),
+ * and senders would go on to larger windows than can wait when it is full. */
+bool api_is_congested(const struct api *api, uint64_t commit_us);
 void api_append(struct api *api, struct session_call *call, const struct put_request *request);
 
 void api_put(struct api *api, struct session_call *call);

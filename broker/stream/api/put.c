@@ -7,6 +7,7 @@
 
 static void recycle(struct pending_put *p)
 {
+    p->api->admission.uncommitted -= p->batch_bytes;
     p->next = p->api->free_puts;
     p->api->free_puts = p;
 }
@@ -23,13 +24,17 @@ static void put_done(struct shard_put *put)
         api_record_put(p->api, p->shard, p->bytes, p->records, p->refused_count);
     }
     if (put->status == STATUS_OK) {
-        histogram_note(&p->api->committed, net_clock_us() - p->came_us);
+        uint64_t took_us = net_clock_us() - p->came_us;
+        histogram_note(&p->api->committed, took_us);
         Weir__PutReply reply = WEIR__PUT_REPLY__INIT;
         reply.base_offset = put->base_offset;
         reply.append_ms = put->append_ms;
         reply.generation = put->generation;
         reply.duplicate = put->duplicate;
         reply.pace_ms = (uint32_t)max_u64(put->pace_ms, max_u64(p->pace_ms, api_pace_ms(p->api)));
+        if (reply.pace_ms == 0 && api_is_congested(p->api, took_us)) {
+            reply.pace_ms = 1;
+        }
         reply.hold_ms = p->hold_ms;
         if (p->refused_count > 0) {
             reply.refused = (ProtobufCBinaryData){.len = sizeof(p->refused), .data = p->refused};
@@ -158,6 +163,8 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
         return;
     }
     p->api = api;
+    p->batch_bytes = call->attachment.size;
+    api->admission.uncommitted += p->batch_bytes;
     p->call = call;
     p->shard = id;
     p->came_us = request->came_us;

@@ -27,7 +27,7 @@ void shards_tick(struct shards *set)
     /* Each at most once: a step may set a deadline that is due again. */
     for (uint32_t left = set->deadlines.count; left > 0 && shards_deadline(set) <= now_ms; left--) {
         struct shard *shard = CONTAINER_OF(set->deadlines.items[1], struct shard, deadline);
-        shard_input(shard, REPLICA_TICK);
+        shard_input(shard, REPLICA_TICK)->neighbours_ms = set->committed_ms;
         status_ignore(shard_step(shard, NULL), "a tick has no answer; the core keeps its deadline");
         uint64_t next_ms = deadline_next(shard);
         deadline_set(shard, next_ms <= now_ms ? now_ms + 1 : next_ms);

@@ -137,6 +137,9 @@ static void do_commit(struct shard *shard, uint64_t end)
 {
     CHECK(end >= shard->commit); /* I3: what is committed stays committed */
     shard->commit = end;
+    if (shard->role == REPLICA_LEADING) {
+        shard->set->committed_ms = shard->set->input.now_ms;
+    }
     shard_log_commit_hint(shard->log, end);
     puts_committed(shard, end);
     readers_wake(shard, end, STATUS_OK);

@@ -85,7 +85,8 @@ struct shards {
     uint32_t count, leading;
     /* Leaderships that stall and may be given up: see resign.c. */
     uint32_t resigns_left;
-    uint64_t resigns_ms; /* when there was the last more to give up */
+    uint64_t committed_ms; /* when a leader here last committed */
+    uint64_t resigns_ms;   /* when there was the last more to give up */
 
     struct pending_sync *syncs; /* a ring; lsns rise */
     struct ring sync_ring;

@@ -177,6 +177,21 @@ TEST_IN(hosts_start, hosts_stop, a_leader_that_cannot_commit_refuses_proposals)
     assert_string_equal(propose(&A, 1), "write up to 4\nwake 2\n");
 }
 
+TEST_IN(hosts_start, hosts_stop, a_leader_waits_longer_while_its_neighbours_commit)
+{
+    lead(&A, 1, &B, &C);
+    tick_at(&A, 50);
+    propose(&A, 1);
+    synced(&A);
+    A.now_ms = 50 + REPLICA_STALL_MS;
+    step(&A, (struct replica_input){.type = REPLICA_TICK, .neighbours_ms = 900});
+    assert_int_equal(replica_deadline(A.replica), 900 + REPLICA_STALL_MS);
+    assert_string_equal(propose(&A, 1), "write up to 3\n");
+    A.now_ms = 50 + REPLICA_OVERLOAD_MS;
+    step(&A, (struct replica_input){.type = REPLICA_TICK, .neighbours_ms = A.now_ms});
+    assert_string_equal(propose(&A, 1), "NO_QUORUM");
+}
+
 TEST_IN(hosts_start, hosts_stop, two_fenced_followers_end_a_leadership_one_does_not)
 {
     struct wire wire;

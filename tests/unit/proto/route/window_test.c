@@ -29,7 +29,7 @@ TEST(it_grows_while_it_is_used_and_halves_on_each_sign_of_overload)
 {
     struct idmap windows = {0};
     struct put_window *window = put_window_of(&windows, NULL, 1);
-    flights[0] = put_window_send(window, BATCH, 0);
+    flights[0] = put_window_send(window, BATCH / 2, 0);
     put_window_reply(&flights[0], STATUS_OK, 0, 1);
     assert_int_equal(window->limit, PUT_WINDOW_FIRST_BYTES);
     for (int i = 0; i < 40; i++) {
@@ -55,7 +55,23 @@ TEST(puts_that_get_no_reply_do_not_block_others)
     uint32_t all = fill(window, 0);
     assert_int_equal(fill(window, PUT_WINDOW_SILENCE_MS - 1), 0);
     assert_int_equal(fill(window, PUT_WINDOW_SILENCE_MS), 1);
-    put_window_reply(&flights[0], STATUS_OK, 0, PUT_WINDOW_SILENCE_MS);
-    assert_true(fill(window, PUT_WINDOW_SILENCE_MS) >= all);
+    const uint64_t later_ms = 3 * (uint64_t)PUT_WINDOW_SILENCE_MS;
+    assert_int_equal(fill(window, later_ms - 1), 0);
+    assert_int_equal(fill(window, later_ms), 1);
+    put_window_reply(&flights[0], STATUS_OK, 0, later_ms);
+    assert_true(fill(window, later_ms) >= all);
+    idmap_free_nodes(&windows);
+}
+
+TEST(a_rejection_frees_only_its_own_bytes)
+{
+    struct idmap windows = {0};
+    struct put_window *window = put_window_of(&windows, NULL, 1);
+    uint32_t all = fill(window, 0);
+    assert_true(all > 1);
+    for (uint32_t freed = 1; freed <= all; freed++) {
+        put_window_reply(&flights[all - freed], STATUS_NO_QUORUM, 0, 0);
+        assert_int_equal(window->answered, (uint64_t)freed * BATCH);
+    }
     idmap_free_nodes(&windows);
 }
