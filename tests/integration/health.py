@@ -258,13 +258,15 @@ def records_about_to_expire(bin_dir):
 
 
 def reserve_larger_than_the_disk(bin_dir):
-    with Cluster(bin_dir, controllers=1, deliveries=0, analysts=0, settings=["disk-reserve=1000000GiB"]) as cluster:
+    with Cluster(bin_dir, controllers=1, deliveries=0, analysts=0) as cluster:
+        cluster.create("full", 1)
+        for name in "broker-1", "broker-2", "broker-3":
+            cluster.configure(name, "disk-reserve = 1000000GiB")
         _, finding = wait_finding(cluster, "broker-1 rejects records")
         expect(re.search(r"\d [A-Za-z]+ are free, disk-reserve is 976.6 TiB", finding["what"]) and
                "lower disk-reserve" in finding["what_to_do"], f"health: {finding}")
         wait_event(cluster, r"broker-1 refuses records: its disk is full \(\d+ MiB are free, disk-reserve is 1024000000 MiB")
         wait_until(lambda: "are free, disk-reserve is" in cluster.log("broker-1"), 30, "the broker's log does not name the reserve")
-        cluster.create("full", 1)
         put = cluster.run("weir", "put", "full", "--give-up", "10s", stdin="x\n", check=False)
         expect(put.returncode != 0 and "disk-reserve is" in put.stderr.splitlines()[0], f"weir put: {put.stderr}")
 
