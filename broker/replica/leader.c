@@ -312,7 +312,8 @@ static bool may_stall(const struct replica *r)
  * producers send all again, and the line longer. */
 static uint64_t stalls_at_ms(const struct replica *r)
 {
-    return min_u64(max_u64(r->progress_ms, r->neighbours_ms) + REPLICA_STALL_MS,
+    uint64_t neighbours_ms = r->open ? r->neighbours_ms : 0;
+    return min_u64(max_u64(r->progress_ms, neighbours_ms) + REPLICA_STALL_MS,
                    r->progress_ms + REPLICA_OVERLOAD_MS);
 }
 

@@ -270,7 +270,7 @@ NODISCARD enum status replica_step(struct replica *r, const struct replica_input
 
 /* Where the next proposed batch goes. NOT_LEADER; BUSY while it hands over, or fills its holes;
  * NO_QUORUM while a leader is stalled (docs/internals/failures.md, "A leader is cut off": REPLICA_STALL_MS
- * without progress). */
+ * to REPLICA_OVERLOAD_MS without progress). */
 struct replica_slot {
     uint64_t base_offset;
     uint32_t epoch, prev_crc;

@@ -38,6 +38,7 @@ bool put_window_is_open(const struct put_window *window, uint64_t now_ms)
 struct put_flight put_window_send(struct put_window *window, uint64_t bytes, uint64_t now_ms)
 {
     window->probes += is_full(window);
+    window->flying += bytes;
     window->sent += bytes;
     window->sent_ms = now_ms;
     return (struct put_flight){
@@ -55,14 +56,14 @@ void put_window_reply(struct put_flight *flight, enum status status, uint32_t pa
     } else if (status == STATUS_OK && is_used) {
         window->limit = min_u64(window->limit + flight->bytes / 4, PUT_WINDOW_MAX_BYTES);
     }
-    if (flight->end > window->stored) {
-        window->answered = min_u64(window->answered + flight->bytes, window->sent);
-    }
-    if (status == STATUS_OK) {
+    if (status == STATUS_OK && flight->end > window->answered) {
         window->round_trip_ms = took_ms;
+        window->answered = flight->end;
+    }
+    window->flying -= flight->bytes;
+    window->answered = max_u64(window->answered, window->sent - window->flying);
+    if (status == STATUS_OK || window->flying == 0) {
         window->probes = 0;
-        window->stored = max_u64(window->stored, flight->end);
-        window->answered = max_u64(window->answered, flight->end);
     }
     flight->window = NULL;
 }

@@ -28,8 +28,8 @@ struct put_window {
     struct list waiting; /* the owner's: who sends next, in order */
     uint64_t limit;
     uint64_t sent, answered; /* bytes since the beginning */
-    uint64_t stored;         /* the end of the newest flight that was acknowledged */
-    uint64_t probes;         /* puts that have passed the full window since then */
+    uint64_t flying;         /* bytes without a reply, also those that count as answered */
+    uint64_t probes;         /* puts that have passed the full window in this silence */
     uint64_t sent_ms, round_trip_ms;
 };
 

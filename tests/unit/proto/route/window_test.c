@@ -75,3 +75,17 @@ TEST(a_rejection_frees_only_its_own_bytes)
     }
     idmap_free_nodes(&windows);
 }
+
+TEST(replies_in_any_order_leave_it_empty)
+{
+    struct idmap windows = {0};
+    struct put_window *window = put_window_of(&windows, NULL, 1);
+    for (int i = 0; i < 3; i++) {
+        flights[i] = put_window_send(window, BATCH, 0);
+    }
+    put_window_reply(&flights[2], STATUS_NO_QUORUM, 0, 0);
+    put_window_reply(&flights[1], STATUS_OK, 0, 0);
+    put_window_reply(&flights[0], STATUS_OK, 0, 0);
+    assert_int_equal(window->answered, window->sent);
+    idmap_free_nodes(&windows);
+}
