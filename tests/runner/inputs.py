@@ -1,16 +1,16 @@
 """The files that a step's result depends on, as one hash.
 
-Every file of the tree counts, with three exceptions, so that mending a test or a page does not void all results: the programs of
+Every file of the tree counts, with three exceptions, so that mending a test or a page does not void all results: the scripts of
 other steps, unit tests, and the manual. Each counts only for the steps that name it, directly or through the files they use."""
 import hashlib
 import os
-import re
 from pathlib import Path
 
 from selection import git
 from table import Step
+from uses import Scripts
 
-NOT_INPUTS = ("tests/steps", "tests/costs")
+NOT_INPUTS = ("tests/steps", "tests/costs", "tests/results")
 SETTINGS = ("WEIR_OLD_REVISION", "WEIR_TEST_CONSOLE")  # they make a step test other programs
 
 
@@ -20,17 +20,14 @@ class Inputs:
         names = git(tree, "ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
         self.changed_ns = {name: self.ctime(name) for name in sorted(names) if name not in NOT_INPUTS and (tree / name).is_file()}
         self.hashes: dict[str, str] = {}
-        self.words: dict[str, set[str]] = {}  # of each script in tests/: what it imports, and what may be a file's name
-        self.scripts: dict[str, list[str]] = {}  # by their base names
+        texts: dict[str, str] = {}
         for name in self.changed_ns:
             content = (tree / name).read_bytes()
             self.hashes[name] = hashlib.sha256(content).hexdigest()
-            if name.startswith("tests/") and (name.endswith(".py") or content.startswith(b"#!")):
-                text = content.decode(errors="replace")
-                modules = re.findall(r"\w+", " ".join(re.findall(r"^\s*(?:from|import) .*", text, re.M)))
-                self.words[name] = {module + ".py" for module in modules} | set(re.findall(r"\b\w+\.py\b|\.md\b", text))
-                self.scripts.setdefault(os.path.basename(name), []).append(name)
-        self.programs = {word for step in steps for word in step.command.split() if word in self.words and word.endswith(".py")}
+            if name.startswith("tests/") and name != "tests/run" and (name.endswith(".py") or content.startswith(b"#!")):
+                texts[name] = content.decode(errors="replace")
+        self.scripts = Scripts(texts)
+        self.step_scripts = {name for step in steps for name in self.scripts.of(step)}
 
     def ctime(self, name: str) -> int:
         try:
@@ -38,27 +35,14 @@ class Inputs:
         except OSError:
             return 0
 
-    def scripts_of(self, step: Step) -> set[str]:
-        """A folder in the command stands for its scripts, and so does a program that is no Python module."""
-        named = [word for word in step.command.split() if word.startswith("tests/")]
-        folders = tuple((os.path.dirname(word) if word in self.words else word) + "/" for word in named if not word.endswith(".py"))
-        waiting = [name for name in self.words if name in named or name.startswith(folders)]
-        waiting += self.scripts.get("conftest.py", []) if "pytest" in step.command else []
-        found: set[str] = set()
-        while waiting:
-            if (name := waiting.pop()) not in found:
-                found.add(name)
-                waiting += [script for word in self.words[name] for script in self.scripts.get(word, [])]
-        return found
-
     def files_of(self, step: Step) -> list[str]:
         if step.name.startswith(("lint:", "style:")):
             return list(self.hashes)
-        scripts = self.scripts_of(step)
-        reads_manual = any(".md" in self.words[name] for name in scripts)
+        scripts = self.scripts.of(step)
+        reads_manual = self.scripts.read_manual(scripts)
 
         def counts(name: str) -> bool:
-            if name in self.programs:
+            if name in self.step_scripts:
                 return name in scripts
             if name.endswith("_test.c"):
                 return "tests/unit/" in step.command

@@ -107,6 +107,8 @@ def run(steps: list[table.Step], options: argparse.Namespace, history: History |
     if options.record:
         whole = [one for one in report.results if not (one.step.prepares or one.count.failed or one.count.skipped)]
         execution.costs.record({one.step.name: Cost(one.seconds, one.cpu_seconds, one.mib) for one in whole}, table.load(TREE))
+        if history:
+            history.record(table.load(TREE))
     if options.coverage and not execution.interrupted:
         entered.report(TREE)
     passed = report.finish(time.monotonic() - begin, execution.interrupted)

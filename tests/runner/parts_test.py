@@ -15,7 +15,8 @@ FILES = {
 b | full | 1   | compute | - | - | python3 -BS tests/b.py
 c | full | 900 | compute | - | - | python3 -BS tests/c.py && sh build/outside
 """,
-    "tests/a.py": "", "tests/b.py": "import a\n", "tests/c.py": "open('docs/page.md')\n", "tests/shared.py": "",
+    "tests/a.py": "tool = 'tests/tool'\n", "tests/b.py": "import a, helper\n", "tests/helper.py": "# c.py, page.md\n",
+    "tests/tool": "#!/bin/sh\n", "tests/c.py": "open('docs/page.md')\n", "tests/shared.py": "",
     "docs/page.md": "", "broker/log.c": "", ".gitignore": "build\n", "build/outside": "true",
 }
 
@@ -46,7 +47,8 @@ def test_a_suite_is_finished_in_parts(run):
 
 def test_a_change_voids_the_steps_that_use_the_file(run, tmp_path):
     run()
-    for name, voided in {"broker/log.c": "abc", "tests/shared.py": "abc", "tests/a.py": "ab", "tests/b.py": "b", "docs/page.md": "c"}.items():
+    for name, voided in {"broker/log.c": "abc", "tests/shared.py": "abc", "tests/a.py": "ab", "tests/b.py": "b", "tests/helper.py": "b",
+                         "tests/tool": "ab", "docs/page.md": "c"}.items():
         (tmp_path / name).write_text(FILES[name] + "\n")
         assert "".join(run("--resume", "--list")) == voided, name
         (tmp_path / name).write_text(FILES[name])
@@ -72,6 +74,17 @@ def test_shards_divide_the_steps_by_their_times(run):
 def test_a_measurement_replaces_the_budget(run):
     run("--record")
     assert run("--for", "10m")["c"] == "ok"
+
+
+def test_a_clone_continues_from_recorded_results(run, tmp_path):
+    (tmp_path / "build/outside").write_text("false")
+    run("--only", "a")
+    run("--only", "c", "--record", status=1)
+    shutil.rmtree(tmp_path / "build/test-logs")
+    assert run("--status", status=1) == {"a": "passed", "b": "not", "c": "FAILED"}
+    (tmp_path / "broker/log.c").write_text("changed")
+    run("--only", "b", "--record")
+    assert len((tmp_path / "tests/results").read_text().splitlines()) == 1
 
 
 def test_steps_run_together_as_far_as_they_fit(tmp_path):
