@@ -2,6 +2,7 @@
  *
  * usage: weir-crash-raft [--seed N] [--seeds N] [--steps N] [--random N] [--upto N] [--plain]
  *
+ *   --steps N   of the trace, after those that create the databases
  *   --upto N    power fails at the first N steps of the trace only; 0: the work is recorded
  *   --plain     at each step: nothing that was not synced arrived, all did, the newest write is
  *               torn at each 512 bytes; else many more fates, for a shorter trace
@@ -27,6 +28,7 @@
 
 enum { NOTE_DURABLE, NOTE_ISSUED, NOTE_APPLIED };
 enum { WRITES_MAX = 4096, ENTRIES_MAX = 8192, AGAIN_EVERY = 8, ENTRY_BYTES_MAX = 700 };
+enum { SCHEMA_EVERY = 64 };
 
 struct expected {
     uint64_t term, voted_for, snapshot, first, last, hash;
@@ -45,6 +47,7 @@ struct run {
     uint64_t digest[WRITES_MAX]; /* of state.db, by applied index */
     struct raft_snapshot_info snapshot;
     uint32_t streams;
+    uint32_t schema_from, schema_to; /* the steps that create state.db */
 
     struct trace trace;
     struct points points;
@@ -266,7 +269,7 @@ static void open_state(struct run *r)
     }
 }
 
-static void work(struct run *r, uint64_t steps)
+static void work(struct run *r, const struct settings *settings)
 {
     open_store(r);
     struct raft_entry_view *first = &r->state.entries[0];
@@ -280,9 +283,14 @@ static void work(struct run *r, uint64_t steps)
     r->after[0] = r->now;
     raft_store_loaded(r->store);
     record_note(NOTE_DURABLE, 0);
+    r->schema_from = r->trace.count;
     open_state(r);
     r->digest[0] = digest_of(r->script.path);
-    while (r->trace.count < steps) {
+    if (!settings->plain) {
+        CHECK(db_checkpoint(r->script.path, NULL) == STATUS_OK);
+    }
+    r->schema_to = r->trace.count;
+    while (r->trace.count < r->schema_to + settings->steps) {
         one_step(r);
     }
     db_close(r->script.db);
@@ -422,6 +430,20 @@ static void each(void *context, const struct image *image)
     }
 }
 
+/* The schema is hundreds of writes without a sync, and all fates at each of them take quadratic
+ * time. So only --plain visits every one of those steps. */
+static void crash(struct run *r, const struct settings *settings)
+{
+    for (uint32_t at = 0; at < r->trace.count && at < settings->upto; at++) {
+        if (settings->plain || at < r->schema_from || at >= r->schema_to ||
+            at % SCHEMA_EVERY == 0) {
+            points_run(&r->points, at + 1);
+        } else {
+            medium_step(&r->points.medium);
+        }
+    }
+}
+
 static void one_seed(struct run *r, const struct settings *settings, uint64_t seed)
 {
     memset(r, 0, offsetof(struct run, recoveries));
@@ -432,7 +454,7 @@ static void one_seed(struct run *r, const struct settings *settings, uint64_t se
     record_begin(r->dir, &r->trace);
     sqlite_seed(seed);
     turns_begin(seed);
-    work(r, settings->steps);
+    work(r, settings);
     turns_end();
     record_end();
     points_init(&r->points, &r->trace, seed);
@@ -442,7 +464,7 @@ static void one_seed(struct run *r, const struct settings *settings, uint64_t se
     r->points.expected = expected;
     r->points.context = r;
     points_explain_failures(&r->points);
-    points_run(&r->points, settings->upto);
+    crash(r, settings);
     (void)printf(
         "seed %llu: %u steps, %u changes (%016llx), %llu crash points, %llu of them different\n",
         (unsigned long long)seed, r->trace.count, r->trace.changes,

@@ -60,7 +60,7 @@ MUTANTS = {
     "CONTROLLER_AMNESIA": Mutant(
         "controller/raft/store_load.c", "get_u64(mark) > store->meta.generation", "false", unit("controller/raft/store")),
     "LOG_WRITTEN_UNSYNCED": Mutant(
-        "controller/raft/store_load.c", "synchronous = FULL", "synchronous = OFF", "bin/weir-crash-raft", "{program} --steps 100"),
+        "controller/raft/store_load.c", "synchronous = FULL", "synchronous = OFF", "bin/weir-crash-raft", "{program} --steps 0 --upto 60"),
     "VOTE_FORGOTTEN": Mutant(
         "controller/raft/store_writer.c", "store->meta.voted_for = job->voted_for;", "", unit("controller/raft/store")),
     "ROWS_NOT_LOADED": Mutant(
