@@ -133,7 +133,7 @@ class Program:
             return False
 
         try:
-            wait_until(has_happened, seconds, f"{what}: not within {seconds} s")
+            wait_until(has_happened, seconds, f"{what}: not within {seconds} s", every=0.5)
         except Failed:
             with open(self.errors, encoding="utf-8") as errors:
                 print("".join("    " + line for line in errors.readlines()[-40:]))

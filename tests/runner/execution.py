@@ -20,6 +20,7 @@ from supervisor import descendants
 from table import KINDS, Step
 
 SUPERVISOR = Path(__file__).with_name("supervisor.py")
+SAMPLE_SECONDS = 5  # a sample reads every process of the machine, which takes about 20 ms of CPU time
 
 
 @dataclass
@@ -29,7 +30,7 @@ class Result:
     log: Path | None = None  # None: it did not run
     seconds: float = 0
     cpu_seconds: float = 0  # of all its processes
-    mib: float = 0  # their largest resident memory together, sampled once a second
+    mib: float = 0  # their largest resident memory together, sampled every SAMPLE_SECONDS
     interrupted: bool = False
 
     def output(self) -> str:
@@ -122,7 +123,7 @@ class Execution:
                 stopped = "interrupted" if self.interrupted else f"timed out after {limit:.0f} s"
                 os.kill(process.pid, signal.SIGTERM)
             if time.monotonic() >= next_sample:
-                mib, next_sample = max(mib, resident_mib(process.pid)), time.monotonic() + 1
+                mib, next_sample = max(mib, resident_mib(process.pid)), time.monotonic() + SAMPLE_SECONDS
             time.sleep(0.1)
         process.returncode = os.waitstatus_to_exitcode(ended[1])
         return ended[2].ru_utime + ended[2].ru_stime, mib, stopped
