@@ -1,6 +1,6 @@
 /* A handle on a cluster: what all producers, readers and admin calls of a process share.
  *
- * It knows the cluster by watching a controller, keeps one connection to each broker that it needs,
+ * It knows the cluster by watching a controller, connects to each broker that it needs,
  * and finds new leaders by itself. Two modes:
  *
  * - own thread (options.loop is NULL): the handle runs a thread; every function may be called from
