@@ -286,6 +286,20 @@ def bad_options():
     expect(os.listdir("mine") == ["photos"] and not temporary_files(), "files are left")
 
 
+def replaces_other_settings():
+    pathlib.Path("aws-config").write_text("[default]\nignore_configured_endpoint_urls = true\n", encoding="utf-8")
+    closed = "http://127.0.0.1:1"
+    with dev("--stream", "here") as weir:
+        output = run("bash", "-ec", f"""
+            export AWS_CONFIG_FILE=aws-config AWS_ENDPOINT_URL_KINESIS={closed} AWS_ENDPOINT_URL_S3={closed} http_proxy={closed}
+            export NO_PROXY=example AWS_SESSION_TOKEN=old AWS_CREDENTIAL_EXPIRATION=2020-01-01T00:00:00Z WEIR_ACCESS_KEY_ID=old
+            eval "$(weir dev env --port {weir.endpoint.rsplit(":", 1)[1]})"
+            python3 -c 'import boto3; print(*boto3.client("kinesis").list_streams()["StreamNames"])'
+            weir stream describe here >/dev/null
+            echo $no_proxy $AWS_ENDPOINT_URL_S3""")
+    expect(output.split() == ["here", "example,127.0.0.1", closed], output)
+
+
 def documented_examples():
     output = run("bash", "-ec", blocks(PAGE)[0].text)
     expect('"orders"' in output and "\nhello\n" in output, output)
@@ -303,7 +317,8 @@ def main():
         del os.environ[name]
     path = os.pathsep.join([os.path.abspath(options.bin), os.path.dirname(sys.executable), os.environ["PATH"]])
     tests = (any_key_and_region, issued_keys_have_their_policies, frozen_clocks_and_browsers, workers, largest_records, side_by_side,
-             default_port, links_sign_in, leaves_nothing, keeps_its_directory, bad_options, habits_from_other_emulators, documented_examples)
+             default_port, links_sign_in, leaves_nothing, keeps_its_directory, bad_options, habits_from_other_emulators,
+             replaces_other_settings, documented_examples)
     with tempfile.TemporaryDirectory() as home, contextlib.chdir(home):
         os.environ.update(PATH=path, HOME=home, TMPDIR=home, AWS_EC2_METADATA_DISABLED="true")
         return run_all([(test.__name__.replace("_", " "), test) for test in tests], options.only)

@@ -72,32 +72,6 @@ bool dev_find(struct dev_cluster *out)
     return query(DEV_DEFAULT_PORT, FIND_TIMEOUT_MS, out) == STATUS_OK;
 }
 
-struct dev_variables dev_variables(const struct dev_cluster *cluster, const char *access_key,
-                                   const char *secret_key)
-{
-    return (struct dev_variables){{{"AWS_ENDPOINT_URL", cluster->endpoint},
-                                   {"AWS_ACCESS_KEY_ID", access_key},
-                                   {"AWS_SECRET_ACCESS_KEY", secret_key},
-                                   {"WEIR_KINESIS_ENDPOINT", cluster->endpoint},
-                                   {"WEIR_BOOTSTRAP", cluster->bootstrap},
-                                   {"WEIR_CA", cluster->ca_file},
-                                   {"WEIR_CERT", cluster->cert_file},
-                                   {"WEIR_KEY", cluster->key_file}}};
-}
-
-static void print_export(struct json *json, const char *name, const char *value)
-{
-    if (json != NULL) {
-        json_string(json, name, value);
-        return;
-    }
-    (void)printf("export %s='", name);
-    for (; *value != '\0'; value++) {
-        (void)(*value == '\'' ? fputs("'\\''", stdout) : putchar(*value));
-    }
-    (void)puts("'");
-}
-
 enum status dev_wait(const char *port, uint32_t timeout_ms, struct dev_cluster *out,
                      struct error *error)
 {
@@ -118,27 +92,4 @@ enum status dev_wait(const char *port, uint32_t timeout_ms, struct dev_cluster *
                          (unsigned)number);
     }
     return STATUS_OK;
-}
-
-static const char *variable_or(const char *name, const char *fallback)
-{
-    const char *value = getenv(name);
-    return value != NULL && value[0] != '\0' ? value : fallback;
-}
-
-void dev_print_env(const struct dev_cluster *cluster, struct json *json)
-{
-    const struct dev_variables variables = dev_variables(cluster, "test", "test");
-    for (size_t i = 0; i < DEV_VARIABLES; i++) {
-        print_export(json, variables.all[i][0], variables.all[i][1]);
-    }
-    if (json != NULL) {
-        const char *region =
-            variable_or("AWS_REGION", variable_or("AWS_DEFAULT_REGION", "us-east-1"));
-        json_string(json, "AWS_REGION", region);
-        json_string(json, "AWS_DEFAULT_REGION", region);
-    } else {
-        (void)puts("export AWS_REGION=\"${AWS_REGION:-${AWS_DEFAULT_REGION:-us-east-1}}\"\n"
-                   "export AWS_DEFAULT_REGION=\"$AWS_REGION\"");
-    }
 }

@@ -14,16 +14,16 @@
 
 enum { DEPTH_MAX = 8 };
 
+static void set_variable(void *context, const char *name, const char *value)
+{
+    (void)context;
+    (void)(value[0] == '\0' ? unsetenv(name) : setenv(name, value, 1));
+}
+
 static void set_variables(const struct dev *dev)
 {
-    const struct dev_variables variables =
-        dev_variables(&dev->cluster, dev->access_key, dev->secret_key);
-    for (size_t i = 0; i < DEV_VARIABLES; i++) {
-        (void)setenv(variables.all[i][0], variables.all[i][1], 1);
-    }
+    dev_variables(&dev->cluster, dev->access_key, dev->secret_key, set_variable, NULL);
     (void)setenv("AWS_DEFAULT_REGION", dev->region, 1);
-    (void)unsetenv("AWS_SESSION_TOKEN");
-    (void)unsetenv("WEIR_ACCESS_KEY_ID");
 }
 
 /* Its output goes to standard error, because programs read our first line. */

@@ -100,15 +100,15 @@ struct weir_client;
 /* Replaces the access key that signs in. Failure is no reason to stop: links will report it. */
 void dev_console_make_key(const struct dev *dev, struct weir_client *client, uint32_t timeout_ms);
 
-/* ---- discovery.c ---- */
+/* ---- variables.c ---- */
 
-/* What points programs at the cluster, but for the region: names and values, which are borrowed. */
-enum { DEV_VARIABLES = 8 };
-struct dev_variables {
-    const char *all[DEV_VARIABLES][2];
-};
-struct dev_variables dev_variables(const struct dev_cluster *cluster, const char *access_key,
-                                   const char *secret_key);
+/* The value is borrowed for the call. An empty one stands for no value. */
+typedef void dev_set_variable(void *context, const char *name, const char *value);
+/* Calls `set` for what our environment needs to point at the cluster, but for the region. */
+void dev_variables(const struct dev_cluster *cluster, const char *access_key,
+                   const char *secret_key, dev_set_variable *set, void *context);
+
+/* ---- discovery.c ---- */
 
 NODISCARD enum status dev_discovery_open(struct dev *dev);
 /* When dev->discovery is readable. */

@@ -1,5 +1,6 @@
 """Weir's programs as a Python package. `with weir.dev() as cluster:` runs a temporary cluster; weir.fixtures does so for pytest."""
 import contextlib
+import json
 import os
 import signal
 import subprocess
@@ -11,8 +12,10 @@ from typing import NamedTuple
 
 BIN = Path(__file__).parent / "bin"
 # With one of these, a client could prefer the developer's own account or cluster.
-_OVERRIDING = ("AWS_ENDPOINT_URL", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN",
-               "AWS_SECURITY_TOKEN", "WEIR_")
+_OVERRIDING = ("AWS_ENDPOINT_URL", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN",
+               "AWS_CREDENTIAL_EXPIRATION", "WEIR_")
+_environments: list[dict[str, str]] = []  # of the running clusters, oldest first
+_undo = contextlib.ExitStack()  # restores the developer's own variables
 
 
 class Cluster(NamedTuple):
@@ -26,17 +29,9 @@ def dev(*options: str) -> Iterator[Cluster]:
 
     Raises RuntimeError, with the program's message, if it does not start or ends with an error."""
     with _running(options) as endpoint:
-        env = _variables(endpoint.rpartition(":")[2])
-        # The variable also overrides ~/.aws/config.
-        with _environment({**env, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "false"}):
+        env = json.loads(subprocess.check_output([BIN / "weir", "dev", "env", "--json", "--port", endpoint.rpartition(":")[2]]))
+        with _environment(env):
             yield Cluster(endpoint, env)
-
-
-def _variables(port: str) -> dict[str, str]:
-    region = {name: os.environ[name] for name in ("AWS_REGION", "AWS_DEFAULT_REGION") if name in os.environ}
-    script = subprocess.check_output([BIN / "weir", "dev", "env", "--port", port], text=True)
-    lines = subprocess.check_output(["/bin/sh", "-c", script + "/usr/bin/env -0"], env=region, text=True).split("\0")
-    return dict(line.split("=", 1) for line in lines if line.startswith(("AWS_", "WEIR_")))
 
 
 @contextlib.contextmanager
@@ -62,14 +57,25 @@ def _running(options: tuple[str, ...]) -> Iterator[str]:
 
 @contextlib.contextmanager
 def _environment(variables: dict[str, str]) -> Iterator[None]:
-    saved = {name: os.environ.pop(name) for name in list(os.environ) if name in variables or name.startswith(_OVERRIDING)}
-    os.environ.update(variables)
+    """Clusters may end in any order. The newest one that still runs has the environment."""
+    _environments.append(variables)
+    _apply_newest()
     try:
         yield
     finally:
-        for name in variables:
-            os.environ.pop(name, None)
-        os.environ.update(saved)
+        _environments.remove(variables)
+        _apply_newest()
+
+
+def _apply_newest() -> None:
+    _undo.close()
+    if _environments:
+        variables = _environments[-1]
+        saved = {name: os.environ.pop(name) for name in list(os.environ) if name in variables or name.startswith(_OVERRIDING)}
+        _undo.callback(os.environ.update, saved)
+        for name in filter(variables.get, variables):
+            os.environ[name] = variables[name]
+            _undo.callback(os.environ.pop, name, None)
 
 
 def _become(program: str) -> None:

@@ -10,6 +10,12 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "weir(*options): options of `weir dev` for the fixture weir")
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    fixtures = getattr(item, "fixturenames", ())
+    if item.get_closest_marker("weir") and "weir_session" in fixtures and "weir" not in fixtures:
+        pytest.fail("weir_session takes no options: use the fixture weir, or `with weir.dev(OPTION...)` in a session fixture", pytrace=False)
+
+
 @pytest.fixture
 def weir(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """An empty Weir cluster for this test. AWS_ENDPOINT_URL and test keys are set while it runs."""
