@@ -115,7 +115,10 @@ static void print_unknown_command(const struct command_set *set, const struct ar
         owner = set->other;
         likely = meant(owner, args);
     }
-    if (likely != NULL) {
+    /* These are no misspelt "create" or "list": the group has a command for each setting. */
+    bool is_change = is_group && args->word_count > 1 &&
+                     (strcmp(args->words[1], "update") == 0 || strcmp(args->words[1], "set") == 0);
+    if (likely != NULL && !is_change) {
         (void)snprintf(hint, sizeof(hint), "; did you mean '%s %s'?", owner->program, likely);
     }
     if (args->word_count == 0) {
@@ -240,6 +243,7 @@ const struct command *usage_check(const struct command_set *set, const struct ar
     }
     if (command != NULL) {
         print_synopsis("usage: ", set, command, to);
+        (void)fprintf(to, "%s.\n", command->summary);
     }
     (void)fprintf(to, "Run '%s %s%s--help' for more.\n", set->program,
                   command == NULL ? "" : command->name, command == NULL ? "" : " ");

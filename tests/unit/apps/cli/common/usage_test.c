@@ -133,6 +133,7 @@ TEST(mistakes_are_explained)
     expect(weir, VALIDATE, "produce s", "unknown command 'produce'; did you mean 'weir put'?");
     expect(weir, VALIDATE, "stream burn", "  weir stream delete STREAM [OPTIONS]\n");
     expect(ctl, VALIDATE, "produce s", "did you mean 'weir put'?");
+    expect(ctl, VALIDATE, "stream update s", "unknown command 'stream update'\n");
     expect(weir, VALIDATE, "get s --since 1h --from 2h", "--from is given twice");
     expect(ctl, VALIDATE, "iam explain a put s --since 1h", "takes no --since");
     expect(weir, VALIDATE, "get", "usage: weir get STREAM");
