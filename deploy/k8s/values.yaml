@@ -21,7 +21,7 @@ certificates:
 # controllers share a node. false: brokers get the made-up zones a, b and c, so one failure can take all replicas of a shard.
 multiZone: false
 
-# Labels for every object and pod.
+# Labels for every object and pod. The chart reserves app.kubernetes.io/name, instance, component and part-of.
 commonLabels: {}
 
 # true: the selectors and the readiness probe of 0.3.0. false: selectors also name the release, and weir-api has only brokers that serve.
