@@ -138,6 +138,7 @@ OTHERS = {
     ("docs/operating/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
     ("docs/operating/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",
     ("docs/operating/platforms.md", "tar "): "needs a release: tests/deploy/release",
+    ("docs/operating/platforms.md", "useradd "): "needs a machine: tests/deploy/machines",
     ("docs/operating/disks.md", "data-dir"): "a broker's configuration: tests/integration/disks.py",
     ("docs/using/from-aws.md", "account-id"): "needs a new cluster: tests/system/test_moving.py",
     ("docs/using/from-aws.md", "# usage"): "needs KCL: tests/system/test_moving.py",
