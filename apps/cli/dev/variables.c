@@ -5,6 +5,10 @@
 
 #include "apps/cli/dev/internal.h"
 
+static const char *const service_endpoints[] = {"AWS_ENDPOINT_URL_KINESIS",
+                                                "AWS_ENDPOINT_URL_FIREHOSE", "AWS_ENDPOINT_URL_SQS",
+                                                "AWS_ENDPOINT_URL_SNS", NULL};
+
 static const char *variable_or(const char *name, const char *fallback)
 {
     const char *value = getenv(name);
@@ -14,6 +18,13 @@ static const char *variable_or(const char *name, const char *fallback)
 static bool is_set(const char *name)
 {
     return variable_or(name, NULL) != NULL;
+}
+
+/* If so, the user has chosen another server for this service. If it only repeats the general
+ * endpoint, as after `weir-local env`, it changes with that. */
+static bool has_own_server(const char *name)
+{
+    return is_set(name) && strcmp(variable_or(name, ""), variable_or("AWS_ENDPOINT_URL", "")) != 0;
 }
 
 /* AWS's clients send even requests for loopback to a proxy. */
@@ -38,6 +49,11 @@ static void bypass_proxy(const char *endpoint, dev_set_variable *set, void *cont
 void dev_variables(const struct dev_cluster *cluster, const char *access_key,
                    const char *secret_key, dev_set_variable *set, void *context)
 {
+    for (const char *const *name = service_endpoints; *name != NULL; name++) {
+        if (is_set(*name) && !has_own_server(*name)) {
+            set(context, *name, cluster->endpoint);
+        }
+    }
     set(context, "AWS_ENDPOINT_URL", cluster->endpoint);
     set(context, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "false"); /* overrides ~/.aws/config */
     set(context, "AWS_ACCESS_KEY_ID", access_key);
@@ -47,19 +63,12 @@ void dev_variables(const struct dev_cluster *cluster, const char *access_key,
     set(context, "WEIR_CA", cluster->ca_file);
     set(context, "WEIR_CERT", cluster->cert_file);
     set(context, "WEIR_KEY", cluster->key_file);
-    /* Left from another cluster or account, these would win. Other services, such as S3, often
-     * have a server of their own beside Weir. */
-    const char *const stale[][2] = {{"AWS_ENDPOINT_URL_KINESIS", cluster->endpoint},
-                                    {"AWS_ENDPOINT_URL_FIREHOSE", cluster->endpoint},
-                                    {"AWS_ENDPOINT_URL_SQS", cluster->endpoint},
-                                    {"AWS_ENDPOINT_URL_SNS", cluster->endpoint},
-                                    {"AWS_SESSION_TOKEN", ""},
-                                    {"AWS_SECURITY_TOKEN", ""},
-                                    {"AWS_CREDENTIAL_EXPIRATION", ""},
-                                    {"WEIR_ACCESS_KEY_ID", ""}};
-    for (size_t i = 0; i < sizeof(stale) / sizeof(stale[0]); i++) {
-        if (is_set(stale[i][0])) {
-            set(context, stale[i][0], stale[i][1]);
+    static const char *const other_credentials[] = {"AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN",
+                                                    "AWS_CREDENTIAL_EXPIRATION",
+                                                    "WEIR_ACCESS_KEY_ID", NULL};
+    for (const char *const *name = other_credentials; *name != NULL; name++) {
+        if (is_set(*name)) {
+            set(context, *name, "");
         }
     }
     bypass_proxy(cluster->endpoint, set, context);
@@ -87,6 +96,12 @@ void dev_print_env(const struct dev_cluster *cluster, struct json *json)
         json_string(json, "AWS_REGION", region);
         json_string(json, "AWS_DEFAULT_REGION", region);
     } else {
+        for (const char *const *name = service_endpoints; *name != NULL; name++) {
+            if (has_own_server(*name) && strcmp(variable_or(*name, ""), cluster->endpoint) != 0) {
+                (void)fprintf(stderr, "weir: warning: %s is set, and overrides this cluster\n",
+                              *name);
+            }
+        }
         (void)puts("export AWS_REGION=\"${AWS_REGION:-${AWS_DEFAULT_REGION:-us-east-1}}\"\n"
                    "export AWS_DEFAULT_REGION=\"$AWS_REGION\"");
     }
