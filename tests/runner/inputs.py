@@ -27,7 +27,7 @@ class Inputs:
             if name.startswith("tests/") and name != "tests/run" and (name.endswith(".py") or content.startswith(b"#!")):
                 texts[name] = content.decode(errors="replace")
         self.scripts = Scripts(texts)
-        self.step_scripts = {name for step in steps for name in self.scripts.of(step)}
+        self.step_scripts = {name for step in steps for name in self.scripts.of(step)} - {"tests/runner/counting.py"}  # it judges all
 
     def ctime(self, name: str) -> int:
         try:
@@ -44,8 +44,8 @@ class Inputs:
         def counts(name: str) -> bool:
             if name in self.step_scripts:
                 return name in scripts
-            if name.endswith("_test.c"):
-                return "tests/unit/" in step.command
+            if name.startswith("tests/") and name.endswith("_test.c"):
+                return "tests/unit/" in step.command or "tests/mutants/" in step.command
             return reads_manual or not name.endswith(".md")
 
         return list(filter(counts, self.hashes))

@@ -17,7 +17,7 @@ c | full | 900 | compute | - | - | python3 -BS tests/c.py && sh build/outside
 """,
     "tests/a.py": "tool = 'tests/tool'\n", "tests/b.py": "import a, helper\n", "tests/helper.py": "# c.py, page.md\n",
     "tests/tool": "#!/bin/sh\n", "tests/c.py": "open('docs/page.md')\n", "tests/shared.py": "",
-    "docs/page.md": "", "broker/log.c": "", ".gitignore": "build\n", "build/outside": "true",
+    "docs/page.md": "", "broker/log.c": "", "apps/iam_test.c": "", ".gitignore": "build\n", "build/outside": "true",
 }
 
 
@@ -48,7 +48,7 @@ def test_a_suite_is_finished_in_parts(run):
 def test_a_change_voids_the_steps_that_use_the_file(run, tmp_path):
     run()
     for name, voided in {"broker/log.c": "abc", "tests/shared.py": "abc", "tests/a.py": "ab", "tests/b.py": "b", "tests/helper.py": "b",
-                         "tests/tool": "ab", "docs/page.md": "c"}.items():
+                         "apps/iam_test.c": "abc", "tests/tool": "ab", "docs/page.md": "c"}.items():
         (tmp_path / name).write_text(FILES[name] + "\n")
         assert "".join(run("--resume", "--list")) == voided, name
         (tmp_path / name).write_text(FILES[name])
