@@ -89,8 +89,8 @@
   {{- $values := (first .).Values }}
   {{- $service := last . }}
   {{- with get (dict "weir-api" $values.service "weir-console" $values.console.service) $service.metadata.name }}
-    {{- if and (omit . "type" "annotations") (eq (.type | default "ClusterIP") "ClusterIP") }}
-      {{- fail (printf "service: %s needs the type NodePort or LoadBalancer" (omit . "type" "annotations" | keys | first)) }}
+    {{- if and (omit . "type" "annotations" | values | compact) (eq (.type | default "ClusterIP") "ClusterIP") }}
+      {{- fail "service: any value but annotations needs the type NodePort or LoadBalancer" }}
     {{- end }}
     {{- $_ := merge $service (dict "metadata" (pick . "annotations") "spec" (omit . "annotations" "nodePort")) }}
     {{- $_ := merge (first $service.spec.ports) (pick . "nodePort") }}
