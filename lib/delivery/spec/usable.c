@@ -105,11 +105,11 @@ static enum status check_name(const struct spec *spec, enum spec_prefix which, b
 
 enum status spec_check_usable(const struct spec *spec, struct error *error)
 {
-    enum status status = check_keys(spec, error);
-    status = status == STATUS_OK ? expression_check_program(spec->query, error) : status;
+    enum status status = expression_check_program(spec->query, error);
     for (size_t i = 0; i < spec->key_count && status == STATUS_OK; i++) {
         status = expression_check_program(spec->keys[i].path, error);
     }
+    status = status == STATUS_OK ? check_keys(spec, error) : status; /* a syntax error hides keys */
     for (int which = 0; which <= SPEC_PREFIX_BACKUP && status == STATUS_OK; which++) {
         status = check_name(spec, (enum spec_prefix)which, false, error);
     }
