@@ -24,7 +24,7 @@ parentShardPollIntervalMillis = 500
 metricsBufferTimeMillis = 1000
 disableWorkerMetrics = true
 inMemoryWorkerMetricsCaptureFrequencyMillis = 200
-workerMetricsReporterFreqInMillis = 500
+workerMetricsReporterFreqInMillis = 2000
 """
 
 

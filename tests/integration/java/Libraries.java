@@ -148,7 +148,8 @@ public final class Libraries {
             Object assignment = lease.getClass().getMethod("workerUtilizationAwareAssignmentConfig").invoke(lease);
             assignment.getClass().getMethod("disableWorkerMetrics", boolean.class).invoke(assignment, true);
             assignment.getClass().getMethod("inMemoryWorkerMetricsCaptureFrequencyMillis", long.class).invoke(assignment, 200);
-            assignment.getClass().getMethod("workerMetricsReporterFreqInMillis", long.class).invoke(assignment, 500);
+            // A worker counts as gone after two of these periods, and its reports have their time in whole seconds.
+            assignment.getClass().getMethod("workerMetricsReporterFreqInMillis", long.class).invoke(assignment, 2000);
             // A leader that was killed keeps its lock for two minutes.
             lease.getClass().getMethod("dynamoDbLockBasedLeaderHeartbeatPeriodInMillis", long.class).invoke(lease, 5000);
             lease.getClass().getMethod("dynamoDbLockBasedLeaderLeaseDurationInMillis", long.class).invoke(lease, 20000);
