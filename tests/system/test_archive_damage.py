@@ -12,7 +12,6 @@ from archived import PREFIX, archived, offset_of
 from old_programs import commit_of, programs_of
 
 STORE = os.environ.get("WEIR_TEST_STORE", "folder")
-needs_s3 = pytest.mark.skipif(STORE == "folder", reason="a proxy rejects the requests")
 
 
 @pytest.fixture
@@ -97,7 +96,8 @@ def test_a_tree_is_rebuilt_from_pieces_packs_and_brokers(start):
     skip_and_read(records, lost)
 
 
-@pytest.mark.skipif(STORE != "folder" or not commit_of("bc0af23f")[0], reason="it needs that release, and one store is enough")
+@pytest.mark.folder
+@pytest.mark.skipif(not commit_of("bc0af23f")[0], reason="it needs that release")
 def test_an_earlier_worker_takes_over_and_sweeps_no_piece_of_a_hole(start, bin_dir):
     earlier, archive = programs_of("bc0af23f"), start(keep="2s")
     records, sound = with_pieces(archive, 3), with_pieces(archive, 1, "sound")
@@ -252,7 +252,7 @@ def test_records_under_a_disabled_key_are_skipped(start):
     assert read(records) == list(range(150, 260))
 
 
-@needs_s3
+@pytest.mark.s3
 @pytest.mark.parametrize("status", [403, 500])
 def test_a_withheld_piece_is_named_and_never_deleted(start, status):
     archive = start(keep="2s")
@@ -268,7 +268,7 @@ def test_a_withheld_piece_is_named_and_never_deleted(start, status):
     records.check()
 
 
-@needs_s3
+@pytest.mark.s3
 def test_a_restore_waits_for_a_withheld_pack(start):
     archive = start()
     records = archive.create("s", local="24h")
@@ -285,7 +285,7 @@ def test_a_restore_waits_for_a_withheld_pack(start):
     assert read(records) == list(range(100))
 
 
-@needs_s3
+@pytest.mark.s3
 def test_an_undo_passes_withheld_packs_and_takes_them_back(start):
     archive = start()
     records, other = archive.create("s", local="24h"), archive.create("other", local="24h")
@@ -307,7 +307,7 @@ def test_an_undo_passes_withheld_packs_and_takes_them_back(start):
     records.check()
 
 
-@needs_s3
+@pytest.mark.s3
 def test_rejected_deletions_are_named_and_stop_nothing(start):
     archive = start(keep="2s")
     archive.way.rejects = lambda method, path, port: 403 if method == "DELETE" else None
@@ -328,7 +328,7 @@ def has_port(pid, port):
     return any(os.path.basename(os.path.realpath(f"/proc/{pid}/fd/{fd}")) in sockets for fd in os.listdir(f"/proc/{pid}/fd"))
 
 
-@needs_s3
+@pytest.mark.s3
 @pytest.mark.parametrize("status, only_reads", [(503, False), (403, False), (403, True)])
 def test_a_worker_that_the_store_rejects_leaves_its_shards(start, status, only_reads):
     archive = start(archivists=2)
