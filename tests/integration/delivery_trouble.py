@@ -315,8 +315,8 @@ def what_cannot_work(rig):
     rig.ctl("create", "never", "--stream", "never", "--target", "lake", "--partition", "k=.k", "--prefix", "never/k=!{partitionKeyFromQuery:k}/")
     rig.ctl("test", "never")
     expect(not (rig.lake / "never").exists(), "the test leaves folders")
-    rig.ctl("update", "never", "--partition", "k=.k | ltrimstr")
-    expect("ltrimstr/0" in rig.ctl("test", "never", check=False).stdout, "the test does not look at the newest version")
+    rig.ctl("update", "never", "--partition", "k=(def f(x): x; f)")  # only jq itself finds this
+    expect("f/0" in rig.ctl("test", "never", check=False).stdout, "the test does not look at the newest version")
 
 
 def stores(rig):

@@ -100,7 +100,8 @@ def test_every_change_of_a_table_is_made(cluster):
     tables = make_table(cluster, "changed")
     tables.update_table(**dict(BY_OWNER, TableName="changed"), DeletionProtectionEnabled=True)
     units = {"ReadCapacityUnits": 7, "WriteCapacityUnits": 9}
-    tables.update_table(TableName="changed", GlobalSecondaryIndexUpdates=[{"Update": {"IndexName": "by-owner", "ProvisionedThroughput": units}}])
+    tables.update_table(TableName="changed", BillingMode="PROVISIONED", ProvisionedThroughput=dict.fromkeys(units, 1),
+                        GlobalSecondaryIndexUpdates=[{"Update": {"IndexName": "by-owner", "ProvisionedThroughput": units}}])
     table = tables.describe_table(TableName="changed")["Table"]
     expect(table["DeletionProtectionEnabled"], "a setting beside a new index was dropped")
     expect(units.items() <= table["GlobalSecondaryIndexes"][0]["ProvisionedThroughput"].items(), f"the index has other units: {table}")

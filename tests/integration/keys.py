@@ -116,7 +116,7 @@ def refusals(cluster):
     for command, code, words in (
             (("key", "delete", "WEIRAAAAAAAAAAAAAAAA"), 3, "no access key"),
             (("key", "disable", "WEIRAAAAAAAAAAAAAAAA"), 3, "no access key"),
-            (("key", "create"), 2, "--name"),
+            (("key", "create"), 2, "key create USER"),
             (("key", "create", "--name", "a b"), 2, "1 to 64 characters"),
             (("key", "create", "--name", "x" * 65), 2, "at most"),
             (("key", "create", "--name", ""), 2, "1 to 64 characters")):

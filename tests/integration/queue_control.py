@@ -177,7 +177,7 @@ def native_clients_need_the_permissions_of_sqs_and_kinesis(bin_dir):
         needs("delete jobs", ("sqs:DeleteQueue", "jobs"))
         c.run("weirctl", "iam", "attach", "certificates", "AdministratorAccess")
         result = c.run("weirctl", "queue", "parts", "dead", "2", env=user, check=False)
-        expect("only an administrator" in result.stderr, f"a user changes parts: {result}")
+        expect(result.returncode == 6 and "role admin" in result.stderr, f"a user changes parts: {result}")
 
 
 def a_ledger_moves_off_a_drained_broker(bin_dir):

@@ -184,7 +184,8 @@ class Tests:
         expect(self.c.run("weir", "get", "long").stdout == "first\nlast\n", "the lines around it were not put")
         lines = ["" if n == 70 else "k" * 2000 if n in (3, 64, 65) else f"k {n}" for n in range(1, 200)]
         result = self.c.run("weir", "put", "long", "--key-field", "1", stdin="\n".join(lines), check=False)
-        expect(sorted(map(int, re.findall(r"line (\d+):", result.stderr))) == [3, 64, 65, 70], f"of lines that came together: {result}")
+        expect(sorted(map(int, re.findall(r"line (\d+):", result.stderr))) == [3, 64, 65], f"of lines that came together: {result}")
+        expect("198 lines read" in result.stderr, f"the empty line is not skipped: {result}")
         expect(self.c.run("weir", "get", "long").stdout.splitlines()[2:] == [line for line in lines if line.startswith("k ")], "others lack")
 
     def interrupted(self):

@@ -291,7 +291,8 @@ def test_a_sorted_file_gives_the_same_rows_in_any_shards_and_tasks(cluster, tmp_
 
     def blocks():
         names = [s["name"] for s in cluster.json("weirctl", "stream", "list", "--all")["streams"] if s["name"].startswith("_weir_sql_rows")]
-        return sum(shard["end"] for name in names for shard in cluster.shards(name))
+        ends = [shard["end"] for name in names for shard in cluster.shards(name)]
+        return float("nan") if None in ends else sum(ends)  # a new shard has no leader yet
 
     def is_resting():
         before, began = blocks(), time.monotonic()
