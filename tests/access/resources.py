@@ -269,10 +269,10 @@ class Scene(contextlib.ExitStack):
 
     @value
     def move_task(self):
-        """One that runs for ten minutes. Meanwhile only its status counts as the queue's state."""
+        """One that runs for ten minutes. Meanwhile only its status counts as the state of either queue."""
         assert self.dead_letters
         self.site.cluster.run("weir", "queue", "send", self.dead.name, stdin="m\n" * 600)
-        self.dead.state = lambda: self.queue_state(self.dead)[1]
+        self.dead.state = self.queue.state = lambda: self.queue_state(self.dead)[1]
         self.remove_later(f"weir queue delete {self.dead}")
         return self.admin.sqs.start_message_move_task(SourceArn=self.dead.arn, DestinationArn=self.queue.arn, MaxNumberOfMessagesPerSecond=1)["TaskHandle"]
 

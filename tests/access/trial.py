@@ -82,7 +82,8 @@ class Trial(contextlib.ExitStack):
     def unchanged(self):
         before = self.state()
         yield before
-        assert self.state() == before, "a denied call has changed something"
+        after = self.state()
+        assert after == before, f"a denied call has changed {before} into {after}"
 
     def expect_denial(self, why, statements):
         outcome, text = self.send(statements)
