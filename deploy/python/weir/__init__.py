@@ -1,5 +1,6 @@
 """Weir's programs as a Python package. `with weir.dev() as cluster:` runs a temporary cluster; weir.fixtures does so for pytest."""
 import contextlib
+import functools
 import json
 import os
 import signal
@@ -75,7 +76,7 @@ def _apply_newest() -> None:
         _undo.callback(os.environ.update, saved)
         for name in filter(variables.get, variables):
             os.environ[name] = variables[name]
-            _undo.callback(os.environ.pop, name, None)
+            _undo.callback(functools.partial(os.environ.pop, name, None))
 
 
 def _become(program: str) -> None:
