@@ -151,7 +151,7 @@ OTHERS = {
     ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
     ("docs/operating/restore.md", ""): "loses a cluster: tests/integration/archive_restore.py",
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
-    ("docs/reference/performance.md", "tests/bench/run"): "needs other systems, and minutes",
+    ("docs/reference/performance.md", "tests/bench/all"): "needs other systems, and minutes",
     ("docs/operating/network.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
     ("docs/operating/network.md", "weirctl endpoint list"): "needs those endpoints: tests/integration/doors.py",
     ("docs/operating/network.md", '{"Version"'): "the policy of such an endpoint: tests/integration/doors.py",
