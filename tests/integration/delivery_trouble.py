@@ -319,6 +319,22 @@ def what_cannot_work(rig):
     expect("f/0" in rig.ctl("test", "never", check=False).stdout, "the test does not look at the newest version")
 
 
+def stops_before_a_shard_begins(rig):
+    """New shards read the newest definition, which jq cannot compile."""
+    rig.deliver("stuck", [{"k": 1}], "--target", "lake", "--partition", "k=.k", "--prefix", "stuck/!{partitionKeyFromQuery:k}/")
+    rig.wait("stuck", lambda: len(rig.lines("stuck")), 1)
+    rig.ctl("update", "stuck", "--partition", "k=(def f(x): x; f)")
+    rig.cluster.run("weirctl", "shard", "split", "stuck", "0")
+    wait_until(lambda: sum(bool(lease.get("owner")) for lease in rig.cluster.json("weirctl", "app", "describe", "delivery.stuck")["leases"]) >= 2,
+               40, "the new shards get no owner")
+    time.sleep(1)  # nothing shows their first attempt
+    rig.cluster.local("term", "delivery-1")  # a crash fails the case
+    rig.cluster.local("start", "delivery-1")
+    rig.put("stuck", [{"k": 2}])
+    rig.ctl("update", "stuck", "--partition", "k=.k")
+    rig.wait("stuck", lambda: len(rig.lines("stuck")), 2)
+
+
 def stores(rig):
     """The default port, a session token of 4 KiB and its removal, the region of a redirect, and SSE-KMS by Firehose's interface."""
     token = base64.b64encode(os.urandom(3072)).decode()
@@ -509,6 +525,7 @@ def main():
                  ("a function and a target are corrected", corrected_function),
                  ("a store rejects names", rejected_names), ("corrections while workers are killed", corrected_under_kills),
                  ("create and test find what cannot work", what_cannot_work), ("what S3 stores need", stores), ("a channel's objects", channel),
+                 ("a worker stops before a shard begins", stops_before_a_shard_begins),
                  ("Splunk refuses events", splunk_bad_events), ("Splunk acknowledges late", splunk_acknowledges_late),
                  ("a search service is in trouble", search_trouble), ("a redrive into a search service", redrive_into_search),
                  ("a redrive enters at the step that failed", redrive_at_the_failed_step)]

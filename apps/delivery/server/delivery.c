@@ -199,8 +199,11 @@ static void on_shutdown(struct weir_lease *lease, enum weir_shutdown why, void *
 {
     (void)why;
     (void)context;
-    lane_input(weir_lease_data(lease), &(struct window_input){.type = WINDOW_STOP});
-    lane_settle(weir_lease_data(lease), SETTLE_MS);
+    struct lane *lane = weir_lease_data(lease);
+    if (lane != NULL) { /* it also comes after on_initialised has failed */
+        lane_input(lane, &(struct window_input){.type = WINDOW_STOP});
+        lane_settle(lane, SETTLE_MS);
+    }
 }
 
 static void on_lost(struct weir_lease *lease, void *context)
