@@ -292,14 +292,14 @@ def replaces_other_settings():
     with dev("--stream", "here") as weir:
         output = run("bash", "-ec", f"""
             export AWS_CONFIG_FILE=aws-config AWS_ENDPOINT_URL_KINESIS={closed} AWS_ENDPOINT_URL={closed}
-            export AWS_ENDPOINT_URL_SQS={closed}/own http_proxy={closed}
+            export AWS_ENDPOINT_URL_SQS={closed}/own AWS_ENDPOINT_URL_STS={closed} http_proxy={closed}
             export NO_PROXY=example AWS_SESSION_TOKEN=old AWS_CREDENTIAL_EXPIRATION=2020-01-01T00:00:00Z WEIR_ACCESS_KEY_ID=old
             eval "$(weir dev env --port {weir.endpoint.rsplit(":", 1)[1]})"
             python3 -c 'import boto3; print(*boto3.client("kinesis").list_streams()["StreamNames"])'
-            weir stream describe here >/dev/null
-            echo $no_proxy $AWS_ENDPOINT_URL_SQS""")
-    expect(output.splitlines() == ["here", f"example,127.0.0.1 {closed}/own",
-                                   "weir: warning: AWS_ENDPOINT_URL_SQS is set, and overrides this cluster"], output)
+            env -u WEIR_ACCESS_KEY_ID weir stream describe here >/dev/null
+            echo $no_proxy $AWS_ENDPOINT_URL_SQS $AWS_ENDPOINT_URL_STS $WEIR_ACCESS_KEY_ID""")
+    expect(output.splitlines() == ["here", f"example,127.0.0.1 {closed}/own {closed} old",
+                                   *(f"weir: warning: AWS_ENDPOINT_URL_{name} is set, and overrides this cluster" for name in ("SQS", "STS"))], output)
 
 
 def documented_examples():

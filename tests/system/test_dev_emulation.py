@@ -231,7 +231,7 @@ def test_hooks(start, tmp_path):
                "2.py": "raise SystemExit(1)", "0/3.sh": "echo x | weir put early", "notes.txt": "exit 1"}
     for name, text in scripts.items():
         (tmp_path / name).write_text(text)
-    with start("--hooks", tmp_path, port=free_port()) as dev:
+    with start("--hooks", tmp_path, port=free_port(), WEIR_ACCESS_KEY_ID="other") as dev:
         wait_for("the first hook", 60, (tmp_path / "began").exists)
         assert fetch(f"{dev.url}/_localstack/health", "HEAD") == (200, "")
         assert '"sqs": "running"' in fetch(f"{dev.url}/_localstack/health?reload")[1]

@@ -24,6 +24,7 @@ static void set_variables(const struct dev *dev)
 {
     dev_variables(&dev->cluster, dev->access_key, dev->secret_key, set_variable, NULL);
     (void)setenv("AWS_DEFAULT_REGION", dev->region, 1);
+    (void)unsetenv("WEIR_ACCESS_KEY_ID"); /* it is meant for another cluster */
 }
 
 /* Its output goes to standard error, because programs read our first line. */

@@ -5,9 +5,7 @@
 
 #include "apps/cli/dev/internal.h"
 
-static const char *const service_endpoints[] = {"AWS_ENDPOINT_URL_KINESIS",
-                                                "AWS_ENDPOINT_URL_FIREHOSE", "AWS_ENDPOINT_URL_SQS",
-                                                "AWS_ENDPOINT_URL_SNS", NULL};
+#define KINESIS_ENDPOINT "AWS_ENDPOINT_URL_KINESIS"
 
 static const char *variable_or(const char *name, const char *fallback)
 {
@@ -20,11 +18,33 @@ static bool is_set(const char *name)
     return variable_or(name, NULL) != NULL;
 }
 
-/* If so, the user has chosen another server for this service. If it only repeats the general
- * endpoint, as after `weir-local env`, it changes with that. */
-static bool has_own_server(const char *name)
+/* As after `weir-local env`. It then changes with the general endpoint. */
+static bool kinesis_repeats_endpoint(void)
 {
-    return is_set(name) && strcmp(variable_or(name, ""), variable_or("AWS_ENDPOINT_URL", "")) != 0;
+    return is_set(KINESIS_ENDPOINT) &&
+           strcmp(variable_or(KINESIS_ENDPOINT, ""), variable_or("AWS_ENDPOINT_URL", "")) == 0;
+}
+
+static void warn_of_other_servers(const char *endpoint)
+{
+    static const char *const names[] = {KINESIS_ENDPOINT,
+                                        "AWS_ENDPOINT_URL_KINESIS_ANALYTICS_V2",
+                                        "AWS_ENDPOINT_URL_FIREHOSE",
+                                        "AWS_ENDPOINT_URL_SQS",
+                                        "AWS_ENDPOINT_URL_SNS",
+                                        "AWS_ENDPOINT_URL_DYNAMODB",
+                                        "AWS_ENDPOINT_URL_CLOUDWATCH",
+                                        "AWS_ENDPOINT_URL_LAMBDA",
+                                        "AWS_ENDPOINT_URL_IAM",
+                                        "AWS_ENDPOINT_URL_STS",
+                                        "AWS_ENDPOINT_URL_KMS",
+                                        NULL};
+    for (const char *const *name = names; *name != NULL; name++) {
+        bool is_replaced = strcmp(*name, KINESIS_ENDPOINT) == 0 && kinesis_repeats_endpoint();
+        if (!is_replaced && strcmp(variable_or(*name, endpoint), endpoint) != 0) {
+            (void)fprintf(stderr, "weir: warning: %s is set, and overrides this cluster\n", *name);
+        }
+    }
 }
 
 /* AWS's clients send even requests for loopback to a proxy. */
@@ -49,10 +69,8 @@ static void bypass_proxy(const char *endpoint, dev_set_variable *set, void *cont
 void dev_variables(const struct dev_cluster *cluster, const char *access_key,
                    const char *secret_key, dev_set_variable *set, void *context)
 {
-    for (const char *const *name = service_endpoints; *name != NULL; name++) {
-        if (is_set(*name) && !has_own_server(*name)) {
-            set(context, *name, cluster->endpoint);
-        }
+    if (kinesis_repeats_endpoint()) {
+        set(context, KINESIS_ENDPOINT, cluster->endpoint);
     }
     set(context, "AWS_ENDPOINT_URL", cluster->endpoint);
     set(context, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "false"); /* overrides ~/.aws/config */
@@ -64,8 +82,7 @@ void dev_variables(const struct dev_cluster *cluster, const char *access_key,
     set(context, "WEIR_CERT", cluster->cert_file);
     set(context, "WEIR_KEY", cluster->key_file);
     static const char *const other_credentials[] = {"AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN",
-                                                    "AWS_CREDENTIAL_EXPIRATION",
-                                                    "WEIR_ACCESS_KEY_ID", NULL};
+                                                    "AWS_CREDENTIAL_EXPIRATION", NULL};
     for (const char *const *name = other_credentials; *name != NULL; name++) {
         if (is_set(*name)) {
             set(context, *name, "");
@@ -96,12 +113,7 @@ void dev_print_env(const struct dev_cluster *cluster, struct json *json)
         json_string(json, "AWS_REGION", region);
         json_string(json, "AWS_DEFAULT_REGION", region);
     } else {
-        for (const char *const *name = service_endpoints; *name != NULL; name++) {
-            if (has_own_server(*name) && strcmp(variable_or(*name, ""), cluster->endpoint) != 0) {
-                (void)fprintf(stderr, "weir: warning: %s is set, and overrides this cluster\n",
-                              *name);
-            }
-        }
+        warn_of_other_servers(cluster->endpoint);
         (void)puts("export AWS_REGION=\"${AWS_REGION:-${AWS_DEFAULT_REGION:-us-east-1}}\"\n"
                    "export AWS_DEFAULT_REGION=\"$AWS_REGION\"");
     }
