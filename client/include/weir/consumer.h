@@ -17,9 +17,10 @@
  *                            \-> shutdown -> closed     somebody else goes on, or this worker stops
  *                            \-> lost     -> closed     somebody else has it: no more checkpoints
  *
- * (`ended` may be followed by `shutdown` or `lost` before its end was checkpointed.) Those of
- * different shards run at the same time, on threads of the library, of the caller, or in
- * weir_consumer_poll(). They may block, and use all functions of the library. */
+ * (`ended` may be followed by `shutdown` or `lost` before its end was checkpointed. Both, and
+ * `closed`, may also follow an `initialised` that failed.) Those of different shards run at the
+ * same time, on threads of the library, of the caller, or in weir_consumer_poll(). They may block,
+ * and use all functions of the library. */
 #pragma once
 
 #include <stdbool.h>
