@@ -188,6 +188,8 @@ class Cell:
             self.ended = time.monotonic()
         self.leader()
         self.wait_acknowledged(self.ended, self.open, self.fault.recovery, "after the fault")
+        if self.retention is not None:
+            wait_until(self.retention.in_force.is_set, 90, "the new time or retention does not take effect")
         time.sleep(SETTLE)
         self.recovered = time.monotonic()
         if self.moves is not None:

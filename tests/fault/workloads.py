@@ -3,6 +3,7 @@ import hashlib
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import threading
@@ -428,7 +429,7 @@ class Retention(threading.Thread):
     def __init__(self, cell, jump):
         super().__init__(daemon=True)
         self.cell, self.jump, self.over, self.since = cell, jump, threading.Event(), None
-        self.read, self.said = [], []
+        self.read, self.said, self.in_force = [], [], threading.Event()
         self.slow = subprocess.Popen(["weir", "get", cell.stream, "--from", "trim-horizon", "--follow", "--json"],
                                      env=cell.world.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                      preexec_fn=die_with_parent)
@@ -456,13 +457,24 @@ class Retention(threading.Thread):
                 if len(self.read) > 20:  # it sleeps from here on, for hours
                     self.slow.send_signal(signal.SIGSTOP)
             self.jump(self.HOURS)
-            time.sleep(1.5)  # until everybody has looked at the clock
-            self.since = time.monotonic() + 1
-            while not self.lower() and not self.over.wait(0.5):
-                pass
+            time.sleep(2)  # libfaketime keeps the old time for up to so long
+            behind, lowered = self.cell.world.names_of("broker"), False
+            while (behind or not lowered) and not self.over.wait(0.2):
+                if behind:
+                    behind = list(filter(self.may_stamp_old_time, behind))
+                    self.since = time.monotonic()
+                lowered = lowered or self.lower()
+            self.in_force.set()
             self.over.wait(8)
         finally:
             self.slow.send_signal(signal.SIGCONT)
+
+    def may_stamp_old_time(self, broker):
+        """Records get cluster time, which jumps at a broker only when it has asked the controllers again."""
+        world = self.cell.world
+        page = world.run("weirctl", "metrics", broker, "--timeout", "1s", check=False).stdout if world.pid(broker) else ""
+        offset = re.search(r"^weir_clock_offset_seconds (\S+)", page, re.M)
+        return abs(float(offset[1])) > 60 if offset else bool(world.pid(broker))
 
     def lower(self):
         try:
@@ -488,10 +500,12 @@ class Retention(threading.Thread):
         for thread in self.threads:
             thread.join(10)
         told = any("passed their retention" in line for line in self.said)
-        found = checkers.retained(history, log_start, self.since if self.since is not None else 0)
+        found = checkers.retained(history, log_start, self.since)
         found += checkers.trimmed_reads({"the slow reader": self.read}, scan, history, log_start, told)
         dropped = sum(op["result"] == "ok" and op["seq"] < log_start.get(op["shard"], 0) for op in history)
-        self.cell.note(f"{dropped} records dropped{', and a reader was told so' if told else ''}")
+        young = sum(op["result"] == "ok" and op["start"] >= self.since for op in history)
+        expect(young, "no record was sent after the clocks had jumped")
+        self.cell.note(f"{young} records had to stay, {dropped} dropped{', and a reader was told so' if told else ''}")
         return log_start, found
 
     def stop(self):
