@@ -90,10 +90,8 @@ class Failures(PutCampaign):
                 used[name] = len(file.read().rstrip(b"\0"))
         name = max(used, key=used.get)
         with open(os.path.join(journal, name), "r+b") as file:
-            file.seek(used[name] // 2)
-            old = file.read(64)
-            file.seek(used[name] // 2)
-            file.write(bytes(byte ^ 255 for byte in old))
+            file.seek(file.read().rindex(b"x" * 64, 0, used[name] // 2))  # in a record: nobody reads the zeros that fill a block
+            file.write(b"y" * 64)
         self.cluster.local("start", self.down)
         self.cluster.wait_in_sync(test)
         start = [line for line in self.cluster.log(self.down).splitlines() if "/data: boot " in line][-1]
