@@ -358,13 +358,17 @@ def continue_in_a_new_line(archive, records):
     return line
 
 
-def test_packs_in_a_line_that_the_state_does_not_know(archive):
-    records = archive.create("orders", local="24h")
+@pytest.mark.parametrize("is_before_the_chain", [False, True])
+def test_packs_in_a_line_that_the_state_does_not_know(archive, tmp_path, is_before_the_chain):
+    archive.cluster.local("kill", "archivist-1")
+    records, early = archive.create("orders", local="24h"), str(tmp_path / "early.bak")
+    archive.cluster.run("weirctl", "controller", "backup", "--out", early)
+    archive.cluster.local("start", "archivist-1")
     continue_in_a_new_line(archive, records)
     records.put(50)
     wait_safe(archive)
     lose(archive.cluster)()
-    restore(archive)
+    restore(archive, early if is_before_the_chain else None)
     put_and_check(records, range(100), 10)
 
 

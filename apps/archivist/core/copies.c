@@ -90,15 +90,14 @@ enum status copies_add_packs(struct copies *copies, const struct archive_packs *
          at++) {
         const struct archive_packed *packed = &packs->fragments[at];
         uint64_t line = archive_name_line(packs->packs[packed->pack].name.text);
-        bool is_foreign = !job_knows_line(copies->job, line);
-        if (!job_shard_is_in(copies->job, line) || (is_foreign && copies->job->row.chain_ms == 0)) {
+        if (!job_shard_is_in(copies->job, line)) {
             continue;
         }
         status = add(copies, (struct copy){.kind = COPY_FRAGMENT,
                                            .object.begin = packed->fragment.begin,
                                            .object.end = packed->fragment.end,
                                            .packed = packed,
-                                           .is_foreign = is_foreign});
+                                           .is_foreign = !job_knows_line(copies->job, line)});
     }
     copies->packs = packs;
     array_sort(copies->all, copies->count, sizeof(*copies->all), by_begin);

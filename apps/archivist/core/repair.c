@@ -250,8 +250,11 @@ enum status repair_extend(struct archive_job *job, uint64_t end, const struct ar
     if (status != STATUS_OK || before.is_sealed) {
         return status;
     }
-    if (job->row.chain_ms == 0 && s->copies.count > 0) {
-        job->row.first.offset = s->copies.all[0].object.begin;
+    for (size_t i = 0; job->row.chain_ms == 0 && i < s->copies.count; i++) {
+        if (!s->copies.all[i].is_foreign) { /* a foreign copy can only continue a chain */
+            job->row.first.offset = s->copies.all[i].object.begin;
+            break;
+        }
     }
     /* While brokers live, it looks for what lost controllers had committed. Other uploads beyond the
      * tip may be of a log that a recovery gave up, and brokers drop only expired records unarchived. */
