@@ -137,7 +137,9 @@ static int unlink_name(void *arg, const char *name)
 {
     const struct emptying *emptying = arg;
     char path[2 * STORE_PATH_BYTES];
-    (void)snprintf(path, sizeof(path), "%s/%s", emptying->dir, name);
+    if ((size_t)snprintf(path, sizeof(path), "%s/%s", emptying->dir, name) >= sizeof(path)) {
+        return -ENAMETOOLONG;
+    }
     int result = emptying->disk->unlink(emptying->disk->context, path);
     return result == -ENOENT ? 0 : result;
 }
