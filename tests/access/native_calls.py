@@ -49,10 +49,11 @@ def streams():
                  "DELETE /streams/{stream}/consumers/{consumer}")
     yield look(SEE, "weir stream list", "weirctl stream list --all", "GET /streams q={stream}", "GET /search q={stream}", "GET /overview",
                shows="{stream}", any_action=True)
-    yield look(SEE, "weir stream describe {stream}", "weirctl stream describe {stream}", "weirctl consumer list --stream {stream}",
+    yield look(SEE, "weir stream describe {stream}", "weirctl stream describe {stream}",
                "weirctl shard list {stream}", "weirctl shard metrics {stream}",
                "GET /streams/{stream}", "GET /streams/{stream}/shards", "GET /streams/{stream}/shards/0", "GET /streams/{stream}/locate key=k",
                "GET /history of=stream/{stream} range=3h", any_action=True, given=monitor)
+    yield look(SEE, "weirctl consumer list --stream {stream}", any_action=True, is_released=False)
 
 
 def records():
@@ -199,8 +200,8 @@ def cluster():
                  "weirctl rebalance --no-wait", "POST /rebalance", "weirctl moves stop", "DELETE /rebalance", "weirctl leader balance",
                  "POST /cluster/balance-leaders", "weirctl cluster consent-failover", "POST /cluster/consent-failover", "weirctl balance off all",
                  "weirctl topic rotate-key", "weirctl topic isolate {topic}", "weirctl leader move {stream} 0 broker-1",
-                 "POST /streams/{stream}/move-leader shard=0 broker=broker-1", "weirctl cluster limits --open-shards 20000",
-                 changes=None, lookups=DESCRIBE)
+                 "POST /streams/{stream}/move-leader shard=0 broker=broker-1", changes=None, lookups=DESCRIBE)
+    yield change("weir_OperateCluster", "weirctl cluster limits --open-shards 20000", changes=None, lookups=DESCRIBE, is_released=False)
     yield change("weir_OperateCluster", "weirctl broker drain broker-1 --no-wait", "POST /brokers/broker-1/drain", then="add a broker first")
     yield change("weir_OperateCluster", "weirctl broker replace broker-1 --no-wait", "POST /brokers/broker-1/replace", then="is alive")
 
@@ -246,8 +247,8 @@ def identities():
     yield look("iam_ListUsers", "POST /iam/ListUsers")
 
 
-def frames(method, rules, fields=None, **more):
-    return [Frame(f"{method} at {process}", rules, changes=False, fields=fields, **more)
+def frames(method, rules, fields=None, changes=False, **more):
+    return [Frame(f"{method} at {process}", rules, changes=changes, fields=fields, **more)
             for process in ("controller", "broker") if process[0].upper() in METHODS[method].receivers]
 
 
@@ -263,7 +264,8 @@ def methods():
     yield frames("LEASE_CHECKPOINT", "weir_ConsumeApplication app", {1: "{app}"})
     for method in "WATCH", "GET_METADATA", "BROKER_METADATA":
         yield frames(method, SEE, shows="{stream}", any_action=True)
-    yield frames("TRAFFIC", SEE, given=("weirctl leader move {stream} 0 broker-1", "record", "weir get {stream}"), shows=ANY_ROW, any_action=True)
+    # On a stream of its own: the shared one got its record at any broker.
+    yield frames("TRAFFIC", SEE, given=("weirctl leader move {stream} 0 broker-1", "record"), shows=ANY_ROW, any_action=True, changes=None)
     yield frames("SIZES", SEE, shows=ANY_ROW, any_action=True)
     of_app = {"shows": "{app}", "lookups": "kinesis:ListShards", "any_action": True}
     yield frames("SIZES", "weir_DescribeApplication app", **of_app)

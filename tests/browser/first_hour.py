@@ -51,8 +51,8 @@ def first_hour(page):
     lake = pathlib.Path(cluster.dir, "lake")
     lake.mkdir()
     page.click("link", "Deliveries")
-    page.change("Create target", {"Name": "lake", "Path": str(lake)})
-    page.change("Create delivery", {"Name": "visits-raw", "Stream": "visits", "Target": "lake", "Buffer for at most": "1s"})
+    page.change("Create target", {"Name": "raw", "Path": str(lake)})
+    page.change("Create delivery", {"Name": "visits-raw", "Stream": "visits", "Target": "raw", "Buffer for at most": "1s"})
     page.see("\n3\n", "region", "Records read")
     page.see("\n0\n", "region", "Records not delivered")
     lines = [line for path in lake.glob("*/*/*/*/visits-raw-*") for line in path.read_text().splitlines()]
