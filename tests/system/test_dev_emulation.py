@@ -225,13 +225,13 @@ def test_production_does_not_forward(cluster):
 # ---- the start ----
 
 @main
-def test_hooks(start, tmp_path):
+def test_hooks(start, tmp_path, capfd):
     (tmp_path / "0").mkdir()
     scripts = {"1.sh": f"echo noise; weirctl stream create early --shards 1; cd {tmp_path}; touch began; until [[ -e go ]]; do sleep 0.02; done",
                "2.py": "raise SystemExit(1)", "0/3.sh": "echo x | weir put early", "notes.txt": "exit 1"}
     for name, text in scripts.items():
         (tmp_path / name).write_text(text)
-    with start("--hooks", tmp_path, port=free_port(), WEIR_ACCESS_KEY_ID="other") as dev:
+    with start("--hooks", tmp_path, port=free_port(), WEIR_ACCESS_KEY_ID="other", AWS_ENDPOINT_URL_SQS="http://127.0.0.1:1") as dev:
         wait_for("the first hook", 60, (tmp_path / "began").exists)
         assert fetch(f"{dev.url}/_localstack/health", "HEAD") == (200, "")
         assert '"sqs": "running"' in fetch(f"{dev.url}/_localstack/health?reload")[1]
@@ -242,6 +242,7 @@ def test_hooks(start, tmp_path):
         state = json.loads(fetch(f"{dev.url}/_localstack/init")[1])
         assert state["completed"]["READY"]
         assert [(one["name"], one["state"]) for one in state["scripts"]] == [("1.sh", "SUCCESSFUL"), ("2.py", "ERROR"), ("3.sh", "SUCCESSFUL")]
+    assert "AWS_ENDPOINT_URL_SQS is set" in capfd.readouterr().err
     for name in ("go", "began"):
         (tmp_path / name).unlink()
     with start("--hooks", tmp_path, port=free_port(), directory=dev.dir) as dev:  # and is stopped during the hook

@@ -89,6 +89,9 @@ bool dev_run_hooks(const struct dev *dev)
     AUTO(json_release) struct json results = {0};
     (void)fcntl(dev->in_use, F_SETFD, FD_CLOEXEC); /* a script may leave a process behind */
     set_variables(dev);
+    if (dev->options->hook_count > 0) {
+        dev_warn_of_other_servers(dev->cluster.endpoint);
+    }
     json_array_begin(&results, NULL);
     for (size_t i = 0; i < dev->options->hook_count; i++) {
         run_directory(dev->options->hooks[i], 0, &results);

@@ -108,6 +108,9 @@ typedef void dev_set_variable(void *context, const char *name, const char *value
 void dev_variables(const struct dev_cluster *cluster, const char *access_key,
                    const char *secret_key, dev_set_variable *set, void *context);
 
+/* Names on standard error the variables that still send one service elsewhere. */
+void dev_warn_of_other_servers(const char *endpoint);
+
 /* ---- discovery.c ---- */
 
 NODISCARD enum status dev_discovery_open(struct dev *dev);

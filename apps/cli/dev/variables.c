@@ -25,7 +25,7 @@ static bool kinesis_repeats_endpoint(void)
            strcmp(variable_or(KINESIS_ENDPOINT, ""), variable_or("AWS_ENDPOINT_URL", "")) == 0;
 }
 
-static void warn_of_other_servers(const char *endpoint)
+void dev_warn_of_other_servers(const char *endpoint)
 {
     static const char *const names[] = {KINESIS_ENDPOINT,
                                         "AWS_ENDPOINT_URL_KINESIS_ANALYTICS_V2",
@@ -113,7 +113,7 @@ void dev_print_env(const struct dev_cluster *cluster, struct json *json)
         json_string(json, "AWS_REGION", region);
         json_string(json, "AWS_DEFAULT_REGION", region);
     } else {
-        warn_of_other_servers(cluster->endpoint);
+        dev_warn_of_other_servers(cluster->endpoint);
         (void)puts("export AWS_REGION=\"${AWS_REGION:-${AWS_DEFAULT_REGION:-us-east-1}}\"\n"
                    "export AWS_DEFAULT_REGION=\"$AWS_REGION\"");
     }
