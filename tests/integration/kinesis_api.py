@@ -485,6 +485,8 @@ def a_broker_that_is_cut_off_sends_clients_on(api):
     api.cluster.wait_in_sync("alone")
     # An attempt that meets the brokers' return can have given up on one shard, and succeed on the other.
     if failed := [record for record, result in zip(records, sent[0]["Records"]) if "ErrorCode" in result]:
+        outcomes = {result.get("ErrorCode") or result["ShardId"] for result in sent[0]["Records"]}
+        expect(len(outcomes) == 2 and "InternalFailure" in outcomes, f"the patient client got {outcomes}")
         persistent.put_records(StreamName="alone", Records=failed)
     got = sorted(int(r["Data"]) for records in api.read_family("alone").values() for r in records if r["Data"] != b"once")
     expect(got == list(range(50)), f"{len(got)} records, {len(set(got))} different ones, instead of 50")
