@@ -20,7 +20,7 @@
  *             state 7                          874479d
  *             topic 1                          c508e93
  *             archive 1                        faa98a2
- *   next      command 5                        45f686d
+ *   1.0.0     command 5                        45f686d
  *             archive 2                        70c9491
  *             escrow 1                         cfeea8d
  *             SQL state 2, SQL tasks 2         83394b6
