@@ -63,7 +63,7 @@ def tag_map(item):
 class resource(functools.cached_property):
     """A member of Scene: `name = resource(KIND, function)`, or the decorator `@resource(KIND)`."""
 
-    def __init__(self, kind, create=None):
+    def __init__(self, kind, create=lambda _: None):
         super().__init__(create)
         self.kind = kind
 
