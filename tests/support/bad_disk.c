@@ -411,10 +411,12 @@ int ftruncate64(int fd, off_t length)
 static int sync_it(int fd, fd_fn *real, uint32_t kind)
 {
     struct stat st;
-    if (is_out("eio-sync")) {
+    char path[PATH_MAX];
+    bool is_on_disk = is_watched(fd) || is_below(whole(fd, ".", path));
+    if (is_on_disk && is_out("eio-sync")) {
         return -1;
     }
-    if (ordered("slow")) {
+    if (is_on_disk && ordered("slow")) {
         dawdle();
     }
     if (disk.log < 0 || fstat(fd, &st) != 0) {
