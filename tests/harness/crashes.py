@@ -33,6 +33,8 @@ subprocess.Popen = WatchedPopen
 # By default a sanitizer exits with a status that a test may take for the error that it expects.
 for variable in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"):
     os.environ[variable] = "halt_on_error=1:abort_on_error=1:" + os.environ.get(variable, "")
+# Otherwise AddressSanitizer's malloc reads the clock while libfaketime starts, and waits for itself.
+os.environ["ASAN_OPTIONS"] += ":allocator_release_to_os_interval_ms=-1"
 
 
 def of_children():

@@ -17,8 +17,6 @@ class Office:
     def __init__(self, folder, bin_dir):
         self.folder, self.out = folder, folder / "weir-cluster"
         self.env = dict(os.environ, PATH=f"{os.path.abspath(bin_dir)}:{os.environ['PATH']}")
-        # Otherwise AddressSanitizer's malloc reads the clock while libfaketime starts, and waits for itself.
-        self.env["ASAN_OPTIONS"] = f"{self.env.get('ASAN_OPTIONS', '')}:allocator_release_to_os_interval_ms=-1"
         for host in HOSTS:
             self.etc(host).mkdir(parents=True)
 
