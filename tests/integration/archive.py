@@ -396,7 +396,7 @@ def a_new_disk_copies_little(world):
         records.put(history - records.count)
         world.archive.wait("only a part of a piece is left", lambda: records.status()["bytes"] > records.count * records.size - SEGMENT - MIB // 8)
         shard = cluster.shards("replaced")[0]
-        victim = next(row for row in shard["replicas"] if not row["leader"] and (row["disk_gen"] > 1 or not copied))
+        victim = max(shard["replicas"], key=lambda row: (row["disk_gen"], not row["leader"]))  # the same broker, even if it leads by now
         cluster.local("kill", victim["broker"])
         shutil.rmtree(os.path.join(cluster.dir, victim["broker"], "data"))
         cluster.local("start", victim["broker"])

@@ -560,6 +560,12 @@ def a_survivor_is_behind_the_archive(options):
         no_problems(archive)
 
 
+def offsets_in_pieces(*streams):
+    """{(stream, shard, offset)}. Names would not do: a piece whose commit was interrupted is uploaded again, and then deleted."""
+    return {(records.stream, name.split("/")[4], offset)
+            for records in streams for name in records.objects(".piece") for offset in records.offsets_in(name)}
+
+
 def the_controllers_come_back_from_an_old_backup(options):
     with archived(options.bin, options.store) as archive:
         cluster, records = archive.cluster, archive.create("orders", 2)
@@ -572,7 +578,7 @@ def the_controllers_come_back_from_an_old_backup(options):
             records.put(300)
             records.wait_dropped()
             later.wait_archived()
-            needed, old_line = {**records.objects(".piece"), **later.objects(".piece")}, archive.status()["line"]
+            needed, old_line = offsets_in_pieces(records, later), archive.status()["line"]
             cluster.local("kill", "controller-1")
             shutil.rmtree(data_of(cluster, "controller-1"))
             with open(os.path.join(cluster.dir, "controller-1", "config"), "r+", encoding="utf-8") as config:
@@ -586,7 +592,7 @@ def the_controllers_come_back_from_an_old_backup(options):
         expect("archive_has_newer_state" not in archive.findings(), "the warning stays")
         heads = set(records.objects(".head"))
         archive.wait("the cluster deletes what it does not need", lambda: not heads & set(records.objects(".head")))
-        gone = set(needed) - set(archive.store.sizes(PREFIX))
+        gone = needed - offsets_in_pieces(records, later)
         expect(not gone and archive.status()["line"] != old_line, f"deleted: {gone}")
         cluster.configure("archivist-1", "log-level = info")  # its cache is empty
         records.check()

@@ -31,7 +31,7 @@ def _line(cluster):
 
 
 def _fetch_command(s, line):
-    return "weir-archivist", "fetch-state", *s.store_options, "--bucket", "cold", "--line", line
+    return f"{s.site.real_bin}/weir-archivist", "fetch-state", *s.store_options, "--bucket", "cold", "--line", line
 
 
 def _fetch_state(s, line, *options):
