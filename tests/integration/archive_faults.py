@@ -25,6 +25,7 @@ from tools import run_main
 
 KEY = "alias/records"
 RATE, SIZE = 300, 2000
+SLOW_LISTING_S = 6
 TIMED_OUT = 4  # the exit code of weir get
 
 
@@ -174,11 +175,35 @@ def a_frozen_worker_is_taken_over(bin_dir, kind):
         return expect_all_well(archive, records)
 
 
+# ---- slow sweeps ----
+
+def packs_go_while_shards_are_marked(bin_dir, kind):
+    """A listing of the packs takes so long that the other worker marks its shards meanwhile, as it would with thousands of them."""
+    def delay_listings(_method, path, _port):
+        if "packs%2F" in path:
+            time.sleep(SLOW_LISTING_S)
+
+    with archived(bin_dir, kind, archivists=2) as archive:
+        def packs():
+            return [name for name in archive.store.sizes(PREFIX) if "/packs/" in name]
+
+        records = archive.create("marked", shards=8)
+        archive.way.rejects = delay_listings
+        with records.feed(RATE):
+            archive.wait("both workers have written packs", lambda: len({name.split("-")[-2] for name in packs()}) == 2)
+        records.wait_dropped()
+        archive.wait("the packs are deleted", lambda: not packs(), 120)
+        records.check()
+
+
 def main():
     options = arguments_of(__doc__, "--only", "--store", "--kills")
     with_boto3()
-    return run_all([("a frozen worker is taken over", lambda: a_frozen_worker_is_taken_over(options.bin, options.store)),
-                    ("processes are killed", lambda: processes_are_killed(options.bin, options.store, int(options.kills or 100)))], options.only)
+    cases = [("a frozen worker is taken over", lambda: a_frozen_worker_is_taken_over(options.bin, options.store)),
+             ("processes are killed", lambda: processes_are_killed(options.bin, options.store, int(options.kills or 100)))]
+    if options.store in ("minio", "garage"):
+        cases.append(("packs go while shards are marked", lambda: packs_go_while_shards_are_marked(options.bin, options.store)))
+    return run_all(cases, options.only)
 
 
 if __name__ == "__main__":

@@ -85,4 +85,6 @@ struct archive_io {
     enum status (*await_state)(void *context, struct error *error);
     /* The newest that is known of a shard's row. False: it has none. */
     bool (*find_row)(void *context, uint64_t shard, struct archive_row *out);
+    /* What archive_carry_settled_end() returned at the row's last change; 0: it has no row. */
+    uint64_t (*settled_end)(void *context, uint64_t shard);
 };

@@ -130,6 +130,10 @@ NODISCARD enum status archive_audit(struct archive_job *job);
 bool archive_sweep_is_due(const struct archive_row *row, const struct archive_view *view);
 /* Deletes that, checks the rest, and reports what is damaged. *out is for the tenure. */
 NODISCARD enum status archive_sweep(struct archive_job *job, struct archive_swept *out);
+/* For each change of a row from `old` to `row`: the end of its newest mark that a state in the store
+ * is known to have (A18). `carried` is the result at the previous change, or 0. */
+uint64_t archive_carry_settled_end(const struct archive_row *old, const struct archive_row *row,
+                                   uint64_t state_ms, uint64_t carried);
 /* Deletes the packs and states that no restore needs. It needs no row. */
 NODISCARD enum status archive_sweep_cluster(struct archive_job *job);
 

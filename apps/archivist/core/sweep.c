@@ -133,6 +133,24 @@ static enum status sweep_unfinished(struct archive_job *job, const char *name)
     return is_old ? job_remove(job, name) : STATUS_OK;
 }
 
+/* Among the many shards of a pack, one nearly always has a mark that no state has yet. Its earlier
+ * mark counts meanwhile, or the pack would never go. */
+static uint64_t settled_end(const struct archive_row *row, uint64_t state_ms, uint64_t carried)
+{
+    if (row->mark.time_ms == 0) {
+        return 0;
+    }
+    return state_ms > row->mark.time_ms ? marked_end(row) : min_u64(carried, marked_end(row));
+}
+
+uint64_t archive_carry_settled_end(const struct archive_row *old, const struct archive_row *row,
+                                   uint64_t state_ms, uint64_t carried)
+{
+    bool continues = old->state == ARCHIVE_ACTIVE && row->state == ARCHIVE_ACTIVE &&
+                     old->chain_ms == row->chain_ms;
+    return continues ? settled_end(old, state_ms, carried) : 0;
+}
+
 static bool is_in_pieces(const struct archive_job *job, const struct archive_fragment *fragment)
 {
     struct archive_row row;
@@ -142,8 +160,8 @@ static bool is_in_pieces(const struct archive_job *job, const struct archive_fra
     if (row.state == ARCHIVE_DROPPED) { /* until its sweep, the deletion can be undone (A32) */
         return row.empty_ms != 0 || archive_sweep_is_due(&row, &job->view);
     }
-    return row.mark.time_ms != 0 && job->view.state_ms > row.mark.time_ms &&
-           fragment->end <= marked_end(&row) &&
+    uint64_t carried = job->io->settled_end(job->io->context, fragment->shard);
+    return fragment->end <= settled_end(&row, job->view.state_ms, carried) &&
            !ranges_have_loss(&row, fragment->begin, fragment->end);
 }
 

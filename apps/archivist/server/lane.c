@@ -87,6 +87,16 @@ static bool find_row(void *context, uint64_t shard, struct archive_row *out)
     return slot != NULL;
 }
 
+static uint64_t settled_end(void *context, uint64_t shard)
+{
+    struct worker *worker = ((struct lane *)context)->worker;
+    worker_lock(worker);
+    const struct slot *slot = slot_find(worker, shard);
+    uint64_t end = slot == NULL ? 0 : slot->settled_end;
+    worker_unlock(worker);
+    return end;
+}
+
 /* ---- jobs ---- */
 
 static const Weir__ArchivedStream *find_stream(const struct worker *worker, uint32_t id)
@@ -149,8 +159,11 @@ struct lane *lane_new(struct worker *worker)
         return NULL;
     }
     lane->worker = worker;
-    lane->io = (struct archive_io){
-        .context = lane, .change = change_row, .await_state = await_state, .find_row = find_row};
+    lane->io = (struct archive_io){.context = lane,
+                                   .change = change_row,
+                                   .await_state = await_state,
+                                   .find_row = find_row,
+                                   .settled_end = settled_end};
     store_connect(&lane->io);
     brokers_connect(&lane->io);
     lane->objects = objects_new(&worker->guard, &worker->process->is_stopping);

@@ -53,6 +53,8 @@ struct slot *slot_update(struct worker *worker, const struct archive_row *row)
             slot->packed_end = slot->cursor.chain_ms == row->chain_ms ? slot->cursor.end : 0;
             slot->cursor = (struct archive_pack_cursor){0};
         }
+        slot->settled_end =
+            archive_carry_settled_end(&slot->row, row, worker->state.time_ms, slot->settled_end);
         slot->row = *row;
         if (is_urgent) {
             schedule(worker, slot, 0);

@@ -62,6 +62,7 @@ struct slot {
     uint64_t first_pack;    /* the attempt of the oldest pack with batches between tip and cursor */
     uint64_t packed_ms;     /* all that was committed before is in pieces or packs */
     uint64_t packed_end;    /* the end of the cursor when the row became RESTORING */
+    uint64_t settled_end;   /* by archive_carry_settled_end() */
     uint64_t confirmed_end; /* its tip when the marker was last seen */
     uint64_t audit_ms, audited_end; /* steady: when it is due; the tip at the last one */
     enum status failure;

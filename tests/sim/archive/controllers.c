@@ -28,7 +28,9 @@ void controllers_split(void)
 {
     if (world.cluster.shard_count == 1 && world.logs[0].is_up) {
         note("shard 0 is split");
-        log_seal(0);
+        if (!world.logs[0].is_sealed) { /* a restore may have adopted the SEAL of a lost split */
+            log_seal(0);
+        }
         add_shard();
         add_shard();
         world.backup.line = 0; /* brokers would have shards that it does not know */
@@ -120,10 +122,10 @@ static enum status change_row(void *context, const struct archive_change *change
         }
     }
     enum status status = task_receive(task, apply(change, out), error);
-    struct cluster *known = task != NULL ? &task->worker->known : NULL;
+    const struct cluster *known = task != NULL ? &task->worker->known : NULL;
     if (status == STATUS_OK && known != NULL && known->line == change->line &&
         out->changed > known->rows[(uint32_t)out->shard].changed) {
-        known->rows[(uint32_t)out->shard] = *out;
+        worker_set_row(task->worker, (uint32_t)out->shard, out);
     }
     return status;
 }
@@ -172,11 +174,18 @@ static bool find_row(void *context, uint64_t shard, struct archive_row *out)
     return out->state != 0;
 }
 
+static uint64_t settled_end(void *context, uint64_t shard)
+{
+    const struct task *task = context;
+    return task != NULL ? task->worker->settled_ends[(uint32_t)shard] : 0;
+}
+
 void controllers_connect(struct archive_io *io)
 {
     io->change = change_row;
     io->await_state = await_state;
     io->find_row = find_row;
+    io->settled_end = settled_end;
 }
 
 /* ---- restores ---- */

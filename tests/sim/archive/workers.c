@@ -36,14 +36,24 @@ void worker_start(struct worker *worker)
     *worker = (struct worker){.nonce = rng_next(&world.rng)};
 }
 
+void worker_set_row(struct worker *worker, uint32_t shard, const struct archive_row *row)
+{
+    worker->settled_ends[shard] = archive_carry_settled_end(
+        &worker->known.rows[shard], row, worker->state_ms, worker->settled_ends[shard]);
+    worker->known.rows[shard] = *row;
+}
+
 void worker_sync(struct worker *worker)
 {
     if (worker->known.line != world.cluster.line) {
         *worker = (struct worker){.nonce = worker->nonce, .attempt = worker->attempt};
     }
-    worker->known = world.cluster;
     worker->known_ms = world.now_ms;
     worker->state_ms = world.state_ms;
+    for (uint32_t shard = 0; shard < SHARDS; shard++) {
+        worker_set_row(worker, shard, &world.cluster.rows[shard]);
+    }
+    worker->known = world.cluster;
 }
 
 /* ---- lanes ---- */

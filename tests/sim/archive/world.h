@@ -78,6 +78,7 @@ struct worker {
     struct cluster known;
     uint64_t known_ms, state_ms, nonce, attempt;
     uint64_t frozen_until_ms, packed_ms, saved_ms;
+    uint64_t settled_ends[SHARDS];
     struct archive_tenure tenures[SHARDS];
     struct archive_swept swept[SHARDS];
     struct archive_pack_cursor cursors[SHARDS];
@@ -243,6 +244,7 @@ enum status controllers_save_state(struct task *task, struct error *error);
 /* ---- workers.c ---- */
 
 void worker_start(struct worker *worker);
+void worker_set_row(struct worker *worker, uint32_t shard, const struct archive_row *row);
 void worker_sync(struct worker *worker);
 void worker_run(struct task *task);
 void io_connect(struct archive_io *io, struct task *task);
