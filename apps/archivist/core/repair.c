@@ -215,7 +215,9 @@ enum status repair_tree(struct archive_job *job, const struct archive_packs *pac
     }
     status = status == STATUS_OK ? report_holes(&r, 0) : status;
     status = status == STATUS_OK ? clear_between_holes(&r) : status;
-    job->tenure->is_repair_whole = status == STATUS_OK && has_brokers && !r.salvage.has_log_failed;
+    /* A new tree may have pieces unread from a page, and in a lost range no reader reports them. */
+    job->tenure->is_repair_whole =
+        status == STATUS_OK && has_brokers && !r.salvage.has_log_failed && !r.has_changed;
     return status;
 }
 

@@ -1,6 +1,6 @@
 /* After a restore a row is older than the store (A22). It adopts the furthest head; if the brokers
  * are lost too, it then takes what packs add, and the shard goes on from there (A24). */
-#include "apps/archivist/core/internal.h"
+#include "apps/archivist/core/salvage.h"
 #include "base/sha256.h"
 
 enum { CANDIDATES_MAX = 32 };
@@ -15,7 +15,6 @@ struct candidates {
     uint32_t ages[CANDIDATES_MAX];
 };
 
-/* A LINEAGE takes 2^31 offsets, so a higher generation has the higher end. */
 static bool is_further(const struct candidates *all, const struct archive_object *head, size_t than)
 {
     const struct archive_object *other = &all->heads[than];
@@ -128,6 +127,17 @@ static enum status check_same_log(struct tree *tree, const struct archive_change
     return continues ? STATUS_OK : STATUS_CORRUPT;
 }
 
+/* A forced recovery may give up an earlier one's LINEAGE, and so end below an uploaded head. While
+ * brokers live, check_log() finds that. */
+static bool is_better(const struct archive_row *row, const struct archive_tip *tip,
+                      const struct archive_change *best)
+{
+    const struct archive_tip *known = best->head.line != 0 ? &best->tip : &row->tip;
+    return row->state == ARCHIVE_RESTORING && tip->generation != known->generation
+               ? tip->generation > known->generation
+               : tip->end > known->end;
+}
+
 /* *out has the best head so far. NOT_FOUND, CORRUPT: this one is not to be adopted. */
 static enum status try_head(struct archive_job *job, struct archive_object head,
                             struct archive_change *out)
@@ -147,7 +157,7 @@ static enum status try_head(struct archive_job *job, struct archive_object head,
     }
     const struct archive_head *found = &tree->head;
     if (found->shard != job->row.shard || found->tip.end != head.end ||
-        found->chain_ms < job->row.chain_ms ||
+        found->chain_ms < job->row.chain_ms || !is_better(&job->row, &found->tip, out) ||
         (found->is_provisional && !is_old_line(&job->view, head.line))) {
         return STATUS_CORRUPT;
     }
@@ -167,15 +177,18 @@ static enum status try_head(struct archive_job *job, struct archive_object head,
     return status;
 }
 
-/* Keeps in *best the furthest head that can be adopted. */
+/* Keeps in *best the furthest head of the highest generation that can be adopted. */
 static enum status choose(struct candidates *all, struct archive_change *best)
 {
-    enum status status = STATUS_NOT_FOUND;
-    for (size_t i = 0;
-         i < all->count && all->heads[i].end > best->head.end && job_is_damage(status); i++) {
-        status = try_head(all->job, all->heads[i], best);
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < all->count && status == STATUS_OK; i++) {
+        const struct archive_object *head = &all->heads[i];
+        if (head->end > best->head.end || copy_is_newer(&all->job->view, head, &best->head)) {
+            status = try_head(all->job, *head, best);
+            status = job_is_damage(status) ? STATUS_OK : status;
+        }
     }
-    return job_is_damage(status) ? STATUS_OK : status;
+    return status;
 }
 
 struct adoption {

@@ -125,7 +125,7 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
             status = take_batch(s, &h, body.data + place);
         }
     }
-    if (copy->kind == COPY_FRAGMENT && !copy->is_foreign && seen_end < copy->object.end) {
+    if (copy->kind != COPY_LOG && !copy->is_foreign && seen_end < copy->object.end) {
         s->known_end = max_u64(s->known_end, copy->object.end);
     }
     return status;
