@@ -105,13 +105,15 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
     enum status status = STATUS_OK;
     struct batch_header h;
     uint64_t seen_end = 0;
+    bool is_abandoned = false;
     for (size_t place = 0; status == STATUS_OK && archive_batch_find(body, &place, &h);
          place += batch_bytes(&h)) {
         if (h.shard != s->job->row.shard || batch_end(&h) > copy->object.end) {
             continue;
         }
         seen_end = batch_end(&h);
-        if (batch_end(&h) <= s->at || is_of_abandoned_log(s, &h)) {
+        is_abandoned = is_of_abandoned_log(s, &h);
+        if (batch_end(&h) <= s->at || is_abandoned) {
             continue;
         }
         if (h.base_offset > s->at || h.base_offset >= until) {
@@ -125,7 +127,8 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
             status = take_batch(s, &h, body.data + place);
         }
     }
-    if (copy->kind != COPY_LOG && !copy->is_foreign && seen_end < copy->object.end) {
+    if (copy->kind != COPY_LOG && !copy->is_foreign && !is_abandoned &&
+        seen_end < copy->object.end) {
         s->known_end = max_u64(s->known_end, copy->object.end);
     }
     return status;
