@@ -124,6 +124,9 @@ static void write_loop_metrics(struct server_loop *l, void *pages)
         ledgers_write_metrics(g->ledgers, m);
     }
     front_write_metrics(l->front, m);
+    metrics_one(m, "weir_history_bytes", METRIC_GAUGE,
+                "Memory for the past values that CloudWatch and the console read.",
+                (double)history_bytes(l->history));
     if (l->gateway != NULL) {
         gateway_write_metrics(l->gateway, m);
         entrances_metrics(&s->entrances, l->gateway, l->listener, m);
