@@ -137,3 +137,24 @@ bool copies_lack(const struct copies *copies, const struct archive_object *piece
     }
     return line_age(&copies->job->view, piece->line) <= copies->job->view.old_line_count;
 }
+
+/* A LINEAGE ends its piece, and takes 2^31 offsets: 64 records for each byte of a full piece. So a
+ * name tells where one begins, even if the piece cannot be read. */
+uint64_t copies_abandoned_from(const struct copies *copies, const struct archive_object *piece)
+{
+    if (!job_knows_line(copies->job, piece->line)) { /* it may be newer than all that is listed */
+        return UINT64_MAX;
+    }
+    const struct archive_object *newest = piece;
+    for (size_t at = copies_search(copies, piece->begin);
+         at < copies->count && copies->all[at].object.begin < piece->end; at++) {
+        const struct archive_object *other = &copies->all[at].object;
+        if (copies->all[at].kind == COPY_PIECE &&
+            other->end >= other->begin + BATCH_LINEAGE_OFFSETS &&
+            other->end - BATCH_LINEAGE_OFFSETS < min_u64(piece->end, newest->end) &&
+            copy_is_newer(&copies->job->view, other, newest)) {
+            newest = other;
+        }
+    }
+    return newest->end == piece->end ? UINT64_MAX : newest->end - BATCH_LINEAGE_OFFSETS;
+}

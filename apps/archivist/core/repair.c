@@ -143,6 +143,7 @@ static enum status fill(struct repair *r, uint64_t begin, uint64_t end,
 {
     struct salvage *s = &r->salvage;
     size_t count = s->count;
+    s->committed = piece != NULL ? piece->object : (struct archive_object){0};
     enum status status = piece != NULL ? copies_add_piece(&s->copies, &piece->object) : STATUS_OK;
     status = status == STATUS_OK ? salvage_fill(s, begin, end) : status;
     status = status == STATUS_OK ? note_holes(r, count, begin, end) : status;

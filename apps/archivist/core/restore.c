@@ -91,14 +91,41 @@ static enum status check_whole(struct archive_job *job, const struct archive_obj
     return STATUS_OK;
 }
 
-/* While brokers live, their log decides: it has the head's tip, or has dropped it. */
-static enum status check_log(struct archive_job *job, const struct archive_tip *tip)
+/* A21: a head that was never committed may end with a piece of a log that was given up. */
+static enum status check_not_abandoned(struct archive_job *job, const struct archive_head *head)
 {
+    const struct archive_node *pieces = &head->levels[0];
+    if (pieces->count == 0) {
+        return STATUS_OK;
+    }
+    const struct archive_object *last = &pieces->entries[pieces->count - 1].object;
+    AUTO(copies_release) struct copies copies = {0};
+    enum status status = copies_list(job, last->begin, &copies);
+    return status == STATUS_OK && copies_abandoned_from(&copies, last) != UINT64_MAX
+               ? STATUS_CORRUPT
+               : status;
+}
+
+/* While brokers live, their log decides: it has the head's tip, or has dropped it. */
+static enum status check_log(struct archive_job *job, const struct archive_head *head)
+{
+    const struct archive_tip *tip = &head->tip;
     struct archive_log log;
     enum status status = job->io->tell(job->io->context, &job->row, tip, &log, &job->error);
-    return status != STATUS_OK ? (job_is_damage(status) ? STATUS_UNAVAILABLE : status)
-           : log.has_tip || tip->end < log.start.end ? STATUS_OK
-                                                     : STATUS_CORRUPT;
+    if (status != STATUS_OK || log.has_tip) {
+        return job_is_damage(status) ? STATUS_UNAVAILABLE : status;
+    }
+    if (tip->end >= log.start.end) {
+        return STATUS_CORRUPT;
+    }
+    if (tip->generation == log.generation) {
+        return STATUS_OK;
+    }
+    /* A LINEAGE that has expired may be in no piece. All before it has expired too, and later pieces
+     * of the row's chain are found without this head. */
+    bool is_needed =
+        tip->last_ms >= job_cutoff_ms(&job->view) || head->chain_ms != job->row.chain_ms;
+    return is_needed ? check_not_abandoned(job, head) : STATUS_CORRUPT;
 }
 
 /* Without brokers, checksums decide: the tree continues what is known, in the same generation. A
@@ -163,9 +190,11 @@ static enum status try_head(struct archive_job *job, struct archive_object head,
     }
     status = check_whole(job, &head, found);
     if (status == STATUS_OK && job->row.state == ARCHIVE_BEHIND) {
-        status = check_log(job, &found->tip);
+        status = check_log(job, found);
     } else if (status == STATUS_OK && !is_old_line(&job->view, head.line)) {
         status = check_same_log(tree, out);
+    } else if (status == STATUS_OK) {
+        status = check_not_abandoned(job, found);
     }
     if (status == STATUS_OK) {
         sha256_of(buf_bytes(&body), head.hash);

@@ -105,6 +105,9 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
     enum status status = STATUS_OK;
     struct batch_header h;
     uint64_t seen_end = 0;
+    bool is_orphan = copy->kind == COPY_PIECE && !archive_object_is(&copy->object, &s->committed);
+    uint64_t abandoned_from =
+        is_orphan ? copies_abandoned_from(&s->copies, &copy->object) : UINT64_MAX;
     bool is_abandoned = false;
     for (size_t place = 0; status == STATUS_OK && archive_batch_find(body, &place, &h);
          place += batch_bytes(&h)) {
@@ -112,7 +115,7 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
             continue;
         }
         seen_end = batch_end(&h);
-        is_abandoned = is_of_abandoned_log(s, &h);
+        is_abandoned = batch_end(&h) > abandoned_from || is_of_abandoned_log(s, &h);
         if (batch_end(&h) <= s->at || is_abandoned) {
             continue;
         }
@@ -129,7 +132,7 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
     }
     if (copy->kind != COPY_LOG && !copy->is_foreign && !is_abandoned &&
         seen_end < copy->object.end) {
-        s->known_end = max_u64(s->known_end, copy->object.end);
+        s->known_end = max_u64(s->known_end, min_u64(copy->object.end, abandoned_from));
     }
     return status;
 }

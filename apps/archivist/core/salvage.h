@@ -34,6 +34,9 @@ void copies_release(struct copies *copies);
 size_t copies_search(const struct copies *copies, uint64_t begin);
 /* Whether its line was listed without this piece, or with another size. */
 bool copies_lack(const struct copies *copies, const struct archive_object *piece);
+/* The offset from which a recovery or a restore has given this piece's log up; UINT64_MAX: no name
+ * says so (A21). */
+uint64_t copies_abandoned_from(const struct copies *copies, const struct archive_object *piece);
 /* Whether `a` was written after `b`. */
 bool copy_is_newer(const struct archive_view *view, const struct archive_object *a,
                    const struct archive_object *b);
@@ -48,6 +51,7 @@ struct salvage {
     struct archive_head *head;          /* takes the producers of batches beyond its tip */
     bool trusts_pages;                  /* a piece that a page lists is taken unread */
     bool skips_own_line;
+    struct archive_object committed; /* the damaged piece that the tree has for the range, if any */
 
     struct archive_entry *pieces; /* without bytes_before and pieces_before */
     size_t count, capacity;

@@ -158,7 +158,13 @@ static void check_seek(struct archive_job *job, const struct log *log, uint32_t 
         wanted = wanted->before;
     }
     bool is_early = reading.next < wanted->h.base_offset && job->row.shard != world.damaged_shard;
-    if (is_early || (reading.next > wanted->h.base_offset && !is_expired(wanted))) {
+    /* A LINEAGE has no records, so a seek may pass one whose time is lost. */
+    uint64_t latest = wanted->h.base_offset;
+    if (wanted->h.control_type == BATCH_LINEAGE &&
+        may_be_lost(job->row.shard, latest, batch_end(&wanted->h))) {
+        latest = batch_end(&wanted->h);
+    }
+    if (is_early || (reading.next > latest && !is_expired(wanted))) {
         fail("A13: the time of offset %llx of shard %u is found at %llx",
              (hex)wanted->h.base_offset, (uint32_t)job->row.shard, (hex)reading.next);
     }
