@@ -199,7 +199,8 @@ def queue_over_stream(s):
         # A receive may be short in a backlog too: it ends where a piece of the archive does.
         return len(records) == 10 or any(n < flow.source.sent - 2 * KEYS for n in flow.numbers(bodies))
     attributes, unacknowledged = {"VisibilityTimeoutSeconds": 5, "DeadLetterConfiguration": {"TargetType": "NONE"}}, set()
-    queue = s.admin.kinesis.create_queue(QueueName="tasks", StreamConfigurationList=[{"StreamARN": arn("kinesis", "stream/archived")}],
+    start = {"StartingPosition": {"Type": "TRIM_HORIZON"}} if s.site.older else {}  # from LATEST, 0.3.0 can skip the first records
+    queue = s.admin.kinesis.create_queue(QueueName="tasks", StreamConfigurationList=[{"StreamARN": arn("kinesis", "stream/archived"), **start}],
                                          QueueAttributes=attributes)["QueueDescription"]["QueueARN"]
     flow = s.flow("stream-queue", s.sources["archived"], ONCE, ["queue/archived/tasks", "ledger/"])
     s.repeat(flow.name, poll)

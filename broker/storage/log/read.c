@@ -424,6 +424,15 @@ static void seek_aim(struct read_job *job)
     job->task.run = seek_run;
 }
 
+/* Whether batches behind what was searched have gone from the tail into the segment meanwhile. */
+static bool seek_is_overtaken(const struct read_job *job)
+{
+    uint32_t index;
+    const struct segment *segment = log_segment_holding(job->log, job->next, &index);
+    return segment != NULL && segment->base == job->segment_base && segment->written > job->limit &&
+           job->next < shard_log_tail_start(job->log);
+}
+
 static void seek_done(struct task *task)
 {
     struct read_job *job = CONTAINER_OF(task, struct read_job, task);
@@ -431,7 +440,7 @@ static void seek_done(struct task *task)
     struct log_seek *seek = job->seek;
     if (log == NULL || job->store->closing) {
         job->status = STATUS_CANCELLED;
-    } else if (job->cuts != log->cuts) {
+    } else if (job->cuts != log->cuts || (job->status == STATUS_MORE && seek_is_overtaken(job))) {
         seek_aim(job);
         disk_worker_submit(&job->store->reader, &job->task);
         return;

@@ -104,11 +104,12 @@ void api_record_read(struct api *api, const struct shard *shard, uint64_t bytes,
 void api_record_read_limit(struct api *api, uint64_t shard, bool is_throttled);
 void api_get_history(struct api *api, struct session_call *call);
 
-/* tip.c: `answer` comes later, unless the shard has gone, which is answered here. */
+/* tip.c: `answer` comes later with `value`, unless the shard has gone, which is answered here. The
+ * shard's commit offset may have risen by then. */
+typedef void api_confirmed(struct api *api, struct session_call *call, struct shard *shard,
+                           uint64_t value, bool leads);
 void api_confirm(struct api *api, struct session_call *call, const struct shard *shard,
-                 uint64_t offset,
-                 void (*answer)(struct api *api, struct session_call *call, struct shard *shard,
-                                uint64_t offset, bool leads));
+                 uint64_t value, api_confirmed *answer);
 
 /* admission.c: calls api_append(), now or when the journal has room, or answers BUSY. */
 void api_admit(struct api *api, struct session_call *call, const struct put_request *request);

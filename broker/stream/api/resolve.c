@@ -52,13 +52,14 @@ static void tip_confirmed(struct api *api, struct session_call *call, struct sha
     }
 }
 
-static void reply_tip(struct api *api, struct session_call *call, const struct shard *shard)
+static void confirm_tip(struct api *api, struct session_call *call, const struct shard *shard,
+                        uint64_t value, api_confirmed *on_confirmed)
 {
     if (!shard->open || shards_are_out(api->options.shards)) {
         api_refuse(api, call, shard->id, STATUS_NOT_LEADER,
                    "only the shard's leader knows the newest record");
     } else {
-        api_confirm(api, call, shard, 0, tip_confirmed);
+        api_confirm(api, call, shard, value, on_confirmed);
     }
 }
 
@@ -136,6 +137,18 @@ static void search_archive(const struct search *search, const struct shard *shar
     workers_ask(&search->api->workers, &p->read, &message);
 }
 
+/* Searches again: the tip may have moved past records that were committed meanwhile. */
+static void on_search_confirmed(struct api *api, struct session_call *call, struct shard *shard,
+                                uint64_t time_ms, bool leads)
+{
+    const struct search search = {.api = api, .call = call, .shard = shard->id, .time_ms = time_ms};
+    if (leads) {
+        search_log(&search, shard);
+    } else {
+        refuse_tip(api, call, shard);
+    }
+}
+
 /* In the log below `end` it is at `offset`. Times never fall along a log: unless the log has an
  * older batch, the archive may have an earlier one that is recent enough (A13). */
 static void finish_search(const struct search *search, const struct shard *shard, uint64_t offset,
@@ -146,7 +159,7 @@ static void finish_search(const struct search *search, const struct shard *shard
         search_archive(search, shard);
     } else if (offset >= end && search->needs_tip) {
         /* Nothing that recent here; a leader may know better. */
-        reply_tip(search->api, search->call, shard);
+        confirm_tip(search->api, search->call, shard, search->time_ms, on_search_confirmed);
     } else {
         reply(search->call, offset);
     }
@@ -217,7 +230,7 @@ static void resolve(struct api *api, struct session_call *call, struct shard *sh
         search_log(&search, shard);
         return;
     case WEIR__POSITION_TYPE__POSITION_LATEST:
-        reply_tip(api, call, shard);
+        confirm_tip(api, call, shard, 0, tip_confirmed);
         return;
     case WEIR__POSITION_TYPE__POSITION_AT_OFFSET:
         reply_offset(api, call, shard, request->offset);

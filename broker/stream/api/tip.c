@@ -8,9 +8,8 @@ struct pending_tip {
     struct api_tip tip;
     struct api *api;
     struct session_call *call;
-    void (*answer)(struct api *api, struct session_call *call, struct shard *shard, uint64_t offset,
-                   bool leads);
-    uint64_t offset, asked_ms;
+    api_confirmed *answer;
+    uint64_t value, asked_ms;
 };
 
 static void told(struct api_tip *tip, bool leads)
@@ -25,15 +24,13 @@ static void told(struct api_tip *tip, bool leads)
         if (leads) {
             shard_confirmed(shard, p->asked_ms);
         }
-        p->answer(api, p->call, shard, p->offset, leads);
+        p->answer(api, p->call, shard, p->value, leads);
     }
     free(p);
 }
 
 void api_confirm(struct api *api, struct session_call *call, const struct shard *shard,
-                 uint64_t offset,
-                 void (*answer)(struct api *api, struct session_call *call, struct shard *shard,
-                                uint64_t offset, bool leads))
+                 uint64_t value, api_confirmed *answer)
 {
     struct pending_tip *p = calloc(1, sizeof(*p));
     if (p == NULL) {
@@ -45,7 +42,7 @@ void api_confirm(struct api *api, struct session_call *call, const struct shard 
                               .api = api,
                               .call = call,
                               .answer = answer,
-                              .offset = offset,
+                              .value = value,
                               .asked_ms = net_now_ms(api->options.loop)};
     api->options.confirm(api->options.context, &p->tip);
 }

@@ -14,13 +14,19 @@ struct bench {
     struct api *api;
     bool leads; /* what the others say */
     int asked;
+    bool is_slow; /* the test itself answers `waiting` */
+    struct api_tip *waiting;
 };
 
 static void confirm(void *context, struct api_tip *tip)
 {
     struct bench *b = context;
     b->asked++;
-    tip->done(tip, b->leads);
+    if (b->is_slow) {
+        b->waiting = tip;
+    } else {
+        tip->done(tip, b->leads);
+    }
 }
 
 static void bench_open(struct bench *b)
@@ -122,6 +128,50 @@ TEST(one_that_may_be_deposed_says_that_it_does_not_know)
     assert_int_equal(b.asked, 1);
     b.leads = true;
     assert_true(read_end(&b, true));
+    bench_close(&b);
+}
+
+/* Returns the batch's offset. */
+static uint64_t commit_at(struct bench *b, uint64_t wall_ms)
+{
+    struct world_put put;
+    uint64_t offset = world_shard(&b->world, 1)->commit;
+    b->world.wall_ms = wall_ms;
+    world_put(&b->world, 1, world_batch(3, 0, 0, 0), &put);
+    world_settle(&b->world);
+    assert_int_equal(world_shard(&b->world, 1)->commit, offset + 3);
+    return offset;
+}
+
+TEST(a_search_by_time_finds_what_is_committed_while_the_leader_is_confirmed)
+{
+    struct bench b;
+    bench_open(&b);
+    b.is_slow = true;
+    struct fake_call call;
+    Weir__Resolve message = WEIR__RESOLVE__INIT;
+    message.shard = SHARD_ID;
+    message.type = WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP;
+    message.timestamp_ms = b.world.wall_ms + 100;
+    fake_call_init(&call, RPC_RESOLVE, &message.base, (struct bytes){0});
+    assert_true(api_called(b.api, &call.call));
+    while (b.waiting == NULL) {
+        assert_int_equal(call.replies, 0);
+        world_turn(&b.world, 1);
+    }
+    (void)commit_at(&b, message.timestamp_ms - 1);
+    uint64_t wanted = commit_at(&b, message.timestamp_ms);
+    b.waiting->done(b.waiting, true);
+    while (call.replies == 0) {
+        assert_int_equal(b.asked, 1);
+        world_turn(&b.world, 1);
+    }
+    assert_int_equal(call.status, STATUS_OK);
+    Weir__Position *position = weir__position__unpack(NULL, call.body.size, call.body.data);
+    assert_non_null(position);
+    assert_int_equal(position->offset, wanted);
+    weir__position__free_unpacked(position, NULL);
+    fake_call_release(&call);
     bench_close(&b);
 }
 
