@@ -59,6 +59,8 @@ void elections_broker_down(struct controller *c, uint32_t broker);
 /* Looks soon for voters whose replicas have never been made. */
 void replicas_look_again(struct controller *c);
 bool replica_is_made(const struct db_shard *shard, uint32_t broker, uint32_t disk_gen);
+/* Whether it has certainly never reported, so that an election may make it. */
+bool replica_is_new(const struct db_shard *shard, uint32_t broker, uint32_t disk_gen);
 /* A voter has reported to the fence of a shard that has its leader. */
 void replicas_reported(struct controller *c, uint64_t shard, struct db_replica replica);
 

@@ -313,7 +313,7 @@ static void fill_fence(const struct controller *c, struct item *item,
     out->config = config_message(&item->cfg, &effect->cfg);
     out->prev_config = config_message(&item->prev, &effect->prev_cfg);
     out->replica = &item->replica;
-    out->fresh = row != NULL && !replica_is_made(row, effect->broker, effect->disk_gen);
+    out->fresh = row != NULL && replica_is_new(row, effect->broker, effect->disk_gen);
 }
 
 static void fill_grant(const struct controller *c, struct item *item,

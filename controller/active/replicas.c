@@ -4,7 +4,10 @@
  * and an election needs only a majority: a broker that was away then has no replica, and no
  * election may come for a long time. So a voter that has never reported is fenced again in the
  * epoch that is led, which changes nothing for the others. That it has reported is committed; from
- * then on a replica that is missing is a lost disk. */
+ * then on a replica that is missing is a lost disk.
+ *
+ * Restored controllers do not know who has reported. They make a replica only once the leader has
+ * committed its epoch: the other voters then have all that the missing one can have had. */
 #include <stdlib.h>
 
 #include "base/cleanup.h"
@@ -42,6 +45,12 @@ bool replica_is_made(const struct db_shard *shard, uint32_t broker, uint32_t dis
     return voter != NULL && voter->made;
 }
 
+bool replica_is_new(const struct db_shard *shard, uint32_t broker, uint32_t disk_gen)
+{
+    const struct db_replica *voter = voter_of(shard, broker, disk_gen);
+    return voter == NULL || (!voter->made && !voter->is_presumed);
+}
+
 /* ---- fencing them ---- */
 
 /* A shard's part of a fence, with all that it points to. */
@@ -66,12 +75,14 @@ static void fill(struct fence_item *item, const struct db_shard *shard,
     item->shard.fresh = true;
 }
 
-static const struct db_replica *unmade_voter(const struct db_shard *shard,
+static const struct db_replica *unmade_voter(const struct controller *c,
+                                             const struct db_shard *shard,
                                              const struct client *client)
 {
+    bool has_committed = shard->prev_cfg.voter_count == 0 && elections_is_open(c, shard->id);
     for (uint32_t i = 0; i < client->disks.count; i++) {
         const struct db_replica *voter = voter_of(shard, client->broker, client->disks.gen[i]);
-        if (voter != NULL && !voter->made) {
+        if (voter != NULL && !voter->made && (!voter->is_presumed || has_committed)) {
             return voter;
         }
     }
@@ -131,8 +142,7 @@ static bool find_lacking(struct controller *c, struct lacking *out)
     return true;
 }
 
-/* Whether the broker lacks anything. */
-static bool fence_lacking(const struct controller *c, const struct client *client,
+static void fence_lacking(const struct controller *c, const struct client *client,
                           const struct lacking *lacking)
 {
     AUTO(free_pointer) struct fence_item *items = calloc(lacking->count, sizeof(*items));
@@ -140,7 +150,7 @@ static bool fence_lacking(const struct controller *c, const struct client *clien
     Weir__FenceShard **pointers = calloc(lacking->count, sizeof(Weir__FenceShard *));
     size_t count = 0;
     for (size_t i = 0; items != NULL && pointers != NULL && i < lacking->count; i++) {
-        const struct db_replica *voter = unmade_voter(lacking->shard[i], client);
+        const struct db_replica *voter = unmade_voter(c, lacking->shard[i], client);
         if (voter != NULL) {
             fill(&items[count], lacking->shard[i], voter);
             pointers[count] = &items[count].shard;
@@ -156,17 +166,16 @@ static bool fence_lacking(const struct controller *c, const struct client *clien
             session_send(client->session, RPC_FENCE, (struct session_payload){.body = &fence.base}),
             "it is fenced again");
     }
-    return count > 0;
 }
 
 static uint64_t tick(struct controller *c)
 {
     AUTO(lacking_release) struct lacking lacking = {0};
-    bool again = !find_lacking(c, &lacking);
+    bool again = !find_lacking(c, &lacking) || lacking.count > 0;
     for (size_t i = 0; lacking.count > 0 && i < c->liveness.count; i++) {
         const struct liveness_broker *broker = &c->liveness.broker[i];
         if (broker->here) {
-            again = fence_lacking(c, broker->session, &lacking) || again;
+            fence_lacking(c, broker->session, &lacking);
         }
     }
     return again ? controller_now(c) + LOOK_MS : 0;

@@ -312,6 +312,24 @@ def test_a_restore_finishes_a_reshard(site, unfinished_in):
     site.wait_healthy()
 
 
+@pytest.mark.parametrize("returns", ["before", "after"])
+def test_a_broker_that_missed_a_creation_gets_its_replicas_after_a_restore(site, returns):
+    site.cluster.create("clicks", 1)
+    site.each("kill", "broker-3")
+    site.ctl("shard", "split", "clicks", "0")
+    site.cluster.run("weir", "put", "clicks", stdin="before\n")
+    site.back_up()
+    site.restore(lambda: site.each("start", *["broker-3"] if returns == "before" else ()))
+    site.wait_restored()
+    wait_for("the shards have leaders", 60, lambda: all(shard["leader"] for shard in site.cluster.shards("clicks")))
+    if returns == "after":
+        site.each("start", "broker-3")
+    site.cluster.wait_in_sync("clicks")
+    site.each("kill", "broker-1")
+    site.cluster.run("weir", "put", "clicks", stdin="after\n")
+    assert sorted(site.cluster.run("weir", "get", "clicks").stdout.split()) == ["after", "before"]
+
+
 def test_a_restore_passes_shards_that_have_expired_since(site, monkeypatch):
     site.cluster.create("clicks", 1)
     site.back_up()

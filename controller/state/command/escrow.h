@@ -21,7 +21,9 @@ void escrow_finish_streams(struct queue_change *c);
 
 /* ---- renew.c ---- */
 
-/* Stores the row with these replicas. False: they are malformed, or not newer than its own. */
-bool command_take_replicas(struct db *db, struct db_shard row, const Weir__HeldConfig *held);
+/* Stores the row with these replicas, as made or as presumed. False: they are malformed, or not
+ * newer than its own. */
+bool command_take_replicas(struct db *db, struct db_shard row, const Weir__HeldConfig *held,
+                           bool presumes);
 /* It is DELETED, and no broker is told to delete it: a replica that exists goes to quarantine. */
 void command_forget_shard(struct db *db, struct db_shard row);

@@ -57,10 +57,10 @@ static void restore_shard(struct db *db, const Weir__EscrowShard *in)
     row.lineage = lineage_of(in);
     db_shard_put(db, &row);
     db_shard_lineage_put(db, &row);
-    if (command_take_replicas(db, row, in->replicas) && !in->granted &&
+    if (command_take_replicas(db, row, in->replicas, true) && !in->granted &&
         db_shard_get(db, row.id, &row)) {
         for (uint32_t v = 0; v < row.cfg.voter_count; v++) {
-            row.cfg.voter[v].made = false; /* it has no records yet (R14) */
+            row.cfg.voter[v].is_presumed = false; /* it has no records yet (R14) */
         }
         db_shard_configs_put(db, &row);
     }

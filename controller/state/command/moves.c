@@ -106,8 +106,10 @@ static void join(struct db *db, const Weir__CmdMoveJoin__Item *in)
     move_join(&move, &row);
     take_config(&shard.cfg, &row.cfg);
     for (uint32_t v = 0; v < before.voter_count; v++) { /* which of the others are made stays */
-        shard.cfg.voter[v].made =
-            before.voter[v].broker != move.from.broker ? before.voter[v].made : true;
+        if (before.voter[v].broker != move.from.broker) {
+            shard.cfg.voter[v].made = before.voter[v].made;
+            shard.cfg.voter[v].is_presumed = before.voter[v].is_presumed;
+        }
     }
     shard.prev_cfg = before;
     if (shard.preferred != row.preferred) {

@@ -179,7 +179,7 @@ void place_beside(struct db *db, const struct db_shard *other, struct db_shard *
     shard->cfg = other->cfg;
     shard->cfg.version = 1;
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
-        shard->cfg.voter[v].made = false;
+        shard->cfg.voter[v].made = shard->cfg.voter[v].is_presumed = false;
         db_broker_load_add(db, shard->cfg.voter[v].broker, 1, 0);
     }
     db_broker_load_add(db, shard->preferred, 0, 1);

@@ -14,17 +14,25 @@
 #include "controller/state/command/escrow.h"
 #include "controller/state/command/internal.h"
 
-/* Who has no replica any more must not make an empty one (R14). */
-static void all_made(struct db_config *cfg)
+/* Who has no replica any more must not make an empty one for an election (R14). Only a restore by
+ * 0.3.0 or older does not presume: its entries must apply as they did. */
+static void all_made(struct db_config *cfg, bool is_presumed)
 {
     for (uint32_t v = 0; v < cfg->voter_count; v++) {
-        cfg->voter[v].made = true;
+        cfg->voter[v].made = !is_presumed;
+        cfg->voter[v].is_presumed = is_presumed;
     }
 }
 
+struct renewal {
+    struct db *db;
+    bool presumes;
+};
+
 static void renew_shard(const struct db_shard *shard, void *context)
 {
-    struct db *db = context;
+    const struct renewal *renewal = context;
+    struct db *db = renewal->db;
     struct db_shard row = *shard;
     if (row.phase == DB_SHARD_DELETED) {
         row.cfg = (struct db_config){0}; /* nobody is told to delete it: it goes to quarantine */
@@ -35,8 +43,8 @@ static void renew_shard(const struct db_shard *shard, void *context)
     row.epoch = db_renewed_epoch(db, row.epoch);
     row.leader = (struct db_replica){0};
     row.leader_boot = 0;
-    all_made(&row.cfg);
-    all_made(&row.prev_cfg);
+    all_made(&row.cfg, renewal->presumes);
+    all_made(&row.prev_cfg, renewal->presumes);
     db_shard_put(db, &row);
     db_shard_configs_put(db, &row);
 }
@@ -60,12 +68,13 @@ static void renew_runs(struct db *db)
 
 void command_renew(struct db *db)
 {
-    if (db_renew_lease_numbers(db)) {
+    bool is_new_restore = db_renew_lease_numbers(db);
+    if (is_new_restore) {
         renew_runs(db);
     }
     escrow_await(db);
     db_renew_numbers(db);
-    db_shard_each(db, 0, renew_shard, db);
+    db_shard_each(db, 0, renew_shard, &(struct renewal){.db = db, .presumes = is_new_restore});
     /* Who was to delete a replica may have done it, and have got another one since. */
     db_drops_forget(db);
     command_finish_deletions(db);
@@ -92,7 +101,6 @@ static bool read_moved(const Weir__ReplicaConfig *in, struct db_config *out)
             return false;
         }
     }
-    all_made(out);
     return true;
 }
 
@@ -119,7 +127,8 @@ static void count(struct db *db, const struct db_shard *row, int64_t by)
     db_broker_load_add(db, row->preferred, 0, by);
 }
 
-bool command_take_replicas(struct db *db, struct db_shard row, const Weir__HeldConfig *held)
+bool command_take_replicas(struct db *db, struct db_shard row, const Weir__HeldConfig *held,
+                           bool presumes)
 {
     struct db_config cfg, prev;
     if (held->config == NULL || !read_moved(held->config, &cfg) ||
@@ -127,6 +136,8 @@ bool command_take_replicas(struct db *db, struct db_shard row, const Weir__HeldC
         cfg.version <= row.cfg.version) {
         return false;
     }
+    all_made(&cfg, presumes);
+    all_made(&prev, presumes);
     count(db, &row, -1);
     row.cfg = cfg;
     row.prev_cfg = prev;
@@ -156,7 +167,7 @@ void command_recall(struct db *db, const Weir__HeldConfig *held)
     struct db_shard row;
     if (db_recalls(db) && held->shard <= INT64_MAX && db_shard_get(db, held->shard, &row) &&
         row.phase == DB_SHARD_ELECTING) {
-        (void)command_take_replicas(db, row, held);
+        (void)command_take_replicas(db, row, held, row.cfg.voter[0].is_presumed);
     }
 }
 

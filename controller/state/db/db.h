@@ -149,6 +149,8 @@ void db_recalls_end(struct db *db);
 struct db_replica {
     uint32_t broker, disk_gen; /* broker 0: none */
     bool made; /* a voter that has reported to a fence: until then it may be made (R14) */
+    bool
+        is_presumed; /* not `made`, but it may have reported before the controllers were restored */
 };
 
 struct db_config {

@@ -1,11 +1,17 @@
 #include "controller/state/db/internal.h"
 
+/* The column `made`. Only a restore by 1.0.0 or later writes PRESUMED. */
+enum { NOT_MADE, MADE, PRESUMED };
+
 static void read_configs(struct db *db, struct db_shard *shard)
 {
     sqlite3_stmt *get = DB_USE(db, DB_REPLICAS_GET, shard->id);
     struct db_replica voter = {0};
+    uint32_t made = NOT_MADE;
     for (bool is_previous = false;
-         DB_NEXT(db, get, is_previous, voter.broker, voter.disk_gen, voter.made);) {
+         DB_NEXT(db, get, is_previous, voter.broker, voter.disk_gen, made);) {
+        voter.made = made == MADE;
+        voter.is_presumed = made == PRESUMED;
         struct db_config *config = is_previous ? &shard->prev_cfg : &shard->cfg;
         if (config->voter_count < REPLICA_VOTERS_MAX) {
             config->voter[config->voter_count++] = voter;
@@ -71,8 +77,9 @@ void db_shard_configs_put(struct db *db, const struct db_shard *shard)
     for (uint32_t c = 0; c < 2; c++) {
         CHECK(configs[c]->voter_count <= REPLICA_VOTERS_MAX);
         for (uint32_t v = 0; v < configs[c]->voter_count; v++) {
-            DB_RUN(db, DB_REPLICA_PUT, shard->id, c, v, configs[c]->voter[v].broker,
-                   configs[c]->voter[v].disk_gen, configs[c]->voter[v].made);
+            const struct db_replica *voter = &configs[c]->voter[v];
+            uint32_t made = voter->made ? MADE : voter->is_presumed ? PRESUMED : NOT_MADE;
+            DB_RUN(db, DB_REPLICA_PUT, shard->id, c, v, voter->broker, voter->disk_gen, made);
         }
     }
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "controller/state/db/internal.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/rows.h"
 
@@ -116,6 +117,25 @@ TEST_IN(rows_set_up, rows_tear_down, no_number_is_given_out_again_after_a_restor
     (void)unlink(copy);
 }
 
+/* Controllers of different releases compare their rows. */
+TEST_IN(rows_set_up, rows_tear_down, a_restore_by_an_older_release_applies_as_it_did)
+{
+    char copy[80];
+    sqlite3 *file = NULL;
+    back_up(copy);
+    char *forget =
+        sqlite3_mprintf("DELETE FROM restored WHERE broker = %d", DB_RESTORED_WITH_ESCROW);
+    assert_int_equal(sqlite3_open(copy, &file), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(file, forget, NULL, NULL, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_close(file), SQLITE_OK);
+    sqlite3_free(forget);
+    restore_from(copy);
+    (void)unlink(copy);
+    (void)renewed();
+    assert_true(rows_shard(0).cfg.voter[0].made);
+    assert_false(rows_shard(0).cfg.voter[0].is_presumed);
+}
+
 TEST_IN(rows_set_up, rows_tear_down, after_a_restore_splits_wait_for_all_brokers)
 {
     uint32_t waits[4];
@@ -131,6 +151,8 @@ TEST_IN(rows_set_up, rows_tear_down, after_a_restore_splits_wait_for_all_brokers
     assert_int_equal(split(), STATUS_OK);
     assert_int_equal(shard_count(), 3); /* nothing was lost: the next numbers */
     assert_int_equal(rows_shard(1).lineage.state, DB_SHARD_WAITING);
+    assert_true(rows_shard(0).cfg.voter[0].is_presumed);
+    assert_false(rows_shard(1).cfg.voter[0].is_presumed);
 }
 
 TEST_IN(rows_set_up, rows_tear_down, numbers_that_a_broker_holds_are_used_up)
@@ -239,7 +261,7 @@ TEST_IN(rows_set_up, rows_tear_down, the_newest_configuration_that_is_told_count
     assert_int_equal(row.cfg.version, version + 2);
     assert_true(rows_votes(4) && rows_votes(5) && rows_votes(3));
     assert_int_equal(row.phase, DB_SHARD_ELECTING);
-    assert_true(row.cfg.voter[0].made); /* who has none any more must not make an empty one */
+    assert_true(row.cfg.voter[0].is_presumed); /* an election must not make an empty one */
     for (uint32_t id = 1; id <= 5; id++) {
         assert_int_equal(rows_broker(id).replicas, id >= 3);
         assert_int_equal(rows_broker(id).preferred, id == row.preferred);

@@ -360,7 +360,10 @@ static void show_config(struct script *script, const char *name, const struct db
     say(script, " %s %u:", name, config->version);
     for (uint32_t v = 0; v < config->voter_count; v++) {
         say(script, "%s%u.%u%s", v == 0 ? "" : ",", config->voter[v].broker,
-            config->voter[v].disk_gen, config->voter[v].made ? "!" : "");
+            config->voter[v].disk_gen,
+            config->voter[v].made          ? "!"
+            : config->voter[v].is_presumed ? "?"
+                                           : "");
     }
 }
 
