@@ -13,10 +13,17 @@ KCL = "3.5.1"
 FIRST, SECOND = ([f"{producer}-{n}" for n in range(10)] for producer in ("first", "second"))  # the keys of two producers
 
 
+def pause_before_retry(response, attempts, **_):
+    """A stalled machine can fail a part of a call. The SDK's retry of the whole call stores nothing twice."""
+    return 1 if response and response[1].get("FailedRecordCount") and attempts < 5 else None
+
+
 def put(cluster, keys, numbers):
     kinesis = client(cluster, "kinesis")
+    kinesis.meta.events.register("needs-retry.kinesis.PutRecords", pause_before_retry)
     for number in numbers:
-        assert not kinesis.put_records(StreamARN=STREAM, Records=[{"PartitionKey": key, "Data": str(number)} for key in keys])["FailedRecordCount"]
+        response = kinesis.put_records(StreamARN=STREAM, Records=[{"PartitionKey": key, "Data": str(number)} for key in keys])
+        assert not response["FailedRecordCount"], response["Records"]
 
 
 def why_not_drained(cluster):

@@ -6,6 +6,7 @@ import json
 import os
 import ssl
 import subprocess
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
@@ -58,26 +59,28 @@ def test_many_producers_flood_a_new_wide_stream(own_cluster):
 
 
 def flood(cluster, stream, broker):
-    """Repeats one signed PutRecords, because boto3 is too slow to overload anything. Returns how many records were stored."""
+    """Repeats one signed PutRecords, because boto3 is too slow to overload anything. Counts the records by error code; None: stored."""
     data = base64.b64encode(bytes(RECORD_BYTES)).decode()
     body = json.dumps({"StreamName": stream, "Records": [{"PartitionKey": str(i), "Data": data} for i in range(64)]}).encode()
     request = AWSRequest("POST", endpoint(cluster, broker), data=body,
                          headers={"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": "Kinesis_20131202.PutRecords"})
     SigV4Auth(Credentials(*administrator(cluster)), "kinesis", cluster.env["AWS_REGION"]).add_auth(request)
     context = ssl.create_default_context(cafile=cluster.env["AWS_CA_BUNDLE"])
-    stored = 0
+    outcomes = Counter()
     with contextlib.closing(http.client.HTTPSConnection(request.url.removeprefix("https://"), context=context)) as connection:
         for _ in range(2):
             connection.request("POST", "/", body, dict(request.headers))
-            stored += sum("SequenceNumber" in record for record in json.load(connection.getresponse())["Records"])
-    return stored
+            outcomes.update(record.get("ErrorCode") for record in json.load(connection.getresponse())["Records"])
+    return outcomes
 
 
 def expect_forwarded_once(cluster, stream):
     received = total(cluster, "weir_put_received_bytes_total")
     with ThreadPoolExecutor(30) as pool:
-        stored = sum(pool.map(lambda i: flood(cluster, stream, i % 3), range(30)))
-    assert 1 <= (total(cluster, "weir_put_received_bytes_total") - received) / (stored * RECORD_BYTES) < 1.01
+        outcomes = sum(pool.map(lambda i: flood(cluster, stream, i % 3), range(30)), Counter())
+    stored, timed_out = outcomes[None], outcomes["InternalFailure"]  # throttled records are never forwarded
+    assert timed_out < stored / 10, outcomes
+    assert stored <= (total(cluster, "weir_put_received_bytes_total") - received) / RECORD_BYTES < 1.01 * (stored + timed_out), outcomes
 
 
 def test_brokers_forward_each_byte_once(cluster, stream):
