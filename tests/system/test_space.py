@@ -162,7 +162,8 @@ def test_full_disks_get_back_a_deleted_queues_share_of_a_ledger(small):
     before = small.json("weir", "queue", "describe", "major")["visible"]
     small.run("weir", "queue", "delete", "minor")
     has_room(small)
-    small.run("weir", "queue", "send", "major", stdin="last\n")
+    # Compaction copies before it frees, so a disk that is just above its reserve can be full once more.
+    wait_for("a send is accepted", 60, lambda: small.run("weir", "queue", "send", "major", stdin="last\n", check=False).returncode == 0)
     assert len(small.run("weir", "queue", "receive", "major").stdout.split()) == before + 1
 
 
