@@ -24,10 +24,27 @@ TEST(sets_of_1_3_and_5_commit_and_apply_everywhere)
     }
 }
 
+/* Another thread takes a snapshot, so any number of entries can commit before it is stored. */
+static bool have_snapshots(struct cluster *cluster, const void *context)
+{
+    (void)context;
+    for (uint32_t i = 0; i < cluster->count; i++) {
+        if (cluster->controllers[i].node != NULL) {
+            struct raft_node_status status;
+            raft_node_status(cluster->controllers[i].node, &status);
+            if (status.snapshot == 0) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 TEST(a_single_controller_restarts_with_what_it_acknowledged)
 {
     struct cluster *cluster = cluster_new(1, 50);
     put_many(cluster, 130);
+    assert_true(wait_until(cluster, have_snapshots, NULL));
     controller_stop(cluster, 1);
     controller_start(cluster, 1);
     put_many(cluster, 5);
@@ -66,6 +83,7 @@ TEST(a_controller_that_was_away_gets_a_snapshot)
     uint32_t away = wait_active(cluster) % 3 + 1;
     controller_stop(cluster, away);
     put_many(cluster, 600);
+    assert_true(wait_until(cluster, have_snapshots, NULL));
     unsigned restores = cluster->controllers[away - 1].restores;
     controller_start(cluster, away);
     wait_equal(cluster);
