@@ -45,9 +45,13 @@ TEST(nobody_active_is_unavailable_in_time)
     net_listener_close(scene.fake.controllers[1].listener);
     scene.fake.controllers[1].listener = NULL;
     struct weir_create_options options = {.shards = 1, .timeout_ms = 300};
-    assert_int_equal(weir_stream_create_async(scene.fake.client, "orders", &options, done, NULL),
-                     WEIR_OK);
-    wait_over();
+    /* If the time ends while the other controller is being asked, the outcome is unknown. */
+    int tries = 20;
+    do {
+        assert_int_equal(
+            weir_stream_create_async(scene.fake.client, "orders", &options, done, NULL), WEIR_OK);
+        wait_over();
+    } while (scene.error.status == WEIR_UNCERTAIN && --tries > 0);
     assert_int_equal(scene.error.status, WEIR_UNAVAILABLE);
     end();
 }
