@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""usage: rolling.py BIN [NAME]: all six processes are restarted one after another under load of native clients and of boto3; no
+"""usage: rolling.py BIN [NAME]: all processes are restarted one after another under load of native clients and of boto3; no
 request fails, nothing is lost or doubled. Prints how long it took and the longest time without an acknowledgement."""
 import os
 import re
@@ -129,7 +129,7 @@ def every_process_is_restarted_under_load():
         began = time.monotonic()
         said = c.local("rolling-restart")
         took = time.monotonic() - began
-        expect(said.count("restarted") == 6 and f"{removed}: was removed" in said, f"six processes are restarted: {said}")
+        expect(said.count("restarted") == 9 and f"{removed}: was removed" in said, f"six servers and three workers are restarted: {said}")
         after = boots(c)
         expect(all(after[name] > before[name] for name in before), f"every broker has started again: {before}, {after}")
         expect_handed_over(c)
@@ -137,7 +137,7 @@ def every_process_is_restarted_under_load():
         sdk.stop()
         native.end()
         c.no_reports()
-        return f"six processes in {took:.1f} s\n    native client: {native.figures()}\n    {sdk.figures()}"
+        return f"nine processes in {took:.1f} s\n    native client: {native.figures()}\n    {sdk.figures()}"
 
 
 if __name__ == "__main__":

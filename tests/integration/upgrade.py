@@ -199,10 +199,11 @@ def an_older_cluster_is_upgraded_under_load(release):
         began = time.monotonic()
         said = c.local("rolling-restart", "--bin", BIN)
         took = time.monotonic() - began
-        expect(said.count("restarted") == 6, f"six processes are upgraded: {said}")
+        names = c.names() + [name for kind in ("delivery", "analyst", "archivist") for name in c.workers(kind)]
+        expect(said.count("restarted") == len(names), f"{names} are upgraded: {said}")
         c.bin = BIN
         c.load_env()
-        expect_programs(c, BIN, c.names())
+        expect_programs(c, BIN, names)
         after = wait_safe(c)
         expect_formats(after)
         may_refuse = formats_written(after) != formats_written(before)
