@@ -122,7 +122,7 @@ def sns():
     yield aws("sns_ListSubscriptions", "all_topics")
     yield aws("sns_SetTopicAttributes", AttributeName="DisplayName", AttributeValue="news")
     yield from undone(aws("sns_AddPermission", AWSAccountId=[ACCOUNT], ActionName=["Publish"]), "sns_RemovePermission")
-    yield aws("sns_PutDataProtectionPolicy", DataProtectionPolicy=NO_ADDRESSES, is_released=False)
+    yield aws("sns_PutDataProtectionPolicy", DataProtectionPolicy=NO_ADDRESSES, since="2ec14c71")
     yield aws("sns_Publish", given="subscribed")
     yield aws("sns_PublishBatch", PublishBatchRequestEntries=[{"Id": "a", "Message": "m"}], given="subscribed")
     yield aws("sns_Subscribe", "topic DESTINATION=queue DEAD_LETTERS=dead", Protocol="sqs", Endpoint="{queue.arn}",
@@ -157,7 +157,7 @@ def firehose():
 
 
 def mappings():
-    new, function = {"is_released": False}, "DESTINATION=function TARGET=invoked"
+    new, function = {"since": "2ec14c71"}, "DESTINATION=function TARGET=invoked"
     for source, mapping, more in ("stream", "mapping", {"StartingPosition": "LATEST"}), ("queue", "queue_mapping", {}):
         yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE={source} {function}", EventSourceArn=f"{{{source}.arn}}", FunctionName="{function}",
                   Enabled=False, **more, **new)
@@ -238,11 +238,11 @@ def iam():
     yield aws("iam_UpdateAccessKey", Status="Inactive")
     yield aws("iam_UpdateAssumeRolePolicy", PolicyDocument=TRUST.replace("sts:*", "sts:AssumeRole"))
     yield aws("iam_SimulatePrincipalPolicy", PolicySourceArn="{user.arn}", ActionNames=["sqs:ListQueues"])
-    yield aws("iam_CreateInstanceProfile", "new_profile", Tags=TAGS, is_released=False)
-    yield aws("iam_ListInstanceProfiles", is_released=False)
+    yield aws("iam_CreateInstanceProfile", "new_profile", Tags=TAGS, since="2ec14c71")
+    yield aws("iam_ListInstanceProfiles", since="2ec14c71")
     for operation in "GetInstanceProfile", "DeleteInstanceProfile", "TagInstanceProfile", "UntagInstanceProfile", "ListInstanceProfileTags":
-        yield aws(f"iam_{operation}", "profile", is_released=False)
-    role = {"RoleName": "{role}", "is_released": False}
+        yield aws(f"iam_{operation}", "profile", since="2ec14c71")
+    role = {"RoleName": "{role}", "since": "2ec14c71"}
     yield from undone(aws("iam_AddRoleToInstanceProfile", "profile", **role), "iam_RemoveRoleFromInstanceProfile", **role)
     yield aws("iam_GetLoginProfile", then="NoSuchEntity")
     yield aws("iam_DeleteLoginProfile", then="NoSuchEntity")
@@ -253,9 +253,9 @@ def iam():
 def kms():
     tags = [{"TagKey": "a", "TagValue": "b"}]
     yield aws("kms_CreateKey", Tags=tags, given="key")
-    yield aws("kms_PutKeyPolicy", Policy=policy("kms:*", Principal={"AWS": ACCOUNT}), is_released=False)
-    yield aws("kms_ListKeyPolicies", is_released=False)
-    yield aws("kms_ListGrants", is_released=False)
+    yield aws("kms_PutKeyPolicy", Policy=policy("kms:*", Principal={"AWS": ACCOUNT}), since="2ec14c71")
+    yield aws("kms_ListKeyPolicies", since="2ec14c71")
+    yield aws("kms_ListGrants", since="2ec14c71")
     yield aws("kms_TagResource", Tags=tags)
     yield from undone(aws("kms_DisableKey"), "kms_EnableKey")
     yield from undone(aws("kms_EnableKeyRotation"), "kms_DisableKeyRotation")
@@ -263,7 +263,7 @@ def kms():
     yield from undone(alias := aws("kms_CreateAlias", "key alias"), "kms_DeleteAlias")
     yield aws("kms_UpdateAlias", "other_key alias key", given=alias)
 
-    new, reads = {"is_released": False}, {"is_released": False, "changes": False}
+    new, reads = {"since": "2ec14c71"}, {"since": "2ec14c71", "changes": False}
     signing = {"SigningAlgorithm": "ECDSA_SHA_256"}
     yield aws("kms_CreateGrant", GranteePrincipal="{user.arn}", Operations=["Decrypt"], **new)
     yield aws("kms_RetireGrant", KeyId="{key.arn}", GrantId="{grant}", **new)

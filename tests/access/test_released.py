@@ -1,16 +1,17 @@
-"""Policies of the last release still work: its programs require the same permissions as today's rules.
+"""Policies of releases since 0.3.0 still work: their programs require the same permissions as today's rules.
 
 This also finds a permission that a rule has lost, which no test that is generated from the rules can."""
 import pytest
-from old_programs import programs_of, releases
+from old_programs import commit_of, includes, programs_of, releases
 
-from .calls import cases
+from .calls import CALLS
 from .site import CLUSTER
 from .trial import ALLOW_ALL, Trial
 
 pytestmark = pytest.mark.cluster(**CLUSTER)
 
-# Holes of that release, as (rule, action). Empty this list after the next one.
+FIRST = "bc0af23f"  # 0.3.0
+# Holes of that release, as (rule, action).
 NEWLY_REQUIRED = {("sqs_StartMessageMoveTask", "kms:Decrypt"), ("sqs_StartMessageMoveTask", "kms:GenerateDataKey"),
                   ("weir_DeleteArchivedRecords", "kinesis:DecreaseStreamRetentionPeriod"), ("weir_UpdateTarget", "weir:OperateCluster"),
                   ("weir_DecryptMessage", "kms:Decrypt")}
@@ -18,17 +19,26 @@ NEWLY_REQUIRED = {("sqs_StartMessageMoveTask", "kms:Decrypt"), ("sqs_StartMessag
 MISREPORTED = "GET /streams/{stream}/export", "POST /live/LIVE/tails", "POST /topics/{topic}/publish"
 
 
+def cases():
+    for release in (release for release in releases() if commit_of(release)[0]):
+        is_first = commit_of(release) == commit_of(FIRST)
+        included = {since for since in {call.since for call in CALLS} if includes(release, since)}
+        for call in CALLS:
+            if call.is_released and call.since in included and not (is_first and call.what.startswith(MISREPORTED)):
+                yield pytest.param(release, is_first, call, id=f"{release}-{call}")
+
+
 @pytest.fixture(scope="module")
-def bin_dir():
-    return programs_of(releases()[-1])
+def bin_dir(request):
+    return programs_of(request.param)
 
 
-@cases(lambda call: call.is_released and not call.what.startswith(MISREPORTED))
-def test_the_release_required_the_same(site, call):
+@pytest.mark.parametrize(("bin_dir", "is_first", "call"), list(cases()), indirect=["bin_dir"], scope="module")
+def test_the_release_required_the_same(site, is_first, call):
     with Trial(site, call) as trial:
-        if call.is_native and call.changes:  # its commands failed after changing a stream that they could not see
+        if is_first and call.is_native and call.changes:  # its commands failed after changing a stream that they could not see
             trial.lookups.append(ALLOW_ALL | {"Action": "kinesis:ListShards"})
         for permission in trial.required:
-            if (call.rules.split()[0], permission.action) not in NEWLY_REQUIRED:
+            if not is_first or (call.rules.split()[0], permission.action) not in NEWLY_REQUIRED:
                 trial.expect_denial(f"without {permission}", trial.exactly(without=[permission]))
         trial.expect_success(trial.exactly())

@@ -11,10 +11,12 @@ from harness import Failed, wait_for
 from harness.entries import ENTRIES
 from harness.site import Site, enter_namespaces
 from harness.system import System
-from old_programs import programs_of, releases
+from old_programs import commit_of, includes, programs_of, releases
 
 FIRST_SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
 SEQUENCES, SEQUENCE_ENTRIES = 20, 10
+# The releases that have all services, from 0.3.0. The seed chooses the one that is upgraded.
+UPGRADED = [release for release in releases() if commit_of(release)[0] and includes(release, "bc0af23f")] or releases()[-1:]
 
 
 @contextlib.contextmanager
@@ -35,7 +37,7 @@ def running(bin_dir, seed=FIRST_SEED, older=None):
 def meet(bin_dir, names, seed=FIRST_SEED):
     names = sorted(names, key="upgrade".__ne__)  # the other entries are not to test the old release
     print(f"WEIR_TEST_SEED={seed} WEIR_TEST_ENTRIES={','.join(names)}")
-    with running(bin_dir, seed, programs_of(releases()[-1]) if "upgrade" in names else None) as system:
+    with running(bin_dir, seed, programs_of(UPGRADED[seed % len(UPGRADED)]) if "upgrade" in names else None) as system:
         for name in names:
             system.note(f"ENTRY {name}")
             ENTRIES[name](system)
@@ -48,7 +50,8 @@ def test_selection(bin_dir):
 
 @pytest.mark.parametrize("name", ENTRIES, ids=lambda name: f"{ENTRIES[name].__module__.rpartition('.')[2]}-{name}")
 def test_entry(bin_dir, name):
-    meet(bin_dir, [name])
+    for offset in range(len(UPGRADED) if name == "upgrade" else 1):
+        meet(bin_dir, [name], FIRST_SEED + offset)
 
 
 @pytest.mark.parametrize("index", range(SEQUENCES), ids="{:02}".format)

@@ -18,7 +18,7 @@ def _try_canaries(s):
 
 
 def upgrade(s):
-    """The site has begun with the last release. A first attempt is rolled back."""
+    """The site has begun with an earlier release. A first attempt is rolled back."""
     s.ctl("controller", "backup", "--out", f"{s.site.work}/{unique('backup')}")
     _try_canaries(s)
     active = s.site.active_controller()

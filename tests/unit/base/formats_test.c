@@ -7,12 +7,14 @@ static const struct released {
     const char *release, *format;
     uint32_t version;
 } released[] = {
-    {"ecd3ef3", "protocol", 1},  {"ecd3ef3", "frame", 1},     {"ecd3ef3", "batch", 1},
-    {"ecd3ef3", "directory", 1}, {"ecd3ef3", "journal", 2},   {"ecd3ef3", "index", 1},
-    {"ecd3ef3", "scrub", 1},     {"ecd3ef3", "damage", 1},    {"ecd3ef3", "controller", 1},
-    {"ecd3ef3", "raft-log", 1},  {"ecd3ef3", "command", 2},   {"ecd3ef3", "state", 5},
-    {"ecd3ef3", "backup", 1},    {"ecd3ef3", "sealed", 1},    {"557dabd", "command", 3},
-    {"557dabd", "state", 6},     {"557dabd", "directory", 2},
+    {"ecd3ef3", "protocol", 1},  {"ecd3ef3", "frame", 1},      {"ecd3ef3", "batch", 1},
+    {"ecd3ef3", "directory", 1}, {"ecd3ef3", "journal", 2},    {"ecd3ef3", "index", 1},
+    {"ecd3ef3", "scrub", 1},     {"ecd3ef3", "damage", 1},     {"ecd3ef3", "controller", 1},
+    {"ecd3ef3", "raft-log", 1},  {"ecd3ef3", "command", 2},    {"ecd3ef3", "state", 5},
+    {"ecd3ef3", "backup", 1},    {"ecd3ef3", "sealed", 1},     {"557dabd", "command", 3},
+    {"557dabd", "state", 6},     {"557dabd", "directory", 2},  {"bc0af23f", "command", 4},
+    {"bc0af23f", "state", 7},    {"bc0af23f", "directory", 3}, {"bc0af23f", "epochs", 1},
+    {"bc0af23f", "ledger", 1},   {"bc0af23f", "topic", 1},     {"2ec14c71", "command", 5},
 };
 
 static bool is_readable(const struct released *row)
