@@ -15,6 +15,8 @@ if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
 
+include(ccache)
+include(unity)
 include(sanitizers)
 include(warnings)
 include(dependencies)

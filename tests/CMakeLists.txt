@@ -3,6 +3,10 @@ find_program(LLD ld.lld)
 if(LLD)
     add_link_options(-fuse-ld=lld)
 endif()
+# A fake takes the place of one file of a library. In a unit, that file is linked along with its neighbours, and the fake must win.
+if(WEIR_UNITY)
+    add_link_options(-Wl,--allow-multiple-definition)
+endif()
 
 add_subdirectory(unit)
 add_subdirectory(support)

@@ -2,7 +2,7 @@
 """usage: old_programs.py: builds the programs of the releases in tests/compat/releases, which tests of upgrades begin with.
 
 Each release is built once, without optimization, in build/releases/COMMIT; a test that needs one builds it if it is not there.
-WEIR_OLD_REVISION names one commit to use in place of the list. CMake uses ccache only if CMAKE_C_COMPILER_LAUNCHER says so."""
+WEIR_OLD_REVISION names one commit to use in place of the list. Clones share the objects through ccache."""
 import os
 import shutil
 import subprocess
@@ -45,6 +45,8 @@ def compile_programs(source, build, programs):
     """Builds them in the quickest way, and returns their directory. Warnings are off: a release cannot follow newer compilers."""
     configure = ["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-w -pipe",
                  "-DWEIR_TESTS=OFF"]
+    if shutil.which("ccache"):
+        configure.append(f"-DCMAKE_C_COMPILER_LAUNCHER=env;CCACHE_BASEDIR={os.path.commonpath([source, build])};CCACHE_DEPEND=1;ccache")
     jobs = len(os.sched_getaffinity(0))
     for words in (configure, ["ninja", "-C", build, f"-j{jobs}", *(f"bin/{name}" for name in programs)]):
         result = subprocess.run(words, capture_output=True, text=True, check=False)

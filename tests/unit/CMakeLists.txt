@@ -110,7 +110,8 @@ target_link_libraries(test_frame PUBLIC PkgConfig::CMOCKA PRIVATE warnings)
 
 # A fixture is compiled once, however many tests have it.
 function(weir_fixture source out)
-    string(MAKE_C_IDENTIFIER "fixture_${source}" name)
+    file(RELATIVE_PATH name ${CMAKE_SOURCE_DIR} ${source})
+    string(MAKE_C_IDENTIFIER "fixture_${name}" name)
     if(NOT TARGET ${name})
         add_library(${name} OBJECT ${source})
         target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})

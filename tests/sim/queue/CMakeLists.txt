@@ -3,13 +3,10 @@
 set(sources workload.c rows.c clients.c calls.c leader.c storage.c reference.c replies.c
     ${CMAKE_SOURCE_DIR}/broker/queue/router/pacer.c)
 
-weir_simulator(weir_queue_sim ${sources})
-target_link_libraries(weir_queue_sim PRIVATE broker_queue_core)
+weir_program(weir_queue_sim SOURCES ${sources} LINK sim_world broker_queue_core)
 set_target_properties(weir_queue_sim PROPERTIES OUTPUT_NAME weir-queue-sim)
 
-weir_simulator(weir_queue_sim_mutants ${sources} ${BROKER_QUEUE_SOURCES})
-target_link_libraries(weir_queue_sim_mutants PRIVATE proto_schema)
-target_compile_definitions(weir_queue_sim_mutants PRIVATE WEIR_MUTANTS)
+weir_program(weir_queue_sim_mutants SOURCES ${sources} ${BROKER_QUEUE_SOURCES} LINK sim_world_mutants proto_schema)
 set_target_properties(weir_queue_sim_mutants PROPERTIES
     OUTPUT_NAME weir-queue-sim-mutants
     EXCLUDE_FROM_ALL TRUE
