@@ -17,9 +17,8 @@ ENTRIES_MAX = 20_000  # for each tool; a whole tree has about 1,000
 
 
 def tree_files(pattern: str) -> list[str]:
-    """Tracked and new files that match a git pathspec, sorted, relative to ROOT."""
-    names = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", pattern], cwd=ROOT, text=True)
-    return sorted({name for name in names.split("\0") if (ROOT / name).is_file()})
+    """The source files that match a shell pattern, sorted, relative to ROOT."""
+    return subprocess.check_output([ROOT / "scripts/files", pattern], text=True).splitlines()
 
 
 def digest(parts: Iterable[str]) -> str:

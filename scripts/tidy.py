@@ -362,8 +362,7 @@ def main() -> int:
         print(__doc__)
         return 0
     os.chdir(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-    paths = sys.argv[1:] or subprocess.check_output(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard"], text=True).split("\n")
+    paths = sys.argv[1:] or subprocess.check_output("scripts/files", text=True).splitlines()
     found = []
     paths = [path for path in paths if os.path.isfile(path)]
     for path in paths:

@@ -33,13 +33,10 @@ BROKERS = range(3)
 
 def copy_tree(source):
     """Files keep their times, so that the next run compiles only what has changed."""
-    listed = subprocess.run(["git", "-C", TREE, "ls-files", "-z", "--cached", "--others", "--exclude-standard"], capture_output=True,
-                            text=True, check=True).stdout
     shutil.rmtree(source, ignore_errors=True)
-    for name in listed.split("\0"):
-        if os.path.isfile(os.path.join(TREE, name)):
-            os.makedirs(os.path.dirname(os.path.join(source, name)), exist_ok=True)
-            shutil.copy2(os.path.join(TREE, name), os.path.join(source, name))
+    for name in subprocess.check_output(os.path.join(TREE, "scripts", "files"), text=True).splitlines():
+        os.makedirs(os.path.dirname(os.path.join(source, name)), exist_ok=True)
+        shutil.copy2(os.path.join(TREE, name), os.path.join(source, name))
 
 
 def build_with_sample(home):

@@ -39,7 +39,7 @@ class Sample:
         self.root, self.environment = root, {**os.environ, "XDG_CACHE_HOME": str(cache)}
         for name, text in SAMPLE.items():
             self.write(name, text)
-        for name in ("lint", "cppcheck", "lint_cache.py", "format", "lint-scripts"):
+        for name in ("files", "lint", "cppcheck", "lint_cache.py", "format", "lint-scripts"):
             shutil.copy(TREE / "scripts" / name, root / "scripts")
         subprocess.run(["git", "init", "-q", root], check=True)
 
@@ -146,7 +146,7 @@ def suppressions_count(sample, script):
 def a_missing_tool_fails(sample, script):
     with tempfile.TemporaryDirectory() as path:
         os.symlink(os.path.realpath(sys.executable), f"{path}/python3")
-        for name in ("bash", "git", "dirname", "readlink", "awk", "sort", "grep"):
+        for name in ("bash", "git", "dirname", "readlink", "awk", "sort", "grep", "xargs"):
             os.symlink(shutil.which(name), f"{path}/{name}")
         sample.expect(script, 1, "is missing: run scripts/setup --lint", PATH=path)
 
