@@ -1,0 +1,56 @@
+# Runs the two halves of .ci/run for every change, and three hours of the full suite every night (docs/internals/testing.md).
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    name: Debian ${{ matrix.debian }}, tests/run ${{ matrix.options }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        debian: [12, 13]
+        options: ${{ fromJSON(github.event_name == 'schedule' && '["--full --for 3h"]' || '["", "--ci"]') }}
+    container:
+      image: debian:${{ matrix.debian }}
+      options: --privileged --init --shm-size 4g # fault tests make network namespaces and mounts
+    env:
+      XDG_CACHE_HOME: /var/cache/weir-ci
+      XDG_STATE_HOME: /var/cache/weir-ci
+      WEIR_TEST_CACHE: /var/cache/weir-ci
+    steps:
+      - name: Install what the checkout and the cache need
+        run: |
+          apt-get update && apt-get install -y --no-install-recommends ca-certificates git zstd
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # upgrade tests build the earlier releases
+      - uses: actions/cache/restore@v4
+        id: cache
+        with:
+          path: /var/cache/weir-ci
+          key: debian-${{ matrix.debian }}${{ matrix.options }}/${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: debian-${{ matrix.debian }}${{ matrix.options }}/
+      - run: tests/run ${{ matrix.options }}
+      - name: Save the caches and the history, also of failures
+        if: ${{ !cancelled() }}
+        uses: actions/cache/save@v4
+        with:
+          path: /var/cache/weir-ci
+          key: ${{ steps.cache.outputs.cache-primary-key }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-${{ strategy.job-index }}
+          path: build/test-logs
