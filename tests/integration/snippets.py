@@ -127,6 +127,8 @@ OTHERS = {
     ("docs/using/dev.md", ""): "starts clusters of its own, or needs Docker: tests/integration/dev.py",
     ("docs/internals/gateway.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
     ("docs/internals/queues.md", ""): "a diagram, the record format, and a benchmark",
+    ("docs/CONTRIBUTING.md", "scripts/setup --tests"): "builds the tree once more",
+    ("docs/CONTRIBUTING.md", "tests/run --only"): "is a step of tests/run",
     ("docs/internals/testing.md", "tests/run --full"): "takes hours: tests/runner has the options",
     ("docs/operating/membership.md", "weirctl certificates"): "copies to other machines: tests/system/test_certificates.py",
     ("docs/operating/recovery.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",

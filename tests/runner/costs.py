@@ -7,7 +7,6 @@ from pathlib import Path
 from table import Step, UsageError
 
 HEADER = "# Written by tests/run --record. For each step: wall seconds, CPU seconds, peak MiB of all its processes, name.\n"
-BURST_CORES = 0.3  # added to a cluster's average, because it works in bursts and its heartbeats must not wait
 UNMEASURED_MIB = 1024
 
 
@@ -53,28 +52,29 @@ class Costs:
         self.path.write_text(HEADER + "".join(f"{cost.seconds:5.0f} {cost.cpu_seconds:5.0f} {cost.mib:6.0f}  {step.name}\n"
                                               for step in steps if (cost := self.measured.get(step.name))))
 
-    def seconds(self, step: Step) -> float:
-        return self.measured[step.name].seconds if step.name in self.measured else step.budget
+    def of(self, step: Step) -> Cost:
+        """Until it is measured, a cluster without sanitizers is expected to wait half of its time."""
+        waits = step.kind == "process" and not {"asan", "tsan"} & set(step.needs)
+        return self.measured.get(step.name) or Cost(max(1, step.budget), step.budget / (2 if waits else 1), UNMEASURED_MIB)
 
-    def cores(self, step: Step) -> float:
-        if (cost := self.measured.get(step.name)) is None:
-            return 1
-        average = cost.cpu_seconds / cost.seconds
-        return max(average, min(1, average + BURST_CORES)) if step.kind == "process" else max(1, round(average))
-
-    def mib(self, step: Step) -> float:
-        return self.measured[step.name].mib if step.name in self.measured else UNMEASURED_MIB
+    def cores(self, step: Step, of: int) -> float:
+        """A parallel step reserves a part of the machine's cores, and takes whatever the others leave."""
+        return of if step.runs_alone else of / 4 if step.kind == "parallel" else max(0.15, self.of(step).cpu_seconds / self.of(step).seconds)
 
     def fits(self, step: Step, running: list[Step], machine: Machine) -> bool:
         """On an idle machine every step fits."""
         together = [step, *running]
-        return not running or (not any(one.runs_alone for one in together) and sum(map(self.cores, together)) <= machine.cores
-                               and sum(map(self.mib, together)) <= machine.mib)
+        return not running or (sum(self.cores(one, machine.cores) for one in together) <= machine.cores
+                               and sum(self.of(one).mib for one in together) <= machine.mib and sum(one.kind == "parallel" for one in together) < 2)
+
+    def in_order(self, tests: list[Step]) -> list[Step]:
+        """The order that ends soonest: first those that cannot overlap, then the longest."""
+        return sorted(tests, key=lambda step: (not step.runs_alone, step.kind != "parallel", -self.of(step).seconds))
 
     def shard(self, tests: list[Step], number: int, count: int) -> list[Step]:
         """Part `number`, from 1, of `count` parts that take about equally long. It depends only on the tree, so machines agree."""
         def load(step: Step) -> float:
-            return self.seconds(step) * (2 if step.runs_alone else self.cores(step))
+            return self.of(step).seconds * (2 if step.kind == "parallel" else self.cores(step, of=2))
 
         parts: list[list[Step]] = [[] for _ in range(count)]
         for step in sorted(tests, key=load, reverse=True):

@@ -1,4 +1,4 @@
-"""Runs steps: first those that need the whole machine, then the others, longest first, as many as fit. Nothing is ever retried."""
+"""Runs steps in the given order, as many at a time as fit. Nothing is ever retried."""
 import contextlib
 import math
 import os
@@ -17,7 +17,7 @@ import isolation
 from costs import Costs, Machine
 from counting import Count, count
 from supervisor import descendants
-from table import KINDS, Step
+from table import Step
 
 SUPERVISOR = Path(__file__).with_name("supervisor.py")
 SAMPLE_SECONDS = 5  # a sample reads every process of the machine, which takes about 20 ms of CPU time
@@ -69,15 +69,18 @@ class Execution:
         self.lock = threading.Lock()
 
     def run(self, steps: list[Step], log_suffix: str = "") -> None:
-        waiting = sorted((step for step in steps if step.runs_alone), key=lambda step: KINDS.index(step.kind))
-        waiting += sorted((step for step in steps if not step.runs_alone), key=self.costs.seconds, reverse=True)
+        waiting = list(steps)
         running: dict[Future[None], Step] = {}
         with ThreadPoolExecutor(max(1, len(steps))) as threads:
             while waiting or running:
                 for step in list(waiting):
-                    if not (self.one_lane and running) and self.costs.fits(step, list(running.values()), self.machine):
+                    if not step.prepares and time.monotonic() + self.costs.of(step).seconds > self.deadline:
+                        waiting.remove(step)
+                    elif not (self.one_lane and running) and self.costs.fits(step, list(running.values()), self.machine):
                         waiting.remove(step)
                         running[threads.submit(self.run_step, step, log_suffix)] = step
+                    elif step.runs_alone:  # later steps would never leave it the machine
+                        break
                 for ended in wait(running, return_when=FIRST_COMPLETED).done:
                     del running[ended]
                     ended.result()
@@ -87,8 +90,6 @@ class Execution:
             return
         if missing := self.failed_builds.intersection(step.needs):
             result = Result(step, Count(skipped=1, skips=[f"the build '{min(missing)}' failed"]))
-        elif not step.prepares and time.monotonic() + self.costs.seconds(step) > self.deadline:
-            result = Result(step, Count(skipped=1, skips=[f"--for leaves less than its {self.costs.seconds(step):.0f} s"]))
         else:
             result = self.execute(step, self.logs / f"{re.sub('[/ ]', '-', step.name)}{log_suffix}.log")
         # Steps still run after a failed setup: most need only a part of it, and they name what is missing.

@@ -60,6 +60,7 @@ def environment(step: Step, tree: Path, directory: Path) -> dict[str, str]:
     if not step.network and not step.prepares:
         env = {name: value for name, value in env.items() if not HOME_AND_PROXIES.match(name)}
         env.setdefault("GIT_CONFIG_GLOBAL", os.path.expanduser("~/.gitconfig"))  # for safe.directory
+        env.setdefault("CCACHE_DIR", os.path.expanduser(os.environ.get("XDG_CACHE_HOME", "~/.cache") + "/ccache"))
         env["HOME"] = str(directory / "home")
     if prefix_of(step):
         env["WEIR_TEST_ALONE"] = "1"
@@ -71,6 +72,7 @@ def environment(step: Step, tree: Path, directory: Path) -> dict[str, str]:
         "WEIR_LOCAL_LOCKS": str(directory / "tmp" if prefix_of(step) else tree / "build"),
         "AWS_EC2_METADATA_DISABLED": "true",
         "PIP_NO_CACHE_DIR": "1",
+        "NEW_SEED": step.seed,
         "PYTHONUNBUFFERED": "1",
         "TSAN_OPTIONS": f"suppressions={tree}/tests/tsan.supp",
     }

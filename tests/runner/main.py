@@ -7,6 +7,7 @@ import re
 import signal
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import entered
@@ -14,7 +15,7 @@ import selection
 import table
 from costs import Cost, Costs
 from execution import Execution, Result
-from history import History
+from history import PASSED, History
 from inputs import Inputs
 from report import Report, print_list
 
@@ -44,7 +45,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--one-lane", action="store_true")
     parser.add_argument("--resume", action="store_true")
     parser.add_argument("--for", dest="seconds", type=duration, default=math.inf)
-    parser.add_argument("--shard", type=shard)
+    parser.add_argument("--shard", type=shard, default=(1, 1))
     modes = parser.add_mutually_exclusive_group()
     for mode in ("list", "status", "record", "coverage"):
         modes.add_argument(f"--{mode}", action="store_true")
@@ -57,41 +58,32 @@ def parse_arguments() -> argparse.Namespace:
     return options
 
 
-def open_history(steps: list[table.Step], options: argparse.Namespace) -> History | None:
-    """None in a tree without git, where tests still run."""
-    try:
-        return History(TREE / "build/test-logs/history", Inputs(TREE, steps))
-    except table.UsageError:
-        if options.resume or options.status:
-            raise
-        return None
+def selected_steps(steps: list[table.Step], options: argparse.Namespace, history: History) -> list[table.Step]:
+    """In the order in which they start."""
+    files, before = ([], []) if options.changed is None else selection.changed_files(TREE, options.changed)
+    affected = selection.affected(steps, history.inputs, files, before) if files else []
+    chosen = selection.select(steps, options.tier if options.changed is None else "default", options.only, affected)
+    chosen = entered.counted(chosen) if options.coverage else chosen
+    tests = Costs(TREE).shard([step for step in chosen if not step.prepares], *options.shard)
+    if options.status:
+        return tests
+    tests = [step for step in tests if not (options.resume and history.has_passed(step))]
+    tests = Costs(TREE).in_order(tests) if options.seconds == math.inf else history.rotation(tests)
+    tests.sort(key=lambda step: not any(map(step.concerns, files)))
+    needed = selection.with_needs(chosen, tests) if options.shard[1] > 1 or options.resume or options.coverage else chosen
+    return [step for step in needed if step.prepares] + [replace(one, seed=history.seed(one)) if "$NEW_SEED" in one.command else one for one in tests]
 
 
-def selected_steps(steps: list[table.Step], options: argparse.Namespace, history: History | None) -> list[table.Step]:
-    if options.changed is None:
-        chosen = selection.select(steps, options.tier, options.only)
-    else:
-        chosen = selection.select(steps, "default", options.only, selection.changed_files(TREE, options.changed))
-    if options.coverage:
-        chosen = entered.counted(chosen)
-    tests = [step for step in chosen if not step.prepares]
-    if options.shard:
-        tests = Costs(TREE).shard(tests, *options.shard)
-    if options.resume and history and not options.status:
-        tests = [step for step in tests if not history.has_passed(step)]
-    return selection.with_needs(chosen, tests) if options.shard or options.resume or options.coverage else chosen
-
-
-def run(steps: list[table.Step], options: argparse.Namespace, history: History | None) -> int:
+def run(steps: list[table.Step], options: argparse.Namespace, history: History) -> int:
     begin = time.monotonic() - options.seconds_before
     report = Report(TREE / "build/test-logs/results")
 
     def on_result(result: Result) -> None:
         report.add(result)
-        if history:
-            history.add(result)
+        history.add(result)
 
     execution = Execution(TREE, on_result, options.one_lane, default_may_skip=options.tier == "full", deadline=begin + options.seconds)
+    execution.costs.measured = {one.step: Cost(*one.cost) for one in map(history.status, steps) if one.verdict == PASSED} | execution.costs.measured
 
     def on_signal(*_: object) -> None:
         execution.interrupted = True
@@ -107,8 +99,8 @@ def run(steps: list[table.Step], options: argparse.Namespace, history: History |
     if options.record:
         whole = [one for one in report.results if not (one.step.prepares or one.count.failed or one.count.skipped)]
         execution.costs.record({one.step.name: Cost(one.seconds, one.cpu_seconds, one.mib) for one in whole}, table.load(TREE))
-        if history:
-            history.record(table.load(TREE))
+    if left := set(steps) - {one.step for one in report.results}:
+        print(f"\n{len(left)} steps are left for another run; the longest takes {max(execution.costs.of(step).seconds for step in left):.0f} s")
     if options.coverage and not execution.interrupted:
         entered.report(TREE)
     passed = report.finish(time.monotonic() - begin, execution.interrupted)
@@ -118,12 +110,12 @@ def run(steps: list[table.Step], options: argparse.Namespace, history: History |
 def main() -> int:
     options = parse_arguments()
     known = table.load(TREE)
-    history = open_history(known, options)
+    history = History(TREE, Inputs(TREE, known))
     steps = selected_steps(known, options, history)
     if options.list or options.status:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-    if options.status and history:
-        return 0 if history.print_status([step for step in steps if not step.prepares]) else 1
+    if options.status:
+        return 0 if history.print_status(steps) else 1
     if options.list:
         print_list(steps)
         return 0

@@ -1,4 +1,6 @@
 """Tests of running a suite in parts: --resume, --status, --for, --shard and --record on a small tree, and what runs together."""
+import os
+import re
 import shutil
 import subprocess
 import sys
@@ -13,11 +15,12 @@ from execution import Execution
 FILES = {
     "tests/steps": """a | full | 1   | compute | - | - | python3 -BS tests/a.py
 b | full | 1   | compute | - | - | python3 -BS tests/b.py
-c | full | 900 | compute | - | - | python3 -BS tests/c.py && sh build/outside
+c | full | 900 | compute | - | - | python3 -BS tests/c.py && sh build/outside $$NEW_SEED
 """,
     "tests/a.py": "tool = 'tests/tool'\n", "tests/b.py": "import a, helper\n", "tests/helper.py": "# c.py, page.md\n",
     "tests/tool": "#!/bin/sh\n", "tests/c.py": "open('docs/page.md')\n", "tests/shared.py": "",
     "docs/page.md": "", "broker/log.c": "", "apps/iam_test.c": "", ".gitignore": "build\n", "build/outside": "true",
+    "scripts/cmake/commit.cmake": "1" * 40,
 }
 
 
@@ -25,20 +28,23 @@ c | full | 900 | compute | - | - | python3 -BS tests/c.py && sh build/outside
 def run(tmp_path):
     shutil.copytree(Path(__file__).parent, tmp_path / "tests/runner")
     for name, text in FILES.items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
+    shutil.copy(Path(__file__).parents[2] / "scripts/files", tmp_path / "scripts")
+    env = {"PATH": os.environ["PATH"], "XDG_STATE_HOME": str(tmp_path / "build/state")}
 
     def run(*options, status=0):
-        result = subprocess.run([sys.executable, "-BS", tmp_path / "tests/runner/main.py", "--full", *options], capture_output=True, text=True)
+        result = subprocess.run([sys.executable, "-BS", tmp_path / "tests/runner/main.py", "--full", *options], capture_output=True, text=True, env=env)
         assert result.returncode == status, result.stdout + result.stderr
+        run.output = result.stdout
         return {line[0]: line.split()[1] for line in result.stdout.splitlines() if line[:2] in ("a ", "b ", "c ")}
 
     return run
 
 
 def test_a_suite_is_finished_in_parts(run):
-    assert run("--resume", "--for", "10m") == {"a": "ok", "b": "ok", "c": "skipped"}
+    assert run("--resume", "--for", "10m") == {"a": "ok", "b": "ok"}
+    assert "1 steps are left for another run; the longest takes 900 s" in run.output
     assert run("--status", status=1) == {"a": "passed", "b": "passed", "c": "not"}
     assert run("--resume") == {"c": "ok"}
     assert run("--resume") == {}
@@ -50,12 +56,12 @@ def test_a_change_voids_the_steps_that_use_the_file(run, tmp_path):
     for name, voided in {"broker/log.c": "abc", "tests/shared.py": "abc", "tests/a.py": "ab", "tests/b.py": "b", "tests/helper.py": "b",
                          "apps/iam_test.c": "abc", "tests/tool": "ab", "docs/page.md": "c"}.items():
         (tmp_path / name).write_text(FILES[name] + "\n")
-        assert "".join(run("--resume", "--list")) == voided, name
+        assert "".join(sorted(run("--resume", "--list"))) == voided, name
         (tmp_path / name).write_text(FILES[name])
 
 
 @pytest.mark.parametrize("first_try, status, verdict, after_a_pass", [
-    ("false", 1, "FAILED", "FLAKY"), ("echo 1 passed, 0 failed, 1 skipped", 0, "skipped", "passed"), ("touch broker/log.c", 0, "not", "passed"),
+    ("false", 1, "FAILED", "FLAKY"), ("echo 1 passed, 0 failed, 1 skipped", 0, "skipped", "passed"),
 ])
 def test_only_a_clean_pass_counts(run, tmp_path, first_try, status, verdict, after_a_pass):
     (tmp_path / "build/outside").write_text(first_try)
@@ -71,28 +77,76 @@ def test_shards_divide_the_steps_by_their_times(run):
     run("--shard", "3/2", status=2)
 
 
-def test_a_measurement_replaces_the_budget(run):
-    run("--record")
+def test_a_measurement_replaces_the_budget(run, tmp_path):
+    run()
+    assert run("--for", "10m", "--record")["c"] == "ok"
+    shutil.rmtree(tmp_path / "build/state")
     assert run("--for", "10m")["c"] == "ok"
 
 
-def test_a_clone_continues_from_recorded_results(run, tmp_path):
+def test_a_result_outlives_changes_and_the_logs(run, tmp_path):
     (tmp_path / "build/outside").write_text("false")
-    run("--only", "a")
-    run("--only", "c", "--record", status=1)
+    run("--only", "a|c", status=1)
     shutil.rmtree(tmp_path / "build/test-logs")
+    (tmp_path / "scripts/cmake/commit.cmake").write_text("2" * 40)
     assert run("--status", status=1) == {"a": "passed", "b": "not", "c": "FAILED"}
-    (tmp_path / "broker/log.c").write_text("changed")
-    run("--only", "b", "--record")
-    assert len((tmp_path / "tests/results").read_text().splitlines()) == 1
+    assert re.search(rf"^a +passed +11111111 +\S+-{os.uname().machine} ", run.output, re.M)
+
+
+def test_the_steps_that_have_waited_longest_run_first(run):
+    for name in "cab":
+        run("--only", name)
+    assert "".join(run("--for", "1h", "--one-lane")) == "cab"
+    run("--only", "c")
+    assert "".join(run("--for", "1h", "--list")) == "abc"
+
+
+def test_the_commit_chooses_where_a_new_machine_begins(run, tmp_path):
+    orders = set()
+    for digit in "0123456789":
+        (tmp_path / "scripts/cmake/commit.cmake").write_text(digit * 40)
+        orders.add("".join(run("--for", "1h", "--list")))
+    assert orders == {"abc", "bca", "cab"}
+
+
+def test_a_seed_is_new_unless_it_has_failed(run, tmp_path):
+    (tmp_path / "build/outside").write_text("echo $1 >>build/seeds; test -s broker/log.c")
+    run("--only", "c", status=1)
+    (tmp_path / "broker/log.c").write_text("mended")
+    run("--only", "c")
+    run("--only", "c")
+    failed, again, new = (tmp_path / "build/seeds").read_text().split()
+    assert failed == again != new and f"seed {new}" in run.output
+    assert run("--only", "c", "--status") == {"c": "passed"}
+
+
+def test_one_pass_does_not_mend_a_flaky_step(run, tmp_path):
+    (tmp_path / "build/outside").write_text("! mkdir build/once")
+    run("--only", "c", "--repeat", "2", status=1)
+    (tmp_path / "broker/log.c").write_text("mended")
+    run("--only", "c")
+    assert run("--only", "c", "--status", status=1) == {"c": "FLAKY"}
+    run("--only", "c", "--repeat", "2")
+    assert run("--only", "c", "--status") == {"c": "passed"}
+
+
+def test_a_pass_does_not_mend_a_failure_on_another_platform(run, tmp_path):
+    (tmp_path / "build/outside").write_text("test -s broker/log.c")
+    run("--only", "c", status=1)
+    history = tmp_path / "build/state/weir/test-history"
+    history.write_text(history.read_text().replace(os.uname().machine, "other"))
+    (tmp_path / "broker/log.c").write_text("mended")
+    run("--only", "c")
+    assert run("--only", "c", "--status", status=1) == {"c": "FAILED"}
 
 
 def test_steps_run_together_as_far_as_they_fit(tmp_path):
-    idle, busy, large, serial = table.parse("\n".join(f"{name} | full | 1 | {kind} | - | - | true" for name, kind in (
-        ("idle", "process"), ("busy", "process"), ("large", "process"), ("serial", "serial")))).steps
+    idle, busy, large, serial, parallel = table.parse("\n".join(f"{name} | full | 1 | {kind} | - | - | true" for name, kind in (
+        ("idle", "process"), ("busy", "process"), ("large", "process"), ("serial", "serial"), ("parallel", "parallel")))).steps
     costs, small = Costs(tmp_path), Machine(cores=2, mib=1000)
-    costs.measured = {"idle": Cost(100, 10, 10), "busy": Cost(100, 300, 10), "large": Cost(100, 10, 600)}
-    assert costs.fits(idle, [idle] * 3, small) and not costs.fits(idle, [idle] * 5, small)
+    costs.measured = {"idle": Cost(100, 25, 10), "parallel": Cost(100, 200, 10), "busy": Cost(100, 300, 10), "large": Cost(100, 10, 600)}
+    assert costs.fits(idle, [idle] * 7, small) and not costs.fits(idle, [idle] * 8, small)
+    assert costs.fits(idle, [parallel, idle], small) and not costs.fits(parallel, [parallel], Machine(64, 10**6))
     assert costs.fits(busy, [], small) and not costs.fits(idle, [busy], small)
     assert costs.fits(busy, [busy] * 20, Machine(64, 1000))
     assert not costs.fits(large, [large], small)

@@ -53,7 +53,7 @@ class Report:
         verdict = "FAILED" if count.failed else "ok" if count.passed else "skipped"
         shown = f"\033[{COLORS[verdict]}m{verdict:7}\033[0m" if sys.stdout.isatty() else f"{verdict:7}"
         log = f"  ({os.path.relpath(result.log)})" if count.failed and result.log else ""
-        print(f"{name:46} {shown} {result.seconds:4.0f} s  {count.closing_line()}{log}", flush=True)
+        print(f"{name:46} {shown} {result.seconds:4.0f} s  {count.closing_line()}{result.step.seed and ', seed ' + result.step.seed}{log}", flush=True)
         if count.failed:
             print("\n".join(f"    {line}" for line in unusual_lines(result)[-40:]), flush=True)
 

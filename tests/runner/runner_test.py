@@ -9,8 +9,9 @@ import isolation
 import table
 from counting import count
 from execution import Execution, Result
+from inputs import Inputs
 from report import Report
-from selection import changed_files, select, selected_by
+from selection import FULL, affected, changed_files, select
 
 TABLE = """
 # A comment.
@@ -35,7 +36,8 @@ The following tests FAILED:
 
 
 def names(tier: str | None, only: str | None = None, changed: tuple[str, ...] = ()) -> list[str]:
-    return [step.name for step in select(table.parse(TABLE).steps, tier, only, changed)]
+    steps = table.parse(TABLE).steps
+    return [step.name for step in select(steps, tier, only, [step for step in steps if any(map(step.concerns, changed))])]
 
 
 def test_tiers_bring_their_setup_and_builds() -> None:
@@ -60,15 +62,24 @@ def test_only_searches_all_tiers_unless_one_is_given() -> None:
     ("broker/logic/log.c", set(), set()),
     ("tests/integration/sql.py", {"setup: full", "sql"}, {"sql, main"}),
 ])
-def test_changed_files_add_to_the_default(file: str, added: set[str], dropped: set[str]) -> None:
+def test_the_steps_that_a_file_concerns_add_to_the_default(file: str, added: set[str], dropped: set[str]) -> None:
     assert set(names("default", None, (file,))) == (set(names(None)) | added) - dropped
 
 
-def test_every_source_file_selects_a_real_cluster() -> None:
+def test_a_change_selects_every_step_that_it_can_affect() -> None:
     tree = Path(__file__).resolve().parents[2]
-    clusters = [step for step in table.load(tree) if step.kind == "process"]
-    sources = [str(path.relative_to(tree)) for top in "apps base broker client controller lib proto".split() for path in (tree / top).rglob("*.c")]
-    assert [source for source in sources if not any(selected_by(step, source) for step in clusters)] == []
+    steps = table.load(tree) + table.parse("undeclared | full | 1 | compute | - | - | true").steps
+    inputs = Inputs(tree, steps)
+
+    def by(file, before=steps):
+        return {step.name for step in affected(steps, inputs, [file], before)}
+
+    for file in "broker/stream/api/read.c", "deploy/local/weir-local", "tests/runner/counting.py", "tests/deleted.py", "a new file":
+        assert by(file) >= {step.name for step in steps if FULL & set(step.tiers)}, file
+    for file, step in {"README.md": "docs: typed", "tests/unit/base/formats_test.c": "unit: tsan", "tests/compat/kinds.py": "compat: stored data"}.items():
+        assert by(file) >= {step, "undeclared", "lint: clang-tidy"} and "processes: sqs" not in by(file), file
+    assert "processes: functions of libweir" in by("tests/library/any_test.c")
+    assert "unit: tsan" in by("tests/steps", [step for step in steps if step.name != "build: tsan"]) - by("tests/steps")
 
 
 def test_changed_files_are_committed_moved_and_untracked_ones(tmp_path: Path) -> None:
@@ -76,8 +87,8 @@ def test_changed_files_are_committed_moved_and_untracked_ones(tmp_path: Path) ->
         echo a >old && echo b >same && git add . && git commit -qm one
         git checkout -qb work && git mv old moved && git commit -qm two && touch 'new file'"""
     subprocess.run(["sh", "-ec", script], cwd=tmp_path, check=True, env=dict(os.environ, GIT_CONFIG_GLOBAL=os.devnull))
-    assert sorted(changed_files(tmp_path, "")) == ["moved", "new file", "old"]
-    assert changed_files(tmp_path, "HEAD") == ["new file"]
+    assert sorted(changed_files(tmp_path, "")[0]) == ["moved", "new file", "old"]
+    assert changed_files(tmp_path, "HEAD")[0] == ["new file"]
     with pytest.raises(table.UsageError):
         changed_files(tmp_path, "no-such-revision")
 

@@ -2,11 +2,12 @@
 import re
 import subprocess
 from collections.abc import Sequence
-from fnmatch import fnmatchcase
 from pathlib import Path
 
-from table import KINDS, Step, UsageError
+from inputs import Inputs
+from table import KINDS, Step, UsageError, parse
 
+FULL = {"default", "ci", "full"}
 MAIN = ", main"  # "NAME, main" runs a part of what the step "NAME" runs
 
 
@@ -20,26 +21,22 @@ def git(tree: Path, *arguments: str, check: bool = True) -> str:
     return result.stdout.rstrip("\n")
 
 
-def changed_files(tree: Path, revision: str) -> list[str]:
-    """Files that differ from `revision` or are untracked. With "", from where HEAD left its upstream branch, or else main."""
+def changed_files(tree: Path, revision: str) -> tuple[list[str], list[Step]]:
+    """Files that differ from `revision` or are untracked, and its steps. With "", from where HEAD left its upstream branch, or else main."""
     revision = revision or git(tree, "merge-base", "HEAD", "@{upstream}", check=False) or git(tree, "merge-base", "HEAD", "main")
     names = git(tree, "diff", "-z", "--name-only", "--no-renames", revision, "--") + git(tree, "ls-files", "-z", "--others", "--exclude-standard")
-    return names.split("\0")[:-1]
+    return names.split("\0")[:-1], parse(git(tree, "show", f"{revision}:tests/steps", check=False)).steps
 
 
-def selected_by(step: Step, file: str) -> bool:
-    """Whether the file is the step's own program, or matches one of its patterns, or is in a folder that does."""
-    if step.prepares:
-        return False
-    parts = file.split("/")
-    patterns = (path.split("/") for path in step.paths)
-    return file in step.command.split() or any(len(pattern) <= len(parts) and all(map(fnmatchcase, parts, pattern)) for pattern in patterns)
+def affected(steps: list[Step], inputs: Inputs, files: list[str], before: list[Step]) -> list[Step]:
+    """Tests outside --full repeat a part of it, and are added only for the files that they concern."""
+    return [step for step in steps if not step.prepares and (set(with_needs(steps, [step])) - set(before) or any(map(step.concerns, files))
+                                                            or (FULL & set(step.tiers) and inputs.affecting(step, files)))]
 
 
-def select(steps: list[Step], tier: str | None, only: str | None = None, changed: Sequence[str] = ()) -> list[Step]:
+def select(steps: list[Step], tier: str | None, only: str | None = None, also: Sequence[Step] = ()) -> list[Step]:
     """The steps to run, in order, with the setup and builds that they need. No tier means the default one, or with `only` all."""
-    tiers = {"default", "ci", "full"} if tier == "full" else {tier or "default"}
-    chosen = [step for step in steps if tiers.intersection(step.tiers) or any(selected_by(step, file) for file in changed)]
+    chosen = [step for step in steps if step in also or (FULL if tier == "full" else {tier or "default"}) & set(step.tiers)]
     chosen = steps if tier is None and only is not None else with_needs(steps, chosen)
     if only is not None:
         try:

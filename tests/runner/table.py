@@ -1,11 +1,12 @@
 """Reads tests/steps, whose header describes the format, and checks it against the tree."""
 import re
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 from pathlib import Path
 from string import Template
 
 TIERS = ("quick", "default", "ci", "full")
-KINDS = ("setup", "build", "serial", "compute", "process")
+KINDS = ("setup", "build", "serial", "parallel", "compute", "process")
 PREPARATIONS = ("setup", "build")
 PROGRAM_FOLDERS = ("tests/integration", "tests/deploy", "tests/compat", "tests/browser")
 
@@ -23,8 +24,14 @@ class Step:
     network: bool
     root: bool
     needs: tuple[str, ...]  # keys of setup and build steps
-    paths: tuple[str, ...]  # patterns that select it under --changed
+    paths: tuple[str, ...]  # patterns of the files that it is about
     command: str
+    seed: str = ""  # for this run, if the command takes one
+
+    def concerns(self, file: str) -> bool:
+        """Whether the file is the step's own program, or matches one of its patterns, or is in a folder that does."""
+        parts, patterns = file.split("/"), (path.split("/") for path in self.paths)
+        return file in self.command.split() or any(len(one) <= len(parts) and all(map(fnmatchcase, parts, one)) for one in patterns)
 
     @property
     def prepares(self) -> bool:

@@ -43,5 +43,5 @@ class Scripts:
                 waiting += self.uses[name]
         return found
 
-    def read_manual(self, names: set[str]) -> bool:
-        return any(re.search(r"\.md\b", self.texts[name]) for name in names)
+    def mention(self, names: set[str], pattern: str) -> bool:
+        return any(re.search(pattern, self.texts[name]) for name in names)
