@@ -4,7 +4,7 @@
 
 enum { CHECKS_MAX = 64, RESULT_DEPTH = 32, SIMULATED_MAX = 50 };
 
-void query_add(struct call *call, struct buf *form, const char *name, struct bytes value)
+void query_put(struct call *call, struct buf *form, const char *name, struct bytes value)
 {
     if (buf_append(form, "&", form->size > 0) == STATUS_OK &&
         url_encode(bytes_of_string(name), false, form) == STATUS_OK &&
@@ -67,14 +67,14 @@ void handle_iam(struct call *call)
     } else if (call->console->config.read_only && !only_reads(operation)) {
         call_fail(call, FAULT_READ_ONLY, "this console is read-only");
     }
-    query_add(call, &form, "Action", bytes_of_string(operation));
+    query_put(call, &form, "Action", bytes_of_string(operation));
     NODE_FOR_EACH(parameter, parameters)
     {
         const char *name = call_copy(call, parameter->name);
         if (strlen(name) != parameter->name.size) {
             call_fail(call, FAULT_INVALID, "the name of a parameter contains a zero byte");
         }
-        query_add(call, &form, name, parameter->text);
+        query_put(call, &form, name, parameter->text);
     }
     const struct node *result = iam_request(call, call->client, &form);
     if (result != NULL) {
@@ -146,15 +146,15 @@ static void simulate(struct call *call, const char *kind, const char *prefix,
                      const char *const *names, size_t count)
 {
     AUTO(buf_release) struct buf form = {0};
-    query_add(call, &form, "Action", bytes_of_string("SimulatePrincipalPolicy"));
-    query_add(call, &form, "PolicySourceKind", bytes_of_string(kind));
-    query_add(call, &form, "ResourceArns.member.1", params_bytes(&call->params, "stream"));
+    query_put(call, &form, "Action", bytes_of_string("SimulatePrincipalPolicy"));
+    query_put(call, &form, "PolicySourceKind", bytes_of_string(kind));
+    query_put(call, &form, "ResourceArns.member.1", params_bytes(&call->params, "stream"));
     for (unsigned i = 0; i < VERBS; i++) {
-        query_add(call, &form, call_format(call, "ActionNames.member.%u", i + 1),
+        query_put(call, &form, call_format(call, "ActionNames.member.%u", i + 1),
                   bytes_of_string(grants[i][1]));
     }
     for (size_t i = 0; i < count; i++) {
-        query_add(call, &form,
+        query_put(call, &form,
                   i == 0 ? "PolicySourceArn" : call_format(call, "OtherSources.member.%zu", i),
                   bytes_of_string(names[i]));
     }
@@ -169,8 +169,8 @@ static void simulate(struct call *call, const char *kind, const char *prefix,
 static bool write_grants(struct call *call, const char *kind, const char *prefix)
 {
     AUTO(buf_release) struct buf form = {0};
-    query_add(call, &form, "Action", bytes_of_string(call_format(call, "List%ss", kind)));
-    query_add(call, &form, "MaxItems", bytes_of_string("1000"));
+    query_put(call, &form, "Action", bytes_of_string(call_format(call, "List%ss", kind)));
+    query_put(call, &form, "MaxItems", bytes_of_string("1000"));
     const struct node *result = iam_request(call, call->client, &form);
     const struct node *list = node_get(result, call_format(call, "%ss", kind));
     const char *names[SIMULATED_MAX];

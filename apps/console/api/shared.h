@@ -56,7 +56,7 @@ void command_run(struct call *call, const char *command);
 /* ---- AWS's query protocol ---- */
 
 /* Appends NAME=VALUE. The form stays zero-terminated. */
-void query_add(struct call *call, struct buf *form, const char *name, struct bytes value);
+void query_put(struct call *call, struct buf *form, const char *name, struct bytes value);
 /* The result of an IAM or STS operation, in the call's arena. */
 const struct node *iam_request(struct call *call, struct weir_client *client,
                                const struct buf *form);

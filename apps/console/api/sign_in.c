@@ -95,9 +95,9 @@ static struct user_session *assume_role(struct call *call, const struct user_ses
         role = arn_new(&call->arena, (struct arn_scope){"", user->identity->account},
                        strncmp(role, "role/", 5) == 0 ? ARN_IAM : ARN_ROLE, role);
     }
-    query_add(call, &form, "Action", bytes_of_string("AssumeRole"));
-    query_add(call, &form, "RoleArn", bytes_of_string(role));
-    query_add(call, &form, "RoleSessionName", bytes_of_string(slash != NULL ? slash + 1 : name));
+    query_put(call, &form, "Action", bytes_of_string("AssumeRole"));
+    query_put(call, &form, "RoleArn", bytes_of_string(role));
+    query_put(call, &form, "RoleSessionName", bytes_of_string(slash != NULL ? slash + 1 : name));
     const struct node *given = node_get(iam_request(call, user->client, &form), "Credentials");
     if (given == NULL || !credentials_set(&credentials, member_text(call, given, "AccessKeyId"),
                                           member_text(call, given, "SecretAccessKey"),

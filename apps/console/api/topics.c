@@ -194,21 +194,21 @@ void handle_publish(struct call *call)
                                             {"MessageDeduplicationId", "deduplication_id"}};
     AUTO(buf_release) struct buf form = {0};
     const struct filter_message message = message_of(call);
-    query_add(call, &form, "Action", bytes_of_string("Publish"));
-    query_add(call, &form, "Version", bytes_of_string("2010-03-31"));
-    query_add(call, &form, "TopicArn", bytes_of_string(arn_of(call)));
+    query_put(call, &form, "Action", bytes_of_string("Publish"));
+    query_put(call, &form, "Version", bytes_of_string("2010-03-31"));
+    query_put(call, &form, "TopicArn", bytes_of_string(arn_of(call)));
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         struct bytes value = params_bytes(&call->params, fields[i][1]);
         if (value.size > 0) {
-            query_add(call, &form, fields[i][0], value);
+            query_put(call, &form, fields[i][0], value);
         }
     }
     for (size_t i = 0; i < message.attribute_count; i++) {
         const char *entry = call_format(call, "MessageAttributes.entry.%zu", i + 1);
-        query_add(call, &form, call_format(call, "%s.Name", entry), message.attributes[i].name);
-        query_add(call, &form, call_format(call, "%s.Value.DataType", entry),
+        query_put(call, &form, call_format(call, "%s.Name", entry), message.attributes[i].name);
+        query_put(call, &form, call_format(call, "%s.Value.DataType", entry),
                   message.attributes[i].type);
-        query_add(call, &form, call_format(call, "%s.Value.StringValue", entry),
+        query_put(call, &form, call_format(call, "%s.Value.StringValue", entry),
                   message.attributes[i].value);
     }
     /* The gateway will see the console's address, so the cluster is first asked with the browser's. */
