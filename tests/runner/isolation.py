@@ -73,6 +73,7 @@ def environment(step: Step, tree: Path, directory: Path) -> dict[str, str]:
         "AWS_EC2_METADATA_DISABLED": "true",
         "PIP_NO_CACHE_DIR": "1",
         "NEW_SEED": step.seed,
+        "PYTHONDONTWRITEBYTECODE": "",  # compiling boto3 and pytest takes a second in each process
         "PYTHONUNBUFFERED": "1",
         "TSAN_OPTIONS": f"suppressions={tree}/tests/tsan.supp",
     }
