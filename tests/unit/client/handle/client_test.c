@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <unistd.h>
 
 #include "tests/support/test.h"
@@ -45,13 +46,17 @@ TEST(nobody_active_is_unavailable_in_time)
     net_listener_close(scene.fake.controllers[1].listener);
     scene.fake.controllers[1].listener = NULL;
     struct weir_create_options options = {.shards = 1, .timeout_ms = 300};
-    /* If the time ends while the other controller is being asked, the outcome is unknown. */
-    int tries = 20;
-    do {
-        assert_int_equal(
-            weir_stream_create_async(scene.fake.client, "orders", &options, done, NULL), WEIR_OK);
-        wait_over();
-    } while (scene.error.status == WEIR_UNCERTAIN && --tries > 0);
+    assert_int_equal(weir_stream_create_async(scene.fake.client, "orders", &options, done, NULL),
+                     WEIR_OK);
+    fake_run_ms(&scene.fake, 295);
+    assert_false(scene.over);
+    assert_true(scene.fake.controllers[0].calls[RPC_CREATE_STREAM] > 0);
+    /* An attempt in the very millisecond of the deadline would have an unknown outcome. */
+    fake_cut(&scene.fake.controllers[0]);
+    net_listener_close(scene.fake.controllers[0].listener);
+    scene.fake.controllers[0].listener = NULL;
+    fake_run_ms(&scene.fake, 10);
+    assert_true(scene.over);
     assert_int_equal(scene.error.status, WEIR_UNAVAILABLE);
     end();
 }
@@ -130,19 +135,32 @@ static void *wait_for_future(void *future)
     return (void *)(uintptr_t)(status == WEIR_OK ? 1 + (unsigned)ack.status : 0);
 }
 
+static void opened_on_its_thread(struct weir_producer *producer, const struct weir_error *error,
+                                 void *is_open)
+{
+    producer_opened(producer, error, NULL);
+    *(atomic_bool *)is_open = true;
+}
+
 /* A thread that begins later may get the very name that the client's had. */
 TEST(a_future_outlives_its_client)
 {
+    atomic_bool is_open = false;
     begin(true);
     struct weir_client *client = fake_open_client(&scene.fake, NULL);
-    assert_int_equal(weir_producer_open_async(client, "orders", NULL, 3000, producer_opened, NULL),
-                     WEIR_OK);
-    fake_run_ms(&scene.fake, 500);
+    assert_int_equal(
+        weir_producer_open_async(client, "orders", NULL, 60000, opened_on_its_thread, &is_open),
+        WEIR_OK);
+    while (!is_open) {
+        fake_run_ms(&scene.fake, 1);
+    }
     assert_non_null(scene.producer);
     const struct weir_record record = {.key = "key", .key_size = 3, .data = "data", .data_size = 4};
     struct weir_future *future;
     assert_int_equal(weir_put_future(scene.producer, &record, &future), WEIR_OK);
-    fake_run_ms(&scene.fake, 500);
+    for (struct weir_ack ack; weir_future_wait(future, 0, &ack) == WEIR_TIMEOUT;) {
+        fake_run_ms(&scene.fake, 1);
+    }
     weir_producer_close(scene.producer);
     scene.producer = NULL;
     weir_client_close(client);

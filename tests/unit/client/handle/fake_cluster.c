@@ -1,14 +1,33 @@
 #include "fake_cluster.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
 
-enum { WAIT_MS = 10000 };
+enum { WAIT_MS = 10000, TURNS_PER_MS = 100 };
+
+/* The monotonic clock of the test's thread, also for libuv; 0: the machine's. Only run() advances
+ * it, so no timeout expires because the machine is busy. */
+static _Thread_local uint64_t simulated_us;
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's are reserved */
+__attribute__((visibility("default"))) int clock_gettime(clockid_t which, struct timespec *out)
+{
+    which = which == CLOCK_MONOTONIC_COARSE ? CLOCK_MONOTONIC : which;
+    if (which != CLOCK_MONOTONIC || simulated_us == 0) {
+        return (int)syscall(SYS_clock_gettime, which, out);
+    }
+    *out = clock_timespec(simulated_us);
+    return 0;
+}
 
 static const uint64_t shard_id = (uint64_t)FAKE_STREAM << 32;
 
@@ -459,6 +478,9 @@ struct weir_client *fake_open_client(const struct fake *fake, struct uv_loop_s *
         .bootstrap = bootstrap, .ca_file = ca, .cert_file = cert, .key_file = key, .loop = loop};
     struct weir_error error;
     struct weir_client *client = NULL;
+    if (loop == NULL) {
+        simulated_us = 0; /* the client's own thread has the machine's clock */
+    }
     assert_int_equal(weir_client_open(&options, &client, &error), WEIR_OK);
     return client;
 }
@@ -467,6 +489,7 @@ void fake_start(struct fake *fake)
 {
     *fake = (struct fake){.active = 2, .version = 10, .leader = 1, .epoch = FAKE_EPOCH};
     certs_init(&fake->certs);
+    simulated_us = clock_steady_us();
     fake->loop = net_loop_new(NULL);
     for (uint32_t i = 0; i < FAKE_NODES; i++) {
         node_start(fake, &fake->controllers[i], "controller", i + 1, &controller_handlers);
@@ -479,6 +502,7 @@ void fake_start(struct fake *fake)
 void fake_stop(struct fake *fake)
 {
     weir_client_close(fake->client);
+    simulated_us = 0;
     for (unsigned i = 0; i < FAKE_NODES; i++) {
         for (unsigned j = 0; j < fake->controllers[i].unanswered_count; j++) {
             session_reply_error(fake->controllers[i].unanswered[j], STATUS_CLOSING, NULL, "end");
@@ -516,36 +540,23 @@ void fake_cut(struct fake_node *node)
     net_listener_each(node->listener, cut_session, NULL);
 }
 
-struct clock {
-    uv_timer_t timer; /* ticks, so that a flag set just before the loop sleeps is seen */
-    unsigned ms_left;
-    bool closed;
-};
-
-static void tick(uv_timer_t *timer)
-{
-    struct clock *clock = CONTAINER_OF(timer, struct clock, timer);
-    clock->ms_left -= clock->ms_left > 0;
-}
-
-static void clock_closed(uv_handle_t *handle)
-{
-    CONTAINER_OF((uv_timer_t *)handle, struct clock, timer)->closed = true;
-}
-
-/* Runs until *flag, or for `ms`. */
+/* Runs until *flag, or for `ms`. A millisecond passes only when the loop has nothing to do, or
+ * spins. It takes a real one too, so the simulated clock is never ahead of the machine's. */
 static bool run(struct fake *fake, const bool *flag, unsigned ms)
 {
-    struct clock clock = {.ms_left = ms};
     struct uv_loop_s *loop = net_loop_uv(fake->loop);
-    CHECK(uv_timer_init(loop, &clock.timer) == 0);
-    CHECK(uv_timer_start(&clock.timer, tick, 1, 1) == 0);
-    while (clock.ms_left > 0 && (flag == NULL || !*flag)) {
-        (void)uv_run(loop, UV_RUN_ONCE);
-    }
-    uv_close((uv_handle_t *)&clock.timer, clock_closed);
-    while (!clock.closed) {
+    struct pollfd events = {.fd = uv_backend_fd(loop), .events = POLLIN};
+    for (unsigned turns = 0; flag == NULL || !*flag;) {
         (void)uv_run(loop, UV_RUN_NOWAIT);
+        if (++turns < TURNS_PER_MS && (uv_backend_timeout(loop) == 0 || poll(&events, 1, 0) > 0)) {
+            continue;
+        }
+        if (ms-- == 0) {
+            break;
+        }
+        uv_sleep(1);
+        simulated_us += simulated_us != 0 ? 1000 : 0;
+        turns = 0;
     }
     return flag != NULL && *flag;
 }

@@ -90,6 +90,6 @@ bool fake_take_lease_call(struct session_call *call);
 /* Answers who asked for the newest record, as it was then. */
 void fake_give_tip(struct fake *fake);
 
-/* Runs the loop until *flag, or fails the test after 10 s. */
+/* Runs the loop until *flag, or fails the test after 10 s. Time passes only in these two. */
 void fake_until(struct fake *fake, const bool *flag);
 void fake_run_ms(struct fake *fake, unsigned ms);

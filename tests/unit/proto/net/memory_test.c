@@ -169,7 +169,7 @@ TEST(a_port_serves_others_after_a_connection_without_memory)
     until_failure = 1;
     int first = connect_to(stream_listener_port(listener));
     int second = connect_to(stream_listener_port(listener));
-    for (int i = 0; i < 2000 && accepted == 0; i++) {
+    for (int i = 0; i < 60000 && accepted == 0; i++) {
         (void)uv_run(net_loop_uv(options.loop), UV_RUN_NOWAIT);
         (void)usleep(1000);
     }

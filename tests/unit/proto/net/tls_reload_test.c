@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include <openssl/x509.h>
 #include <pthread.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "certs.h"
 #include "proto/net/tls.h"
 #include "tests/support/test.h"
@@ -159,19 +161,32 @@ TEST_IN(set_up, tear_down, a_certificate_of_another_authority_is_refused)
     certs_release(&other);
 }
 
+static time_t behind_s;
+
+/* Replaces OpenSSL's, to set back the clock that decides whether a certificate is valid yet. */
+int X509_cmp_current_time(const ASN1_TIME *s)
+{
+    time_t now = (time_t)(clock_unix_ms() / 1000) - behind_s;
+    return X509_cmp_time(s, &now);
+}
+
 TEST_IN(set_up, tear_down, a_certificate_that_is_not_valid_yet_is_looked_at_again)
 {
     struct certs *certs = *state;
     struct net_tls *tls = certs_tls(certs, CLUSTER_ONE, "broker", "broker-1");
     const char *uri = "spiffe://" CLUSTER_ONE "/broker/broker-1";
     struct error error = {0};
-    certs_make(certs, "broker-1", uri, (struct certs_dates){2, HOUR_S});
+    certs_make(certs, "broker-1", uri, (struct certs_dates){HOUR_S / 2, HOUR_S});
     assert_int_equal(net_tls_reload(tls, &error), STATUS_INVALID);
     assert_non_null(strstr(error.text, "not valid yet"));
     assert_true(net_tls_is_changed(tls));
-    for (int i = 0; i < 100 && net_tls_reload(tls, &error) != STATUS_OK; i++) {
-        (void)usleep(100000);
-    }
+
+    behind_s = HOUR_S;
+    certs_make(certs, "broker-1", uri, (struct certs_dates){-1, HOUR_S});
+    assert_int_equal(net_tls_reload(tls, &error), STATUS_INVALID);
+    behind_s = 0;
+    assert_true(net_tls_is_changed(tls));
+    assert_int_equal(net_tls_reload(tls, &error), STATUS_OK);
     assert_false(net_tls_is_changed(tls));
     net_tls_close(tls);
 }

@@ -38,9 +38,11 @@ struct session *peers_link(struct peers *peers, struct replica_id to)
 }
 
 static atomic_bool no_descriptors; /* for segments */
+static atomic_uint failed_opens;
 static int open_unless_none_is_left(void *context, const char *path, int flags)
 {
     bool none = strstr(path, ".log") != NULL && atomic_load(&no_descriptors);
+    failed_opens += none;
     return none ? -EMFILE : disk_os()->open(context, path, flags);
 }
 
@@ -95,6 +97,10 @@ TEST(what_cannot_be_opened_now_is_checked_later)
     struct bench b;
     bench_open(&b);
     atomic_store(&no_descriptors, true);
+    for (int i = 0; failed_opens == 0; i++) {
+        assert_true(i < 60000);
+        (void)run(&b, 1, 0);
+    }
     struct scrub_status status = run(&b, 1, 500);
     assert_int_equal(status.passes, 0);
     assert_int_equal(status.bytes, 0);

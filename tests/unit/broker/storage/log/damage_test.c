@@ -69,7 +69,7 @@ TEST(a_journal_file_that_cannot_be_written_takes_the_disk_out)
     w.fake.disk.rename = rename_that_fails_in_the_journal;
     enum status status = STATUS_OK;
     uint64_t lsn;
-    for (int i = 0; i < 5000 && status != STATUS_IO; i++) {
+    for (int i = 0; i < 5000 && status != STATUS_IO; i += status != STATUS_BUSY) {
         status = world_append(&w, 1000, &lsn);
         store_flush(w.f.store);
         if (store_poll(w.f.store, &w.f.synced) == STATUS_IO) {

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "broker/storage/log/private.h"
 #include "tests/support/fake_disk.h"
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
@@ -126,7 +127,7 @@ TEST(the_space_of_a_deleted_shard_goes_back_between_other_work)
     for (int i = 0; i < 600 && punches == 0; i++) {
         next_job(&f);
     }
-    (void)usleep(200 * 1000); /* a job that does it all would be done by now */
+    disk_worker_wait(&f.store->writer);
     assert_in_range(punches, 1, BATCHES / 4);
     settle(&f);
     assert_true(punches > BATCHES / 2);
@@ -161,7 +162,7 @@ TEST(large_files_go_one_at_a_time_and_what_a_stop_leaves_goes_after_the_next_sta
     for (int i = 0; i < 600 && removals == 0; i++) {
         next_job(&f);
     }
-    (void)usleep(200 * 1000); /* a job that does it all would be done by now */
+    disk_worker_wait(&f.store->writer);
     assert_in_range(removals, 1, 3);
     fixture_close(&f);
     assert_true(space_of(&f, "bulk") + space_of(&f, "trash") > before / 2);

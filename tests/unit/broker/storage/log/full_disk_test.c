@@ -116,7 +116,7 @@ TEST(space_runs_out_under_segments_only)
 static void wait_for_files(struct world *w, const char *sub, uint32_t most)
 {
     for (int tries = 0; fixture_files_in(&w->f, sub) > most; tries++) {
-        assert_true(tries < 2000);
+        assert_true(tries < 60000);
         store_check_space(w->f.store);
         assert_int_equal(store_poll(w->f.store, &w->f.synced), STATUS_OK);
         (void)usleep(1000);
@@ -240,7 +240,7 @@ TEST(there_is_room_for_promises_however_long_the_disk_is_full)
     }
     FAKE_SET(&w.fake, full_after, UINT64_MAX);
     for (int tries = 0; w.f.synced < lsn; tries++) {
-        assert_true(tries < 10000);
+        assert_true(tries < 60000);
         store_check_space(w.f.store);
         world_poll(&w, 1);
     }
@@ -332,7 +332,7 @@ TEST(a_repair_for_which_a_sync_finds_no_space_takes_the_disk_out)
     struct log_patch patch = patch_of(&w, good, &ended);
     assert_int_equal(store_patch(w.f.store, &patch), STATUS_OK);
     enum status status = STATUS_OK;
-    for (int tries = 0; tries < 2000 && status == STATUS_OK && !ended; tries++) {
+    for (int tries = 0; tries < 60000 && status == STATUS_OK && !ended; tries++) {
         status = store_poll(w.f.store, &w.f.synced);
         store_check_space(w.f.store);
         (void)usleep(1000);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "broker/storage/log/private.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/storage/log/world.h"
 
@@ -11,6 +12,14 @@ static struct replica_holes holes_of(const struct world *w)
     struct replica_holes holes;
     shard_log_holes(w->log, &holes);
     return holes;
+}
+
+/* Until the write of the list of damage has succeeded or failed. */
+static void wait_for_save(struct world *w)
+{
+    while (w->f.store->holes_saving) {
+        world_poll(w, 1);
+    }
 }
 
 TEST(known_damage_outlives_a_restart)
@@ -22,7 +31,7 @@ TEST(known_damage_outlives_a_restart)
     shard_log_note_hole(w.log, 10, 12);
     shard_log_note_hole(w.log, 48, 60);
     shard_log_clear_hole(w.log, 42, 44);
-    world_poll(&w, 200);
+    wait_for_save(&w);
     world_reopen(&w);
     assert_int_equal(holes_of(&w).count, 3);
     assert_int_equal(holes_of(&w).begin, 10);
@@ -32,7 +41,7 @@ TEST(known_damage_outlives_a_restart)
     assert_int_equal(recovered.holes.count, 3);
     shard_log_clear_hole(w.log, 0, 100);
     assert_int_equal(holes_of(&w).count, 0);
-    world_poll(&w, 200);
+    wait_for_save(&w);
     world_reopen(&w);
     assert_int_equal(holes_of(&w).count, 0);
     world_close(&w);
@@ -84,7 +93,7 @@ TEST(damage_behind_the_end_is_forgotten_at_the_start)
     world_fill(&w, 50);
     shard_log_note_hole(w.log, 96, 104);
     shard_log_note_hole(w.log, 120, 130);
-    world_poll(&w, 200);
+    wait_for_save(&w);
     world_reopen(&w);
     world_fill(&w, 50);
     assert_int_equal(holes_of(&w).count, 1);
@@ -101,7 +110,7 @@ TEST(a_damaged_list_of_damage_is_not_believed)
     world_open(&w);
     world_fill(&w, 50);
     shard_log_note_hole(w.log, 40, 50);
-    world_poll(&w, 200);
+    wait_for_save(&w);
     char path[256];
     (void)snprintf(path, sizeof(path), "%s/damage", w.f.dir);
     int fd = open(path, O_WRONLY);
@@ -135,10 +144,10 @@ TEST(damage_that_is_found_on_a_full_disk_is_known_after_a_restart)
     assert_int_equal(store_sync(w.f.store, true), STATUS_OK);
     FAKE_SET(&w.fake, full_after, w.fake.grown);
     shard_log_note_hole(w.log, 4, 6);
-    world_poll(&w, 100);
+    wait_for_save(&w);
     FAKE_SET(&w.fake, full_after, UINT64_MAX);
     store_check_space(w.f.store);
-    world_poll(&w, 100);
+    wait_for_save(&w);
     world_reopen(&w);
     assert_int_equal(holes_of(&w).count, 1);
     assert_int_equal(holes_of(&w).begin, 4);

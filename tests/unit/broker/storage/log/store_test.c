@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "broker/storage/log/private.h"
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
 
@@ -206,7 +207,8 @@ TEST(a_cut_beats_the_writes_and_reads_before_it)
         lsn = fixture_append(&f, log, 2, 2, 1000);
     }
     fixture_wait(&f, lsn);
-    (void)usleep(50000);
+    disk_worker_wait(&f.store->writer);
+    disk_worker_wait(&f.store->reader);
     while (!ended) {
         assert_int_equal(store_poll(f.store, &f.synced), STATUS_OK);
     }

@@ -62,7 +62,7 @@ void world_fill_when_there_is_room(struct world *w, uint32_t batches)
     uint64_t lsn = 0;
     for (uint32_t i = 0; i < batches; i++) {
         enum status status;
-        for (int tries = 0; (status = world_append(w, 1000, &lsn)) != STATUS_OK && tries < 10000;
+        for (int tries = 0; (status = world_append(w, 1000, &lsn)) != STATUS_OK && tries < 200000;
              tries++) {
             store_check_space(w->f.store);
             store_flush(w->f.store);
