@@ -52,6 +52,13 @@ def compare_query(weir, flink, case):
     return ([], wrong, warnings) if errors else (wrong, [], warnings)
 
 
+def is_widened(expression, record, ours, theirs):
+    """Whether Weir has the exact value where Flink's wraps around or is NULL."""
+    if expression == "i * i":
+        return is_same(ours, record["i"] ** 2) and theirs == (ours + 2**31) % 2**32 - 2**31
+    return abs(record["d"]) >= 10**10 and is_same(ours, record["d"]) and theirs is None
+
+
 CASES = [(compare_expression, case) for case in EXPRESSIONS] + [(compare_query, case) for case in QUERIES]
 
 
@@ -59,8 +66,9 @@ CASES = [(compare_expression, case) for case in EXPRESSIONS] + [(compare_query, 
 def test_a_result_is_flinks_or_its_difference_is_told(weir, flink, compare, case):
     wrong, failed, warnings = compare(weir, flink, case)
     known = [DIFFERENCES[name] for name in case.differences]
-    cannot_warn = case.differences == ["WIDENING"]  # every sum would get the warning
-    assert not wrong or cannot_warn or any(one.warning() in warnings for one in known), wrong[:5]
+    if case.differences == ["WIDENING"]:  # it has no warning, because every sum would get it
+        wrong = [row for row in wrong if not is_widened(case.weir, *row)]
+    assert not wrong or any(one.warning() in warnings for one in known), wrong[:5]
     assert not failed or any(one.files == ["none"] or one.warning() in warnings for one in known), failed[:5]
 
 
