@@ -21,6 +21,14 @@ class Failed(Exception):
     """What a test found wrong, as a sentence."""
 
 
+class CommandFailed(Failed):
+    """A command has exited with an error."""
+
+    def __init__(self, result):
+        super().__init__(f"{' '.join(map(str, result.args))} exited {result.returncode}: {result.stdout}{result.stderr}")
+        self.result = result
+
+
 class Skipped(Exception):
     """What this machine lacks for a test. It is counted and listed as skipped, never as passed."""
 
@@ -50,6 +58,18 @@ def wait_until(what, seconds, sentence, every=0.1):
 
 def wait_for(what, seconds, condition):
     return wait_until(condition, seconds, f"not within {patient(seconds):g} s: {what}")
+
+
+def expect_throughout(seconds, condition, sentence):
+    """For what must not happen, and has no event to wait for: condition() holds now, after so many seconds, and in between."""
+    end = time.monotonic() + seconds
+    while True:
+        last = time.monotonic() >= end
+        if not condition():
+            raise Failed(sentence() if callable(sentence) else sentence)
+        if last:
+            return
+        time.sleep(seconds / 10)
 
 
 @contextlib.contextmanager

@@ -3,6 +3,7 @@ import itertools
 import json
 
 from .base import Failed
+from .retries import sdk_client
 
 ACCOUNT = "000000000000"
 NUMBERS = itertools.count(1)
@@ -27,13 +28,12 @@ def endpoint(cluster, broker):
 
 def client(cluster, service, credentials=None, broker=0, attempts=5, **config):
     """`config` goes to botocore's Config."""
-    import boto3
     from botocore.config import Config
     access_key, secret, *token = credentials or administrator(cluster)
-    return boto3.client(service, endpoint_url=endpoint(cluster, broker), region_name=cluster.env["AWS_REGION"],
-                        verify=cluster.env["AWS_CA_BUNDLE"], aws_access_key_id=access_key, aws_secret_access_key=secret,
-                        aws_session_token=token[0] if token else None,
-                        config=Config(retries={"mode": "standard", "total_max_attempts": attempts}, **config))
+    return sdk_client(service, endpoint_url=endpoint(cluster, broker), region_name=cluster.env["AWS_REGION"],
+                      verify=cluster.env["AWS_CA_BUNDLE"], aws_access_key_id=access_key, aws_secret_access_key=secret,
+                      aws_session_token=token[0] if token else None,
+                      config=Config(retries={"mode": "standard", "total_max_attempts": attempts}, **config))
 
 
 def error_of(call, **arguments):

@@ -9,7 +9,8 @@ import subprocess
 import tempfile
 
 from . import crashes
-from .base import LOCAL, Failed, expect, patient, wait_until
+from .base import LOCAL, CommandFailed, expect, patient, wait_until
+from .retries import attempt
 
 
 class Cluster:
@@ -101,8 +102,8 @@ class Cluster:
     def run(self, *command, check=True, timeout=120, stdin=None, env=None):
         result = subprocess.run(command, capture_output=True, text=True, timeout=timeout and patient(timeout), env=env or self.env,
                                 input=stdin)
-        if check:
-            expect(result.returncode == 0, f"{' '.join(command)} exited {result.returncode}: {result.stdout}{result.stderr}")
+        if check and result.returncode != 0:
+            raise CommandFailed(result)
         return result
 
     def json(self, *command):
@@ -158,11 +159,10 @@ class Cluster:
         shards = []
 
         def in_sync():
-            with contextlib.suppress(Failed):
-                shards[:] = self.shards(stream)
-                return all(s["leader"] and all(r["in_sync"] for r in s["replicas"]) for s in shards)
+            shards[:] = self.shards(stream)
+            return all(s["leader"] and all(r["in_sync"] for r in s["replicas"]) for s in shards)
 
-        wait_until(in_sync, seconds, lambda: f"{stream}: not all replicas are in sync after {seconds} s: {shards}", every=0.2)
+        wait_until(lambda: attempt(in_sync), seconds, lambda: f"{stream}: not all replicas are in sync after {seconds} s: {shards}", every=0.2)
 
     def groups(self, name):
         """The directories of a broker's groups; a controller has one."""

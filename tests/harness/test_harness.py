@@ -5,8 +5,10 @@ import signal
 import subprocess
 
 import pytest
+from botocore.config import Config
 
-from harness import Cluster, Failed, crashes, error_of, policy, wait_for
+from harness import Cluster, Failed, attempt, crashes, error_of, policy, wait_for
+from harness.retries import sdk_client
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, analysts=1, archivists=1, console=True)
 
@@ -23,6 +25,25 @@ def test_a_subscriber_gets_messages(admin, subscriber):
     subscriber.subscribe(admin.sns, topic)
     admin.sns.publish(TopicArn=topic, Message="hello")
     assert subscriber.next("Notification")["Message"] == "hello"
+
+
+@pytest.mark.parametrize(("status", "code", "text", "requests"), [
+    (503, "ServiceUnavailable", "", 2), (500, "InternalFailure", "", 1), (500, "InternalError", "out of memory", 1)])
+def test_a_client_retries_only_unavailability(subscribers, status, code, text, requests):
+    server = subscribers(lambda _: (status, {"__type": code, "message": text}))
+    kinesis = sdk_client("kinesis", "us-east-1", endpoint_url=server.url, aws_access_key_id="key", aws_secret_access_key="secret",
+                         config=Config(retries={"mode": "standard", "total_max_attempts": 2}))
+    assert error_of(kinesis.list_streams) == code
+    assert len(server.requests) == requests
+
+
+def test_an_attempt_tolerates_only_named_errors(cluster, admin):
+    assert attempt(cluster.shards, "absent", stream="absent") is None
+    assert attempt(admin.kinesis.list_shards, "ResourceNotFound", StreamName="absent") is None
+    with pytest.raises(Failed):
+        attempt(cluster.shards, stream="absent")
+    with pytest.raises(admin.kinesis.exceptions.ResourceNotFoundException):
+        attempt(admin.kinesis.list_shards, StreamName="absent")
 
 
 def crash(cluster, name):

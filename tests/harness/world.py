@@ -3,7 +3,6 @@
 Clients live in the namespace with the bridge ("hub"), or beside a broker (run_beside). Addresses of weir-local, which are
 on loopback, are translated to those of the namespaces. Links are cut, thinned and delayed with iptables in the namespace
 of a process. Everything here belongs to the caller's network and mount namespace and goes with it."""
-import contextlib
 import os
 import shutil
 import signal
@@ -15,6 +14,7 @@ from . import power
 from .base import FAKETIME, TREE, Failed, wait_until
 from .cluster import Cluster
 from .network import Network, address, kind_of, number, run
+from .retries import attempt
 
 # Small files, so that a cell's few megabytes go through the journal's reuse, segments and snapshots.
 SETTINGS = ("disk-reserve=48MiB", "journal-file-bytes=2MiB", "journal-files=4", "segment-bytes=512KiB", "ring-bytes=2MiB",
@@ -237,8 +237,7 @@ class World(Cluster):
 
     def wait_leaders(self, stream, seconds=60):
         def are_led():
-            with contextlib.suppress(Failed):
-                return all(s["leader"] for s in self.shards(stream))
+            return attempt(lambda: all(s["leader"] for s in self.shards(stream)))
         wait_until(are_led, seconds, f"{stream}: shards without a leader", every=0.05)
 
     # -- disks ------------------------------------------------------------------------------------------

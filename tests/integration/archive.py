@@ -506,7 +506,8 @@ def busy_shards_need_few_requests(world):
 
 
 MAIN = (weir_get_reads_across, get_records_reads_across, subscriptions_read_across, nothing_encrypted_is_in_clear, deliveries_read_across,
-        sql_reads_across, a_flipped_byte_is_an_error, a_deleted_stream_leaves_nothing, the_store_is_away)
+        sql_reads_across, a_flipped_byte_is_an_error, a_deleted_stream_leaves_nothing)
+WAITING = (the_store_is_away,)  # a step of its own in the default tier
 OF_AN_OBJECT_STORE = (a_store_that_takes_only_small_objects_is_failing,)
 OTHERS = (the_client_library_reads_across, a_missing_object_is_an_error, a_missing_head_is_made_again, a_missing_piece_is_uploaded_again,
           a_new_disk_copies_little, disks_and_store_hold_no_more_than_needed, quiet_shards_share_requests, busy_shards_need_few_requests)
@@ -517,7 +518,7 @@ def main():
     with_boto3()
     with archived(options.bin, options.store, deliveries=1, settings=(f"segment-bytes={SEGMENT}",)) as archive:
         world = World(archive)
-        cases = MAIN + (OF_AN_OBJECT_STORE if archive.way else ()) + OTHERS
+        cases = MAIN + WAITING + (OF_AN_OBJECT_STORE if archive.way else ()) + OTHERS
         return run_all([(case.__name__, lambda case=case: case(world)) for case in cases], options.only)
 
 

@@ -220,7 +220,7 @@ class Machines:
     def path(self, name):
         return os.path.join(self.cluster.dir, name)
 
-    def type(self, begins, machines=(1,), until=None):
+    def type(self, begins, machines=(1,), until=None, through=()):
         """The next block; with `until`, again until it succeeds and prints that."""
         text = self.blocks.pop(0).text
         expect(text.startswith(begins), f"the next step does not begin with {begins}: {text}")
@@ -232,7 +232,7 @@ class Machines:
             def run(script=script, number=number):
                 return self.cluster.run("bash", "-ec", script, env={**env, "MACHINE": str(number), "LOCAL": LOCAL}).stdout
             if until:
-                self.archive.wait(f"{begins} prints {until}", lambda run=run: until in run())
+                self.archive.wait(f"{begins} prints {until}", lambda run=run: until in run(), through=through)
             else:
                 run()
 
@@ -249,7 +249,7 @@ class Machines:
         self.type("sed", every)
         expect("paused" in self.cluster.run("weirctl", "delivery", "list").stdout.lower(), "the delivery is not paused")
         self.type("weirctl delivery list")
-        self.type("weirctl archive adopt", until="healthy")
+        self.type("weirctl archive adopt", until="healthy", through=["still writes", "problem", "warning"])
         expect(not self.blocks, f"not typed: {self.blocks}")
 
 
@@ -552,7 +552,7 @@ def a_survivor_is_behind_the_archive(options):
             shutil.rmtree(data_of(cluster, broker))
         cluster.local("up")
         archive.wait("the recovery is accepted", lambda: cluster.run("weirctl", "shard", "force-recover", "orders", "0", "--survivor", "broker-1",
-                                                                     "--accept-loss"))
+                                                                     "--accept-loss"), through=("may come back", "is not there", "needs no forced recovery"))
         kept = put_and_check(records, range(600))
         records.wait_archived()
         cluster.wait_in_sync("orders")
@@ -690,7 +690,9 @@ def restores_of_two_sizes(options):
     return said
 
 
-MAIN = (the_steps_of_the_page, everything_is_lost_under_load, the_state_is_ahead_of_the_records, older_records_count_as_unsaved)
+MAIN = (everything_is_lost_under_load, older_records_count_as_unsaved)
+# These wait out the minute for which health reports a loss, so each is a step of its own in the default tier.
+WAITING = (the_steps_of_the_page, the_state_is_ahead_of_the_records)
 OTHERS = (a_survivor_is_behind_the_archive, the_controllers_come_back_from_an_old_backup, a_drill_changes_nothing,
           a_missing_pack_is_uploaded_again)
 OF_A_FOLDER = (an_empty_store_is_not_believed, a_lost_store_is_filled_again, a_copy_of_the_store_gets_the_newest_records)
@@ -701,7 +703,7 @@ def main():
     with_boto3()
     if options.store:
         prepare(KCL, "Libraries.java")
-    cases = MAIN + OTHERS + (OF_A_FOLDER if options.store in ("", "folder") else ()) + ((restores_of_two_sizes,) if options.store else ())
+    cases = MAIN + WAITING + OTHERS + (OF_A_FOLDER if options.store in ("", "folder") else ()) + ((restores_of_two_sizes,) if options.store else ())
     return run_all([(case.__name__, lambda case=case: case(options)) for case in cases], options.only)
 
 

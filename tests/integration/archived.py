@@ -16,7 +16,9 @@ import re
 
 from cluster import Cluster, Failed, expect, wait_until
 from delivery import KEY, SECRET, Folder, start_store
+from harness.base import CommandFailed
 from harness.feeder import Feeder
+from harness.retries import is_tolerated
 from kinesis_api import Api
 from way import Way
 
@@ -68,14 +70,17 @@ class Archive:
         health = json.loads(self.cluster.run("weirctl", "health", "--json", check=False).stdout)
         return {finding["code"]: finding for finding in health["findings"]}
 
-    def wait(self, what, condition, seconds=60):
-        """A command that fails meanwhile is tried again. In the end, the failure shows the archive's status."""
+    def wait(self, what, condition, seconds=60, through=()):
+        """Goes on while an expect() of the condition fails, the cluster is unavailable, or a command fails with one of the texts
+        `through`. In the end, the failure shows the archive's status."""
         problems = [""]
 
         def attempt():
             try:
                 return condition()
             except Failed as problem:
+                if isinstance(problem, CommandFailed) and not is_tolerated(problem, *through):
+                    raise
                 problems.append(f" ({problem})")
                 return None
         return wait_until(attempt, seconds, lambda: f"not in time: {what}{problems[-1]}\n" +

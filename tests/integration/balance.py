@@ -10,6 +10,7 @@ import time
 
 import moves
 from cluster import Cluster, arguments_of, expect, run_all, wait_for, wait_until
+from harness.base import expect_throughout
 from moves import SHARDS, STREAM, Moves
 
 SPREAD_S, FILLED_S = 30, 40
@@ -49,8 +50,7 @@ class Balance(Moves):
         self.all_to_one()
         wait_for("it is told what would move", 20,
                       lambda: self.status()["leaders"]["moves"] and "switched off" in self.status()["leaders"]["state"])
-        time.sleep(3)
-        expect(self.leads()[0] == SHARDS, f"it is off, and moved: {self.leads()}")
+        expect_throughout(3, lambda: self.leads()[0] == SHARDS, lambda: f"it is off, and moved: {self.leads()}")
 
     def hot_shards_spread(self):
         before, begin = self.status()["leaders"]["gap_percent"], time.monotonic()

@@ -86,7 +86,7 @@ def test_readers_consumers_and_shards(cluster):
     cluster.run("weir", "get", "lag", "--from", "trim-horizon")
     events = []
     succeeds(lambda: events.append(kinesis.subscribe_to_shard(ConsumerARN=consumer, ShardId=SHARD, StartingPosition={"Type": "TRIM_HORIZON"})),
-             20, "a subscription")
+             20, "a subscription", "ResourceInUse", "ResourceNotFound")
     next(event for event in events[0]["EventStream"] if event["SubscribeToShardEvent"]["Records"])
     events[0]["EventStream"].close()
     for of, wanted in ((metric("IncomingRecords", "lag"), [2]), (metric("GetRecords.Records", "lag"), [3]),

@@ -13,6 +13,7 @@ import pathlib
 
 from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until, with_modules
 from delivery_targets import Postgres
+from harness.retries import sdk_client
 from tools import run_main
 
 
@@ -66,10 +67,9 @@ def blank_records(cluster, lake):
 
 
 def client_of(cluster, service):
-    import boto3  # pylint: disable=import-outside-toplevel
-    return boto3.client(service, endpoint_url=cluster.env["WEIR_KINESIS_ENDPOINT"], region_name="us-east-1",
-                        verify=cluster.env["AWS_CA_BUNDLE"], aws_access_key_id=cluster.env["AWS_ACCESS_KEY_ID"],
-                        aws_secret_access_key=cluster.env["AWS_SECRET_ACCESS_KEY"])
+    return sdk_client(service, endpoint_url=cluster.env["WEIR_KINESIS_ENDPOINT"], region_name="us-east-1",
+                      verify=cluster.env["AWS_CA_BUNDLE"], aws_access_key_id=cluster.env["AWS_ACCESS_KEY_ID"],
+                      aws_secret_access_key=cluster.env["AWS_SECRET_ACCESS_KEY"])
 
 
 def deserializers(cluster, lake):

@@ -31,6 +31,7 @@ import urllib.request
 import maven
 from cluster import Cluster, alone, arguments_of, expect, need_program, not_installed, run_all, wait_until, with_modules
 from delivery import KEY, SECRET, Garage
+from harness.base import expect_throughout
 from tools import run_main, tool
 
 
@@ -318,8 +319,7 @@ def into_search(cluster, search, lake):
     cluster.run("weirctl", "delivery", "rewind", "log", "--from", "trim-horizon")
     cluster.run("weir", "put", "log", "--quiet", stdin='{"n": 1000}\n')
     wait_until(lambda: search.count("log-*") == 1001, 60, lambda: f"{search.count('log-*')} documents after a rewind")
-    time.sleep(1)
-    expect(search.count("log-*") == 1001, "a rewind has doubled documents")
+    expect_throughout(1, lambda: search.count("log-*") == 1001, "a rewind has doubled documents")
     kept = "".join(open(os.path.join(at, name), encoding="utf-8").read() for at, _, files in os.walk(os.path.join(lake, "log")) for name in files)
     for raw, why in ((b"no json", "not a JSON object"), (b'{"n": "x"}', "mapper_parsing_exception")):
         expect(base64.b64encode(raw).decode() in kept and why in kept, f"{raw} is not kept with its reason: {kept}")

@@ -24,6 +24,7 @@ import urllib.request
 from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until, with_modules
 from delivery_targets import Server, free_port, serve, trouble
 from firehose import channel_call
+from harness.retries import sdk_client
 from tools import run_main
 
 
@@ -41,10 +42,9 @@ class Rig:
         return self.cluster.run("weirctl", "delivery", *words, check=check, env={**self.cluster.env, "AWS_SESSION_TOKEN": "", **env})
 
     def client(self, service):
-        import boto3  # pylint: disable=import-outside-toplevel
         env = self.cluster.env
-        return boto3.client(service, endpoint_url=env["WEIR_KINESIS_ENDPOINT"], verify=env["AWS_CA_BUNDLE"], region_name=env["AWS_REGION"],
-                            aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"])
+        return sdk_client(service, endpoint_url=env["WEIR_KINESIS_ENDPOINT"], verify=env["AWS_CA_BUNDLE"], region_name=env["AWS_REGION"],
+                          aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"])
 
     def deliver(self, name, records, *options, interval="500ms"):
         """The records are there first, so that they are one window."""

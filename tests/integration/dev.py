@@ -17,6 +17,7 @@ import urllib.error
 import urllib.request
 
 from cluster import TREE, alone, arguments_of, expect, patient, run_all, wait_for, with_modules
+from harness.retries import sdk_client
 from markdown import blocks, section
 
 PAGE = "docs/using/dev.md"
@@ -30,10 +31,9 @@ def run(*command, code=0):
 
 
 def client(endpoint, service, region=REGION, key="test", token=None):
-    import boto3
     import botocore.config
-    return boto3.client(service, endpoint_url=endpoint, region_name=region, aws_access_key_id=key, aws_secret_access_key="anything",
-                        aws_session_token=token, config=botocore.config.Config(retries={"mode": "standard", "max_attempts": 10}))
+    return sdk_client(service, endpoint_url=endpoint, region_name=region, aws_access_key_id=key, aws_secret_access_key="anything",
+                      aws_session_token=token, config=botocore.config.Config(retries={"mode": "standard", "max_attempts": 10}))
 
 
 def error_code(call, **arguments):

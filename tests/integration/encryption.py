@@ -136,7 +136,7 @@ def a_disabled_key(api):
     expect(refused.returncode != 0, "a native reader reads under a disabled key")
     api.cluster.run("weirctl", "keyring", "enable", KEY)
     for client in api.clients:
-        succeeds(lambda client=client: put(api, "marker-enabled", client), 30, "the key is not enabled")
+        succeeds(lambda client=client: put(api, "marker-enabled", client), 30, "the key is not enabled", "KMSDisabled", "KMSThrottling")
     all_read(api)
 
 

@@ -14,6 +14,7 @@ import urllib.request
 
 from cluster import Cluster, Failed, arguments_of, expect, patient, run_all, wait_until
 from delivery_targets import Splunk, serve
+from harness.retries import sdk_client
 from kinesis_api import Api, with_boto3
 from neighbours import client
 
@@ -26,13 +27,12 @@ class Rig:
 
     def __enter__(self):
         self.cluster.__enter__()
-        import boto3  # pylint: disable=import-outside-toplevel
         from botocore.config import Config  # pylint: disable=import-outside-toplevel
         env = self.cluster.env
         self.firehose, self.kinesis = (
-            boto3.client(name, endpoint_url=env["WEIR_KINESIS_ENDPOINT"], verify=env["AWS_CA_BUNDLE"], region_name=env["AWS_REGION"],
-                         aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"],
-                         config=Config(retries={"max_attempts": 3}))
+            sdk_client(name, endpoint_url=env["WEIR_KINESIS_ENDPOINT"], verify=env["AWS_CA_BUNDLE"], region_name=env["AWS_REGION"],
+                       aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"],
+                       config=Config(retries={"max_attempts": 3}))
             for name in ("firehose", "kinesis"))
         self.api = Api(self.cluster)
         self.lake = os.path.join(self.cluster.dir, "lake")

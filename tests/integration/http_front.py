@@ -20,6 +20,7 @@ import traceback
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import http2_wire as h2  # noqa: E402
 from cluster import Failed, expect, patient, wait_until  # noqa: E402
+from harness.base import expect_throughout  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, "build")
@@ -292,10 +293,9 @@ def pipelined_requests_are_answered_in_order():
             expect(out.count(b"Connection: close") == 1 and out.rindex(b"Connection: close") > order[3], out)
         # No more than 16 of a connection are in flight; the others wait in the network.
         sock = server.raw()
-        sock.sendall(post("/slow?500") * 100)
+        sock.sendall(post("/slow?5000") * 100)
         server.until(lambda s: s["requests"] > 16, "in flight")
-        time.sleep(0.2)
-        expect(server.stats()["requests"] == 17, server.stats())
+        expect_throughout(0.2, lambda: server.stats()["requests"] == 17, server.stats)
         sock.close()
         sock = server.raw(True)
         sock.sendall(b"".join(post(f"/slow?{i % 5}", b"x" * 3000) for i in range(300)))

@@ -15,6 +15,7 @@ import time
 
 from cluster import Cluster, Failed, arguments_of, expect, need_program, run_all, wait_until
 from doors import a_key_of_ones_own_needs_a_right, doors_say_who_came_by_them, native_clients_come_by_doors_too
+from harness.retries import sdk_client
 from kinesis_api import Api, succeeds, with_boto3
 
 ORDERS, CLICKS = "orders", "clicks"
@@ -27,13 +28,12 @@ class World:
         self.root = (cluster.env["AWS_ACCESS_KEY_ID"], cluster.env["AWS_SECRET_ACCESS_KEY"])
 
     def client(self, service, key=None, broker=0, attempts=4, url=None):
-        import boto3
         from botocore.config import Config
         key = key or self.root
-        return boto3.client(service, endpoint_url=url or self.endpoints[broker], region_name=self.cluster.env["AWS_REGION"],
-                            verify=self.cluster.env["AWS_CA_BUNDLE"], aws_access_key_id=key[0], aws_secret_access_key=key[1],
-                            aws_session_token=key[2] if len(key) > 2 else None,
-                            config=Config(retries={"mode": "standard", "total_max_attempts": attempts}, read_timeout=20))
+        return sdk_client(service, endpoint_url=url or self.endpoints[broker], region_name=self.cluster.env["AWS_REGION"],
+                          verify=self.cluster.env["AWS_CA_BUNDLE"], aws_access_key_id=key[0], aws_secret_access_key=key[1],
+                          aws_session_token=key[2] if len(key) > 2 else None,
+                          config=Config(retries={"mode": "standard", "total_max_attempts": attempts}, read_timeout=20))
 
     def user(self, name):
         """A new one, who may do nothing yet."""
@@ -269,7 +269,7 @@ def rights_survive(world):
     world.cluster.local("kill", killed)
     world.cluster.local("kill", "broker-1")
     world.cluster.local("start", "broker-1")
-    succeeds(lambda: put(world.client("kinesis", key, 0), ORDERS), 60, "bob may not put")
+    succeeds(lambda: put(world.client("kinesis", key, 0), ORDERS), 60, "bob may not put", "AccessDenied", "UnrecognizedClient")
     refused(world.client("kinesis", key, 0).put_record, StreamName=CLICKS, Data=b"x", PartitionKey="a")
     world.cluster.local("start", killed)
 

@@ -13,6 +13,7 @@ import time
 
 from cluster import FAKETIME, Cluster, Failed, alone, arguments_of, expect, not_installed, patient, run_all, wait_for, wait_until, with_modules
 from harness.load import Load
+from harness.retries import is_tolerated, sdk_client
 
 S0 = "shardId-000000000000"
 UTC = datetime.timezone.utc
@@ -24,8 +25,8 @@ def with_boto3():
     alone()
 
 
-def succeeds(call, seconds, what):
-    """Repeats a call of boto3 until it raises no error, and returns its response."""
+def succeeds(call, seconds, what, *named):
+    """Repeats a call of boto3 while the cluster is unavailable or the error is named, and returns its response."""
     from botocore.exceptions import BotoCoreError, ClientError
     problems = []
 
@@ -33,6 +34,7 @@ def succeeds(call, seconds, what):
         try:
             return [call()]
         except (BotoCoreError, ClientError) as problem:
+            expect(is_tolerated(problem, *named), f"{what}: {problem}")
             problems.append(problem)
             return None
     return wait_until(attempt, seconds, lambda: f"{what}: {problems[-1]}")[0]
@@ -51,16 +53,15 @@ class Api:
     def wait_serving(self, seconds=20):
         """Until every broker serves, and knows the key."""
         for client in self.clients:
-            succeeds(client.list_streams, seconds, "not every broker serves")
+            succeeds(client.list_streams, seconds, "not every broker serves", "UnrecognizedClient", "LimitExceeded")
 
     def client(self, endpoint, attempts=8, **more):
-        import boto3
         from botocore.config import Config
         env = self.cluster.env
-        return boto3.client("kinesis", endpoint_url=endpoint, region_name=env["AWS_REGION"], verify=env["AWS_CA_BUNDLE"],
-                            aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"],
-                            config=Config(retries={"mode": "standard", "total_max_attempts": attempts}, connect_timeout=3,
-                                          read_timeout=20, max_pool_connections=20, **more))
+        return sdk_client("kinesis", endpoint_url=endpoint, region_name=env["AWS_REGION"], verify=env["AWS_CA_BUNDLE"],
+                          aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"],
+                          config=Config(retries={"mode": "standard", "total_max_attempts": attempts}, connect_timeout=3,
+                                        read_timeout=20, max_pool_connections=20, **more))
 
     def any(self):
         return next(self.turn)

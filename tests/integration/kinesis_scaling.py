@@ -141,7 +141,7 @@ def calls_are_limited_and_say_so(api):
     once = api.client(api.endpoints[0], attempts=1)
     said = fails("LimitExceededException", lambda: [once.describe_limits() for _ in range(6)])
     expect("Rate exceeded" in said, said)
-    succeeds(once.describe_limits, 20, "the limit does not recover")
+    succeeds(once.describe_limits, 20, "the limit does not recover", "LimitExceeded")
 
 
 def limits_hold_for_all_brokers_together(api):

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """usage: life.py BIN: the controllers' set changes under load, their state comes back from a backup, certificates are
 rotated, a zone is lost; brokers and clients go on."""
-import contextlib
 import os
 import shutil
 import socket
@@ -11,8 +10,9 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import LOCAL, Cluster, Failed, expect, run_all, wait_for  # noqa: E402
+from cluster import LOCAL, Cluster, expect, run_all, wait_for  # noqa: E402
 from harness.feeder import Feeder  # noqa: E402
+from harness.retries import attempt  # noqa: E402
 
 BIN = sys.argv[1] if len(sys.argv) > 1 else "build/release/bin"
 
@@ -38,10 +38,7 @@ def members(cluster):
 
 def wait(sentence, condition, seconds=20):
     """As wait_for(), while commands may fail because no controller is active."""
-    def holds():
-        with contextlib.suppress(Failed):
-            return condition()
-    wait_for(sentence, seconds, holds)
+    wait_for(sentence, seconds, lambda: attempt(condition))
 
 
 def runs(cluster, name):

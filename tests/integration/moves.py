@@ -12,6 +12,7 @@ import sys
 import time
 
 from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_for
+from harness.base import expect_throughout
 from harness.campaigns import KEYS, equal_replicas
 from harness.feeder import AckedFeeder
 
@@ -122,8 +123,7 @@ class Moves:
                "broker-1 is removed, and still listed")
         self.cluster.run("weirctl", "log-level", "broker-2", "debug")
         said = len(self.cluster.log("broker-2"))
-        time.sleep(3)
-        expect("broker-1: " not in self.cluster.log("broker-2")[said:], "broker-2 goes on dialling broker-1")
+        expect_throughout(3, lambda: "broker-1: " not in self.cluster.log("broker-2")[said:], "broker-2 goes on dialling broker-1")
         self.cluster.run("weirctl", "log-level", "broker-2", "info")
         result = self.cluster.run("weirctl", "broker", "drain", "broker-4", check=False)
         expect(result.returncode != 0 and "add a broker" in result.stderr, f"draining the last of zone a: {result.stderr}")

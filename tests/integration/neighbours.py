@@ -10,19 +10,19 @@ import time
 import urllib.request
 
 from cluster import Cluster, Skipped, arguments_of, expect, need_program, patient, run_all, wait_until
+from harness.retries import sdk_client
 from kinesis_api import Api, succeeds, told, with_boto3
 
 
 def client(cluster, service, key=None, endpoint=0):
     """boto3's client of a service at one of the brokers; `key` is (id, secret, token) instead of the cluster's own."""
-    import boto3
     from botocore.config import Config
     env = cluster.env
     names = "aws_access_key_id", "aws_secret_access_key", "aws_session_token"
     key = key or (env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"])
-    return boto3.client(service, endpoint_url=env["WEIR_KINESIS_ENDPOINTS"].split(",")[endpoint], region_name=env["AWS_REGION"],
-                        verify=env["AWS_CA_BUNDLE"], config=Config(retries={"mode": "standard", "total_max_attempts": 5}),
-                        **dict(zip(names, key)))
+    return sdk_client(service, endpoint_url=env["WEIR_KINESIS_ENDPOINTS"].split(",")[endpoint], region_name=env["AWS_REGION"],
+                      verify=env["AWS_CA_BUNDLE"], config=Config(retries={"mode": "standard", "total_max_attempts": 5}),
+                      **dict(zip(names, key)))
 
 
 def refused(call, **arguments):
@@ -201,7 +201,7 @@ def lose_first_answer(cluster, at, operation, pause=0.0):
             return None
         lost.append(URLLib3Session(verify=cluster.env["AWS_CA_BUNDLE"]).send(request))
         time.sleep(pause)
-        return AWSResponse(request.url, 500, {}, Nothing())
+        return AWSResponse(request.url, 503, {}, Nothing())
 
     at.meta.events.register_first(f"before-send.{at.meta.service_model.service_name}.{operation}", send)
     return lost

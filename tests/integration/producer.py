@@ -11,6 +11,7 @@ import sys
 
 from cluster import Cluster, alone, arguments_of, expect, patient, run_all, wait_for, with_modules
 from harness.feeder import Feeder
+from harness.retries import sdk_client
 
 KEYS = 100
 WAYS = {
@@ -78,11 +79,10 @@ def clones_keep_their_records(cluster):
 
 
 def kinesis(cluster):
-    import boto3
-    return boto3.client("kinesis", region_name=cluster.env.get("AWS_REGION", "us-east-1"),
-                        endpoint_url=cluster.env["AWS_ENDPOINT_URL_KINESIS"], verify=cluster.env["AWS_CA_BUNDLE"],
-                        aws_access_key_id=cluster.env["AWS_ACCESS_KEY_ID"],
-                        aws_secret_access_key=cluster.env["AWS_SECRET_ACCESS_KEY"])
+    return sdk_client("kinesis", region_name=cluster.env.get("AWS_REGION", "us-east-1"),
+                      endpoint_url=cluster.env["AWS_ENDPOINT_URL_KINESIS"], verify=cluster.env["AWS_CA_BUNDLE"],
+                      aws_access_key_id=cluster.env["AWS_ACCESS_KEY_ID"],
+                      aws_secret_access_key=cluster.env["AWS_SECRET_ACCESS_KEY"])
 
 
 def get_records(client, stream):

@@ -12,6 +12,7 @@ import sys
 import time
 
 from cluster import Cluster, expect, run_all, wait_for
+from harness.base import expect_throughout
 
 STREAM, SHARDS, LINES = "mended", 3, 6000
 # Each group must fill a journal file, or a restart rewrites the damaged segments from it.
@@ -258,8 +259,8 @@ class Recovery:
             c.local("start", broker)
         wait_for("all brokers are back", 20, lambda: all(
             row["session"] and row["alive"] for row in c.json("weirctl", "broker", "list")["brokers"]))
-        time.sleep(2)
-        expect(self.leader() in (None, "", "none"), f"the shard is led by {self.leader()} without a majority")
+        wait_for("the shard has no leader", 2, lambda: self.leader() in (None, "", "none"))
+        expect_throughout(2, lambda: self.leader() in (None, "", "none"), "the shard has a leader without a majority")
 
     def recover(self):
         """The operator accepts the loss: the shard goes on, readers are told, three replicas are there again."""

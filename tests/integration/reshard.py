@@ -11,9 +11,10 @@ import json
 import sys
 import time
 
-from cluster import Cluster, Failed, arguments_of, expect, run_all, wait_until
+from cluster import Cluster, arguments_of, expect, run_all, wait_until
 from harness.feeder import AckedFeeder
 from harness.load import Load
+from harness.retries import attempt
 
 KEYS = 200
 STEPS = (4, 3, 6, 1)
@@ -33,11 +34,8 @@ def check_partition(shards):
 
 def look(cluster, stream):
     """How many shards are open; None if no controller says."""
-    try:
-        shards = cluster.shards(stream)
-    except Failed:
-        return None
-    return check_partition(shards)
+    shards = attempt(cluster.shards, stream=stream)
+    return None if shards is None else check_partition(shards)
 
 
 def change(cluster, *command):

@@ -10,12 +10,12 @@ import threading
 import uuid
 
 from cluster import Cluster, alone, arguments_of, expect, run_all, wait_for, with_modules
+from harness.retries import sdk_client
 from queue_commands import Queue, same
 
 
 def client(c, **key):
-    import boto3  # only after with_modules()
-    return boto3.client("sns", endpoint_url=c.env["AWS_ENDPOINT_URL"], **key)
+    return sdk_client("sns", endpoint_url=c.env["AWS_ENDPOINT_URL"], **key)
 
 
 class Topic:

@@ -11,13 +11,13 @@ import sys
 import threading
 import urllib.parse
 
-import boto3
 import botocore
 import pytest
 from botocore.config import Config
 from botocore.exceptions import ClientError
 from delivery import KEY, SECRET, start_store
 from harness import ACCOUNT, Subscriber, error_of, patient, policy, unique, wait_for
+from harness.retries import sdk_client
 from harness.store import Store
 from markdown import section
 
@@ -47,9 +47,9 @@ class Dev:
 
     def client(self, service, tls=False, key=("test", "test", None), **config):
         url = self.url.replace("http://127.0.0.1", "https://localhost") if tls else self.url
-        return boto3.client(service, "eu-west-1" if service != "s3" else "us-east-1", endpoint_url=url, verify=str(self.dir / "ca.crt"),
-                            aws_access_key_id=key[0], aws_secret_access_key=key[1], aws_session_token=key[2],
-                            config=Config(**{"retries": {"mode": "standard", "total_max_attempts": 5}} | config))
+        return sdk_client(service, "eu-west-1" if service != "s3" else "us-east-1", endpoint_url=url, verify=str(self.dir / "ca.crt"),
+                          aws_access_key_id=key[0], aws_secret_access_key=key[1], aws_session_token=key[2],
+                          config=Config(**{"retries": {"mode": "standard", "total_max_attempts": 5}} | config))
 
     def deliver(self, bucket):
         firehose, name = self.client("firehose"), unique("logs")
@@ -191,8 +191,8 @@ def test_production_is_not_loosened(cluster, admin):
     url = cluster.env["WEIR_KINESIS_CLEARTEXT_ENDPOINT"]
 
     def plain(service, at=url, **config):
-        return boto3.client(service, cluster.env["AWS_REGION"], endpoint_url=at, aws_access_key_id=admin.key[0], verify=cluster.env["AWS_CA_BUNDLE"],
-                            aws_secret_access_key=admin.key[1], config=Config(retries={"total_max_attempts": 1}, **config))
+        return sdk_client(service, cluster.env["AWS_REGION"], endpoint_url=at, aws_access_key_id=admin.key[0], verify=cluster.env["AWS_CA_BUNDLE"],
+                          aws_secret_access_key=admin.key[1], config=Config(retries={"total_max_attempts": 1}, **config))
 
     for path in ("/", "/health", "/_localstack/health", "/_localstack/info", "/_localstack/init/ready", "/?Action=ListQueues"):
         assert fetch(url + path)[0] == 403

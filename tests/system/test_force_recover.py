@@ -3,7 +3,7 @@ import shutil
 
 import pytest
 
-from harness import wait_for
+from harness import attempt, wait_for
 
 
 @pytest.mark.cluster(controllers=1)
@@ -25,7 +25,7 @@ def test_a_shard_recovers_when_the_second_disk_is_lost_during_a_rebuild(own_clus
     assert "may come back" in own_cluster.run(*recover, check=False).stderr
     shutil.rmtree(own_cluster.groups(second)[0])
     own_cluster.local("start", second)
-    wait_for("the recovery is accepted", 30, lambda: own_cluster.run(*recover, check=False).returncode == 0)
+    wait_for("the recovery is accepted", 30, lambda: attempt(lambda: own_cluster.run(*recover), "may come back"))
     own_cluster.run("weir", "put", "s", stdin="after\n")
     assert own_cluster.run("weir", "get", "s").stdout.split() == ["before", "after"]
     wait_for("three replicas", 60, lambda: len(shard()["replicas"]) == 3)

@@ -7,7 +7,7 @@ import urllib.request
 
 import pytest
 from botocore.exceptions import ClientError
-from harness import ACCOUNT, error_of, policy, unique, wait_for
+from harness import ACCOUNT, attempt, error_of, policy, unique, wait_for
 from harness.base import FAKETIME
 from harness.clients import Caller
 
@@ -19,11 +19,8 @@ REPLAY = json.dumps({"PointType": "Timestamp", "StartingPoint": "2020-01-01T00:0
 
 
 def succeeds(call, **arguments):
-    try:
-        call(**arguments)
-    except ClientError:
-        return False
-    return True
+    """False if a key or a permission is lacking."""
+    return bool(attempt(lambda: [call(**arguments)], "(KMS", "AccessDenied", "InvalidClientTokenId", "UnrecognizedClient", "ExpiredToken"))
 
 
 def lacks_key(user, *command):
@@ -161,7 +158,7 @@ def test_a_backlog_needs_its_former_key(admin, keys, deliver, cleared):
     assert "secret" in keys.holder.run(*replay).stdout
     assert queue.receive(keys.newcomer) == []
     assert "later" in keys.newcomer.run("weir", "queue", "peek", queue.name).stdout
-    wait_for("the new key is enough", 30, lambda: keys.newcomer.run(*deliver("--queue", queue.name), check=False).returncode == 0)
+    wait_for("the new key is enough", 30, lambda: attempt(lambda: keys.newcomer.run(*deliver("--queue", queue.name)), "kms:Decrypt"))
 
 
 def test_a_repeated_attempt_needs_the_key(admin, keys):
@@ -204,7 +201,7 @@ def test_a_dead_letter_keeps_its_key(admin, keys, deliver, fifo):
     else:
         keys.holder.sqs.start_message_move_task(SourceArn=last.arn, DestinationArn=plain.arn)
     assert plain.take(keys.newcomer, "secret")["MessageAttributes"] == attributes
-    wait_for("the key is not needed", 30, lambda: keys.newcomer.run(*deliver("--queue", last.name), check=False).returncode == 0)
+    wait_for("the key is not needed", 30, lambda: attempt(lambda: keys.newcomer.run(*deliver("--queue", last.name)), "kms:Decrypt"))
 
 
 @pytest.mark.parametrize("fifo", [False, True])

@@ -6,7 +6,6 @@ import threading
 import time
 
 import pytest
-from botocore.exceptions import ClientError
 from harness import error_of, policy, unique, wait_until
 
 pytestmark = pytest.mark.cluster(deliveries=1, controller_settings=["lease-term=3s"])
@@ -44,7 +43,7 @@ def new_queue(admin, **attributes):
 
 def wait_for_count(admin, url, count):
     def waiting():
-        with contextlib.suppress(ClientError):  # its key was disabled a moment ago
+        with contextlib.suppress(admin.sqs.exceptions.KmsDisabled):  # its key was disabled a moment ago
             return int(admin.sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]["ApproximateNumberOfMessages"])
     wait_until(lambda: waiting() == count, 90, lambda: f"the queue has {waiting()} of {count}")
 

@@ -1,5 +1,4 @@
 """Queues and topics through the procedures of docs/operating/recovery.md, and after the loss of a former key."""
-import contextlib
 import functools
 import os
 import pathlib
@@ -8,19 +7,12 @@ import shutil
 import struct
 
 import pytest
-from botocore.exceptions import BotoCoreError, ClientError
-from harness import ACCOUNT, wait_for, wait_until
+from harness import ACCOUNT, attempt, wait_for, wait_until
 from harness.base import FAKETIME
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, settings=["journal-files=3", "ring-bytes=16MiB"])
 
 BROKERS = "broker-1", "broker-2", "broker-3"
-
-
-def attempt(call, **arguments):
-    with contextlib.suppress(BotoCoreError, ClientError):
-        return call(**arguments)
-    return None
 
 
 class Site:
@@ -91,8 +83,25 @@ class Site:
                 config.write_text(f"{config.read_text()}restore-file = {self.dir}/backup\n")
         self.each("start", *controllers)
 
+    def restart_later(self, monkeypatch, days, *names):
+        """So many days later. Then skips most of the minute until the controller checks what has expired."""
+        def set_clock(seconds):
+            (self.dir / "clock.new").write_text(f"+{days * 86400 + seconds}\n")
+            (self.dir / "clock.new").replace(self.dir / "clock")
+
+        assert os.path.exists(FAKETIME)
+        self.each("term", *names)
+        set_clock(0)
+        for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(self.dir / "clock"), "FAKETIME_CACHE_DURATION": "1"}.items():
+            monkeypatch.setenv(key, value)
+        for name in names:
+            monkeypatch.setenv("FAKETIME_DONT_FAKE_MONOTONIC", "0" if name.startswith("controller") else "1")
+            self.each("start", name)
+        self.wait_restored()
+        set_clock(50)
+
     def wait_restored(self):
-        wait_for("queues are served", 60, lambda: self.ctl("queue", "ledgers", check=False).returncode == 0)
+        wait_for("queues are served", 60, lambda: attempt(lambda: self.ctl("queue", "ledgers")))
 
     def damage(self, ledger, size):
         """Flips a bit in the first batch with about so many bytes, on all replicas."""
@@ -335,10 +344,7 @@ def test_a_restore_passes_shards_that_have_expired_since(site, monkeypatch):
     site.back_up()
     for shard in "0", "1":
         site.ctl("shard", "split", "clicks", shard)
-    site.each("term", *site.cluster.names())
-    for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
-        monkeypatch.setenv(name, value)
-    site.each("start", *site.cluster.names())
+    site.restart_later(monkeypatch, 2, *site.cluster.names())
     wait_for("the parents are deleted", 120, lambda: len(site.cluster.paths("broker-1", "shards/[0-9]*")) == 3)
     lines = [str(number) for number in range(10, 60)]
     site.cluster.run("weir", "put", "clicks", stdin="\n".join(lines))
@@ -497,7 +503,7 @@ def test_parts_are_given_up(site):
     for broker in BROKERS:
         shutil.rmtree(site.dir / broker / "data")
     site.each("start", *BROKERS)
-    wait_for("the brokers are back", 60, lambda: site.ctl("stream", "create", "probe", check=False).returncode == 0)
+    wait_for("the brokers are back", 60, lambda: attempt(lambda: site.ctl("stream", "create", "probe")))
     for ledger in site.ledgers():
         assert set(site.give_up(ledger, "--all").values()) == {(None, 0)}
     for queue in "pay.fifo", "neighbour":
@@ -667,12 +673,7 @@ def test_nothing_needs_a_former_key_without_messages(site, monkeypatch):
     site.wait_healthy()
 
     site.admin.kms.schedule_key_deletion(KeyId=former["key"], PendingWindowInDays=7)
-    everything = *site.cluster.names(), "delivery-1"
-    site.each("term", *everything)
-    assert os.path.exists(FAKETIME)
-    for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+8d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
-        monkeypatch.setenv(name, value)
-    site.each("start", *everything)
+    site.restart_later(monkeypatch, 8, *site.cluster.names(), "delivery-1")
     wait_for("its parts are dropped", 120, lambda: not any(ledger["parts"] for ledger in site.ledgers() if ledger["key"] == former["key"]))
     for name in names:
         site.send(name, "destroyed")

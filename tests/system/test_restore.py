@@ -507,7 +507,8 @@ def test_a_drill_calls_nobody_and_deletes_nothing_while_the_original_lives(archi
         assert before.items() <= digests(archive, line).items()
 
         lose(archive.cluster)()
-        drill.wait("it may take the original's place", lambda: ctl(drill, "archive adopt --accept-loss") is not None, 120)
+        drill.wait("it may take the original's place", lambda: ctl(drill, "archive adopt --accept-loss") is not None, 120,
+                   through=["the original cluster still writes"])
         assert subscriber.next("Notification")["Message"] == "held"
         drill.wait("the deleted stream's objects go", lambda: not records.objects())
 
@@ -539,7 +540,8 @@ def test_a_shard_without_a_survivor(archive):
         for name in BROKERS:
             shutil.rmtree(data_of(cluster, name))
             cluster.local("start", name)
-        archive.wait("the dry run counts them", lambda: cluster.json(*dry_run)["lost_records"] == 30)
+        archive.wait("the dry run counts them", lambda: cluster.json(*dry_run)["lost_records"] == 30,
+                     through=["--insist", "has a replica", "needs no forced recovery"])
         assert archive.status()["shards_restoring"] == 0
         assert "--accept-loss" in cluster.run(*dry_run[:-1], check=False).stderr
         cluster.run(*recover)

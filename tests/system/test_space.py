@@ -3,15 +3,16 @@ import contextlib
 import time
 
 import pytest
-from botocore.exceptions import ClientError
 from cluster import Skipped
 from harness import Administrator, Cluster, error_of, policy, unique, wait_for
 from harness.queue_load import metric
+from harness.retries import attempt
 from queue_storage import MIB, SETTINGS, small_disks
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, settings=SETTINGS)
 
 LINES_PER_MIB = 16
+DISK_FULL = "disk is full", "disk has reached its reserve"
 BODY = "x" * (MIB // LINES_PER_MIB)
 
 
@@ -142,10 +143,8 @@ def small(bin_dir):
 
 def fill(cluster, send):
     while metric(cluster, "weir_disk_full").count(1) == 0:
-        with contextlib.suppress(ClientError):
-            while True:
-                send()
-                time.sleep(0.02)  # a broker looks at its disk once a second
+        while attempt(send, *DISK_FULL):
+            time.sleep(0.02)  # a broker looks at its disk once a second
     wait_for("health's advice", 30, lambda: "weirctl space" in cluster.run("weirctl", "health", check=False).stdout)
 
 
@@ -163,7 +162,7 @@ def test_full_disks_get_back_a_deleted_queues_share_of_a_ledger(small):
     small.run("weir", "queue", "delete", "minor")
     has_room(small)
     # Compaction copies before it frees, so a disk that is just above its reserve can be full once more.
-    wait_for("a send is accepted", 60, lambda: small.run("weir", "queue", "send", "major", stdin="last\n", check=False).returncode == 0)
+    wait_for("a send is accepted", 60, lambda: attempt(lambda: small.run("weir", "queue", "send", "major", stdin="last\n"), *DISK_FULL))
     assert len(small.run("weir", "queue", "receive", "major").stdout.split()) == before + 1
 
 

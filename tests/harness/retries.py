@@ -1,0 +1,52 @@
+"""The errors that a test may retry through. Any other error fails it at once."""
+import re
+from collections.abc import Callable
+from typing import Any
+
+from .base import CommandFailed
+
+EXIT_UNAVAILABLE = 4  # of weir and weirctl: the cluster did not respond in time
+# SNS, DynamoDB and Lambda respond with status 500 and these codes where the other services have 503.
+UNAVAILABLE_CODES = "InternalError", "InternalServerError", "ServiceException"
+DEFECT = re.compile("internal error|out of memory|fail their check")  # base/status.h
+
+
+def is_unavailable(response: dict) -> bool:
+    """Whether a parsed response of boto3 says that a leader, a majority or a controller is missing."""
+    error = response.get("Error", {})
+    return ((response["ResponseMetadata"]["HTTPStatusCode"] == 503 or error.get("Code") in UNAVAILABLE_CODES)
+            and not DEFECT.search(error.get("Message") or ""))
+
+
+def sdk_client(*arguments: Any, **options: Any) -> Any:
+    """As boto3.client(), but of the server errors it retries only unavailability."""
+    import boto3
+
+    def veto(response: Any, **_: Any) -> bool | None:
+        return False if response and response[0].status_code >= 500 and not is_unavailable(response[1]) else None
+
+    made = boto3.client(*arguments, **options)
+    made.meta.events.register_first(f"needs-retry.{made.meta.service_model.service_id.hyphenize()}", veto)
+    return made
+
+
+def is_tolerated(problem: Exception, *named: str) -> bool:
+    """Whether a command or a call of boto3 found the cluster unavailable, or its error contains one of the texts."""
+    if isinstance(problem, CommandFailed):
+        return problem.result.returncode == EXIT_UNAVAILABLE or any(text in problem.result.stdout + problem.result.stderr for text in named)
+    if not type(problem).__module__.startswith("botocore"):  # some tests run without it
+        return False
+    from botocore import exceptions
+    if isinstance(problem, exceptions.ClientError):
+        return is_unavailable(problem.response) or any(text in str(problem) for text in named)
+    return isinstance(problem, (exceptions.ConnectionError, exceptions.HTTPClientError))
+
+
+def attempt(call: Callable, *named: str, **arguments: Any) -> Any:
+    """For the condition of a wait: call(**arguments), or None if its error is_tolerated()."""
+    try:
+        return call(**arguments)
+    except Exception as problem:
+        if not is_tolerated(problem, *named):
+            raise
+        return None
