@@ -1,16 +1,19 @@
 """The kinds of data that a cluster stores, for stored_data.py. A release that stores a new kind adds a class here. Each has:
 
-    since            the first release that has it
+    since            the first release that it is tested with
+    follows_backup   optional: it is stored after the backup was made
     store(cluster)   makes some, with the programs of a release
     read(cluster)    returns all of it, without what may change by itself; called with that release and with today's programs
     resume(cluster)  uses it with today's programs, and checks that work goes on where it stopped"""
 import glob
 import json
 import os
+import pathlib
 import random
 
 from cluster import expect, wait_until
 from harness.clients import ACCOUNT, assume_role, client, create_role, error_of, policy
+from harness.retries import attempt
 
 
 def arn(stream):
@@ -54,18 +57,21 @@ class Stream:
     def __init__(self):
         self.lines = []
 
+    def get(self, cluster):
+        return get(cluster, self.name)
+
     def put(self, cluster, count, *options):
         lines = numbered(len(self.lines), len(self.lines) + count)
         put(cluster, self.name, lines, *options)
         self.lines += lines
 
     def read(self, cluster):
-        expect(sorted(get(cluster, self.name)) == sorted(self.lines), f"{self.name} has the {len(self.lines)} lines that were put")
+        expect(sorted(self.get(cluster)) == sorted(self.lines), f"{self.name} has the {len(self.lines)} lines that were put")
         return read_stream(cluster, self.name)
 
     def resume(self, cluster):
         put(cluster, self.name, ["later"])
-        expect(sorted(get(cluster, self.name)) == sorted([*self.lines, "later"]), f"{self.name} takes a further record")
+        expect(sorted(self.get(cluster)) == sorted([*self.lines, "later"]), f"{self.name} takes a further record")
 
 
 class Records(Stream):
@@ -332,4 +338,147 @@ CREATE OUTPUT FROM doubled TO STREAM 'doubled' FORMAT JSON;
         self.wait_doubled(cluster, 60)
 
 
-KINDS = (Records, Segments, BulkFiles, Resharded, Encrypted, Checkpoints, AccessKeys, Iam, Tables, Deliveries, SqlApplications)
+class SqlState:
+    """The snapshot of a running total: SQL state 2 and SQL tasks 2."""
+    since = "2ec14c71"
+    TEXT = """CREATE TABLE amounts (n INT);
+CREATE STREAM o WITH ('stream' = 'totals') AS SELECT MOD(n, 2) AS k, SUM(n) AS s FROM amounts GROUP BY MOD(n, 2);
+"""
+
+    def add(self, cluster, first, end):
+        put(cluster, "amounts", numbered(first, end), "--key", "k")
+        wait_until(lambda: len(get(cluster, "totals")) >= end, 90, "not every record has its total", every=0.5)
+        totals = sorted(json.loads(line)["s"] for line in get(cluster, "totals"))
+        expect(totals == [sum(range(n, 0, -2)) for n in range(end)], f"the totals are {totals}")
+
+    def store(self, cluster):
+        for stream in ("amounts", "totals"):
+            cluster.create(stream, 1)
+        path = pathlib.Path(cluster.dir, "summing.sql")
+        path.write_text(self.TEXT, encoding="utf-8")
+        cluster.run("weirctl", "sql", "create", "summing", str(path), "--from", "trim-horizon")
+        self.add(cluster, 0, 20)
+        cluster.local("term", "analyst-1")  # it stores a snapshot
+        cluster.local("start", "analyst-1")
+        wait_until(lambda: self.restores(cluster), 90, "the release restores no snapshot")
+
+    def restores(self, cluster):
+        return "restoring a snapshot" in cluster.log("analyst-1").rpartition("working as")[2]
+
+    def read(self, cluster):
+        return read_stream(cluster, "totals")
+
+    def resume(self, cluster):
+        self.add(cluster, 20, 30)
+        expect(self.restores(cluster) and "snapshot is lost" not in cluster.log("analyst-1"), "the totals do not come from the snapshot")
+
+
+class Queues:
+    """A FIFO queue, of which one message is deleted: `ledger` 1."""
+    since, name = "2ec14c71", "jobs.fifo"
+
+    def send(self, cluster, text):
+        client(cluster, "sqs").send_message(QueueUrl=self.name, MessageBody=text, MessageGroupId="g", MessageDeduplicationId=text)
+
+    def receive(self, cluster, *bodies, queue=None):
+        got = cluster.run("weir", "queue", "receive", queue or self.name, "--count", str(len(bodies)), "--wait", "1m").stdout.split()
+        expect(got == list(bodies), f"{queue or self.name} has {got}, not {bodies}")
+
+    def store(self, cluster):
+        client(cluster, "sqs").create_queue(QueueName=self.name, Attributes={"FifoQueue": "true", "VisibilityTimeout": "77"})
+        self.send(cluster, "deleted")
+        self.receive(cluster, "deleted")
+        self.send(cluster, "kept")
+
+    def read(self, cluster):
+        sqs, names = client(cluster, "sqs"), ["QueueArn", "CreatedTimestamp", "VisibilityTimeout", "FifoQueue"]
+        return body(wait_until(lambda: attempt(sqs.get_queue_attributes, QueueUrl=self.name, AttributeNames=names), 60, "no queue is served"))
+
+    def resume(self, cluster):
+        self.send(cluster, "later")
+        self.receive(cluster, "kept", "later")
+
+
+class Escrow(Queues):
+    """A queue that the backup lacks, so that a restore needs the brokers' copy: `escrow` 1."""
+    since, name, follows_backup = "2ec14c71", "newer.fifo", True
+
+
+class Topics(Queues):
+    """A subscription, and the archive of a topic, which a new subscription replays: `topic` 1."""
+    name, topic = "news.fifo", f"arn:aws:sns:us-east-1:{ACCOUNT}:news.fifo"
+
+    def send(self, cluster, text):
+        client(cluster, "sns").publish(TopicArn=self.topic, Message=text, MessageGroupId="g", MessageDeduplicationId=text)
+
+    def subscribe(self, cluster, queue, **attributes):
+        cluster.run("weir", "queue", "create", queue)
+        client(cluster, "sns").subscribe(TopicArn=self.topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{queue}",
+                                         Attributes={"RawMessageDelivery": "true", **attributes})
+
+    def store(self, cluster):
+        client(cluster, "sns").create_topic(Name=self.name, Attributes={"FifoTopic": "true", "ArchivePolicy": '{"MessageRetentionPeriod": "7"}'})
+        self.subscribe(cluster, self.name)
+        self.send(cluster, "deleted")
+        self.receive(cluster, "deleted")
+        self.send(cluster, "kept")
+
+    def read(self, cluster):
+        return {**super().read(cluster), **body(client(cluster, "sns").list_subscriptions_by_topic(TopicArn=self.topic))}
+
+    def resume(self, cluster):
+        super().resume(cluster)
+        self.subscribe(cluster, "replay.fifo", ReplayPolicy='{"PointType": "Timestamp", "StartingPoint": "2020-01-01T00:00:00Z"}')
+        self.receive(cluster, "deleted", "kept", "later", queue="replay.fifo")
+
+
+class Archived(Stream):
+    """Records that only the archive has: `archive` 1."""
+    since, name = "2ec14c71", "archived"
+
+    def store(self, cluster):
+        folder = pathlib.Path(cluster.dir, "cold")
+        folder.mkdir()
+        cluster.run("weirctl", "delivery", "target", "create", "cold", "--folder", str(folder))
+        cluster.run("weirctl", "archive", "set", "--target", "cold", "--lag", "1s")
+        self.fill(cluster, 1)
+
+    def fill(self, cluster, pieces):
+        """Returns the stream's folder in the store."""
+        def first_local_offset():
+            return min((int(pathlib.Path(path).stem) for name in cluster.names() for path in cluster.paths(name, f"shards/{stream}-0/*.log")), default=0)
+
+        cluster.create(self.name, 1)
+        cluster.run("weirctl", "stream", "archive", self.name, "--local", "5s", "--allow-clear")
+        stream = cluster.json("weirctl", "stream", "describe", self.name)["id"]
+        for _ in range(pieces):
+            self.put(cluster, 50, "--compression", "none")
+            wait_until(lambda: first_local_offset() >= len(self.lines), 90, "the brokers keep the records", every=0.5)
+        return next(pathlib.Path(cluster.dir, "cold").glob(f"**/{stream}/0"))
+
+
+class ArchiveHoles(Archived):
+    """A head that was rebuilt without a lost piece: `archive` 2."""
+    since, name = "2ec14c71", "holed"
+
+    def store(self, cluster):
+        folder = self.fill(cluster, 3)
+        cluster.local("term", "archivist-1")
+        for path in [*folder.glob("*.piece"), *folder.glob("heads/*"), *pathlib.Path(cluster.dir, "cold").glob("**/packs/**/*")]:
+            if path.is_file() and (path.suffix == ".head" or self.lines[75].encode() in path.read_bytes()):
+                path.unlink()
+        cluster.local("start", "archivist-1")
+        wait_until(lambda: list(folder.glob("heads/*")) and [row["end"] - row["begin"] < 100 for row in self.problems(cluster)] == [True], 90,
+                   lambda: f"the head is not rebuilt: {self.problems(cluster)}", every=0.5)
+        cluster.run("weirctl", "archive", "skip", self.name, "0", "--accept-loss")
+        del self.lines[50:100]
+
+    def problems(self, cluster):
+        return cluster.json("weirctl", "archive", "status")["problems"]
+
+    def get(self, cluster):
+        return cluster.run("weir", "get", self.name, check=False).stdout.splitlines()  # it reports the gap
+
+
+KINDS = (Records, Segments, BulkFiles, Resharded, Encrypted, Checkpoints, AccessKeys, Iam, Tables, Deliveries, SqlApplications,
+         SqlState, Queues, Topics, Archived, ArchiveHoles, Escrow)

@@ -53,11 +53,16 @@ class Stored:
         shutil.rmtree(self.live, ignore_errors=True)
         with Cluster(programs_of(self.release), settings=SETTINGS, directory=self.live) as cluster:
             self.kinds = [kind() for kind in KINDS if includes(self.release, kind.since)]
+            late = [kind for kind in self.kinds if getattr(kind, "follows_backup", False)]
             for kind in self.kinds:
-                kind.store(cluster)
+                if kind not in late:
+                    kind.store(cluster)
             wait_in_sync(cluster)
-            self.before = {kind: kind.read(cluster) for kind in self.kinds}
+            self.before = {kind: kind.read(cluster) for kind in self.kinds if kind not in late}
             cluster.run("weirctl", "controller", "backup", "--out", self.backup)
+            for kind in late:
+                kind.store(cluster)
+                self.before[kind] = kind.read(cluster)
             cluster.no_reports()
         os.rename(self.live, self.kept)
 
