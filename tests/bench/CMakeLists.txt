@@ -2,6 +2,7 @@ add_subdirectory(load)
 add_subdirectory(stand_in)
 
 add_executable(weir_bench_leases EXCLUDE_FROM_ALL leases.c
+    ${CMAKE_SOURCE_DIR}/tests/support/simulated_clock.c
     ${CMAKE_SOURCE_DIR}/tests/unit/controller/rpc/rig.c
     ${CMAKE_SOURCE_DIR}/tests/unit/proto/net/certs.c)
 target_include_directories(weir_bench_leases PRIVATE ${CMAKE_SOURCE_DIR})

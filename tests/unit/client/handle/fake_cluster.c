@@ -3,31 +3,15 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 #include <uv.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
+#include "tests/support/simulated_clock.h"
 
 enum { WAIT_MS = 10000, TURNS_PER_MS = 100 };
-
-/* The monotonic clock of the test's thread, also for libuv; 0: the machine's. Only run() advances
- * it, so no timeout expires because the machine is busy. */
-static _Thread_local uint64_t simulated_us;
-
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's are reserved */
-__attribute__((visibility("default"))) int clock_gettime(clockid_t which, struct timespec *out)
-{
-    which = which == CLOCK_MONOTONIC_COARSE ? CLOCK_MONOTONIC : which;
-    if (which != CLOCK_MONOTONIC || simulated_us == 0) {
-        return (int)syscall(SYS_clock_gettime, which, out);
-    }
-    *out = clock_timespec(simulated_us);
-    return 0;
-}
 
 static const uint64_t shard_id = (uint64_t)FAKE_STREAM << 32;
 

@@ -1,5 +1,6 @@
 #include "tests/unit/controller/rpc/rig.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,37 +12,60 @@
 #include <uv.h>
 
 #include "base/check.h"
+#include "base/clock.h"
+#include "base/minmax.h"
 #include "controller/context/context.h"
+#include "controller/context/engine.h"
 #include "controller/state/db/db.h"
 #include "controller/state/secret/secret.h"
 #include "proto/schema/control.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
+#include "tests/support/simulated_clock.h"
 #include "tests/support/test.h"
 
 /* For what hangs: thousands of elections take a minute under a sanitizer on a busy machine. */
 enum { LIMIT_MS = 300000, BEAT_MS = 20 };
-/* On a busy machine a short time passes within one turn, before anything sent has been read. */
-enum { TURNS_MIN = 10 };
+
+/* Whether a message, a write of the log or a job of the thread pool is under way. */
+static bool is_busy(struct rig *rig)
+{
+    uv_loop_t *loop = net_loop_uv(rig->loop);
+    struct pollfd events = {.fd = uv_backend_fd(loop), .events = POLLIN};
+    return uv_backend_timeout(loop) == 0 || poll(&events, 1, 0) > 0 ||
+           loop->active_reqs.count > 0 || rig->controller->engine->pipeline.in_flight;
+}
+
+static uint64_t real_us(void)
+{
+    return clock_read_us(CLOCK_BOOTTIME);
+}
+
+/* One turn of the loop, in a wait that began at the real time `since_us`. */
+static void turn(struct rig *rig, uint64_t since_us)
+{
+    (void)uv_run(net_loop_uv(rig->loop), UV_RUN_NOWAIT);
+    (void)usleep(500);
+    uint64_t now_us = real_us();
+    assert_true((now_us - since_us) / 1000 < LIMIT_MS);
+    if (simulated_us != 0 && !is_busy(rig)) {
+        simulated_us += min_u64(now_us - rig->idle_us, BEAT_MS * 1000ULL);
+        rig->idle_us = now_us;
+    }
+}
 
 void rig_until(struct rig *rig, bool (*what)(struct rig *rig))
 {
-    uint64_t end = 0;
-    while (!what(rig)) {
-        (void)uv_run(net_loop_uv(rig->loop), UV_RUN_NOWAIT);
-        end = end == 0 ? net_now_ms(rig->loop) + LIMIT_MS : end;
-        assert_true(net_now_ms(rig->loop) < end);
-        (void)usleep(500);
+    for (uint64_t since_us = real_us(); !what(rig);) {
+        turn(rig, since_us);
     }
 }
 
 void rig_run_ms(struct rig *rig, uint64_t ms)
 {
-    (void)uv_run(net_loop_uv(rig->loop), UV_RUN_NOWAIT);
-    uint64_t end = net_now_ms(rig->loop) + ms;
-    for (unsigned turn = 0; turn < TURNS_MIN || net_now_ms(rig->loop) < end; turn++) {
-        (void)uv_run(net_loop_uv(rig->loop), UV_RUN_NOWAIT);
-        (void)usleep(500);
-    }
+    uint64_t since_us = real_us(), end_us = clock_steady_us() + ms * 1000;
+    do {
+        turn(rig, since_us);
+    } while (clock_steady_us() < end_us);
 }
 
 /* ---- brokers ---- */
@@ -401,6 +425,8 @@ static void start(struct rig *rig)
 {
     rig->id = 1;
     struct raft_node_server self = {.id = 1, .host = "127.0.0.1", .port = rig->port};
+    simulated_us = clock_steady_us();
+    rig->idle_us = real_us();
     rig->loop = net_loop_new(NULL);
     const struct controller_options options = {
         .loop = rig->loop,
@@ -445,6 +471,7 @@ void rig_part(struct rig *rig)
 static void stop(struct rig *rig)
 {
     rig_part(rig);
+    simulated_us = 0;
     controller_close(rig->controller);
     net_loop_free(rig->loop);
     controller_free(rig->controller);

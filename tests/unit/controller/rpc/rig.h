@@ -1,5 +1,7 @@
 /* One real controller on a real loop, with brokers and clients that the test plays over loopback.
- */
+ *
+ * Its monotonic clock advances only while nothing is under way, and by at most one heartbeat at a
+ * time. So after rig_run_ms(), what was due earlier has happened, however busy the machine is. */
 #pragma once
 
 #include "controller/rpc/rpc.h"
@@ -50,6 +52,7 @@ struct rig {
     uint16_t port;
     uint32_t id;                           /* the controller's */
     uint64_t beat_ms;                      /* how often brokers beat */
+    uint64_t idle_us;                      /* the real time when the clock last advanced */
     char *zone;                            /* of all brokers; NULL: each has its own */
     uint64_t ahead_ms;                     /* of the brokers' clocks */
     bool is_patient;                       /* silent brokers do not die */
