@@ -24,15 +24,17 @@ Entry = namedtuple("Entry", "at step verdict commit platform inputs seed cost")
 
 
 class History:
-    def __init__(self, tree: Path, inputs: Inputs) -> None:
+    def __init__(self, tree: Path, inputs: Inputs, coverage: bool) -> None:
         state = os.environ.get("XDG_STATE_HOME") or (Path.home() / ".local/state" if os.access(Path.home(), os.W_OK) else tree / "build")
         self.path, self.inputs = Path(state, "weir/test-history"), inputs
         self.path.parent.mkdir(parents=True, exist_ok=True)
-        stamp = git(tree, "describe", "--always", "--dirty=+", "--abbrev=40", "--exclude=*", check=False) if (tree / ".git").exists() else ""
+        has_git = (tree / ".git").exists() and shutil.which("git")
+        stamp = git(tree, "describe", "--always", "--dirty=+", "--abbrev=40", "--exclude=*", check=False) if has_git else ""
         found = re.search(r"([0-9a-f]{8})[0-9a-f]{32}(\+?)", stamp or (tree / "scripts/cmake/commit.cmake").read_text())
         self.commit = "".join(found.groups()) if found else "unknown"
         system = platform.freedesktop_os_release()
         self.platform = f"{system['ID']}{system.get('VERSION_ID', '')}-{platform.machine()}"
+        self.platform += "+coverage" * coverage + "+settings" * any(map(os.environ.get, SETTINGS))  # such a pass stands for no other
         self.entries: defaultdict[str, list[Entry]] = defaultdict(list)  # by step, oldest first
         for line in sorted(set(self.path.read_text(errors="replace").splitlines())) if self.path.exists() else []:
             with contextlib.suppress(ValueError, TypeError):  # cut off by a crash
@@ -41,7 +43,7 @@ class History:
 
     def add(self, result: Result) -> None:
         step, count = result.step, result.count
-        if step.prepares or result.log is None or result.interrupted or any(map(os.environ.get, SETTINGS)):
+        if step.prepares or result.log is None or result.interrupted or "+settings" in self.platform:
             return
         entry = Entry(time.time(), step.name, FAILED if count.failed else SKIPPED if count.skipped else PASSED, self.commit, self.platform,
                       self.inputs.key(step), step.seed, (max(1, round(result.seconds)), round(result.cpu_seconds), round(result.mib)))

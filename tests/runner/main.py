@@ -110,7 +110,7 @@ def run(steps: list[table.Step], options: argparse.Namespace, history: History) 
 def main() -> int:
     options = parse_arguments()
     known = table.load(TREE)
-    history = History(TREE, Inputs(TREE, known))
+    history = History(TREE, Inputs(TREE, known), options.coverage)
     steps = selected_steps(known, options, history)
     if options.list or options.status:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)

@@ -33,8 +33,9 @@ def run(tmp_path):
     shutil.copy(Path(__file__).parents[2] / "scripts/files", tmp_path / "scripts")
     env = {"PATH": os.environ["PATH"], "XDG_STATE_HOME": str(tmp_path / "build/state")}
 
-    def run(*options, status=0):
-        result = subprocess.run([sys.executable, "-BS", tmp_path / "tests/runner/main.py", "--full", *options], capture_output=True, text=True, env=env)
+    def run(*options, status=0, **settings):
+        result = subprocess.run([sys.executable, "-BS", tmp_path / "tests/runner/main.py", "--full", *options], capture_output=True, text=True,
+                                env=env | settings)
         assert result.returncode == status, result.stdout + result.stderr
         run.output = result.stdout
         return {line[0]: line.split()[1] for line in result.stdout.splitlines() if line[:2] in ("a ", "b ", "c ")}
@@ -138,6 +139,24 @@ def test_a_pass_does_not_mend_a_failure_on_another_platform(run, tmp_path):
     (tmp_path / "broker/log.c").write_text("mended")
     run("--only", "c")
     assert run("--only", "c", "--status", status=1) == {"c": "FAILED"}
+
+
+def test_a_pass_does_not_stand_for_a_run_with_other_settings(run):
+    run("--only", "a")
+    assert run("--only", "a", "--resume", WEIR_TEST_STORE="minio") == {"a": "ok"}
+
+
+def test_a_pass_under_coverage_mends_nothing(run, tmp_path):
+    (tmp_path / "tests/steps").write_text("a | full | 1 | compute | - | - | echo build/release/ | grep coverage\n")
+    run(status=1)
+    assert run("--coverage") == {"a": "ok"}
+    assert run("--status", status=1) == {"a": "FAILED"}
+
+
+def test_a_repository_that_git_cannot_read_is_like_a_source_archive(run, tmp_path):
+    run("--only", "a")
+    (tmp_path / ".git").write_text("gitdir: elsewhere\n")
+    assert run("--only", "a", "--resume") == {}
 
 
 def test_steps_run_together_as_far_as_they_fit(tmp_path):
