@@ -13,6 +13,7 @@ TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, os.path.join(TREE, "tests", "integration"))
 
 from cluster import Skipped, expect, need_program, patient, propagation  # noqa: E402
+from harness.base import CommandFailed  # noqa: E402
 
 CACHE = os.environ.get("WEIR_TEST_CACHE", os.path.join(TREE, "build", "deploy"))
 VERSION = subprocess.check_output([os.path.join(TREE, "scripts", "version")], text=True).strip()
@@ -21,9 +22,8 @@ MACHINE = ("systemd", "systemd-sysv", "dbus", "openssh-server", "openssh-client"
 
 def run(*command, check=True, timeout=300, env=None, stdin=None, cwd=None):
     result = subprocess.run(command, capture_output=True, text=True, timeout=patient(timeout), env=env, input=stdin, check=False, cwd=cwd)
-    if check:
-        expect(result.returncode == 0,
-               f"{' '.join(command)} exited {result.returncode}: {result.stdout[-1500:]}{result.stderr[-1500:]}")
+    if check and result.returncode != 0:
+        raise CommandFailed(result, tail=1500)
     return result
 
 

@@ -13,8 +13,13 @@ from harness.base import Failed, expect, wait_until
 from harness.feeder import AckedFeeder
 from harness.load import Load
 from harness.network import die_with_parent
+from harness.retries import BUG, is_tolerated, sdk_client
 
 PAD = "x" * 400
+# Beside unavailability. InternalFailure is the only code for a disk that is full, failing or damaged; the last four come from a
+# broker that has just started, or whose clock is wrong.
+FAULT_ERRORS = ("ProvisionedThroughputExceeded", "InternalFailure", "ResourceNotFound", "UnrecognizedClient", "InvalidSignature",
+                "ExpiredIterator")
 
 
 def digest(text):
@@ -68,14 +73,16 @@ class Native(AckedFeeder):
         self.kill()
 
 
+def expect_fault_error(problem):
+    expect(is_tolerated(problem, *FAULT_ERRORS) and not BUG.search(str(problem)), f"no fault explains this: {problem}")
+
+
 def clients_of(env, attempts):
     """One of boto3 for each broker's endpoint."""
-    import boto3
     from botocore.config import Config
     config = Config(retries={"mode": "standard", "total_max_attempts": attempts}, connect_timeout=2, read_timeout=6)
-    return [boto3.client("kinesis", endpoint_url=endpoint, region_name=env["AWS_REGION"], verify=env["AWS_CA_BUNDLE"],
-                         aws_access_key_id=env["AWS_ACCESS_KEY_ID"], config=config,
-                         aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"])
+    return [sdk_client("kinesis", endpoint_url=endpoint, region_name=env["AWS_REGION"], verify=env["AWS_CA_BUNDLE"], config=config,
+                       aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"])
             for endpoint in env["WEIR_KINESIS_ENDPOINTS"].split(",")]
 
 
@@ -95,7 +102,8 @@ class Kinesis(Load):
         try:
             return self.clients[endpoint].put_records(StreamName=self.cell.stream, Records=[
                 {"Data": text.encode(), "PartitionKey": op["key"]} for op, text in ops])["Records"]
-        except (BotoCoreError, ClientError):
+        except (BotoCoreError, ClientError) as problem:
+            expect_fault_error(problem)
             return [{}] * len(ops)
 
     def work(self, name, seed):
@@ -178,8 +186,8 @@ class Tips(Load):
                     break
                 at = answer.get("NextShardIterator")
                 time.sleep(0.05)
-        except (BotoCoreError, ClientError):
-            pass  # not in step, or gone: that is availability's
+        except (BotoCoreError, ClientError) as problem:
+            expect_fault_error(problem)
 
     def finish(self):
         super().finish(30)

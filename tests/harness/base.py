@@ -24,8 +24,9 @@ class Failed(Exception):
 class CommandFailed(Failed):
     """A command has exited with an error."""
 
-    def __init__(self, result):
-        super().__init__(f"{' '.join(map(str, result.args))} exited {result.returncode}: {result.stdout}{result.stderr}")
+    def __init__(self, result, tail=0):
+        """With `tail`, the message has only so many characters of each output."""
+        super().__init__(f"{' '.join(map(str, result.args))} exited {result.returncode}: {result.stdout[-tail:]}{result.stderr[-tail:]}")
         self.result = result
 
 

@@ -1,5 +1,6 @@
 """Senders and consumers of queues that keep a history (queue_history.py), over a client that is cheap and retries as SDKs do."""
 import base64
+import contextlib
 import http.client
 import itertools
 import json
@@ -17,6 +18,7 @@ from .base import Failed, expect, patient, wait_until
 from .bridged import setting
 from .load import Load
 from .queue_history import Receipt, Send, violations
+from .retries import DEFECT, says_unavailable
 
 PROTOCOLS = {"sqs": ("AmazonSQS", "1.0"), "kinesis": ("Kinesis_20131202", "1.1")}
 COUNTS = ["ApproximateNumberOfMessages" + kind for kind in ("", "NotVisible", "Delayed")]
@@ -28,6 +30,16 @@ class Rejected(Failed):
     def __init__(self, operation, status, text):
         super().__init__(f"{operation}: {status} {text}")
         self.status, self.text = status, text
+
+
+@contextlib.contextmanager
+def tolerating(*named):
+    """Suppresses a rejection that contains one of the texts."""
+    try:
+        yield
+    except Rejected as problem:
+        if not any(text in problem.text for text in named):
+            raise
 
 
 def metric(cluster, family):
@@ -72,7 +84,7 @@ class Client:
         return json.loads(text or "{}")
 
     def call(self, operation, service="sqs", **body):
-        """Repeats the whole call, at any broker, until nothing of it fails by the server's fault."""
+        """Repeats the whole call, at any broker, while the cluster is unavailable or throttles it, or a part of it."""
         invocation, end = str(uuid.uuid4()), time.monotonic() + patient(120)
         for attempt in itertools.count(1):
             self.attempts = attempt
@@ -81,8 +93,9 @@ class Client:
                 last = self.once(operation, service, headers, **body)
                 if all(entry.get("SenderFault", True) for entry in last.get("Failed", [])) and not last.get("FailedRecordCount"):
                     return last
+                expect(not DEFECT.search(str(last)), f"{operation}: {last}")
             except Rejected as problem:
-                if problem.status < 500 and "Throttl" not in problem.text:
+                if not says_unavailable(problem.status, problem.text) and "Throttl" not in problem.text:
                     raise
                 last = problem
             except (OSError, http.client.HTTPException) as problem:

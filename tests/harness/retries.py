@@ -8,24 +8,33 @@ from .base import CommandFailed
 EXIT_UNAVAILABLE = 4  # of weir and weirctl: the cluster did not respond in time
 # SNS, DynamoDB and Lambda respond with status 500 and these codes where the other services have 503.
 UNAVAILABLE_CODES = "InternalError", "InternalServerError", "ServiceException"
-DEFECT = re.compile("internal error|out of memory|fail their check")  # base/status.h
+# Texts of base/status.h. No fault that a test injects explains a BUG.
+BUG = re.compile("internal error|out of memory")
+DEFECT = re.compile(BUG.pattern + "|fail their check")
+DISK_FULL = "disk is full", "disk has reached its reserve"
+
+
+def says_unavailable(status: int, error: str) -> bool:
+    """Whether an HTTP status, with the error's code and message, says that a leader, a majority or a controller is missing."""
+    return (status == 503 or any(code in error for code in UNAVAILABLE_CODES)) and not DEFECT.search(error)
 
 
 def is_unavailable(response: dict) -> bool:
-    """Whether a parsed response of boto3 says that a leader, a majority or a controller is missing."""
-    error = response.get("Error", {})
-    return ((response["ResponseMetadata"]["HTTPStatusCode"] == 503 or error.get("Code") in UNAVAILABLE_CODES)
-            and not DEFECT.search(error.get("Message") or ""))
+    """The same for a parsed response of boto3."""
+    return says_unavailable(response["ResponseMetadata"]["HTTPStatusCode"], str(response.get("Error")))
 
 
 def sdk_client(*arguments: Any, **options: Any) -> Any:
-    """As boto3.client(), but of the server errors it retries only unavailability."""
+    """As boto3.client(), with restrict_retries()."""
     import boto3
+    return restrict_retries(boto3.client(*arguments, **options))
 
+
+def restrict_retries(made: Any) -> Any:
+    """Of the server errors, this client of botocore will retry only unavailability."""
     def veto(response: Any, **_: Any) -> bool | None:
         return False if response and response[0].status_code >= 500 and not is_unavailable(response[1]) else None
 
-    made = boto3.client(*arguments, **options)
     made.meta.events.register_first(f"needs-retry.{made.meta.service_model.service_id.hyphenize()}", veto)
     return made
 

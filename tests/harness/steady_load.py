@@ -14,6 +14,7 @@ import time
 from .base import expect, wait_until
 from .feeder import AckedFeeder
 from .load import Load, Tail
+from .retries import restrict_retries
 
 MOST_REFUSED = 1.5  # seconds for which the port of a broker that restarts is closed; 0.5 to 0.7 on a quiet machine
 
@@ -69,9 +70,10 @@ def sdk_client(env, endpoint, mode):
     from botocore.config import Config
     # No limits or times of our own, and the five attempts that boto3 makes when nothing is set. Its mode `standard` makes five
     # within 0.75 s, which may all fall into a broker's restart, so it gets the ten that docs/operating/upgrades.md asks for.
-    return boto3.client("kinesis", endpoint_url=endpoint, region_name=env["AWS_REGION"], verify=env["AWS_CA_BUNDLE"],
+    made = boto3.client("kinesis", endpoint_url=endpoint, region_name=env["AWS_REGION"], verify=env["AWS_CA_BUNDLE"],
                         aws_access_key_id=env["AWS_ACCESS_KEY_ID"], aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"],
                         config=Config(retries={"mode": mode, "total_max_attempts": 10 if mode == "standard" else 5}))
+    return restrict_retries(made)
 
 
 class Caller:

@@ -16,6 +16,7 @@ from .base import Failed, expect, wait_until
 from .checkers import KEYS, Flow, Source
 from .clients import Administrator, client
 from .network import HUB
+from .retries import BUG
 from .store import Store
 from .subscriber import Subscriber
 from .workloads import WORKLOADS
@@ -84,6 +85,8 @@ class System(contextlib.ExitStack):
                 except (BotoCoreError, ClientError, Failed, subprocess.TimeoutExpired) as error:
                     self.errors[name] = f"at {time.monotonic() - self.began:.0f} s: {str(error)[-240:].strip()}"
                     self.local.broker += 1
+                    if BUG.search(str(error)):
+                        self.bugs.append(traceback.format_exc())
                 except Exception:
                     self.bugs.append(traceback.format_exc())
         self.threads.append(threading.Thread(target=run, args=(len(self.threads),), daemon=True))

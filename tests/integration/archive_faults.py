@@ -76,7 +76,8 @@ def reshard(archive, stream):
     before = archive.wait("the stream is ACTIVE", open_shards)
     at = random.randrange(2)
     words = ("split", stream, before[at]) if len(before) == 2 else ("merge", stream, *before[at:at + 2])
-    archive.wait(f"shard {words[0]}", lambda: open_shards() not in (before, False) or archive.cluster.run("weirctl", "shard", *words, "--no-wait"))
+    archive.wait(f"shard {words[0]}", lambda: open_shards() not in (before, False) or archive.cluster.run("weirctl", "shard", *words, "--no-wait"),
+                 through=("not ACTIVE", "is not open"))  # an attempt with an unknown outcome has succeeded
 
 
 def processes_are_killed(bin_dir, kind, kills):

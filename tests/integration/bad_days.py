@@ -104,7 +104,7 @@ class BadDays:
         self.cluster.wait_in_sync(stream)
         name = self.victim(stream)
         with feed(self.cluster, stream) as load:
-            time.sleep(3)
+            self.cluster.run("weir", "get", stream, "--follow", "--count", "300")  # three seconds of syncs
             expect(self.broker(name)["unfit_to_lead"] == "", "a broker with a quick disk is called slow")
             open(os.path.join(self.work, name, "slow"), "w", encoding="ascii").close()
             said = self.others_lead(stream, name, "slow disk")

@@ -15,6 +15,7 @@ import uuid
 
 import wire
 from cluster import Cluster, Skipped, arguments_of, expect, run_all, wait_until
+from harness.retries import DISK_FULL, attempt
 from wire import Wire, field, frame
 
 
@@ -353,8 +354,8 @@ def full_disk(bin_dir):
                 subprocess.run(["mount", "-o", "remount,size=1g", mount], check=True)
 
             def put_again():
-                return c.run("weir", "put", "filling", "--key", "k", "--give-up", "4s", check=False, stdin="after\n")
-            wait_until(lambda: put_again().returncode == 0, 30, lambda: f"puts fail although there is space again: {put_again().stderr[-300:]}")
+                return c.run("weir", "put", "filling", "--key", "k", "--give-up", "4s", stdin="after\n")
+            wait_until(lambda: attempt(put_again, *DISK_FULL), 30, "puts fail although there is space again")
             return f"{len(acked)} lines acknowledged before the disks were full"
     finally:
         for mount in mounts:

@@ -7,6 +7,7 @@ import sys
 import time
 
 from cluster import expect, wait_until
+from harness.retries import restrict_retries
 from kinesis_api import succeeds
 from neighbours import client, main, refused
 
@@ -22,7 +23,7 @@ def cloudwatch(cluster, protocol="json", broker=0):
                                  verify=env["AWS_CA_BUNDLE"], aws_access_key_id=env["AWS_ACCESS_KEY_ID"],
                                  aws_secret_access_key=env["AWS_SECRET_ACCESS_KEY"])
     expect(made.meta.service_model.resolved_protocol == protocol, f"the client does not speak {protocol}")
-    return made
+    return restrict_retries(made)
 
 
 def span():

@@ -10,6 +10,7 @@ import sys
 import time
 
 from cluster import arguments_of, expect, need_program, own_hub, run_all, wait_for, wait_until
+from harness.base import expect_throughout
 from harness.bridged import bridged_cluster
 from harness.load import Load
 from harness.network import HUB, address
@@ -65,8 +66,7 @@ def a_right_that_is_taken_away(world):
     try:
         world.network.cut(1, HUB)
         world.network.cut(HUB, 1)
-        time.sleep(1)
-        expect(world.put(1) == "", "a broker that is cut off refuses before anything has changed")
+        expect_throughout(1, lambda: world.put(1) == "", "a broker that is cut off refuses before anything has changed")
         took = world.forbid()
         said = world.put(1)
         expect(said == "ServiceUnavailableException", f"broker-1 is behind, and says {said!r}")
@@ -131,7 +131,8 @@ def no_controllers(world):
     with steady_puts(world) as steady:
         for name in controllers:
             world.cluster.local("kill", name)
-        time.sleep(7)  # for so long they are gone
+        # Longer than the periods of lib/iam/rights/doubt.h.
+        expect_throughout(7, lambda: not steady.problems, lambda: f"without controllers: {steady.problems}")
         steady.wait_for_more(21)
     try:
         for other in (2, 3):

@@ -8,7 +8,6 @@ own, as in partition.py, which needs root.
 
 usage: queue_faults.py --bin DIR [--faults N]"""
 import collections
-import contextlib
 import sys
 
 from cluster import arguments_of, expect, own_hub, run_all, wait_for, wait_until, with_modules
@@ -16,9 +15,10 @@ from harness.bridged import BROKERS, bridged_cluster
 from harness.campaigns import FaultCampaign
 from harness.network import address
 from harness.queue_history import unnoticed
+from harness.retries import attempt
 
 with_modules(["botocore"], ["boto3"])
-from harness.queue_load import Client, QueueLoad, Rejected, metric  # noqa: E402
+from harness.queue_load import Client, QueueLoad, metric, tolerating  # noqa: E402
 
 SETTINGS = ["segment-bytes=128KiB", "ring-bytes=4MiB", "block-bytes=128KiB", "journal-file-bytes=4MiB", "cache-bytes=0",
             "queue-cache-bytes=1MiB", "slow-factor=0"]
@@ -32,7 +32,7 @@ LAYOUTS_EACH = 10  # closed parts stay for a day, and a queue has 64 at most
 
 def set_parts(cluster, queue, turn):
     command = ["weirctl", "queue", "parts", queue, str((2, 1, 4, 1)[turn % 4])]
-    wait_for(" ".join(command), 60, lambda: cluster.run(*command, check=False).returncode == 0)
+    wait_for(" ".join(command), 60, lambda: attempt(lambda: cluster.run(*command)))
 
 
 class Queues(FaultCampaign):
@@ -52,7 +52,7 @@ class Queues(FaultCampaign):
             QueueAttributes={"DeadLetterConfiguration": {"TargetType": "NONE"}})["QueueDescription"]["QueueARN"]
 
     def redrive(self, client):
-        with contextlib.suppress(Rejected):  # one is running
+        with tolerating("is already running"):
             client.call("StartMessageMoveTask", SourceArn=self.arns["bounced"], DestinationArn=self.arns["redriven"])
 
     def send_work(self, client, front):
@@ -82,7 +82,7 @@ class Queues(FaultCampaign):
         set_parts(self.cluster, CHANGING[index], turn)
         self.seen["layout changes"] += 1
         if index == 0:
-            with contextlib.suppress(Rejected):  # the last change is still under way
+            with tolerating("ResourceInUse"):  # the last change is still under way
                 self.client.call("UpdateShardCount", "kinesis", StreamName="events", TargetShardCount=(4, 2)[turn % 2],
                                  ScalingType="UNIFORM_SCALING")
                 self.seen["reshardings"] += 1

@@ -6,13 +6,12 @@ import pytest
 from cluster import Skipped
 from harness import Administrator, Cluster, error_of, policy, unique, wait_for
 from harness.queue_load import metric
-from harness.retries import attempt
+from harness.retries import DISK_FULL, attempt
 from queue_storage import MIB, SETTINGS, small_disks
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, settings=SETTINGS)
 
 LINES_PER_MIB = 16
-DISK_FULL = "disk is full", "disk has reached its reserve"
 BODY = "x" * (MIB // LINES_PER_MIB)
 
 
