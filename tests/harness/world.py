@@ -14,7 +14,7 @@ from . import power
 from .base import FAKETIME, TREE, Failed, wait_until
 from .cluster import Cluster
 from .network import Network, address, kind_of, number, run
-from .retries import attempt
+from .retries import attempt, is_tolerated
 
 # Small files, so that a cell's few megabytes go through the journal's reuse, segments and snapshots.
 SETTINGS = ("disk-reserve=48MiB", "journal-file-bytes=2MiB", "journal-files=4", "segment-bytes=512KiB", "ring-bytes=2MiB",
@@ -229,6 +229,8 @@ class World(Cluster):
             try:
                 brokers = self.json("weirctl", "broker", "list")["brokers"]
             except Failed as problem:
+                if not is_tolerated(problem):
+                    raise
                 brokers = problem
                 return False
             return all(b["session"] for b in brokers)

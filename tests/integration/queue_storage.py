@@ -15,7 +15,7 @@ from cluster import Cluster, Skipped, alone, arguments_of, expect, run_all, wait
 from harness.queue_history import violations
 
 with_modules(["botocore"], ["boto3"])
-from harness.queue_load import Client, QueueLoad, Rejected, metric, numbered  # noqa: E402
+from harness.queue_load import Client, QueueLoad, Rejected, metric, numbered, tolerating  # noqa: E402
 
 MIB = 1 << 20
 SEGMENT = MIB
@@ -240,7 +240,7 @@ def queue_memory_throttles_the_largest_queue(bin_dir):
         def is_throttled():
             if why := c.rejection("SendMessageBatch", QueueUrl="large", Entries=numbered([{"MessageBody": "x"}] * 10)):
                 return why
-            with contextlib.suppress(Rejected):
+            with tolerating("Throttled", "OverLimit"):
                 got = c.client.once("ReceiveMessage", QueueUrl="large", MaxNumberOfMessages=10, VisibilityTimeout=600)
                 handles.append([{"ReceiptHandle": m["ReceiptHandle"]} for m in got.get("Messages", [])])
             return ""
