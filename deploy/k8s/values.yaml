@@ -88,7 +88,7 @@ archivist:
     limits: {memory: 1Gi}
   config: {}
 
-# For targets with --worker-credentials, by their names (docs/using/delivery-targets.md). A Secret has a file like
+# For targets with --worker-credentials, by their names (docs/reference/delivery-targets.md). A Secret has a file like
 # ~/.aws/credentials under the key "credentials". A role must trust system:serviceaccount:NAMESPACE:weir-worker.
 #   lake: {endpoint: "https://store.example:9000", secretName: lake-keys}
 #   archive: {endpoint: "https://s3.eu-west-1.amazonaws.com", roleArn: "arn:aws:iam::123456789012:role/weir",

@@ -1,5 +1,5 @@
 /* The credentials that sign requests to a store: those of its target, or the worker's own, which are
- * renewed while it runs (docs/using/delivery-targets.md). Any thread. Blocks.
+ * renewed while it runs (docs/reference/delivery-targets.md). Any thread. Blocks.
  *
  * A target names no file, role or token service. The worker's credentials file does, in a section that
  * has the target's name and address. So only the operator of a machine decides what is read there, and

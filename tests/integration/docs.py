@@ -71,7 +71,19 @@ def index():
     pages = {page for page in DOCUMENTS if page.startswith("docs/")} - {"docs/README.md"}
     missing = pages - {path for path, _ in targets("docs/README.md")}
     expect(not missing, f"docs/README.md does not list {sorted(missing)}")
-    return f"{len(pages)} pages"
+    records = set(glob.glob("docs/decisions/[0-9]*.md", root_dir=TREE))
+    missing = records - {path for path, _ in targets("docs/decisions/README.md")}
+    expect(not missing, f"docs/decisions/README.md does not list {sorted(missing)}")
+    return f"{len(pages)} pages, {len(records)} decisions"
+
+
+def figures():
+    """The chart and the README's table repeat figures of the performance page."""
+    chart = subprocess.run([os.path.join(TREE, "scripts/performance-chart")], check=True, capture_output=True, text=True).stdout
+    expect(chart == read("docs/images/throughput.svg"), "run scripts/performance-chart >docs/images/throughput.svg")
+    cells = re.findall(r"\| [\d,.]+ \|", read("README.md"))
+    stale = [cell for cell in cells if cell not in read("docs/reference/performance.md")]
+    expect(cells and not stale, f"of the README's figures {cells}, docs/reference/performance.md lacks {stale}")
 
 
 def folders(path):
@@ -98,7 +110,7 @@ def help_texts(bin_dir):
 def main():
     bin_dir = os.path.abspath(arguments_of(__doc__).bin)
     return run_all([("every configuration key is documented", lambda: configuration(bin_dir)), ("links lead somewhere", links),
-                    ("the index lists every page", index), ("named paths exist", paths),
+                    ("the index lists every page", index), ("named paths exist", paths), ("repeated figures agree", figures),
                     ("every program explains itself", lambda: help_texts(bin_dir))])
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What client libraries lean on, over three brokers: the rules by which the Kinesis Client Library checks sequence numbers and
 answers, two applications that follow splits and merges under load (one polls, one subscribes), subscriptions whose broker is
-restarted, weirctl's changes as the Kinesis API tells them, and the lines of README.md as they stand there.
+restarted, weirctl's changes as the Kinesis API tells them, and the lines of docs/using/kinesis.md as they stand there.
 
 usage: kinesis_clients.py --bin DIR [--only NAME]"""
 import json
@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 import http2_wire
 import npm
-from cluster import TREE, Cluster, arguments_of, expect, need_program, patient, run_all, wait_for, wait_until
+from cluster import TREE, Cluster, arguments_of, expect, patient, run_all, wait_for, wait_until
 from kinesis_api import S0, Api, numbered_puts, told, wait_for_consumer, with_boto3
 
 
@@ -352,7 +352,7 @@ def weirctl_and_the_api_agree(api):
     expect("ruled" not in api.any().list_streams()["StreamNames"], "deleted, and still listed")
 
 
-# ---- README.md, docs/using/kinesis.md ----
+# ---- docs/using/kinesis.md ----
 
 def lines_of(page, *words):
     """The blocks of code in a page that have these words, each as it stands there."""
@@ -361,15 +361,11 @@ def lines_of(page, *words):
     return [next(block for block in blocks if word in block) for word in words]
 
 
-def readme_lines_work(api):
-    """The first calls of the AWS CLI, Python and JavaScript, with nothing but what weir-local env exports."""
+def the_guides_lines_work(api):
+    """The first calls of Python and JavaScript, with nothing but what weir-local env exports."""
     cluster = api.cluster
-    cli, = lines_of("README.md", "kinesis()")
     python, javascript = lines_of("docs/using/kinesis.md", "import boto3", "import {")
-    need_program("aws", "--tests")
-    calls = "\n".join(line for line in cli.splitlines() if "kinesis" in line)  # on this cluster instead of weir dev
-    said = cluster.run("bash", "-euc", calls).stdout
-    expect(said.endswith("hello"), f"the CLI reads: {said}")
+    cluster.run("weir", "stream", "create", "orders")
     api.wait_active("orders")
     shown = cluster.run(sys.executable, "-c", python).stdout
     found = "hello from Python" in shown
@@ -387,7 +383,7 @@ def main():
     arguments = arguments_of(__doc__, "--only")
     with_boto3()
     tests = (rules_of_the_client_library, two_applications_follow_a_reshard, a_subscription_outlives_its_broker,
-             subscribers_that_do_not_read_leave_nothing, weirctl_and_the_api_agree, readme_lines_work)
+             subscribers_that_do_not_read_leave_nothing, weirctl_and_the_api_agree, the_guides_lines_work)
     with Cluster(arguments.bin) as cluster:
         api = Api(cluster)
         failed = run_all([(t.__name__.replace("_", " "), lambda t=t: told(t, api)) for t in tests if arguments.only in t.__name__])

@@ -49,5 +49,5 @@ def in_list(lines, at):
 
 
 def section(path, heading):
-    """The blocks below one heading."""
-    return [block for block in blocks(path) if block.heading == heading]
+    """The blocks below one heading, without those that show an output."""
+    return [block for block in blocks(path) if block.heading == heading and block.language != "output"]

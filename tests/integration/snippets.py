@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""What README.md and docs/ tell their readers to type is typed, as it stands there, against a local cluster. Every code block of
-theirs is in TYPED, or in OTHERS, which says why it is not typed here. The directories that blocks name are replaced by
-temporary ones, and HOME is temporary, too. A block fenced as `output` must match what the block before it prints, apart from
-VARIABLE. --main leaves out what needs node.
+"""Types the examples of README.md and docs/ as they stand there. Each page gets a new local cluster, and its blocks are typed in order.
+
+A block that is followed by one fenced as `output` is typed into a shell, and must print that. White space and VARIABLE are ignored, and
+"…" stands for any text. Every other block, and one that needs more than a shell, is in TYPED, or in OTHERS, which says why it is not
+typed here. HOME and the directories that blocks name are temporary. --main types only the README and the tutorial.
 
 usage: snippets.py --bin DIR [--main] [--only FILE]"""
+import contextlib
 import glob
 import itertools
 import os
@@ -19,9 +21,12 @@ import typing
 import npm
 from cluster import LOCAL, TREE, Cluster, alone, arguments_of, expect, patient, run_all, wait_until, with_modules
 from markdown import blocks
+from opentofu import running_provider
+from tools import tool
 
 DOCUMENTS = ["README.md"] + sorted(page for page in glob.glob("docs/**/*.md", root_dir=TREE, recursive=True)
                                    if "/decisions/" not in page)
+MAIN = ("README.md", "docs/start.md")
 
 
 class Typed(typing.NamedTuple):
@@ -32,22 +37,26 @@ class Typed(typing.NamedTuple):
     ends: bool = True  # else it is ended with Ctrl-C once it has printed that
     run: str = ""  # of a block that is a program or a file, which is called `typed` then: how it is used
     ready: str = ""  # a command that succeeds once the cluster is in the state that the page assumes
+    settles: bool = False  # the page says to wait before it, so it is repeated until it prints its output
 
 
-DIRECTORIES = ("/tmp/lake", "/srv/lake", "/srv/archive")  # the reader may have data there
+DIRECTORIES = ("/tmp/lake", "/tmp/archive")  # the reader may have data there
 TRADE = """echo '{"ticker": "ACME", "price": 10.5}' | weir put trades"""
 TRADES = f"weirctl stream create trades; {TRADE}; for i in $(seq 600); do {TRADE}; sleep 1; done &"
-# Parts of an output that differ between runs: timestamps, durations with rates, and the placement of replicas.
-VARIABLE = r"\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+|in [\d.]+ s \([\d,]+|broker-\d( \([abc]\))?"
-LAKE = "weirctl stream create clicks --shards 4; mkdir -p /srv/lake"
+# Parts of an output that differ between runs.
+VARIABLE = "|".join([
+    r"(?!2026-03-0)\d{4}-\d\d-\d\d[ T]\d\d:\d\d:[\d.]+",  # times, except those in the examples' records
+    r"\d{4}/\d\d/\d\d/\d\d/", r"\d{4}(-\d\d){5}",  # times in the names of objects
+    r"in [\d.]+ s \([\d,]+", r"\b\d+(\.\d)? (s|ms)\b", r"\d+% CPU", r"[\d.]+ ([KMGT]iB|B|bytes)\b",
+    r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", r"127\.0\.0\.1:\d+", r"broker-\d( \([abc]\))?"])
 # Typed at a terminal, at which somebody types q from time to time.
 TERMINAL = "set +o pipefail; while sleep 1; do printf q; done | script --quiet --return --command 'bash -e typed' /dev/null"
 # The default port may belong to the developer's own weir dev.
 ON_A_FREE_PORT = """port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
-weir() { exec weir "$@" --port "$port"; }
+weir() { case "$1 $2" in "dev env") command weir "$@" --port "$port" ;; dev*) exec weir "$@" --port "$port" ;; *) command weir "$@" ;; esac; }
+unset AWS_ENDPOINT_URL_KINESIS
 . ./typed; wait"""
-QUERY = """weirctl stream create minutes
-cat >app.sql <<'END'
+QUERY = """cat >app.sql <<'END'
 CREATE INPUT trades ("ticker" VARCHAR(8), "price" DOUBLE) FROM STREAM 'trades' FORMAT JSON;
 CREATE REFERENCE TABLE companies ("ticker" VARCHAR(8), "name" VARCHAR(32)) FROM FILE 'companies.csv' FORMAT CSV;
 CREATE STREAM named (ticker VARCHAR(8), price DOUBLE, company VARCHAR(32));
@@ -57,72 +66,84 @@ CREATE OUTPUT FROM named TO STREAM 'minutes' FORMAT JSON;
 END
 echo 'ACME,Acme Incorporated' >companies.csv"""
 ON_SALES = "cat sales.sql typed >query.sql; weir sql query.sql --until-now"
+UPLOADED = "grep -r 'receipt 1' tmp/archive && weir-archivist fetch-state --folder $PWD/tmp/archive --out seen.bak && grep receipts seen.bak"
+PYTHON = "python3 typed"
 
 TYPED = [
-    Typed("README.md", "export PATH=", r"(?m)^hello", run=ON_A_FREE_PORT),
-    Typed("README.md", 'eval "$(deploy/local/weir-local env', r'(?ms)^hello$.*"extra".*"extra"'),
     Typed("docs/start.md", 'eval "$(deploy/local/weir-local env'),
-    Typed("docs/start.md", "weirctl stream create visits"),
-    Typed("docs/start.md", "weir put visits"),
-    Typed("docs/start.md", "weir get visits"),
-    Typed("docs/start.md", "aws kinesis list-shards"),
-    Typed("docs/start.md", "leader="),
     Typed("docs/start.md", "weir consume reports", ready="weirctl upgrade check"),
-    Typed("docs/start.md", "echo "),
     Typed("docs/start.md", "mkdir -p build/lake"),
-    Typed("docs/start.md", "sort ", ready="grep /pay build/lake/*/*/*/*/visits-raw-*"),
-    Typed("docs/start.md", "weir sql"),
-    Typed("docs/using/sql.md", "weirctl stream create sales", '"userId":"bob"'),
+    Typed("docs/start.md", "sort ", settles=True),
+    Typed("docs/start.md", "weir topic create", "MessageId"),
+    Typed("docs/start.md", "weir-local down"),
+
+    Typed("docs/internals/sql.md", "CREATE TABLE", run="cp typed totals.sql"),
+
+    Typed("docs/operating/archive.md", "mkdir"),
+    Typed("docs/operating/archive.md", "weirctl archive status", settles=True),
+    Typed("docs/operating/install.md", "weirctl health", ready="weirctl health"),
+    Typed("docs/operating/membership.md", "weirctl stream create"),
+    Typed("docs/operating/membership.md", "weirctl broker list", settles=True),
+    Typed("docs/operating/operations.md", "weirctl stream create"),
+    Typed("docs/operating/operations.md", "weirctl health\n", settles=True),
+    Typed("docs/operating/operations.md", "weir-local kill"),
+    Typed("docs/operating/operations.md", "weirctl health ||", settles=True),
+    Typed("docs/operating/operations.md", "weir-local start", run=TERMINAL),
+    Typed("docs/operating/platforms.md", "tar ", run="tail -n 1 typed | bash"),  # tests/deploy/release types all of it
+    Typed("docs/operating/restore.md", "mkdir"),
+    Typed("docs/operating/restore.md", "weir-archivist fetch-state --folder /tmp", ready=UPLOADED),
+    Typed("docs/operating/restore.md", "weirctl archive restore status\nweir get", settles=True),
+    Typed("docs/operating/upgrades.md", "weirctl upgrade check", ready="weirctl upgrade check"),
+
+    Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
+    Typed("docs/reference/sql-kinesis.md", "CREATE INPUT", run="weir sql check typed"),
+    Typed("docs/reference/sql-kinesis.md", "weir sql -c", "ACME", TRADES, ends=False),
+    Typed("docs/reference/sql-statements.md", '{"table"', "Acme Incorporated", QUERY, run="weir sql replay app.sql typed"),
+
+    Typed("docs/using/analytics.md", "CREATE TABLE", run="cp typed app.sql"),
+    # tests/integration/library.py runs the page's C program, which puts these records.
+    Typed("docs/using/client.md", "weir get", before="weir stream create orders; printf '%s\\n' opened paid shipped | weir put orders --key order-17"),
+    Typed("docs/using/client.md", "weir consume-exec", "order-17: shipped", ends=False),
+    Typed("docs/using/columns.md", "mkdir"),
+    Typed("docs/using/columns.md", "(cd", settles=True),
+    Typed("docs/using/delivery-processing.md", "mkdir"),
+    Typed("docs/using/delivery-processing.md", "(cd", settles=True),
+    Typed("docs/using/delivery-trouble.md", "mkdir"),
+    Typed("docs/using/delivery-trouble.md", "weirctl delivery list", settles=True),
+    Typed("docs/using/delivery-trouble.md", "weirctl delivery target update"),
+    Typed("docs/using/delivery-trouble.md", "cat", settles=True),
+    Typed("docs/using/delivery.md", "mkdir"),
+    Typed("docs/using/delivery.md", "cat", settles=True),
+    Typed("docs/using/dev.md", "weir dev", run=ON_A_FREE_PORT),
+    Typed("docs/using/firehose.md", "mkdir", "DeliveryStreamARN"),
+    Typed("docs/using/firehose.md", "cat", settles=True),
+    Typed("docs/using/functions.md", "import json", run="cp typed resize.py"),
+    Typed("docs/using/functions.md", "weirctl delivery target create", "resizing cat.png", ends=False),
+    Typed("docs/using/kinesis.md", "import boto3", before="weir stream create orders", run=PYTHON),
+    Typed("docs/using/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),
+    Typed("docs/using/localstack.md", "mkdir ready.d", run=ON_A_FREE_PORT),
+    Typed("docs/using/queues.md", "weir queue create failed"),
+    Typed("docs/using/queues.md", "weir queue peek failed", ready="weir queue peek failed | grep broken"),
+    Typed("docs/using/sns.md", "import", run=PYTHON),
+    Typed("docs/using/sql-api.md", '{"ApplicationName"', run="cp typed application.json"),
+    Typed("docs/using/sql-scaling.md", "weirctl stream create"),
+    Typed("docs/using/sql-scaling.md", "weirctl sql describe", settles=True),
+    Typed("docs/using/sql-tables.md", "weirctl stream create"),
+    Typed("docs/using/sql-tables.md", "CREATE TABLE", run="cp typed euros.sql; weir sql euros.sql --until-now"),
     Typed("docs/using/sql.md", "CREATE TABLE", run="cp typed sales.sql; weir sql check sales.sql"),
-    Typed("docs/using/sql.md", "SELECT window_start", '10:01:00.000","userId":"ann","total":30.00,"large":1', run=ON_SALES),
-    Typed("docs/using/sql.md", "SELECT DATE_TRUNC", '"median":30', run=ON_SALES),
-    Typed("docs/using/sql.md", "SELECT userId", '"ann","total":40', run=ON_SALES),
-    Typed("docs/using/sql.md", "SELECT id, SUM", '"so_far":40.00,"recent":2,"previous":10', run=ON_SALES),
-    Typed("docs/using/sql.md", "SELECT id, amount", '"amount":30.00,"place":2', run=ON_SALES),
-    Typed("docs/using/sql.md", "SELECT a.id", '"id":1,"next_id":3', run=ON_SALES),
-    Typed("docs/using/sql.md", "SELECT id, ship", '(?s)"tag":"gift".*Bonn', run=ON_SALES),
+    Typed("docs/using/sql.md", "SELECT", run=ON_SALES),
     Typed("docs/using/sql.md", "CREATE STREAM", '"id":3', "weirctl stream create large-sales",
           run="cat typed >>sales.sql; weirctl sql create large sales.sql --from trim-horizon; weir get large-sales --follow --count 2"),
-    Typed("docs/using/sql-tables.md", "CREATE TABLE", run="weir sql check typed"),
-    Typed("docs/using/analytics.md", "CREATE INPUT", run="weir sql check typed"),
-    Typed("docs/using/analytics.md", "weir sql -c", "ACME", TRADES, ends=False),
-    Typed("docs/using/analytics.md", "weirctl sql create", "minutes", QUERY),
-    Typed("docs/using/analytics.md", '{"table"', "Acme Incorporated", run="weir sql replay app.sql typed"),
-    Typed("docs/using/client.md", "weir consume-exec", "a: hello", "weirctl stream create orders --shards 2; echo hello | weir put orders --key a",
-          ends=False),
-    Typed("docs/using/delivery.md", "weirctl delivery target create lake --folder", "raw", LAKE),
-    Typed("docs/using/delivery.md", "weirctl delivery create by-user"),
-    Typed("docs/using/columns.md", "weirctl delivery create table"),
-    Typed("docs/using/columns.md", "weirctl delivery schema infer", "user string", """echo '{"user": "ann"}' | weir put clicks"""),
-    Typed("docs/using/firehose.md", "aws firehose", "DeliveryStreamARN"),
-    Typed("docs/using/stream-queues.md", "import boto3", "order 1", "weirctl stream create orders", run="python3 typed"),
-    Typed("docs/using/kinesis.md", "import boto3", "hello from Python", run="python3 typed"),
-    Typed("docs/using/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),
-    Typed("docs/operating/operations.md", "weirctl health", "take records", run=TERMINAL, ready="weirctl app delete billing; weirctl health"),
-    Typed("docs/operating/recovery.md", "weirctl controller backup --out FILE"),
-    Typed("docs/operating/security.md", "weirctl key create mary"),
-    Typed("docs/operating/iam.md", "weirctl key create bea", "denied"),
-    Typed("docs/operating/iam.md", "weirctl iam attach admin", "assumed-role/loader/job1"),
-    Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
-    Typed("docs/operating/encryption.md", "weirctl stream encrypt orders", before="weirctl stream create orders"),
-    Typed("docs/using/topics.md", "weir topic create", "order 7\norder 7"),
-    Typed("docs/using/topics.md", "weirctl topic list", "2 confirmed"),
-    Typed("docs/using/topics.md", "weirctl topic replay", "order 7"),
-    Typed("docs/using/functions.md", "weirctl delivery target create resize", "20 at a time"),
-    Typed("docs/using/from-aws.md", "weirctl delivery target create", before="mkdir -p /srv/lake"),
-    Typed("docs/using/queues.md", "weir queue create jobs", "resize b.png"),
-    Typed("docs/using/queues.md", "echo 'resize c.png'", "done: resize c.png"),
-    Typed("docs/using/queues.md", "weir queue create reminders", "1 delayed"),
-    Typed("docs/using/queues.md", "weir queue create payments", "a1 close"),
-    Typed("docs/using/queues.md", "weir queue create failed", "1 moved"),
-    Typed("docs/using/queues.md", "weir queue replay", "1 replayed"),
-    Typed("docs/using/sqs.md", "sqs() {", "MD5OfMessageBody"),
-    Typed("docs/operating/archive.md", "weirctl delivery target create cold", "payments .* forever", "mkdir -p /srv/archive"),
-    Typed("docs/start.md", "weir-local down"),  # last: it removes the cluster
+    Typed("docs/using/sqs.md", "import", run=PYTHON),
+    Typed("docs/using/stream-queues.md", "import boto3", before="weirctl stream create orders", run=PYTHON),
+    Typed("docs/using/terraform.md", "provider", run="cp typed main.tf"),
+    Typed("docs/using/topics.md", "weirctl topic describe", settles=True),
 ]
 
 OTHERS = {
     ("README.md", "./deploy/local/quickstart"): "installs packages and builds; tests/integration/local_cluster and tests/run are these commands",
+    ("README.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
+    ("README.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
     ("docs/using/localstack.md", ""): "tests/system/test_dev_emulation.py, and with Docker tests/deploy/dev_image",
     ("docs/using/dev.md", ""): "starts clusters of its own, or needs Docker: tests/integration/dev.py",
     ("docs/internals/gateway.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
@@ -132,14 +153,13 @@ OTHERS = {
     ("docs/internals/testing.md", "tests/run --full"): "takes hours: tests/runner has the options",
     ("docs/operating/membership.md", "weirctl certificates"): "copies to other machines: tests/system/test_certificates.py",
     ("docs/operating/recovery.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",
-    ("docs/using/delivery-targets.md", "[lake]"): "a worker's file: tests/system/test_store_credentials.py",
+    ("docs/reference/delivery-targets.md", "[lake]"): "a worker's file: tests/system/test_store_credentials.py",
     ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
-    ("docs/using/delivery.md", "export AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
+    ("docs/using/delivery.md", "AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
     ("docs/using/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",
     ("docs/operating/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
     ("docs/operating/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",
-    ("docs/operating/platforms.md", "tar "): "needs a release: tests/deploy/release",
     ("docs/operating/platforms.md", "useradd "): "needs a machine: tests/deploy/machines",
     ("docs/operating/disks.md", "data-dir"): "a broker's configuration: tests/integration/disks.py",
     ("docs/using/from-aws.md", "account-id"): "needs a new cluster: tests/system/test_moving.py",
@@ -148,15 +168,13 @@ OTHERS = {
     ("docs/operating/install.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
     ("docs/operating/install.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
     ("docs/operating/install.md", "listen kinesis"): "a part of HAProxy's configuration",
-    ("docs/using/kcl.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
+    ("docs/reference/cloudwatch.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
     ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
     ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
     ("docs/operating/restore.md", ""): "loses a cluster: tests/integration/archive_restore.py",
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
     ("docs/reference/performance.md", "tests/bench/all"): "needs other systems, and minutes",
     ("docs/operating/network.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
-    ("docs/operating/network.md", "weirctl endpoint list"): "needs those endpoints: tests/integration/doors.py",
-    ("docs/operating/network.md", '{"Version"'): "the policy of such an endpoint: tests/integration/doors.py",
     ("docs/operating/iam.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
 }
 
@@ -166,14 +184,14 @@ class Reader:
 
     def __init__(self, cluster, home):
         path = os.pathsep.join([os.path.dirname(LOCAL), os.path.dirname(sys.executable), cluster.env["PATH"]])
-        self.home, self.env = home, dict(cluster.env, PATH=path, HOME=home)
+        self.cluster, self.home, self.env = cluster, home, dict(cluster.env, PATH=path, HOME=home)
         for name in ("deploy", "scripts", "client"):
             os.symlink(os.path.join(TREE, name), os.path.join(self.home, name))
 
     def confined(self, text):
         """The text with DIRECTORIES moved into the reader's home. Fails if it names another directory of this machine."""
         others = [path for path in re.findall(r"""(?<![\w.:/)}*])/(?:tmp|srv|var|etc|opt|usr|home|root|mnt|run|data)\b[^\s"');]*""", text)
-                  if path not in DIRECTORIES]
+                  if "/".join(os.path.normpath(path).split("/")[:3]) not in DIRECTORIES]
         expect(not others, f"it names {others}: add that to DIRECTORIES")
         return re.sub("|".join(DIRECTORIES), lambda found: self.home + found[0], text)
 
@@ -182,32 +200,51 @@ class Reader:
                               timeout=patient(90), check=False).returncode == 0
 
     def type(self, typed, block, output):
-        """Types the block in a shell that ends at the first line that fails."""
         names_its_endpoint(block)
-        if needs_node(typed):
+        if "node " in typed.run:
             missing = npm.sdk()
             expect(not missing, missing)
             os.symlink(os.path.join(npm.FOLDER, "node_modules"), os.path.join(self.home, "node_modules"))
         if typed.ready:
             wait_until(lambda: self.succeeds(typed.ready), 90, f"this does not succeed: {typed.ready}", every=0.3)
+        if block.text.startswith("tofu "):
+            program = tool("tofu")
+            with running_provider(self.cluster) as provider:
+                said = self.run(typed, block, TF_REATTACH_PROVIDERS=provider, PATH=os.path.dirname(program) + os.pathsep + self.env["PATH"])
+        else:
+            said = self.run(typed, block)
+
+        def is_settled():
+            nonlocal said
+            return shows(output, said) or shows(output, said := self.run(typed, block))
+
+        def difference():
+            return f"the page shows:\n{output}but it prints:\n{said}"
+
+        if typed.settles:
+            wait_until(is_settled, 90, difference, every=0.3)
+        expect(output is None or shows(output, said), difference())
+
+    def run(self, typed, block, **variables):
+        """Types the block in a shell that ends at the first line that fails. Returns what it has printed."""
         with open(os.path.join(self.home, "typed"), "w", encoding="utf-8") as file:
             file.write(self.confined(block.text))
         script = self.confined(f"{{ {typed.before or ':'}\n}} >/dev/null 2>&1\nset -eo pipefail\n" + (typed.run or block.text))
         out = os.path.join(self.home, "out")
         with open(out, "wb") as file:
-            process = subprocess.Popen(["bash", "-c", script], cwd=self.home, env=self.env, stdin=subprocess.DEVNULL, stdout=file, stderr=file,
-                                       start_new_session=True)
+            process = subprocess.Popen(["bash", "-c", script], cwd=self.home, env=self.env | variables, stdin=subprocess.DEVNULL, stdout=file,
+                                       stderr=file, start_new_session=True)
         try:
             wait_until(lambda: process.poll() is not None or (not typed.ends and re.search(typed.prints, self.read(out))), 90,
                        lambda: f"it goes on for ever, and has printed: {self.read(out)[-1500:]}")
+            said = self.read(out)
             if not typed.ends:
                 expect(process.poll() is None, f"it has ended by itself: {self.read(out)[-1500:]}")
                 os.killpg(process.pid, signal.SIGINT)
             code = process.wait(patient(60))
-            said = self.read(out)
-            expect(code == 0 or not typed.ends, f"exit code {code}: {said[-1500:]}")
+            expect(code == 0 or not typed.ends or typed.settles, f"exit code {code}: {said[-1500:]}")
             expect(re.search(typed.prints, said), f"it does not print {typed.prints}: {said[-1500:]}")
-            expect(output is None or stable(said) == stable(output), f"the page shows:\n{output}but it prints:\n{said}")
+            return said.replace(self.home + "/tmp", "/tmp")
         finally:
             try:
                 os.killpg(process.pid, signal.SIGKILL)
@@ -220,12 +257,27 @@ class Reader:
             return file.read()
 
 
-def stable(output):
-    return re.sub(VARIABLE, "*", output).split()
+class Readers(contextlib.ExitStack):
+    """Gives each page a new reader and cluster, so that no example depends on another page."""
+
+    def __init__(self, bin_dir):
+        super().__init__()
+        self.bin, self.page, self.reader = bin_dir, None, None
+
+    def of(self, page):
+        if page != self.page:
+            self.close()
+            home = tempfile.mkdtemp(prefix="weir-reader-")
+            self.callback(shutil.rmtree, home, ignore_errors=True)
+            cluster = self.enter_context(Cluster(self.bin, directory=os.path.join(home, "build", "quickstart"), console=True))
+            self.page, self.reader = page, Reader(cluster, home)
+        return self.reader
 
 
-def needs_node(typed):
-    return "node " in typed.run
+def shows(output, said):
+    """Whether a page's output block describes what was printed."""
+    output, said = (" ".join(re.sub(VARIABLE, "*", text).split()) for text in (output, said))
+    return re.fullmatch(".*".join(re.escape(part.strip()) for part in output.split("…")), said)
 
 
 def names_its_endpoint(block):
@@ -238,11 +290,12 @@ def is_about(key, block):
     return block.file == key[0] and block.text.startswith(key[1])
 
 
-def whole(every):
-    """Each block is in one of the tables, and each line of the tables is about a block."""
+def whole(every, outputs):
+    """Each block has an output or is in one of the tables, and each line of the tables is about a block."""
     keys = [*TYPED, *OTHERS]
     for block in every:
-        expect(any(is_about(key, block) for key in keys), f"{block.file}:{block.line} is new: say in {__file__} how it is typed, or why not")
+        expect(block in outputs or any(is_about(key, block) for key in keys),
+               f"{block.file}:{block.line} is new: say in {__file__} how it is typed, or why not")
     for key in keys:
         expect(any(is_about(key, block) for block in every), f"{key[0]} no longer has a block that begins with {key[1]}")
     return f"{len(every)} blocks"
@@ -252,20 +305,18 @@ def main():
     found = [block for document in DOCUMENTS for block in blocks(document)]
     outputs = {block: after.text for block, after in itertools.pairwise(found) if after.language == "output"}
     every = [block for block in found if block.language != "output"]
-    cases = {f"{block.file}:{block.line}: {typed.begins}": (typed, block, outputs.get(block))
-             for typed in TYPED if (block := next((b for b in every if is_about(typed, b)), None))}
+    cases = {}
+    for block in every:
+        plain = Typed(block.file, "") if block in outputs else None
+        if typed := next((typed for typed in TYPED if is_about(typed, block)), plain):
+            cases[f"{block.file}:{block.line}: {block.text.splitlines()[0][:40]}"] = (typed, block, outputs.get(block))
     known = "every block of the documents is known"
-    options = arguments_of(__doc__, "--only", main=[known, *(name for name, (typed, *_) in cases.items() if not needs_node(typed))])
+    options = arguments_of(__doc__, "--only", main=[known, *(name for name, (typed, *_) in cases.items() if typed.file in MAIN)])
     with_modules(["boto3", "awscli"], ["boto3", "awscli"])
     alone()
-    home = tempfile.mkdtemp(prefix="weir-reader-")
-    try:
-        with Cluster(options.bin, directory=os.path.join(home, "build", "quickstart")) as cluster:
-            reader = Reader(cluster, home)
-            tests = [(name, lambda case=case: reader.type(*case)) for name, case in cases.items()]
-            return run_all([(known, lambda: whole(every)), *tests], options.only)
-    finally:
-        shutil.rmtree(home, ignore_errors=True)
+    with Readers(options.bin) as readers:
+        tests = [(name, lambda case=case: readers.of(case[0].file).type(*case)) for name, case in cases.items()]
+        return run_all([(known, lambda: whole(every, outputs)), *tests], options.only)
 
 
 if __name__ == "__main__":

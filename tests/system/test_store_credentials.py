@@ -68,7 +68,7 @@ def cloud(cluster):
     cloud = Cloud(pathlib.Path(cluster.dir))
     with Subscriber(cloud.respond) as server:
         cloud.url = server.url.removesuffix("/hook")
-        block, = section("docs/using/delivery-targets.md", "Renewed credentials")
+        block, = section("docs/reference/delivery-targets.md", "Renewed credentials")
         text = block.text.replace("https://store.example:9000", cloud.url).replace("https://sts.example", cloud.url + "/sts")
         assert "https:" not in text
         cloud.write("targets", text.replace("/run/secrets", cluster.dir))

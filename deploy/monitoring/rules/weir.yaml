@@ -1,4 +1,4 @@
-# Alerts of a Weir cluster. What each means and what to do: docs/operating/operations.md, "Alerts".
+# Alerts of a Weir cluster. What each means and what to do: docs/reference/health.md, "Alerts".
 groups:
   - name: weir
     rules:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 TREE = pathlib.Path(__file__).resolve().parents[3]
 SQL = TREE / "lib" / "sql"
-MANUAL = TREE / "docs" / "using" / "sql-porting.md"
+MANUAL = TREE / "docs" / "reference" / "sql-porting.md"
 FILES = {"NO_FILE": "none", "ANY_FILE": "all", "FLINK_FILE": "Flink", "KSQLDB_FILE": "ksqlDB", "PLAIN_FILE": "plain"}
 
 

@@ -21,7 +21,7 @@
 
 static const struct value {
     const char *type, *json, *meaning;
-    const char *in_sql; /* where docs/using/sql-records.md names a difference */
+    const char *in_sql; /* where docs/reference/sql-records.md names a difference */
 } values[] = {
     {"timestamp", "\"2026-02-01T10:00:00Z\"", TEN, NULL},
     {"timestamp", "\"2026-2-1 10:00\"", TEN, NULL},
