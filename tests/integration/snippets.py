@@ -66,7 +66,10 @@ CREATE OUTPUT FROM named TO STREAM 'minutes' FORMAT JSON;
 END
 echo 'ACME,Acme Incorporated' >companies.csv"""
 ON_SALES = "cat sales.sql typed >query.sql; weir sql query.sql --until-now"
-UPLOADED = "grep -r 'receipt 1' tmp/archive && weir-archivist fetch-state --folder $PWD/tmp/archive --out seen.bak && grep receipts seen.bak"
+# The store has the record, and a state that was begun after it. Names begin with a time.
+UPLOADED = """pack=$(grep -l 'receipt 1' tmp/archive/*/*/packs/* | head -n 1); state=$(ls tmp/archive/*/*/state | tail -n 1)
+pack=${pack##*/}; test "${state%%-*}" -ge "${pack%%-*}"
+"""
 PYTHON = "python3 typed"
 
 TYPED = [
@@ -92,7 +95,7 @@ TYPED = [
     Typed("docs/operating/platforms.md", "tar ", run="tail -n 1 typed | bash"),  # tests/deploy/release types all of it
     Typed("docs/operating/restore.md", "mkdir"),
     Typed("docs/operating/restore.md", "weir-archivist fetch-state --folder /tmp", ready=UPLOADED),
-    Typed("docs/operating/restore.md", "weirctl archive restore status\nweir get", settles=True),
+    Typed("docs/operating/restore.md", "weirctl archive restore status\nweir get", ready="weirctl archive restore status | grep 'all are restored'"),
     Typed("docs/operating/upgrades.md", "weirctl upgrade check", ready="weirctl upgrade check"),
 
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
