@@ -81,6 +81,9 @@ enum status leader_on_grant(struct replica *r, const struct replica_input *in,
     if (!may_lead(r, in)) {
         return STATUS_STALE;
     }
+    if (in->is_forced) {
+        r->commit_hint = min_u64(r->commit_hint, r->last.end); /* the rest is given up */
+    }
     enum status status = in->resume.end != 0 ? archived_resume(r, in, out) : STATUS_OK;
     if (status != STATUS_OK || r->role == REPLICA_HALTED) {
         return status;

@@ -239,10 +239,20 @@ static void check_invariants(const struct replica *r)
     CHECK(!r->open || r->role == REPLICA_LEADING);
 }
 
+/* Only a forced recovery makes a replica the sole voter. */
+static bool names_survivor(const struct replica *r, const struct replica_input *in)
+{
+    return in->type == REPLICA_FENCE && in->epoch > r->promised && in->config.voter_count == 1 &&
+           replica_id_equal(in->config.voter[0], r->self);
+}
+
 enum status replica_step(struct replica *r, const struct replica_input *in,
                          struct replica_effects *out)
 {
     out->count = 0;
+    if (r->role == REPLICA_HALTED && names_survivor(r, in)) {
+        r->role = REPLICA_FOLLOWING;
+    }
     enum status status = r->role == REPLICA_HALTED ? STATUS_STALE : dispatch(r, in, out);
     if (status == STATUS_OK) {
         third_look(r, in->now_ms, out);

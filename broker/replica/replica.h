@@ -172,6 +172,7 @@ struct replica_input {
     struct replica_holes holes;
     struct replica_config config, previous;
     struct log_point resume;
+    bool is_forced; /* GRANT: the first after a forced recovery, which overrides R12 */
     struct replica_batch batch;
     uint32_t third_ms;      /* PROPOSED, of data: producers are told of commits when all voters have
                         * them, or after so long */

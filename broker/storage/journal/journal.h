@@ -36,7 +36,7 @@ enum journal_type {
     JOURNAL_DATA = 1,    /* body: one batch; b: 1 when it begins a segment */
     JOURNAL_PROMISE,     /* b: epoch */
     JOURNAL_TRUNCATE,    /* a: new end, b: epoch that ordered it, c: crc of the batch before */
-    JOURNAL_UNCERTAIN,   /* a: valid end, b: 1 set, 0 cleared */
+    JOURNAL_UNCERTAIN,   /* a: valid end, b: 1 set, 0 cleared, c: 1 the commit hint falls to a */
     JOURNAL_LOG_START,   /* a: offset, b: start_epoch, c: control_below << 1 | starts_with_roll */
     JOURNAL_COMMIT_HINT, /* a: offset */
     JOURNAL_CREATE,      /* a: disk generation of the replica, b: the epoch that it has promised */

@@ -253,6 +253,7 @@ static void on_shard_record(struct shard_log *log, const struct journal_record *
     case JOURNAL_UNCERTAIN:
         log->uncertain = record->b != 0;
         log->uncertain_end = record->a;
+        log->commit_hint = record->c != 0 ? record->a : log->commit_hint;
         /* It cleared a mark of its time: damage that is found only now stays. What an earlier start
          * found lies below the journal's oldest block by the time that its mark is cleared. */
         return;

@@ -282,8 +282,13 @@ enum status shard_log_set_uncertain(struct shard_log *log, bool uncertain, uint6
                                     uint64_t *out_lsn)
 {
     struct journal_span span;
-    enum status status = note(log, JOURNAL_UNCERTAIN, end, uncertain ? 1 : 0, 0, &span);
+    /* Only a forced recovery makes a log certain that lacks committed records. Their offsets are
+     * used again, so the hint must not outlive them. */
+    bool gives_up = !uncertain && log->commit_hint > log->last.end;
+    enum status status =
+        note(log, JOURNAL_UNCERTAIN, end, uncertain ? 1 : 0, gives_up ? 1 : 0, &span);
     if (status == STATUS_OK) {
+        log->commit_hint = gives_up ? end : log->commit_hint;
         log->uncertain = uncertain;
         log->uncertain_end = end;
         *out_lsn = span.lsn;

@@ -293,6 +293,7 @@ enum status shard_take_grant(struct shard *shard, const struct shard_grant *gran
     in->config = grant->config;
     in->previous = grant->previous;
     in->resume = grant->resume.point;
+    in->is_forced = grant->config.voter_count == 1 && grant->generation > shard->log_generation;
     enum status status = shard_step(shard, &(struct input_batches){.resume = &grant->resume});
     if (status != STATUS_OK) {
         shard->generation = generation;
