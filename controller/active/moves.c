@@ -33,6 +33,7 @@ struct moves {
     uint64_t from_ms; /* no plan is made before, ... */
     size_t under_way; /* ... unless fewer moves than these are left */
     uint32_t missing; /* replicas that should move and do not yet */
+    bool may_spread;  /* replicas may share a zone that need not */
     char waits_for[WAIT_TEXT_BYTES];
     struct arrival *arrivals;
     size_t arrival_count, arrival_capacity;
@@ -388,7 +389,7 @@ static bool has_work(const struct controller *c, const struct plan_input *in)
     size_t few = 0, count = 0;
     const struct watch_disk *disks = watch_disks(c->watch, &count);
     (void)watch_shards_in(c->watch, WATCH_FEW_VOTERS, &few);
-    bool has = in->rebalance || few > 0;
+    bool has = in->rebalance || in->spread || few > 0;
     for (size_t i = 0; i < count && !has; i++) {
         has = disks[i].voters > 0 && plan_vacates(in, disks[i].id);
     }
@@ -408,6 +409,7 @@ static void make_plan(struct controller *c)
     struct plan_input in = {.brokers = broker,
                             .replace_after_ms = c->options.replace_after_ms,
                             .rebalance = db_rebalancing(c->db),
+                            .spread = own(c)->may_spread,
                             .at_once = at_once};
     fill_brokers(c, &in);
     if (!has_work(c, &in)) {
@@ -426,6 +428,7 @@ static void make_plan(struct controller *c)
     own(c)->from_ms = controller_now(c) + shards / PLAN_SHARDS_PER_MS;
     own(c)->under_way = in.under_way + out.count;
     own(c)->missing = out.missing;
+    own(c)->may_spread = out.can_spread;
     (void)snprintf(own(c)->waits_for, sizeof(own(c)->waits_for), "%s", out.waits_for);
     if (out.count > 0) {
         moves_propose(c, &out);
@@ -455,8 +458,28 @@ static uint64_t tick(struct controller *c)
 static uint64_t begin(struct controller *c)
 {
     own(c)->under_way = 0;
+    own(c)->may_spread = true;
     own(c)->from_ms = controller_now(c) + DUTY_PATIENCE_MS;
     return tick(c);
+}
+
+static bool shares_a_zone(const struct controller *c, const struct db_config *config)
+{
+    const char *zones[REPLICA_VOTERS_MAX] = {0};
+    for (uint32_t v = 0; v < config->voter_count; v++) {
+        const struct db_broker *broker = watch_broker(c->watch, config->voter[v].broker);
+        zones[v] = broker == NULL ? "" : broker->zone;
+    }
+    return plan_zones(zones, config->voter_count) < config->voter_count;
+}
+
+static void applied(struct controller *c, const struct db_changes *changes)
+{
+    own(c)->may_spread |= changes->brokers.count > 0;
+    for (size_t i = 0; i < changes->shards.count && !own(c)->may_spread; i++) {
+        const struct db_shard *row = watch_shard(c->watch, changes->shards.id[i]);
+        own(c)->may_spread = row != NULL && shares_a_zone(c, &row->cfg);
+    }
 }
 
 static void release(struct controller *c)
@@ -467,7 +490,8 @@ static void release(struct controller *c)
 const struct duty moves_duty = {.state_bytes = sizeof(struct moves),
                                 .release = release,
                                 .begin = begin,
-                                .tick = tick};
+                                .tick = tick,
+                                .applied = applied};
 
 uint32_t moves_missing(const struct controller *c)
 {

@@ -462,16 +462,71 @@ static void plan_missing(const struct plan_input *in, struct plan_output *out)
     }
 }
 
+/* Of the voters that share a zone, the one whose broker has most; voter_count: none do. */
+static uint32_t crowded_voter(const struct plan_input *in, const struct plan_shard *shard)
+{
+    uint32_t crowded = shard->cfg.voter_count, most = 0;
+    for (uint32_t v = 0; shard->cfg.voter_count > 1 && v < shard->cfg.voter_count; v++) {
+        const struct plan_broker *b = find_broker(in, shard->cfg.voter[v].broker);
+        if (b != NULL && b->replicas >= most && barred_zones(in, shard, v).count == 0) {
+            crowded = v;
+            most = b->replicas;
+        }
+    }
+    return crowded;
+}
+
+static bool all_voters_stay(const struct plan_input *in, const struct plan_shard *shard)
+{
+    for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
+        const struct plan_broker *b = find_broker(in, shard->cfg.voter[v].broker);
+        if (b == NULL || !b->alive || plan_vacates(in, shard->cfg.voter[v])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Moves a replica that shares its zone with another to a zone that has none. */
+static void spread(const struct plan_input *in, const struct plan_shard *shard,
+                   struct plan_output *out)
+{
+    uint32_t at = crowded_voter(in, shard), lacks_space = 0;
+    struct plan_broker *best = NULL;
+    for (size_t i = 0; at < shard->cfg.voter_count && i < in->broker_count; i++) {
+        struct plan_broker *b = &in->brokers[i];
+        if (!b->alive || b->leaves || !is_new_zone(in, shard, b)) {
+            continue;
+        }
+        out->can_spread = true;
+        if (!fits(b, shard)) {
+            lacks_space = b->id;
+        } else if (b->learners < PLAN_LEARNERS_MAX &&
+                   (best == NULL || b->replicas < best->replicas)) {
+            best = b;
+        }
+    }
+    if (best != NULL && shard->free && has_room(in, out) && !is_planned(out, shard->shard) &&
+        all_voters_stay(in, shard)) {
+        add(in, out, shard, at, best, "another replica is in its zone");
+    } else if (best == NULL && lacks_space != 0 && out->waits_for[0] == '\0') {
+        explain_space(shard, lacks_space, out);
+    }
+}
+
 void plan_moves(const struct plan_input *in, struct plan_output *out)
 {
     out->count = 0;
     out->missing = 0;
-    out->even = false;
+    out->even = out->can_spread = false;
     out->waits_for[0] = '\0';
     number_zones(in);
     plan_missing(in, out);
     for (int urgency = DISK_LOST; urgency >= DISK_LEAVES; urgency--) {
         plan_urgent(in, (enum urgency)urgency, out);
+    }
+    for (size_t s = 0; in->spread && s < in->shard_count; s++) {
+        spread(in, &in->shards[s], out);
     }
     while (in->rebalance && out->missing == 0 && has_room(in, out) && even_out(in, out)) {
     }

@@ -1,10 +1,11 @@
 /* Which replicas should move, and where to (docs/internals/moves.md).
  *
  * In this order: replicas whose disk is gone from a broker that is back; those of brokers that have
- * been dead for too long, or are to be replaced; those of drained brokers and disks; and, when it
- * was asked for, those that make brokers, then their disks, carry uneven numbers. A shard has one
- * move at a time, a broker takes PLAN_LEARNERS_MAX at a time, and a move never leaves a shard's
- * replicas in fewer zones or goes to a disk without room for it.
+ * been dead for too long, or are to be replaced; those of drained brokers and disks; those that
+ * share a zone with another of their shard; and, when it was asked for, those that make brokers,
+ * then their disks, carry uneven numbers. A shard has one move at a time, a broker takes
+ * PLAN_LEARNERS_MAX at a time, and a move never leaves a shard's replicas in fewer zones or goes to
+ * a disk without room for it.
  *
  * Pure: no I/O, no clock; what it returns are proposals, which the rows judge once more. */
 #pragma once
@@ -55,6 +56,7 @@ struct plan_input {
     size_t shard_count;
     uint64_t replace_after_ms;
     bool rebalance;
+    bool spread;                 /* look for replicas that share a zone */
     uint32_t under_way, at_once; /* moves, and how many there may be */
 };
 
@@ -63,6 +65,7 @@ struct plan_output {
     size_t count;
     uint32_t missing;                /* replicas that should move and are not on their way */
     bool even;                       /* rebalancing has nothing left to do */
+    bool can_spread;                 /* some do, and another zone has a broker */
     char waits_for[PLAN_TEXT_BYTES]; /* why the first of the missing ones waits; "": it does not */
 };
 

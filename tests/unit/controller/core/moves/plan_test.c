@@ -59,6 +59,24 @@ TEST_IN(set_up, NULL, nothing_moves_without_a_reason)
     assert_int_equal(out.missing, 0);
 }
 
+TEST_IN(set_up, NULL, replicas_that_share_a_zone_are_moved_apart)
+{
+    in.spread = true;
+    add_shard(1, 2, 4);
+    broker[2].leaves = true;
+    plan();
+    assert_false(out.can_spread);
+    broker[2].leaves = broker[1].alive = false;
+    plan();
+    assert_true(out.can_spread);
+    assert_int_equal(out.count, 0);
+    broker[1].alive = true;
+    plan();
+    assert_int_equal(out.count, 1);
+    assert_int_equal(moves[0].from.broker, 1);
+    assert_int_equal(moves[0].to, 3);
+}
+
 TEST_IN(set_up, NULL, a_drained_broker_is_left_two_at_a_time)
 {
     broker[0].leaves = true;
